@@ -1,4 +1,4 @@
-//! One test a kind of problem: what QA reads, to the letter.
+//! One test for each kind of problem, with its exact message.
 
 use std::{fs, path::PathBuf};
 
@@ -8,7 +8,11 @@ use trellis_domain::Capability;
 use super::{definitions::Definitions, *};
 use crate::TrellisWorld;
 
+mod apps;
+mod names;
+mod nodes;
 mod reading;
+mod selection;
 mod undefined;
 
 /// A folder of features.
@@ -94,25 +98,6 @@ fn problems_of(feature: &str) -> String {
 }
 
 #[test]
-fn a_configuration_is_for_a_node_that_comes_later() {
-    let late =
-        problems("Given a cluster of 2 nodes\nAnd NODE_2 has user config override \"a\" as \"1\"");
-    assert!(
-        late.contains("NODE_2 is in the cluster already, with its configuration"),
-        "{late}"
-    );
-    let never =
-        problems("Given NODE_7 has user config override \"a\" as \"1\"\nAnd a cluster of 2 nodes");
-    assert!(
-        never.contains(r#"there is no node "NODE_7"; known nodes: NODE_1, NODE_2"#),
-        "{never}"
-    );
-    let in_time =
-        problems("Given NODE_2 has user config override \"a\" as \"1\"\nAnd a cluster of 2 nodes");
-    assert_eq!(in_time, "");
-}
-
-#[test]
 fn a_sound_scenario_has_no_problems_and_a_plan() {
     let text = "Feature: F\n  Background:\n    Given a cluster of 3 nodes\n\n  Scenario: S\n    When I stop NODE_2\n    And I start NODE_4\n    And I stop the leader\n    Then NODE_4 is running\n";
     let features = Features::new(&[("a.feature", text)]);
@@ -143,28 +128,6 @@ fn an_undefined_step_names_its_neighbours() {
      help: did you mean:
              a cluster of {count} node(s)
     "#);
-}
-
-#[test]
-fn an_unknown_node_lists_the_known_ones() {
-    insta::assert_snapshot!(problems("Given a cluster of 2 nodes\nWhen I kill node \"NODE_4\""), @r#"
-     × there is no node "NODE_4"; known nodes: NODE_1, NODE_2
-      ╭─[features/a.feature:5:5]
-    4 │     Given a cluster of 2 nodes
-    5 │     When I kill node "NODE_4"
-      ·     ────────────┬────────────
-      ·                 ╰── in this step
-      ╰────
-    "#);
-}
-
-#[test]
-fn the_node_is_found_behind_quoted_texts() {
-    let text = problems("Given a cluster of 1 node\nThen key \"a\" reads 'b' on NODE_7");
-    assert!(
-        text.contains("there is no node \"NODE_7\"; known nodes: NODE_1"),
-        "{text}"
-    );
 }
 
 #[cucumber::given("a document:")]
@@ -203,44 +166,6 @@ fn an_undefined_step_hides_what_nodes_there_are() {
 }
 
 #[test]
-fn a_lifecycle_step_on_a_borrowed_node_is_refused_in_the_words_of_the_run() {
-    let steps =
-        "Given external nodes:\n  | node | url |\n  | PUB | http://10.0.0.9:1 |\nWhen I stop PUB";
-    insta::assert_snapshot!(problems(steps), @r"
-     × refused to stop PUB: it is borrowed (external (features/a.feature:3: S, line 4)), and borrowed nodes are only queried and submitted to; it would need an opt-in for lifecycle that names PUB in the feature
-      ╭─[features/a.feature:7:5]
-    6 │       | PUB | http://10.0.0.9:1 |
-    7 │     When I stop PUB
-      ·     ───────┬───────
-      ·            ╰── in this step
-      ╰────
-    ");
-}
-
-#[test]
-fn what_application_and_backend_cannot_do_is_refused() {
-    let text = problems(
-        "Given the application is \"frail\"\nAnd a cluster of 1 node\nWhen I pause NODE_1\nAnd I pause the leader\nAnd I stop NODE_1",
-    );
-    assert!(
-        text.contains("cannot pause NODE_1: it would need the capability pause"),
-        "{text}"
-    );
-    assert!(
-        text.contains("cannot pause the leader: it would need the capability pause"),
-        "{text}"
-    );
-    assert!(!text.contains("cannot stop"), "{text}");
-}
-
-#[test]
-fn an_unknown_application_lists_the_known_ones() {
-    let text = problems("Given the application is \"kw\"");
-    assert!(text.contains("there is no application \"kw\""), "{text}");
-    assert!(text.contains("known applications: kv, frail"), "{text}");
-}
-
-#[test]
 fn a_malformed_table_says_what_it_should_be() {
     insta::assert_snapshot!(problems("Given external nodes:\n  | name |\n  | A    |"), @r#"
      × malformed step: the step needs a table with the columns node, url and, where wanted, endpoint, user, password, token; this one has name
@@ -269,140 +194,6 @@ fn a_malformed_parameter_is_found() {
 }
 
 #[test]
-fn no_more_nodes_start_than_capacity_and_budget_allow() {
-    let text = problems(
-        "Given I have a cluster with capacity of 1 nodes\nWhen I start NODE_1\nAnd I start NODE_1\nAnd I start NODE_2",
-    );
-    assert!(
-        text.contains(
-            "cannot start NODE_2: the cluster has a capacity of 1 nodes and 1 are in it already"
-        ),
-        "{text}"
-    );
-    let text = problems("Given a cluster of 6 nodes");
-    assert!(
-        text.contains("the scenario has 6 nodes, and at most 5 may run at one time"),
-        "{text}"
-    );
-}
-
-#[test]
-fn two_nodes_cannot_have_one_name() {
-    let text = problems(
-        "Given external nodes:\n  | node | url |\n  | A | http://10.0.0.9:1 |\n  | A | http://10.0.0.9:2 |",
-    );
-    assert!(
-        text.contains("A is listed twice with an endpoint http; node names are unique"),
-        "{text}"
-    );
-    let text = problems(
-        "Given external nodes:\n  | node | url |\n  | NODE_2 | http://10.0.0.9:1 |\n  And a cluster of 3 nodes",
-    );
-    assert!(
-        text.contains("two nodes of the scenario are called NODE_2"),
-        "{text}"
-    );
-}
-
-#[test]
-fn a_phrase_about_chains_is_refused_where_the_application_keeps_none() {
-    let text = problems("Given a cluster of 1 node\n  Then all nodes agree on LIB in 5 seconds");
-    assert!(
-        text.contains("the application kv does not support chain steps"),
-        "{text}"
-    );
-    let fine = problems(
-        "Given the application is \"frail\"\n  And a cluster of 1 node\n  Then all nodes agree on LIB in 5 seconds",
-    );
-    assert!(!fine.contains("does not support"), "{fine}");
-}
-
-#[test]
-fn a_phrase_about_faucets_is_refused_where_the_chain_has_none() {
-    let text = problems(
-        "Given the application is \"frail\"\n  And I have a faucet with URL \"http://127.0.0.1:1\"",
-    );
-    assert!(
-        text.contains("frail does not support faucet steps"),
-        "{text}"
-    );
-}
-
-/// A table of nodes with wallets, with these rows.
-fn wallet_table(rows: &str) -> String {
-    format!(
-        "Given the application is \"frail\"\nAnd I start nodes with wallet resources:\n  | node_name | account_index | wallet_name | connected_to |\n{rows}"
-    )
-}
-
-#[test]
-fn an_unknown_wallet_lists_the_known_ones() {
-    let rows = "  | NODE_1 | 1 | ALICE | |\n";
-    let steps = |wallet: &str| {
-        wallet_table(&format!(
-            "{rows}Then wallet \"{wallet}\" has 1 or more LGO in 5 seconds"
-        ))
-    };
-    for known in ["ALICE", "NODE_1_WALLET", "NODE_1_WALLET_FUNDING"] {
-        assert_eq!(problems(&steps(known)), "");
-    }
-    let text = problems(&steps("ALICA"));
-    assert!(
-        text.contains("there is no wallet \"ALICA\"; known wallets: ALICE, NODE_1_WALLET"),
-        "{text}"
-    );
-}
-
-#[test]
-fn nodes_that_wait_for_each_other_are_a_problem() {
-    let circle = wallet_table("  | A | | | B |\n  | B | | | A |\n");
-    let text = problems(&circle);
-    assert!(text.contains("none can start first: A -> B -> A"), "{text}");
-    let unknown = problems(&wallet_table("  | A | | | X |\n"));
-    assert!(unknown.contains("A is to be connected to X"), "{unknown}");
-}
-
-#[test]
-fn steps_about_keys_and_leaders_need_an_application_that_has_them() {
-    let cluster = "Given the application is \"frail\"\nAnd a cluster of 1 node\n";
-    for step in ["When I write 3 keys", "When I stop the leader"] {
-        let text = problems(&format!("{cluster}{step}"));
-        assert!(
-            text.contains("frail does not support key-value steps"),
-            "{text}"
-        );
-        assert!(text.contains("these support them: kv"), "{text}");
-    }
-}
-
-#[test]
-fn another_cluster_takes_the_place_of_one_that_was_stopped() {
-    let steps = |stop: &str| {
-        format!(
-            "Given a cluster of 3 nodes\n{stop}\nAnd I have a cluster with capacity of 1 nodes\nAnd I start NODE_1\nThen NODE_1 is running"
-        )
-    };
-    assert_eq!(problems(&steps("When I stop all nodes")), "");
-    let text = problems(&steps("When I stop NODE_1"));
-    assert!(text.contains("stop all its nodes before another"), "{text}");
-}
-
-#[test]
-fn a_recorded_name_is_known_from_its_step_on() {
-    let steps = |record: &str| {
-        format!(
-            "Given the application is \"frail\"\nAnd a cluster of 1 node\nAnd I record NODE_1 height as \"{record}\"\nThen NODE_1 reaches 2 blocks beyond recorded height \"start\" in 5 seconds"
-        )
-    };
-    assert_eq!(problems(&steps("start")), "");
-    let text = problems(&steps("begin"));
-    assert!(
-        text.contains("there is no recorded height \"start\"; known: begin"),
-        "{text}"
-    );
-}
-
-#[test]
 fn an_outline_repeats_no_problem() {
     let outline = "Feature: F\n  Scenario Outline: S\n    Given a cluster of <n> nodes\n    When I stop NODE_9\n\n    Examples:\n      | n |\n      | 1 |\n      | 1 |\n";
     let text = problems_of(outline);
@@ -422,65 +213,6 @@ fn what_would_pass_without_doing_anything_is_a_problem() {
     assert!(
         text.contains("<m> is replaced only if the examples have a column m"),
         "{text}"
-    );
-}
-
-#[test]
-fn features_are_selected_by_place_name_and_tag() {
-    let a = "Feature: A\n  @smoke\n  Scenario: one\n    Given a cluster of 1 node\n\n  Scenario Outline: two\n    Given a cluster of <n> nodes\n\n    Examples:\n      | n |\n      | 1 |\n      | 2 |\n";
-    let b = "Feature: B\n  Rule: R\n    @smoke @slow\n    Scenario: three\n      Given a cluster of 1 node\n";
-    let features = Features::new(&[("x/a.feature", a), ("b.feature", b)]);
-    let one = "features/x/a.feature:3: one";
-    let (two, other_two) = (
-        "features/x/a.feature:11: two",
-        "features/x/a.feature:12: two",
-    );
-    let three = "features/b.feature:4: three";
-    let inputs = |inputs: &[&str]| {
-        let inputs = inputs.iter().map(|input| (*input).to_owned()).collect();
-        features.select(Selection {
-            inputs,
-            ..Selection::default()
-        })
-    };
-    assert_eq!(inputs(&[]), [three, one, two, other_two]);
-    assert_eq!(inputs(&["features/x"]), [one, two, other_two]);
-    assert_eq!(inputs(&["features/*.feature"]), [three]);
-    assert_eq!(inputs(&["x/a.feature:4"]), [one]);
-    assert_eq!(inputs(&["features/x/a.feature:7"]), [two, other_two]);
-    assert_eq!(inputs(&["features/x/a.feature:12"]), [other_two]);
-    assert_eq!(
-        inputs(&["features/x/a.feature:12", "features/x/a.feature:2"]),
-        [one, other_two]
-    );
-    assert_eq!(inputs(&["features/x/a.feature:1"]), [one, two, other_two]);
-    let tags = |tags: &str| {
-        features.select(Selection {
-            tags: Some(tags.parse().unwrap()),
-            ..Selection::default()
-        })
-    };
-    assert_eq!(tags("@smoke and not @slow"), [one]);
-    let filter = |filter: &str, exact| {
-        features.select(Selection {
-            filters: vec![filter.into()],
-            exact,
-            ..Selection::default()
-        })
-    };
-    assert_eq!(filter("two", false), [two, other_two]);
-    assert_eq!(filter(two, true), [two]);
-    assert!(filter("tw", true).is_empty());
-    let missing = Selection {
-        inputs: vec!["nowhere.feature".into()],
-        ..Selection::default()
-    };
-    let error = check(&features.root(), &missing, &facts())
-        .unwrap_err()
-        .to_string();
-    assert!(
-        error.starts_with("there is no feature file or folder nowhere.feature"),
-        "{error}"
     );
 }
 
@@ -533,35 +265,4 @@ fn no_step_means_two_things() {
             "{text:?} is not one step"
         );
     }
-}
-
-#[test]
-fn a_scenario_that_would_run_a_missing_program_is_wrong_or_says_what_it_lacks() {
-    let feature = "Feature: F\n  Scenario: S\n    Given the application is \"absent\"\n    And a cluster of 1 node\n";
-    let shown = problems_of(feature);
-    assert!(shown.contains("absentd is not on this machine"), "{shown}");
-    assert!(shown.contains("apt-get install absent"), "{shown}");
-
-    let features = Features::new(&[("a.feature", feature)]);
-    let facts = SuiteFacts {
-        missing_is_wrong: false,
-        ..facts()
-    };
-    let checked = check(&features.root(), &Selection::default(), &facts).unwrap();
-    assert!(checked.problems.is_empty(), "{:?}", checked.problems);
-    let missing: Vec<_> = checked
-        .plans
-        .values()
-        .flat_map(|plan| &plan.missing)
-        .collect();
-    assert_eq!(
-        missing,
-        [&Program::named("absentd", "apt-get install absent")]
-    );
-}
-
-#[test]
-fn a_scenario_that_starts_no_node_needs_no_program() {
-    let steps = "Given the application is \"absent\"\nAnd external nodes:\n  | node | url               |\n  | A    | http://10.0.0.9:1 |";
-    assert_eq!(problems(steps), "");
 }

@@ -80,9 +80,7 @@ fn capacity_and_node_budget_are_checked() {
         "Given I have a cluster with capacity of 1 nodes\nWhen I start NODE_1\nAnd I start NODE_1\nAnd I start NODE_2",
     );
     assert!(
-        text.contains(
-            "cannot start NODE_2: the cluster already has 1 of at most 1 nodes"
-        ),
+        text.contains("cannot start NODE_2: the cluster already has 1 of at most 1 nodes"),
         "{text}"
     );
     let text = problems("Given a cluster of 6 nodes");
