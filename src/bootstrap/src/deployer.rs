@@ -26,6 +26,11 @@ pub trait Deployer: Send + Sync + 'static {
     /// The operations that the backend supports.
     fn capabilities(&self) -> CapabilitySet;
 
+    /// Whether the program of an application must be installed on this machine.
+    fn needs_program(&self, _has_image: bool) -> bool {
+        true
+    }
+
     /// Checks that the backend can be used, before the first scenario starts.
     ///
     /// # Errors
@@ -38,7 +43,7 @@ pub trait Deployer: Send + Sync + 'static {
     /// Resources that could not be removed.
     async fn reap(&self, run: &AbandonedRun) -> Result<ReapReport, ReapError>;
 
-    /// Removes the resources of runs on any machine that have given no sign of life for `age`, or only lists them. For backends that several machines share. Returns the resources.
+    /// Removes the resources of runs on any machine without a heartbeat for `age`, or only lists them. For backends that several machines share. Returns the resources.
     ///
     /// # Errors
     /// An unusable backend, or resources that could not be removed.
@@ -74,6 +79,8 @@ pub trait Deployer: Send + Sync + 'static {
 pub struct ClusterRequest {
     /// The name of the cluster's network, unique among all clusters of all runs.
     pub network: String,
+    /// The networks of other clusters on this backend that its nodes must reach.
+    pub reaches: Vec<String>,
     /// An empty folder on this machine for the files of the cluster.
     pub folder: PathBuf,
     /// The folder on this machine for logs: the output of each node is written to `<node>/node.log` while it runs. The deployer creates it if needed and never removes it, so that paths in reports stay valid.
@@ -167,6 +174,11 @@ pub trait NodeControl: NodeOperations {
     /// # Errors
     /// Processes that could not be ended.
     async fn halt(&self) -> Result<(), ProviderError>;
+
+    /// Why the log file of an ended node is incomplete. Only backends that copy logs have such errors.
+    fn log_error(&self, _node: &NodeName) -> Option<String> {
+        None
+    }
 
     /// Copies the configuration of a node to `target`, except files with secrets.
     ///

@@ -5,6 +5,7 @@ use std::{
     os::unix::process::ExitStatusExt as _,
     path::PathBuf,
     process::ExitStatus,
+    sync::OnceLock,
     time::{Duration, Instant},
 };
 
@@ -13,7 +14,7 @@ use tokio::{
     sync::{Mutex, watch},
     task::JoinHandle,
 };
-use tracing::{debug, warn};
+use tracing::debug;
 use trellis_domain::{NodeName, Operation};
 
 use crate::{
@@ -87,6 +88,7 @@ impl RunEnd {
 pub struct NodeRun {
     node: NodeName,
     log: CopiedLog,
+    log_error: OnceLock<String>,
     /// Whether its end was requested. Locked while a signal is sent, so that the end is not evaluated earlier.
     is_ordered_to_end: Mutex<bool>,
     phase: watch::Sender<Phase>,
@@ -114,6 +116,7 @@ impl NodeRun {
         Self {
             node,
             log: CopiedLog::new(log),
+            log_error: OnceLock::new(),
             is_ordered_to_end: Mutex::new(false),
             phase: watch::Sender::default(),
         }
@@ -127,6 +130,11 @@ impl NodeRun {
     /// Its log.
     pub fn log(&self) -> &CopiedLog {
         &self.log
+    }
+
+    /// Why its log file is incomplete, if it is.
+    pub fn log_error(&self) -> Option<String> {
+        self.log_error.get().cloned()
     }
 
     /// Whether it was started and has not ended.
@@ -181,11 +189,12 @@ impl NodeRun {
     }
 
     /// Records the end, after `copying` has completed the log.
-    pub async fn finish(&self, end: RunEnd, mut copying: JoinHandle<()>) {
+    pub async fn finish(&self, end: RunEnd, mut copying: JoinHandle<io::Result<()>>) {
         let copied = tokio::time::timeout(KILLED_WITHIN, &mut copying).await;
-        if copied.is_err() {
-            copying.abort();
-            warn!(node = %self.node, "the log stream of a node that ended did not end");
+        copying.abort();
+        let copied = copied.unwrap_or_else(|_| Ok(Err(io::Error::other("its stream did not end"))));
+        if let Err(error) = copied.map_err(io::Error::other).flatten() {
+            self.log_error.get_or_init(|| error.to_string());
         }
         let is_ordered = self.is_ordered_to_end.lock().await;
         let mut report = None;

@@ -45,13 +45,13 @@ pub struct PlacedNodes<N>(Mutex<Nodes<N>>);
 
 #[derive(Debug)]
 struct Nodes<N> {
-    by_name: BTreeMap<NodeName, Place<N>>,
+    by_name: BTreeMap<NodeName, Entry<N>>,
     /// The shutdown has begun; nodes can no longer be placed or started.
     is_closed: bool,
 }
 
 #[derive(Debug)]
-struct Place<N> {
+struct Entry<N> {
     node: Arc<N>,
     turn: Arc<tokio::sync::Mutex<()>>,
 }
@@ -68,7 +68,7 @@ impl<N> Default for PlacedNodes<N> {
     }
 }
 
-impl<N> Clone for Place<N> {
+impl<N> Clone for Entry<N> {
     fn clone(&self) -> Self {
         Self {
             node: self.node.clone(),
@@ -100,12 +100,18 @@ impl<N> PlacedNodes<N> {
             let detail = format!("{other} has the same host name, {host}; choose another name");
             return Err(misplaced(doing, name, &detail));
         }
-        let place = Place {
+        let place = Entry {
             node: Arc::new(node),
             turn: Arc::default(),
         };
         nodes.by_name.insert(name.clone(), place);
         Ok(())
+    }
+
+    /// All nodes, in the order of their names.
+    pub fn all(&self) -> Vec<Arc<N>> {
+        let nodes = self.nodes();
+        nodes.by_name.values().map(|it| it.node.clone()).collect()
     }
 
     /// The node `name`, also while operations run and after the cluster was closed.
@@ -151,7 +157,7 @@ impl<N> PlacedNodes<N> {
         &self,
         end: impl for<'a> Fn(&'a N) -> BoxFuture<'a, Result<(), ProviderError>> + Send + Sync,
     ) -> Vec<String> {
-        let places: Vec<Place<N>> = {
+        let places: Vec<Entry<N>> = {
             let mut nodes = self.nodes();
             nodes.is_closed = true;
             nodes.by_name.values().cloned().collect()

@@ -250,7 +250,7 @@ mod tests {
     fn a_node_with_its_own_network_cannot_join_a_loopback_address() {
         let nodes = |ours: &str, theirs: &str| {
             let managed = Origin::Managed {
-                deployer: "docker".to_owned(),
+                deployer: "containers".to_owned(),
             };
             let external = Origin::External {
                 listed_in: "a.feature:2".to_owned(),

@@ -181,6 +181,11 @@ pub enum SpecError {
 }
 
 impl UpSpec {
+    /// Whether it attaches to a running cluster.
+    pub fn attaches(&self) -> bool {
+        self.attach.is_some()
+    }
+
     /// Reads the file.
     ///
     /// # Errors

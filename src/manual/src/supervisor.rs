@@ -211,6 +211,7 @@ async fn boot(
         attach: request.attach.clone(),
         cluster: ClusterRequest {
             network: ledger.run().to_string(),
+            reaches: Vec::new(),
             folder: folder.join("cluster"),
             logs: logs.clone(),
             ledger: Arc::clone(ledger),

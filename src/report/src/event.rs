@@ -238,7 +238,10 @@ pub enum ClusterEvent {
         operation: String,
         /// The node.
         node: NodeName,
-        /// Details, such as how long it took.
+        /// How long the backend took.
+        #[serde(default)]
+        duration_us: u64,
+        /// Details, such as the new process.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         result: String,
     },
@@ -297,6 +300,7 @@ impl fmt::Display for ClusterEvent {
                 operation,
                 node,
                 result,
+                ..
             } => match result.as_str() {
                 "" => write!(f, "{operation} {node}"),
                 result => write!(f, "{operation} {node}: {result}"),

@@ -264,9 +264,10 @@ mod tests {
         for second in 0..3_600_u64 {
             for node in 0..10 {
                 let at_us = second * 1_000_000;
-                events += &format!(
+                let line = format!(
                     r#"{{"seq":3,"at_us":{at_us},"scenario":"a.feature:3","attempt":1,"type":"observed","kind":"chain","node":"NODE_{node}","value":{{"height":{second},"block":"{second:064x}","final_height":{second},"lag":0}}}}"#
                 );
+                events += &line;
                 events.push('\n');
             }
         }

@@ -16,6 +16,7 @@ use trellis_domain::{
     ScenarioSources, ScenarioSpec, UnknownNode,
 };
 use trellis_observation::{ObservationConfig, ObservationHandle, ObservationRuntime, Observer};
+use trellis_report::ClusterEvent;
 
 use crate::{
     Journal, NodeSources, OperationError, Tasks,
@@ -36,6 +37,7 @@ pub struct Cluster {
 }
 
 pub(crate) struct Inner {
+    id: String,
     pub(crate) spec: ScenarioSpec,
     pub(crate) app: Arc<dyn Application>,
     pub(crate) fleet: Option<Arc<Fleet>>,
@@ -64,6 +66,7 @@ impl Cluster {
         if let Some(app) = request.app.reading_logs(&request.cluster.logs) {
             request.app = app;
         }
+        let id = request.cluster.network.clone();
         let spec = request.spec.clone();
         let app = Arc::clone(&request.app);
         let planned = request.planned.clone();
@@ -93,6 +96,7 @@ impl Cluster {
         }
         let cluster = Self {
             inner: Arc::new(Inner {
+                id,
                 spec,
                 app,
                 fleet: bootstrapped.fleet,
@@ -130,6 +134,11 @@ impl Cluster {
     /// The specification of the scenario.
     pub fn spec(&self) -> &ScenarioSpec {
         &self.inner.spec
+    }
+
+    /// The name of the cluster, unique among all clusters of all runs.
+    pub fn id(&self) -> &str {
+        &self.inner.id
     }
 
     /// Its background tasks; they end with the cluster.
@@ -338,6 +347,11 @@ impl Cluster {
         for node in nodes.nodes().filter(|node| node.is_managed()) {
             if let Some(report) = control.exited(node.name()).now_or_never() {
                 self.inner.journal.node_ended(node, &report);
+            }
+            if let Some(error) = control.log_error(node.name()) {
+                let subject = format!("the log of {}", node.name());
+                let lost = ClusterEvent::NotKept { subject, error };
+                self.inner.journal.record_incident(lost);
             }
         }
         self.inner.logs.report(&self.inner.journal).await;

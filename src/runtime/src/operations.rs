@@ -1,9 +1,13 @@
 //! Operations on nodes. Each requires a [`Permit`].
 
-use std::{collections::BTreeMap, future::Future, time::Duration};
+use std::{
+    collections::BTreeMap,
+    future::Future,
+    time::{Duration, Instant},
+};
 
 use futures::future::join_all;
-use trellis_bootstrap::{Instance, NodeOperations, ProviderError, StopReport};
+use trellis_bootstrap::{NodeOperations, ProviderError, StopReport};
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, NodeState, Operation, Permit};
 use trellis_report::ClusterEvent;
 
@@ -22,7 +26,7 @@ impl Cluster {
     /// A refusal, or a node that is still running.
     pub async fn stop(&self, name: &NodeName) -> Result<StopReport, OperationError> {
         let permit = self.permit(name, Operation::Stop)?;
-        let report = self
+        let (report, took) = self
             .carry_out(&permit, |node| node.stop(&permit, STOP_GRACE))
             .await?;
         let how = match (&report.crash, report.forced) {
@@ -39,7 +43,7 @@ impl Cluster {
             (None, false) => "ended",
         };
         let how = format!("{how} after {:?}", report.took);
-        self.now(&permit, NodeState::Stopped, &how)?;
+        self.now(&permit, took, NodeState::Stopped, &how)?;
         Ok(report)
     }
 
@@ -49,8 +53,8 @@ impl Cluster {
     /// A refusal, or a node that is still running.
     pub async fn kill(&self, name: &NodeName) -> Result<(), OperationError> {
         let permit = self.permit(name, Operation::Kill)?;
-        self.carry_out(&permit, |node| node.kill(&permit)).await?;
-        self.now(&permit, NodeState::Stopped, "")
+        let ((), took) = self.carry_out(&permit, |node| node.kill(&permit)).await?;
+        self.now(&permit, took, NodeState::Stopped, "")
     }
 
     /// Pauses a node. It keeps its sockets and does not answer.
@@ -59,8 +63,8 @@ impl Cluster {
     /// A refusal, or a failed pause.
     pub async fn pause(&self, name: &NodeName) -> Result<(), OperationError> {
         let permit = self.permit(name, Operation::Pause)?;
-        self.carry_out(&permit, |node| node.pause(&permit)).await?;
-        self.now(&permit, NodeState::Paused, "")
+        let ((), took) = self.carry_out(&permit, |node| node.pause(&permit)).await?;
+        self.now(&permit, took, NodeState::Paused, "")
     }
 
     /// Resumes a node.
@@ -69,8 +73,8 @@ impl Cluster {
     /// A refusal, or a failed resume.
     pub async fn resume(&self, name: &NodeName) -> Result<(), OperationError> {
         let permit = self.permit(name, Operation::Resume)?;
-        self.carry_out(&permit, |node| node.resume(&permit)).await?;
-        self.now(&permit, NodeState::Running, "")
+        let ((), took) = self.carry_out(&permit, |node| node.resume(&permit)).await?;
+        self.now(&permit, took, NodeState::Running, "")
     }
 
     /// Starts a stopped node with its old data, and waits until it is ready.
@@ -174,9 +178,10 @@ impl Cluster {
     /// A refusal, or a failed copy.
     pub async fn save_data(&self, name: &NodeName, label: &str) -> Result<(), OperationError> {
         let permit = self.permit(name, Operation::SaveData)?;
-        self.carry_out(&permit, |node| node.save_data(&permit, label))
+        let ((), took) = self
+            .carry_out(&permit, |node| node.save_data(&permit, label))
             .await?;
-        self.done(&permit, &format!("as {label:?}"));
+        self.done(&permit, took, &format!("as {label:?}"));
         Ok(())
     }
 
@@ -191,16 +196,17 @@ impl Cluster {
         source: &NodeName,
     ) -> Result<(), OperationError> {
         let permit = self.permit(name, Operation::RestoreData)?;
-        self.carry_out(&permit, |node| node.restore_data(&permit, label, source))
+        let ((), took) = self
+            .carry_out(&permit, |node| node.restore_data(&permit, label, source))
             .await?;
-        self.done(&permit, &format!("{label:?} of {source}"));
+        self.done(&permit, took, &format!("{label:?} of {source}"));
         Ok(())
     }
 
     async fn start_again(&self, permit: &Permit) -> Result<NodeHandle, OperationError> {
         let name = permit.name();
-        let instance: Instance = self.carry_out(permit, |node| node.start(permit)).await?;
-        self.done(permit, &instance.label);
+        let (instance, took) = self.carry_out(permit, |node| node.start(permit)).await?;
+        self.done(permit, took, &instance.label);
         let failed = |source| OperationError::Bootstrap {
             operation: permit.operation(),
             node: name.clone(),
@@ -214,18 +220,19 @@ impl Cluster {
         ready.map_err(failed)
     }
 
-    /// Executes a permitted operation on the backend. An error contains the end of the node's log.
+    /// Executes a permitted operation on the backend, and measures it. An error contains the end of the node's log.
     async fn carry_out<'a, T, F>(
         &'a self,
         permit: &Permit,
         operation: impl FnOnce(&'a dyn NodeOperations) -> F,
-    ) -> Result<T, OperationError>
+    ) -> Result<(T, Duration), OperationError>
     where
         F: Future<Output = Result<T, ProviderError>>,
     {
         let operations = self.operations(permit)?;
+        let begun = Instant::now();
         let source = match operation(operations).await {
-            Ok(value) => return Ok(value),
+            Ok(value) => return Ok((value, begun.elapsed())),
             Err(source) => source,
         };
         // Reading the log is an operation of its own, which may not be allowed on a borrowed node.
@@ -241,8 +248,14 @@ impl Cluster {
         })
     }
 
-    fn now(&self, permit: &Permit, state: NodeState, result: &str) -> Result<(), OperationError> {
-        self.done(permit, result);
+    fn now(
+        &self,
+        permit: &Permit,
+        took: Duration,
+        state: NodeState,
+        result: &str,
+    ) -> Result<(), OperationError> {
+        self.done(permit, took, result);
         let inventory = &self.inner.inventory;
         inventory.update(|nodes| nodes.set_state(permit.name(), state))?;
         // Recorded at once, because the node may be started again soon.
@@ -251,10 +264,11 @@ impl Cluster {
     }
 
     /// Records a completed operation.
-    fn done(&self, permit: &Permit, result: &str) {
+    fn done(&self, permit: &Permit, took: Duration, result: &str) {
         self.inner.journal.record(ClusterEvent::Operation {
             operation: permit.operation().to_string(),
             node: permit.name().clone(),
+            duration_us: u64::try_from(took.as_micros()).unwrap_or(u64::MAX),
             result: result.to_owned(),
         });
     }

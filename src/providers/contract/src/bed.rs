@@ -226,6 +226,7 @@ pub async fn ask(address: &str, question: &str) -> std::io::Result<String> {
 pub(crate) fn request(ledger: &Arc<RunLedger>, folder: &Path, logs: &Path) -> ClusterRequest {
     ClusterRequest {
         network: format!("{}-net", ledger.run()),
+        reaches: Vec::new(),
         folder: folder.to_owned(),
         logs: logs.to_owned(),
         ledger: ledger.clone(),

@@ -33,6 +33,7 @@ async fn limits_apply_and_out_of_memory_is_reported() {
     let config = DockerConfig {
         memory_bytes: Some(64 << 20),
         cpus: Some(0.5),
+        ..DockerConfig::default()
     };
     let backend = limited(config);
     if !backend.is_there().await {
@@ -79,7 +80,8 @@ async fn a_missing_image_is_an_error_with_advice() {
     let bed = Bed::new(docker()).await;
     let no_image = NodeCommand {
         image: Some("trellis.invalid/nothing:1".to_owned()),
-        ..Default::default()
+        // The program may be another version, so it must not replace the image.
+        ..NodeCommand::program(PROGRAM)
     };
     let script = bed.home.path().join("script");
     std::fs::write(&script, "#!/bin/sh\n").unwrap();

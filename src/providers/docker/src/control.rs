@@ -1,30 +1,23 @@
-//! The control of a cluster: finds the node of an operation, and serializes operations on the same node.
+//! The control of a cluster, which is a Compose project.
 
-use std::{
-    collections::BTreeMap,
-    panic::resume_unwind,
-    path::Path,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{panic::resume_unwind, path::Path, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bollard::{Docker, models::NetworkCreateRequest};
-use futures::future::join_all;
 use tracing::warn;
 use trellis_bootstrap::{
     ArtifactFile, ClusterRequest, Doing, ExitReport, Instance, LogTail, NodeCommand, NodeControl,
-    NodeOperations, Placement, PortSpec, ProviderError, Resource, RunLedger, StopReport,
+    NodeOperations, PlacedNodes, Placement, PortSpec, ProviderError, Resource, RunLedger,
+    SavedCopies, StopReport, Turn,
 };
 use trellis_domain::{NodeName, Operation, OwnedNode, Permit};
 
 use crate::{
     DockerConfig,
     by_hand::{self, Created},
-    copies::Copies,
     engine::{self, BACKEND, PROJECT, labels, unusable},
     image::Images,
-    node::{Cluster, Node, Turn, host_name, write_public},
+    node::{Cluster, Node},
     remains,
 };
 
@@ -33,16 +26,9 @@ pub(crate) struct DockerControl {
     cluster: Arc<Cluster>,
     ledger: Arc<RunLedger>,
     entry: Resource,
-    nodes: Mutex<Nodes>,
+    nodes: PlacedNodes<Node>,
     /// Whether everything was removed. Locked during the removal.
     removed: tokio::sync::Mutex<bool>,
-}
-
-#[derive(Default)]
-struct Nodes {
-    by_name: BTreeMap<NodeName, Arc<Node>>,
-    /// The shutdown has begun; nodes can no longer be placed or started.
-    is_closed: bool,
 }
 
 impl DockerControl {
@@ -68,13 +54,14 @@ impl DockerControl {
             run: request.ledger.run().clone(),
             project,
             logs: request.logs,
-            copies: Copies::default(),
+            copies: SavedCopies::default(),
+            reaches: request.reaches,
         };
         let control = Self {
             cluster: Arc::new(cluster),
             ledger: request.ledger,
             entry,
-            nodes: Mutex::default(),
+            nodes: PlacedNodes::default(),
             removed: tokio::sync::Mutex::new(false),
         };
         if let Err(error) = control.create_network().await {
@@ -105,42 +92,6 @@ impl DockerControl {
         })
     }
 
-    fn nodes(&self) -> MutexGuard<'_, Nodes> {
-        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn node(&self, doing: Doing, name: &NodeName) -> Result<Arc<Node>, ProviderError> {
-        let nodes = self.nodes();
-        if nodes.is_closed
-            && !matches!(
-                doing,
-                Doing::Collecting | Doing::Operating(Operation::ReadLogs)
-            )
-        {
-            return Err(misplaced(doing, name, "the cluster was torn down"));
-        }
-        let found = nodes.by_name.get(name).cloned();
-        found.ok_or_else(|| misplaced(doing, name, "it has no place in this cluster"))
-    }
-
-    /// Waits for earlier operations on the node.
-    async fn in_turn(
-        &self,
-        doing: Doing,
-        name: &NodeName,
-    ) -> Result<(Arc<Node>, Turn), ProviderError> {
-        let node = self.node(doing, name)?;
-        let turn = node.turn().await;
-        // The cluster may have been closed in the meantime.
-        self.node(doing, name)?;
-        Ok((node, turn))
-    }
-
-    async fn operate(&self, permit: &Permit) -> Result<(Arc<Node>, Turn), ProviderError> {
-        let doing = Doing::Operating(permit.operation());
-        self.in_turn(doing, permit.name()).await
-    }
-
     /// Starts a node with the command of its launch.
     async fn start_node(
         &self,
@@ -155,22 +106,9 @@ impl DockerControl {
 
     /// Ends all nodes. Returns the errors.
     async fn end_all(&self) -> Vec<String> {
-        let nodes: Vec<Arc<Node>> = {
-            let mut nodes = self.nodes();
-            nodes.is_closed = true;
-            nodes.by_name.values().cloned().collect()
-        };
-        let end = async |node: &Arc<Node>| {
-            // First without a turn, to end an operation that waits for the node.
-            let _ = node.container.end().await;
-            let _turn = node.turn().await;
-            node.container.end().await.err()
-        };
-        let left = join_all(nodes.iter().map(end)).await;
-        left.into_iter()
-            .flatten()
-            .map(|error| error.to_string())
-            .collect()
+        self.nodes
+            .end_all(|node| Box::pin(node.container.run.end(&*node.container)))
+            .await
     }
 
     async fn remove(&self) -> Vec<String> {
@@ -204,44 +142,36 @@ async fn complete<T: Send + 'static>(
     done.unwrap_or_else(|error| resume_unwind(error.into_panic()))
 }
 
-fn misplaced(doing: Doing, node: &NodeName, detail: &str) -> ProviderError {
-    ProviderError::Misplaced {
-        doing,
-        node: node.clone(),
-        detail: detail.to_owned(),
-    }
-}
-
 #[async_trait]
 impl NodeOperations for DockerControl {
     async fn start(&self, permit: &Permit) -> Result<Instance, ProviderError> {
         let doing = Doing::Operating(permit.operation());
-        let (node, turn) = self.operate(permit).await?;
+        let (node, turn) = self.nodes.operate(permit).await?;
         self.start_node(node, turn, doing).await
     }
 
     async fn stop(&self, permit: &Permit, grace: Duration) -> Result<StopReport, ProviderError> {
-        let (node, _turn) = self.operate(permit).await?;
-        node.container.stop(grace).await
+        let (node, _turn) = self.nodes.operate(permit).await?;
+        node.container.run.stop(&*node.container, grace).await
     }
 
     async fn kill(&self, permit: &Permit) -> Result<(), ProviderError> {
-        let (node, _turn) = self.operate(permit).await?;
-        node.container.kill().await
+        let (node, _turn) = self.nodes.operate(permit).await?;
+        node.container.run.kill(&*node.container).await
     }
 
     async fn pause(&self, permit: &Permit) -> Result<(), ProviderError> {
-        let (node, _turn) = self.operate(permit).await?;
+        let (node, _turn) = self.nodes.operate(permit).await?;
         node.container.pause().await
     }
 
     async fn resume(&self, permit: &Permit) -> Result<(), ProviderError> {
-        let (node, _turn) = self.operate(permit).await?;
+        let (node, _turn) = self.nodes.operate(permit).await?;
         node.container.resume().await
     }
 
     async fn save_data(&self, permit: &Permit, label: &str) -> Result<(), ProviderError> {
-        let (node, turn) = self.operate(permit).await?;
+        let (node, turn) = self.nodes.operate(permit).await?;
         let label = label.to_owned();
         complete(turn, async move { node.save_data(&label).await }).await
     }
@@ -252,7 +182,7 @@ impl NodeOperations for DockerControl {
         label: &str,
         source: &NodeName,
     ) -> Result<(), ProviderError> {
-        let (node, turn) = self.operate(permit).await?;
+        let (node, turn) = self.nodes.operate(permit).await?;
         let (label, source) = (label.to_owned(), source.clone());
         complete(
             turn,
@@ -262,33 +192,19 @@ impl NodeOperations for DockerControl {
     }
 
     async fn log_tail(&self, name: &NodeName, lines: usize) -> Result<LogTail, ProviderError> {
-        let node = self.node(Doing::Operating(Operation::ReadLogs), name)?;
-        node.container.log_tail(lines).await
+        let node = self
+            .nodes
+            .find(Doing::Operating(Operation::ReadLogs), name)?;
+        node.container.run.log_tail(lines).await
     }
 }
 
 #[async_trait]
 impl NodeControl for DockerControl {
     async fn place(&self, name: &NodeName, ports: &[PortSpec]) -> Result<Placement, ProviderError> {
-        let doing = Doing::Placing;
         let node = Node::new(self.cluster.clone(), name, ports);
         let placement = node.placement();
-        let mut nodes = self.nodes();
-        if nodes.is_closed {
-            return Err(misplaced(doing, name, "the cluster was torn down"));
-        }
-        if nodes.by_name.contains_key(name) {
-            return Err(misplaced(doing, name, "it has a place already"));
-        }
-        let host = host_name(name);
-        if let Some(other) = nodes.by_name.iter().find(|(_, node)| node.host() == host) {
-            let detail = format!(
-                "{} has the same host name, {host}; choose another name",
-                other.0
-            );
-            return Err(misplaced(doing, name, &detail));
-        }
-        nodes.by_name.insert(name.clone(), Arc::new(node));
+        self.nodes.insert(name, node)?;
         Ok(placement)
     }
 
@@ -298,8 +214,8 @@ impl NodeControl for DockerControl {
         name: &NodeName,
         _: &[PortSpec],
     ) -> Result<Placement, ProviderError> {
-        let (node, _turn) = self.in_turn(Doing::Placing, name).await?;
-        node.container.begin_anew().await?;
+        let (node, _turn) = self.nodes.in_turn(Doing::Placing, name).await?;
+        node.container.run.begin_anew().await?;
         Ok(node.placement())
     }
 
@@ -308,8 +224,8 @@ impl NodeControl for DockerControl {
         name: &NodeName,
         artifacts: &[ArtifactFile],
     ) -> Result<(), ProviderError> {
-        let (node, _turn) = self.in_turn(Doing::Configuring, name).await?;
-        node.configure(artifacts)
+        let (node, _turn) = self.nodes.in_turn(Doing::Configuring, name).await?;
+        node.files.replace(artifacts)
     }
 
     async fn launch(
@@ -317,18 +233,22 @@ impl NodeControl for DockerControl {
         name: &NodeName,
         command: &NodeCommand,
     ) -> Result<Instance, ProviderError> {
-        let (node, turn) = self.in_turn(Doing::Launching, name).await?;
+        let (node, turn) = self.nodes.in_turn(Doing::Launching, name).await?;
         node.accept(command)?;
         self.start_node(node, turn, Doing::Launching).await
     }
 
     async fn exited(&self, name: &NodeName) -> ExitReport {
-        let node = self.nodes().by_name.get(name).cloned();
-        match node {
-            Some(node) => node.container.exited().await,
+        match self.nodes.find(Doing::Launching, name) {
+            Ok(node) => node.container.run.exited().await,
             // An unknown node never ends.
-            None => std::future::pending().await,
+            Err(_) => std::future::pending().await,
         }
+    }
+
+    fn log_error(&self, name: &NodeName) -> Option<String> {
+        let node = self.nodes.find(Doing::Collecting, name).ok()?;
+        node.container.run.log_error()
     }
 
     async fn halt(&self) -> Result<(), ProviderError> {
@@ -342,18 +262,13 @@ impl NodeControl for DockerControl {
     /// Also writes a Compose file next to the folders of the nodes.
     async fn collect(&self, node: &OwnedNode, target: &Path) -> Result<(), ProviderError> {
         let name = node.name();
-        let artifacts = self.node(Doing::Collecting, name)?.artifacts();
-        let containers: Vec<Created> = {
-            let nodes = self.nodes();
-            let created = nodes.by_name.values().filter_map(|node| node.created());
-            created.collect()
-        };
-        let folder = target.join("config");
-        let target = target.to_owned();
-        let writing = tokio::task::spawn_blocking(move || {
-            write_public(&target.join("config"), &artifacts)?;
-            by_hand::write(target.parent().unwrap_or(&target), &containers)
-        });
+        let node = self.nodes.find(Doing::Collecting, name)?;
+        node.files.collect(target).await?;
+        let nodes = self.nodes.all();
+        let containers: Vec<Created> = nodes.iter().filter_map(|node| node.created()).collect();
+        let folder = target.parent().unwrap_or(target).to_owned();
+        let target = folder.clone();
+        let writing = tokio::task::spawn_blocking(move || by_hand::write(&target, &containers));
         let written = writing.await.map_err(std::io::Error::other);
         written
             .and_then(|result| result)

@@ -32,8 +32,9 @@ impl DockerDeployer {
     /// A deployer that connects on first use.
     pub fn new(config: DockerConfig) -> Self {
         Self {
+            images: Arc::new(Images::new(config.build_images, None)),
             config,
-            ..Self::default()
+            docker: OnceCell::new(),
         }
     }
 
@@ -53,6 +54,10 @@ impl Deployer for DockerDeployer {
             .into_iter()
             .filter(|capability| *capability != Capability::NetworkFault)
             .collect()
+    }
+
+    fn needs_program(&self, has_image: bool) -> bool {
+        self.images.builds(has_image)
     }
 
     async fn check(&self) -> Result<(), ProviderError> {

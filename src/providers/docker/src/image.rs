@@ -18,8 +18,10 @@ use bollard::{
     query_parameters::{CreateImageOptions, ListImagesOptions, RemoveImageOptions},
 };
 use futures::TryStreamExt as _;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OnceCell};
+use trellis_bootstrap::NodeCommand;
 
 use crate::{
     engine::{connect, explain, is_conflict, is_missing},
@@ -34,26 +36,31 @@ const LABEL: &str = "trellis.program";
 
 /// The folders of the program and its libraries.
 const PROGRAM: &str = "trellis/bin";
-pub(crate) const LIBRARIES: &str = "trellis/lib";
+const LIBRARIES: &str = "trellis/lib";
 
-/// A shell and a program that copies files: for users, and for backends that can only run commands in a container.
-const TOOLS: [&str; 2] = ["sh", "cp"];
+/// A shell and programs that copy files: for users, and for backends that can only run commands in a container.
+const TOOLS: [&str; 3] = ["sh", "cp", "tar"];
 
 /// The root certificates, for programs that use TLS.
 const CERTIFICATES: &str = "etc/ssl/certs/ca-certificates.crt";
 
-/// An image that was built from a program.
-#[derive(Debug, Clone)]
-pub struct ProgramImage {
-    /// Its name on the engine.
-    pub name: String,
-    /// The path of the program in the image.
-    pub program: String,
+/// The image and the program of a container.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ContainerProgram {
+    /// The name of the image.
+    pub image: String,
+    /// Replaces the entry point of the image.
+    pub entrypoint: Option<String>,
+    /// Whether the image was built from a program of this machine.
+    pub is_built: bool,
 }
 
-impl ProgramImage {
-    /// The variables that the program needs.
+impl ContainerProgram {
+    /// The variables that the image needs.
     pub fn env(&self) -> BTreeMap<String, String> {
+        if !self.is_built {
+            return BTreeMap::new();
+        }
         let env = [
             ("HOME", HOME.to_owned()),
             ("LANG", "C.UTF-8".to_owned()),
@@ -64,52 +71,111 @@ impl ProgramImage {
     }
 }
 
-/// The built images by program.
+/// Chooses the images of nodes, and builds them on the engine in `DOCKER_HOST` or on the local one.
 #[derive(Debug, Default)]
 pub struct Images {
-    by_program: Mutex<HashMap<PathBuf, ProgramImage>>,
+    always_build: bool,
+    registry: Option<String>,
+    /// Images that another process has built.
+    prebuilt: BTreeMap<PathBuf, ContainerProgram>,
+    built: Mutex<HashMap<PathBuf, ContainerProgram>>,
+    docker: OnceCell<Docker>,
 }
 
 impl Images {
-    /// Returns the image of `program` on the engine in `DOCKER_HOST`, or on the local one, and builds it if necessary. For backends that use the images of that engine.
+    /// With `always_build`, a program is preferred to the image of its application. Built images are pushed to `registry`.
+    pub fn new(always_build: bool, registry: Option<String>) -> Self {
+        Self {
+            always_build,
+            registry,
+            ..Self::default()
+        }
+    }
+
+    /// Uses these images for their programs, without an engine.
+    #[must_use]
+    pub fn with_prebuilt(self, prebuilt: BTreeMap<PathBuf, ContainerProgram>) -> Self {
+        Self { prebuilt, ..self }
+    }
+
+    /// Whether the image of an application with a program is built from it.
+    pub fn builds(&self, has_image: bool) -> bool {
+        self.always_build || !has_image
+    }
+
+    /// The image that runs `command`.
     ///
     /// # Errors
     /// The reason, with advice.
-    pub async fn build(&self, program: &Path) -> Result<ProgramImage, String> {
-        let docker = connect().await.map_err(|error| error.to_string())?;
-        self.of_program(&docker, program).await
+    pub async fn of_command(&self, command: &NodeCommand) -> Result<ContainerProgram, String> {
+        match (command.program.as_deref(), &command.image) {
+            (Some(program), image) if self.builds(image.is_some()) => self.build(program).await,
+            (program, Some(image)) => {
+                let name = program.filter(|program| program.components().count() == 1);
+                Ok(ContainerProgram {
+                    image: image.clone(),
+                    entrypoint: name.map(|name| name.display().to_string()),
+                    is_built: false,
+                })
+            }
+            (_, None) => Err("its application specifies neither an image nor a program".to_owned()),
+        }
     }
 
     /// Returns the image of `program`, and builds it if necessary.
     ///
     /// # Errors
     /// The reason, with advice.
-    pub(crate) async fn of_program(
-        &self,
-        docker: &Docker,
-        program: &Path,
-    ) -> Result<ProgramImage, String> {
+    pub async fn build(&self, program: &Path) -> Result<ContainerProgram, String> {
+        if let Some(prebuilt) = self.prebuilt.get(program) {
+            return Ok(prebuilt.clone());
+        }
+        let docker = self.docker.get_or_try_init(connect).await;
+        let docker = docker.map_err(|error| error.to_string())?;
         // Locked during the build, so that concurrent nodes build one image.
-        let mut images = self.by_program.lock().await;
+        let mut built = self.built.lock().await;
         // The image may have been removed by `trellis clean --images`.
-        if let Some(image) = images.get(program)
-            && has(docker, &image.name).await?
+        if let Some(known) = built.get(program)
+            && has(docker, &known.image).await?
         {
-            return Ok(image.clone());
+            return Ok(known.clone());
         }
         let path = program.to_owned();
         let reading = tokio::task::spawn_blocking(move || Contents::of(&path));
         let contents = reading.await.map_err(|error| error.to_string())??;
-        let image = contents.image();
-        if !has(docker, &image.name).await? {
-            let made = contents.import(docker, &image).await;
+        let registry = self.registry.iter().map(|it| it.trim_end_matches('/'));
+        let repository = registry.chain([REPOSITORY]).collect::<Vec<_>>().join("/");
+        let new = ContainerProgram {
+            image: format!("{repository}:{}", contents.tag()),
+            entrypoint: Some(contents.program.clone()),
+            is_built: true,
+        };
+        if !has(docker, &new.image).await? {
+            let made = contents.import(docker, &new.image).await;
             made.map_err(|error| {
                 format!("cannot build an image from {}: {error}", program.display())
             })?;
         }
-        images.insert(program.to_owned(), image.clone());
-        Ok(image)
+        if self.registry.is_some() {
+            push(&new.image).await?;
+        }
+        built.insert(program.to_owned(), new.clone());
+        Ok(new)
     }
+}
+
+/// Uses the `docker` command, which knows the credentials of the user.
+async fn push(image: &str) -> Result<(), String> {
+    let mut push = tokio::process::Command::new("docker");
+    let pushed = push.args(["push", image]).kill_on_drop(true).output().await;
+    let error = match pushed {
+        Ok(output) if output.status.success() => return Ok(()),
+        Ok(output) => String::from_utf8_lossy(&output.stderr).trim().to_owned(),
+        Err(error) => format!("cannot run docker: {error}"),
+    };
+    Err(format!(
+        "cannot push the image {image} ({error}); check --registry and `docker login`"
+    ))
 }
 
 async fn has(docker: &Docker, image: &str) -> Result<bool, String> {
@@ -144,7 +210,7 @@ pub(crate) async fn pull(docker: &Docker, image: &str) -> Result<(), String> {
     let pulled = pulled.try_for_each(|_| async { Ok(()) }).await;
     pulled.map_err(|error| {
         let error = explain(&error);
-        format!("cannot pull the image {image} ({error}); try `docker pull {image}`")
+        format!("cannot pull the image {image} ({error}); try `docker pull {image}`, or run the program of this machine with --build-images")
     })
 }
 
@@ -158,7 +224,7 @@ pub(crate) async fn remove_all(docker: &Docker) -> Result<Vec<String>, Error> {
     for image in docker.list_images(Some(options)).await? {
         let mut names = image.repo_tags.into_iter();
         // If two processes build the same image concurrently, one of the images loses its name.
-        let name = names.find(|name| name.starts_with(REPOSITORY));
+        let name = names.find(|name| name.contains(REPOSITORY));
         let name = name.unwrap_or(image.id);
         match docker
             .remove_image(&name, None::<RemoveImageOptions>, None)
@@ -207,7 +273,7 @@ impl Contents {
         })
     }
 
-    fn image(&self) -> ProgramImage {
+    fn tag(&self) -> String {
         const TAG_BYTES: usize = 16;
         let mut hash = Sha256::new();
         for (path, content) in &self.files {
@@ -221,22 +287,20 @@ impl Contents {
         for byte in &hash[..TAG_BYTES] {
             let _ = write!(tag, "{byte:02x}");
         }
-        ProgramImage {
-            name: format!("{REPOSITORY}:{tag}"),
-            program: self.program.clone(),
-        }
+        tag
     }
 
-    async fn import(self, docker: &Docker, image: &ProgramImage) -> Result<(), String> {
+    async fn import(self, docker: &Docker, image: &str) -> Result<(), String> {
+        let label = format!("LABEL {LABEL}={}", self.program);
         let packing = tokio::task::spawn_blocking(move || self.archive());
         let archive = packing.await.map_err(|error| error.to_string())?;
         let archive = archive.map_err(|error| error.to_string())?;
-        let (repository, tag) = image.name.split_once(':').unwrap_or_default();
+        let (repository, tag) = image.rsplit_once(':').unwrap_or_default();
         let options = CreateImageOptions {
             from_src: Some("-".to_owned()),
             repo: Some(repository.to_owned()),
             tag: Some(tag.to_owned()),
-            changes: vec![format!("LABEL {LABEL}={}", image.program)],
+            changes: vec![label],
             ..CreateImageOptions::default()
         };
         let imported = docker.create_image(Some(options), Some(body_full(archive.into())), None);

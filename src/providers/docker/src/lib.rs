@@ -22,4 +22,4 @@ mod remains;
 pub use compose::{ComposeFiles, ComposeProvider, ComposeServices};
 pub use config::DockerConfig;
 pub use deployer::DockerDeployer;
-pub use image::{Images, ProgramImage};
+pub use image::{ContainerProgram, Images};

@@ -4,8 +4,8 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
-    net::{Ipv4Addr, SocketAddr},
-    path::{Path, PathBuf},
+    net::Ipv4Addr,
+    path::PathBuf,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
@@ -13,15 +13,13 @@ use bollard::{
     Docker,
     models::{
         ContainerCreateBody, EndpointSettings, HostConfig, Mount, MountType, MountVolumeOptions,
-        NetworkingConfig, PortBinding,
+        NetworkConnectRequest, NetworkingConfig, PortBinding,
     },
     query_parameters::{CreateContainerOptions, RemoveContainerOptions, RemoveVolumeOptions},
 };
-use tokio::sync::OwnedMutexGuard;
-use tracing::warn;
 use trellis_bootstrap::{
-    Address, ArtifactFile, Doing, Instance, NodeCommand, NodePort, Placement, PortSpec,
-    ProviderError, log_file,
+    Doing, Instance, NodeCommand, NodePort, Placement, PortSpec, ProviderError, SavedCopies,
+    StoredFiles, container_ports, host_name, log_file,
 };
 use trellis_domain::{EndpointName, NodeName, Operation, RunId};
 
@@ -29,14 +27,11 @@ use crate::{
     DockerConfig,
     by_hand::Created,
     container::{Container, PublishedPort},
-    copies::{Copies, copy_data},
-    engine::{Of as _, SERVICE, is_missing, labels},
+    copies::copy_data,
+    engine::{Of as _, SERVICE, is_missing, labels, project},
     files::{CONFIG, DATA, HOME, Owner, upload},
-    image::{Images, LIBRARIES, pull},
+    image::{ContainerProgram, Images, pull},
 };
-
-/// The first port for ports without a fixed number.
-const PORTS_FROM: u16 = 8000;
 
 /// The shared state of all nodes of a cluster.
 pub(crate) struct Cluster {
@@ -47,11 +42,11 @@ pub(crate) struct Cluster {
     /// The name of the Compose project, the prefix of all resource names.
     pub(crate) project: String,
     pub(crate) logs: PathBuf,
-    pub(crate) copies: Copies,
+    /// The containers with saved data.
+    pub(crate) copies: SavedCopies<String>,
+    /// The other clusters whose networks the containers join.
+    pub(crate) reaches: Vec<String>,
 }
-
-/// The lock that serializes operations on a node.
-pub(crate) type Turn = OwnedMutexGuard<()>;
 
 /// A placed node.
 pub(crate) struct Node {
@@ -62,74 +57,29 @@ pub(crate) struct Node {
     pub(crate) container: Arc<Container>,
     ports: BTreeMap<EndpointName, NodePort>,
     published: Vec<PublishedPort>,
-    turn: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) files: StoredFiles,
     state: Mutex<State>,
 }
 
 #[derive(Default)]
 struct State {
-    artifacts: Vec<ArtifactFile>,
     command: Option<NodeCommand>,
     created: Option<Created>,
 }
 
-/// The image and program of a container.
-pub(crate) struct Program {
-    image: String,
-    entrypoint: Option<Vec<String>>,
-    /// Whether the image was built from the program.
-    is_ours: bool,
-}
-
-impl Program {
-    /// A plain program name replaces the entry point of the image.
-    fn of_image(image: &str, program: Option<&Path>) -> Self {
-        let bare = program.filter(|program| program.components().count() == 1);
-        Self {
-            image: image.to_owned(),
-            entrypoint: bare.map(|program| vec![program.display().to_string()]),
-            is_ours: false,
-        }
-    }
-}
-
-/// The host name of `node`: `node-1` for `NODE_1`, which is not a valid host name.
-pub(crate) fn host_name(node: &NodeName) -> String {
-    let name = node.as_str().to_ascii_lowercase();
-    name.replace(['_', '.'], "-")
-        .trim_end_matches('-')
-        .to_owned()
-}
-
 impl Cluster {
     pub(crate) fn network(&self) -> String {
-        format!("{}_default", self.project)
+        network_of(&self.project)
     }
 }
 
 impl Node {
-    pub(crate) fn new(cluster: Arc<Cluster>, name: &NodeName, ports: &[PortSpec]) -> Self {
+    pub(crate) fn new(cluster: Arc<Cluster>, name: &NodeName, specs: &[PortSpec]) -> Self {
         let host = host_name(name);
-        let numbers = PORTS_FROM..;
-        let numbered: Vec<(&PortSpec, u16)> = ports
-            .iter()
-            .zip(numbers)
-            .map(|(spec, number)| (spec, spec.container_port.unwrap_or(number)))
-            .collect();
-        let published: Vec<PublishedPort> = numbered
-            .iter()
-            .map(|(spec, number)| PublishedPort::new(spec, *number))
-            .collect();
-        let port = |(spec, port): (&PortSpec, u16)| {
-            let address = Address {
-                host: host.clone(),
-                port,
-                scheme: spec.scheme.into(),
-            };
-            let listen = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port);
-            (spec.endpoint.clone(), NodePort { listen, address })
-        };
-        let ports = numbered.into_iter().map(port).collect();
+        let ports = container_ports(&host, specs);
+        let publish =
+            |spec: &PortSpec| PublishedPort::new(spec, ports[&spec.endpoint].listen.port());
+        let published: Vec<PublishedPort> = specs.iter().map(publish).collect();
         let container = Container::new(
             cluster.docker.clone(),
             name.clone(),
@@ -144,18 +94,9 @@ impl Node {
             container,
             ports,
             published,
-            turn: Arc::default(),
+            files: StoredFiles::new(name.clone()),
             state: Mutex::default(),
         }
-    }
-
-    /// Waits for earlier operations.
-    pub(crate) async fn turn(&self) -> Turn {
-        self.turn.clone().lock_owned().await
-    }
-
-    pub(crate) fn host(&self) -> &str {
-        &self.host
     }
 
     pub(crate) fn placement(&self) -> Placement {
@@ -170,22 +111,6 @@ impl Node {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Stores the artifacts for the next start.
-    pub(crate) fn configure(&self, artifacts: &[ArtifactFile]) -> Result<(), ProviderError> {
-        if let Some(outside) = artifacts.iter().find(|file| file.relative_path().is_none()) {
-            return Err(ProviderError::PathEscape {
-                node: self.name.clone(),
-                path: outside.path.clone(),
-            });
-        }
-        self.state().artifacts = artifacts.to_vec();
-        Ok(())
-    }
-
-    pub(crate) fn artifacts(&self) -> Vec<ArtifactFile> {
-        self.state().artifacts.clone()
-    }
-
     /// Its last container.
     pub(crate) fn created(&self) -> Option<Created> {
         self.state().created.clone()
@@ -193,43 +118,39 @@ impl Node {
 
     /// Sets the command for all starts.
     pub(crate) fn accept(&self, command: &NodeCommand) -> Result<(), ProviderError> {
-        self.container.must_be_down(Doing::Launching)?;
+        self.container.run.must_be_down(Doing::Launching)?;
         self.state().command = Some(command.clone());
         Ok(())
     }
 
     fn command(&self, doing: Doing) -> Result<NodeCommand, ProviderError> {
         let command = self.state().command.clone();
-        command.ok_or_else(|| self.misplaced(doing, "it was never launched".to_owned()))
+        command.ok_or_else(|| {
+            self.container
+                .run
+                .misplaced(doing, "it was never launched".to_owned())
+        })
     }
 
     /// Makes the image for the next start available.
-    pub(crate) async fn program(&self, doing: Doing) -> Result<Program, ProviderError> {
-        self.container.must_be_down(doing)?;
+    pub(crate) async fn program(&self, doing: Doing) -> Result<ContainerProgram, ProviderError> {
+        self.container.run.must_be_down(doing)?;
         let found = self.find_program(&self.command(doing)?).await;
-        found.map_err(|detail| self.misplaced(doing, detail))
+        found.map_err(|detail| self.container.run.misplaced(doing, detail))
     }
 
     /// Starts the node in a new container.
     pub(crate) async fn start(
         &self,
         doing: Doing,
-        program: Program,
+        program: ContainerProgram,
     ) -> Result<Instance, ProviderError> {
         self.create(doing, program).await?;
         self.container.start(doing).await
     }
 
-    fn misplaced(&self, doing: Doing, detail: String) -> ProviderError {
-        ProviderError::Misplaced {
-            doing,
-            node: self.name.clone(),
-            detail,
-        }
-    }
-
     /// Replaces the container by a new one.
-    async fn create(&self, doing: Doing, program: Program) -> Result<(), ProviderError> {
+    async fn create(&self, doing: Doing, program: ContainerProgram) -> Result<(), ProviderError> {
         let command = self.command(doing)?;
         self.remove_container(doing, self.container.name()).await?;
         let variables = command.env.keys().cloned().collect();
@@ -243,54 +164,38 @@ impl Node {
         self.create_container(doing, self.container.name(), body)
             .await?;
         let (docker, container) = (&self.cluster.docker, self.container.name());
+        for other in &self.cluster.reaches {
+            let request = NetworkConnectRequest {
+                container: container.to_owned(),
+                endpoint_config: None,
+            };
+            let joined = docker
+                .connect_network(&network_of(&project(other)), request)
+                .await;
+            joined.of(
+                doing,
+                &self.name,
+                "cannot join the network of another cluster",
+            )?;
+        }
         let uploaded = async {
             let owner = Owner::of(docker, container).await?;
-            upload(docker, container, &self.artifacts(), owner).await
+            upload(docker, container, &self.files.all(), owner).await
         };
         let detail = "cannot upload its files";
         uploaded.await.of(doing, &self.name, detail)
     }
 
-    /// Pulls the image of the application. Without an image that can be pulled, one is built from its program.
-    async fn find_program(&self, command: &NodeCommand) -> Result<Program, String> {
-        let docker = &self.cluster.docker;
-        let mut unavailable = None;
-        if let Some(image) = &command.image {
-            match pull(docker, image).await {
-                Ok(()) => return Ok(Program::of_image(image, command.program.as_deref())),
-                Err(error) => unavailable = Some(error),
-            }
+    async fn find_program(&self, command: &NodeCommand) -> Result<ContainerProgram, String> {
+        let program = self.cluster.images.of_command(command).await?;
+        if !program.is_built {
+            pull(&self.cluster.docker, &program.image).await?;
         }
-        let Some(program) = &command.program else {
-            let neither = "its application specifies neither an image nor a program";
-            return Err(unavailable.unwrap_or_else(|| neither.to_owned()));
-        };
-        if let Some(error) = &unavailable {
-            warn!(node = %self.name, %error, program = %program.display(), "running the program of this machine instead of the image");
-        }
-        let built = self.cluster.images.of_program(docker, program).await;
-        let built = built.map_err(|error| match unavailable {
-            Some(unavailable) => format!("{unavailable}; {error}"),
-            None => error,
-        })?;
-        Ok(Program {
-            image: built.name,
-            entrypoint: Some(vec![built.program]),
-            is_ours: true,
-        })
+        Ok(program)
     }
 
-    fn body(&self, command: NodeCommand, program: Program) -> ContainerCreateBody {
-        let mut env = BTreeMap::new();
-        if program.is_ours {
-            let usual = [
-                ("HOME", HOME.to_owned()),
-                ("LANG", "C.UTF-8".to_owned()),
-                ("LD_LIBRARY_PATH", format!("/{LIBRARIES}")),
-                ("RUST_BACKTRACE", "1".to_owned()),
-            ];
-            env.extend(usual.map(|(name, value)| (name.to_owned(), value)));
-        }
+    fn body(&self, command: NodeCommand, program: ContainerProgram) -> ContainerCreateBody {
+        let mut env = program.env();
         env.extend(command.env);
         let peers = EndpointSettings {
             aliases: Some(vec![self.host.clone()]),
@@ -299,14 +204,14 @@ impl Node {
         ContainerCreateBody {
             hostname: Some(self.host.clone()),
             image: Some(program.image),
-            entrypoint: program.entrypoint,
+            entrypoint: program.entrypoint.map(|program| vec![program]),
             cmd: Some(command.args),
             env: Some(
                 env.iter()
                     .map(|(name, value)| format!("{name}={value}"))
                     .collect(),
             ),
-            working_dir: program.is_ours.then(|| HOME.to_owned()),
+            working_dir: program.is_built.then(|| HOME.to_owned()),
             labels: Some(self.labels()),
             exposed_ports: Some(
                 self.published
@@ -314,7 +219,7 @@ impl Node {
                     .map(|port| port.inside.clone())
                     .collect(),
             ),
-            host_config: Some(self.host_config(program.is_ours)),
+            host_config: Some(self.host_config(program.is_built)),
             networking_config: Some(NetworkingConfig {
                 endpoints_config: Some([(self.cluster.network(), peers)].into()),
             }),
@@ -417,7 +322,7 @@ impl Node {
     /// Copies the data to a container that is never started.
     pub(crate) async fn save_data(&self, label: &str) -> Result<(), ProviderError> {
         let doing = Doing::Operating(Operation::SaveData);
-        self.container.must_be_down(doing)?;
+        self.container.run.must_be_down(doing)?;
         let (docker, container) = (&self.cluster.docker, self.container.name());
         let copy = format!("{container}-copy-{:08x}", fastrand::u32(..));
         self.create_idle(doing, &copy, container, None).await?;
@@ -436,7 +341,7 @@ impl Node {
         source: &NodeName,
     ) -> Result<(), ProviderError> {
         let doing = Doing::Operating(Operation::RestoreData);
-        self.container.must_be_down(doing)?;
+        self.container.run.must_be_down(doing)?;
         let copy = self.cluster.copies.find(label, source)?;
         let (docker, container) = (&self.cluster.docker, self.container.name());
         self.remove_container(doing, container).await?;
@@ -477,16 +382,6 @@ impl Node {
     }
 }
 
-/// Writes all artifacts without secrets to `target`.
-pub(crate) fn write_public(target: &Path, artifacts: &[ArtifactFile]) -> std::io::Result<()> {
-    const READ_BY_OTHERS: u32 = 0o044;
-    for artifact in artifacts {
-        if artifact.mode.bits() & READ_BY_OTHERS == 0 {
-            continue;
-        }
-        let path = target.join(artifact.relative_path().unwrap_or_default());
-        std::fs::create_dir_all(path.parent().unwrap_or(target))?;
-        std::fs::write(path, &artifact.content)?;
-    }
-    Ok(())
+fn network_of(project: &str) -> String {
+    format!("{project}_default")
 }

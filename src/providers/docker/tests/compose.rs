@@ -216,6 +216,7 @@ async fn copy(original: &Original, home: &Path) -> (Arc<dyn NodeControl>, Arc<Ru
     let ledger = Arc::new(RunLedger::open(&home.join("state"), run).unwrap());
     let request = ClusterRequest {
         network: format!("{}-1", ledger.run()),
+        reaches: Vec::new(),
         folder: home.join("cluster"),
         logs: home.join("logs"),
         ledger: ledger.clone(),

@@ -173,6 +173,7 @@ fn request(home: &Path, kind: Kind, nodes: usize) -> BootstrapRequest {
         attach: Vec::new(),
         cluster: ClusterRequest {
             network: format!("bench-{}", std::process::id()),
+            reaches: Vec::new(),
             folder: home.join("cluster"),
             logs: home.join("logs"),
             ledger: Arc::new(RunLedger::open(home, "bench".parse().unwrap()).unwrap()),

@@ -61,7 +61,10 @@ async fn a_node_runs_in_its_own_folder_with_a_clean_environment() {
         "LANG=C.UTF-8".to_owned(),
         format!("PATH={path}"),
         format!("PWD={home}"),
-        "RUST_BACKTRACE=1".to_owned(),
+        format!(
+            "RUST_BACKTRACE={}",
+            std::env::var("RUST_BACKTRACE").as_deref().unwrap_or("1")
+        ),
         format!("TRELLIS_CLUSTER={}-net", bed.ledger.run()),
         "TRELLIS_NODE=NODE_1".to_owned(),
         format!("TRELLIS_RUN={}", bed.ledger.run()),

@@ -40,6 +40,7 @@ async fn a_folder_with_files_is_rejected_and_kept() {
     let ledger = Arc::new(ledger);
     let request = ClusterRequest {
         network: "net".to_owned(),
+        reaches: Vec::new(),
         folder: folder.clone(),
         logs: home.path().join("logs"),
         ledger: ledger.clone(),

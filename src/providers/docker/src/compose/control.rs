@@ -156,7 +156,7 @@ impl ComposeControl {
             instances.insert(name.clone(), with_container(&service.container, instance));
             let health = state.health.and_then(|health| health.status);
             if state.status == Some(Status::EXITED) && state.exit_code != Some(0) {
-                let report = service.container.exited().await;
+                let report = service.container.run.exited().await;
                 failure.get_or_insert(failed(report.to_string()));
             } else if health == Some(HealthStatusEnum::UNHEALTHY)
                 && let Probe::NotYet(seen) = judge(&found)
@@ -208,9 +208,9 @@ impl ComposeControl {
         self.is_closed.store(true, Ordering::Release);
         let end = async |service: &Service| {
             // Before its turn, so that an operation that waits for the node ends at once.
-            let _ = service.container.end().await;
+            let _ = service.container.run.end(&*service.container).await;
             let _turn = service.turn.lock().await;
-            service.container.end().await.err()
+            service.container.run.end(&*service.container).await.err()
         };
         let left = join_all(self.services.values().map(end)).await;
         left.into_iter()
@@ -246,12 +246,12 @@ impl NodeOperations for ComposeControl {
 
     async fn stop(&self, permit: &Permit, grace: Duration) -> Result<StopReport, ProviderError> {
         let (container, _turn) = self.operate(permit).await?;
-        container.stop(grace).await
+        container.run.stop(&**container, grace).await
     }
 
     async fn kill(&self, permit: &Permit) -> Result<(), ProviderError> {
         let (container, _turn) = self.operate(permit).await?;
-        container.kill().await
+        container.run.kill(&**container).await
     }
 
     async fn pause(&self, permit: &Permit) -> Result<(), ProviderError> {
@@ -279,7 +279,7 @@ impl NodeOperations for ComposeControl {
 
     async fn log_tail(&self, name: &NodeName, lines: usize) -> Result<LogTail, ProviderError> {
         let service = self.service(Doing::Operating(Operation::ReadLogs), name)?;
-        service.container.log_tail(lines).await
+        service.container.run.log_tail(lines).await
     }
 }
 
@@ -337,9 +337,13 @@ impl NodeControl for ComposeControl {
 
     async fn exited(&self, name: &NodeName) -> ExitReport {
         match self.services.get(name) {
-            Some(service) => service.container.exited().await,
+            Some(service) => service.container.run.exited().await,
             None => std::future::pending().await,
         }
+    }
+
+    fn log_error(&self, name: &NodeName) -> Option<String> {
+        self.services.get(name)?.container.run.log_error()
     }
 
     async fn halt(&self) -> Result<(), ProviderError> {

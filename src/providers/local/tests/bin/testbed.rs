@@ -67,6 +67,7 @@ fn serve(address: &str) -> ExitCode {
 async fn run_five_nodes(run: &str, state: PathBuf, folder: PathBuf) -> ExitCode {
     let request = ClusterRequest {
         network: format!("{run}-net"),
+        reaches: Vec::new(),
         folder: folder.clone(),
         logs: folder.join("../logs"),
         ledger: Arc::new(RunLedger::open(&state, run.parse().unwrap()).unwrap()),

@@ -33,6 +33,7 @@ impl Bed {
             Arc::new(RunLedger::open(home.path(), unique("test").parse().unwrap()).unwrap());
         let request = ClusterRequest {
             network: format!("{}-net", ledger.run()),
+            reaches: Vec::new(),
             folder: folder.clone(),
             logs: home.path().join("logs"),
             ledger: ledger.clone(),
