@@ -9,13 +9,15 @@ use std::{
     time::Duration,
 };
 
+use bytesize::ByteSize;
 use clap::{Args, Command, FromArgMatches as _, ValueEnum};
 use serde::{Deserialize, Deserializer, de::Error as _};
+use url::Url;
 
 use crate::{Variables, deserialize_duration, process_variable};
 
 /// How features are run. Each setting is an option of the command line and a key of `[run]`; some are variables, too.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Args, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Args, Deserialize)]
 #[command(next_help_heading = "Settings, also for [run] in trellis.toml")]
 #[serde(deny_unknown_fields, default)]
 pub struct RunSettings {
@@ -48,12 +50,60 @@ pub struct RunSettings {
     #[arg(long, value_name = "FIRST-LAST", value_parser = port_range)]
     #[serde(deserialize_with = "deserialize_ports")]
     pub ports: Option<RangeInclusive<u16>>,
+    /// Builds images from the programs on this machine, even for applications that name an image
+    #[arg(long, env = "TRELLIS_BUILD_IMAGES", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub build_images: Option<bool>,
+    /// Memory limit of each container, such as 512MiB
+    #[arg(long, value_name = "SIZE")]
+    pub docker_memory: Option<ByteSize>,
+    /// CPU limit of each container, such as 0.5
+    #[arg(long, value_name = "CORES")]
+    pub docker_cpus: Option<f64>,
     /// Context of the kubeconfig whose cluster runs the nodes [default: the current one, if its cluster is on this machine]
     #[arg(long, value_name = "NAME")]
     pub kube_context: Option<String>,
     /// File with fields for the manifest of each pod, such as resources
     #[arg(long, value_name = "FILE")]
     pub kube_pod: Option<PathBuf>,
+    /// Size of the volume claim of each node, or none for an emptyDir [default: 1Gi]
+    #[arg(long, value_name = "SIZE")]
+    pub kube_storage: Option<String>,
+    /// Resource quota of each namespace, such as pods=50,limits.memory=8Gi
+    #[arg(long, value_name = "LIMITS")]
+    pub kube_quota: Option<String>,
+    /// Registry that built images are pushed to for Kubernetes
+    #[arg(long, value_name = "HOST/PATH")]
+    pub registry: Option<String>,
+    /// NATS server that gets the events of the run, such as nats://127.0.0.1:4222
+    #[arg(long, value_name = "URL")]
+    pub publish: Option<String>,
+    /// OTLP/HTTP receiver for the spans and metrics of the run
+    #[arg(
+        long,
+        env = "TRELLIS_OTLP_ENDPOINT",
+        hide_env_values = true,
+        value_name = "URL"
+    )]
+    pub otlp_endpoint: Option<Url>,
+    /// Prometheus server for PromQL expectations
+    #[arg(
+        long,
+        env = "TRELLIS_METRICS_QUERY_URL",
+        hide_env_values = true,
+        value_name = "URL"
+    )]
+    pub metrics_query_url: Option<Url>,
+    /// Folder that gets the Prometheus scrape targets of each cluster
+    #[arg(long, env = "TRELLIS_SCRAPE_TARGETS", value_name = "DIR")]
+    pub scrape_targets: Option<PathBuf>,
+    /// Grafana server or dashboard that reports link to
+    #[arg(
+        long,
+        env = "TRELLIS_GRAFANA_URL",
+        hide_env_values = true,
+        value_name = "URL"
+    )]
+    pub grafana_url: Option<Url>,
     /// Folder that gets a folder for each run
     #[arg(long, env = "TRELLIS_OUT", value_name = "DIR")]
     pub out: Option<PathBuf>,
@@ -110,12 +160,28 @@ impl RunSettings {
             ports: self.ports.or(file.ports),
             kube_context: self.kube_context.or(file.kube_context),
             kube_pod: self.kube_pod.or(file.kube_pod),
+            kube_storage: self.kube_storage.or(file.kube_storage),
+            kube_quota: self.kube_quota.or(file.kube_quota),
+            registry: self.registry.or(file.registry),
+            build_images: self.build_images.or(file.build_images),
+            docker_memory: self.docker_memory.or(file.docker_memory),
+            docker_cpus: self.docker_cpus.or(file.docker_cpus),
+            publish: self.publish.or(file.publish),
+            otlp_endpoint: self.otlp_endpoint.or(file.otlp_endpoint),
+            metrics_query_url: self.metrics_query_url.or(file.metrics_query_url),
+            scrape_targets: self.scrape_targets.or(file.scrape_targets),
+            grafana_url: self.grafana_url.or(file.grafana_url),
             out: self.out.or(file.out),
             state: self.state.or(file.state),
             keep: self.keep.or(file.keep),
             color: self.color.or_else(no_color).or(file.color),
             log: self.log.or(file.log),
         }
+    }
+
+    /// Whether the events of the run are sent to a server.
+    pub fn publishes(&self) -> bool {
+        self.publish.is_some() || self.otlp_endpoint.is_some()
     }
 
     /// Whether messages on stderr have colors.

@@ -21,7 +21,7 @@ const FILE_NAME: &str = "trellis.toml";
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Settings {
-    /// The settings of runs in the file.
+    /// The settings of runs.
     #[serde(default)]
     pub run: RunSettings,
     #[serde(default)]
@@ -77,6 +77,7 @@ impl Settings {
             &mut run.apps,
             &mut run.kube_pod,
             &mut run.out,
+            &mut run.scrape_targets,
             &mut run.state,
         ] {
             *path = path.take().map(|path| folder_of(&file).join(path));
@@ -93,6 +94,11 @@ impl Settings {
             file: PathBuf::new(),
             variables,
         }
+    }
+
+    /// The file that was read, if any.
+    pub fn file(&self) -> Option<&Path> {
+        Some(&*self.file).filter(|file| !file.as_os_str().is_empty())
     }
 
     /// The cluster `name`, in its provider's format.

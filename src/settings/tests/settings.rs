@@ -55,6 +55,8 @@ fn every_key_of_a_run_is_read_and_paths_are_relative_to_the_file() {
         keep = true
         color = "never"
         log = "debug"
+        docker_memory = "64MiB"
+        scrape_targets = "targets"
     "#;
     let (settings, folder) = load_in_folder(text);
     let expected = RunSettings {
@@ -74,6 +76,9 @@ fn every_key_of_a_run_is_read_and_paths_are_relative_to_the_file() {
         keep: Some(true),
         color: Some(ColorChoice::Never),
         log: Some("debug".to_owned()),
+        docker_memory: Some(bytesize::ByteSize::mib(64)),
+        scrape_targets: Some(folder.path().join("targets")),
+        ..RunSettings::default()
     };
     assert_eq!(settings.unwrap().run, expected);
 }

@@ -1,31 +1,35 @@
-//! The time until N containers are ready, compared with `docker compose up -d` with the same image, volumes and probe. The goal is a ratio of at most 1.15.
+//! The time until N nodes are ready, compared with `docker compose up -d` or `kubectl apply` with the same objects and probe. The goal is a ratio of at most 1.15.
 //!
-//! `cargo bench -p deployer-contract --bench boot`. The measurements alternate, so that other load affects both. The result is the median of the ratios.
+//! `cargo bench -p deployer-contract --bench boot -- [docker|kubernetes] [SIZES]`. The measurements alternate, so that other load affects both. The result is the median of the ratios.
 
 use std::{
+    collections::BTreeSet,
+    env,
+    io::{BufRead as _, BufReader},
     path::Path,
-    process::Command,
+    process::{Command, Stdio},
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use async_trait::async_trait;
-use deployer_contract::{ask, http, serve};
+use deployer_contract::{ask, http, serve, unique};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
-    Application, ArtifactFile, BootstrapRequest, ClusterRequest, DynError, NodeCommand, NodePlan,
-    PeerPlan, Placement, PortSpec, Probe, RunLedger, SelfDescription, Silent, bootstrap,
+    Application, ArtifactFile, BootstrapRequest, ClusterRequest, Deployer, DynError, NodeCommand,
+    NodePlan, PeerPlan, Placement, PortSpec, Probe, RunLedger, SelfDescription, Silent, bootstrap,
 };
-use trellis_docker::DockerDeployer;
+use trellis_docker::{DockerDeployer, Images};
 use trellis_domain::{
     AppName, Capability, CapabilitySet, ManagedNode, NodeHandle, ScenarioSources, ScenarioSpec,
 };
+use trellis_kubernetes::KubernetesDeployer;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_contract-program");
 const SIZES: [usize; 2] = [3, 10];
-const ROUNDS: usize = 7;
+const ROUNDS: usize = 5;
 const GOAL: f64 = 1.15;
 /// The same pauses between probes as in the readiness barrier.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
@@ -34,20 +38,35 @@ const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 #[tokio::main]
 async fn main() {
-    // Builds the image.
-    boot_with_trellis(1).await;
-    for nodes in SIZES {
-        let (mut compose, mut ours, mut ratios) = (Vec::new(), Vec::new(), Vec::new());
+    let backend = if env::args().any(|it| it == "kubernetes") {
+        "kubernetes"
+    } else {
+        "docker"
+    };
+    let sizes: Vec<usize> = env::args().filter_map(|it| it.parse().ok()).collect();
+    let program = Images::default().build(PROGRAM.as_ref()).await.unwrap();
+    let deployer: Arc<dyn Deployer> = match backend {
+        "docker" => Arc::new(DockerDeployer::default()),
+        _ => Arc::new(KubernetesDeployer::default()),
+    };
+    // The first boot of a deployer hashes the program.
+    boot_with_trellis(&deployer, 1).await;
+    for &nodes in if sizes.is_empty() { &SIZES[..] } else { &sizes } {
+        let (mut bares, mut ours, mut ratios) = (Vec::new(), Vec::new(), Vec::new());
         for _ in 0..ROUNDS {
-            let bare = boot_with_compose(nodes).await.as_secs_f64();
-            let own = boot_with_trellis(nodes).await.as_secs_f64();
-            compose.push(bare);
+            let bare = match backend {
+                "docker" => boot_with_compose(&program.image, nodes).await,
+                _ => boot_with_kubectl(&program.image, nodes).await,
+            }
+            .as_secs_f64();
+            let own = boot_with_trellis(&deployer, nodes).await.as_secs_f64();
+            bares.push(bare);
             ours.push(own);
             ratios.push(own / bare);
         }
         println!(
-            "boot {nodes:>2} containers: compose {:>5.0} ms, trellis {:>5.0} ms, ratio {:.2} (goal <= {GOAL:.2})",
-            median(compose) * 1e3,
+            "boot {nodes:>2} nodes on {backend}: bare {:>5.0} ms, trellis {:>5.0} ms, ratio {:.2} (goal <= {GOAL:.2})",
+            median(bares) * 1e3,
             median(ours) * 1e3,
             median(ratios),
         );
@@ -59,15 +78,12 @@ fn median(mut values: Vec<f64>) -> f64 {
     values[values.len() / 2]
 }
 
-/// Runs `docker` and returns its output.
-fn docker(args: &[&str]) -> String {
-    let output = Command::new("docker").args(args).output().unwrap();
-    let error = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "docker {args:?}: {error}");
-    String::from_utf8(output.stdout).unwrap()
+fn run(program: &str, args: &[&str]) {
+    let output = Command::new(program).args(args).output().unwrap();
+    assert!(output.status.success(), "{program} {args:?}: {output:?}");
 }
 
-async fn boot_with_compose(nodes: usize) -> Duration {
+async fn boot_with_compose(image: &str, nodes: usize) -> Duration {
     let home = tempfile::tempdir().unwrap();
     let file = home.path().join("compose.yaml");
     let listeners: Vec<_> = (0..nodes)
@@ -78,22 +94,22 @@ async fn boot_with_compose(nodes: usize) -> Duration {
         .map(|it| it.local_addr().unwrap().to_string());
     let addresses: Vec<String> = addresses.collect();
     drop(listeners);
-    std::fs::write(&file, compose_file(&addresses).to_string()).unwrap();
+    std::fs::write(&file, compose_file(image, &addresses).to_string()).unwrap();
     let file = file.display().to_string();
     let begun = Instant::now();
     let up = file.clone();
-    let up = tokio::task::spawn_blocking(move || docker(&["compose", "-f", &up, "up", "-d"]));
+    let up =
+        tokio::task::spawn_blocking(move || run("docker", &["compose", "-f", &up, "up", "-d"]));
     let took = all_answer(addresses, begun).await;
     up.await.unwrap();
-    docker(&["compose", "-f", &file, "down", "-v", "--timeout", "0"]);
+    run(
+        "docker",
+        &["compose", "-f", &file, "down", "-v", "--timeout", "0"],
+    );
     took
 }
 
-fn compose_file(addresses: &[String]) -> Value {
-    let filter = "label=trellis.program=/trellis/bin/contract-program";
-    let format = "{{.Repository}}:{{.Tag}}";
-    let images = docker(&["images", "--filter", filter, "--format", format]);
-    let image = images.lines().next().expect("the first boot built it");
+fn compose_file(image: &str, addresses: &[String]) -> Value {
     let service = |(number, address): (usize, &String)| {
         let service = json!({
             "image": image,
@@ -112,6 +128,90 @@ fn compose_file(addresses: &[String]) -> Value {
         "services": addresses.iter().enumerate().map(service).collect::<serde_json::Map<_, _>>(),
         "volumes": (0..addresses.len()).map(volume).collect::<serde_json::Map<_, _>>(),
     })
+}
+
+/// Probes the addresses of the pods, which only the machine of a one-node cluster can reach.
+async fn boot_with_kubectl(image: &str, nodes: usize) -> Duration {
+    let (namespace, file) = (unique("bench"), tempfile::NamedTempFile::new().unwrap());
+    std::fs::write(&file, objects(&namespace, image, nodes).to_string()).unwrap();
+    let begun = Instant::now();
+    run(
+        "kubectl",
+        &[
+            "apply",
+            "--validate=false",
+            "-n",
+            &namespace,
+            "-f",
+            file.path().to_str().unwrap(),
+        ],
+    );
+    let mut watch = Command::new("kubectl");
+    watch.args([
+        "get",
+        "pods",
+        "-n",
+        &namespace,
+        "--watch",
+        "-o",
+        r#"jsonpath={.status.podIP}{"\n"}"#,
+    ]);
+    let mut watch = watch.stdout(Stdio::piped()).spawn().unwrap();
+    let lines = BufReader::new(watch.stdout.take().unwrap())
+        .lines()
+        .map_while(Result::ok);
+    let mut seen = BTreeSet::from([String::new()]);
+    let addresses = lines.filter(|ip| seen.insert(ip.clone())).take(nodes);
+    let took = all_answer(addresses.map(|ip| format!("{ip}:8000")).collect(), begun).await;
+    watch.kill().unwrap();
+    watch.wait().unwrap();
+    delete_namespaces();
+    took
+}
+
+/// Waits for the deletion, which would slow down the next measurement.
+fn delete_namespaces() {
+    run(
+        "kubectl",
+        &["delete", "namespaces", "-l", "trellis.run=bench"],
+    );
+}
+
+fn objects(namespace: &str, image: &str, nodes: usize) -> Value {
+    let object = |kind: &str, name: &str, spec: Value| {
+        let metadata = json!({ "name": name, "labels": { "trellis.run": "bench", "name": name } });
+        json!({ "apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": spec })
+    };
+    let mut items = vec![
+        object("Namespace", namespace, Value::Null),
+        object("ServiceAccount", "nodes", Value::Null),
+    ];
+    for name in (0..nodes).map(|number| format!("node-{number}")) {
+        let service = json!({ "selector": { "name": name }, "ports": [{ "port": 8000 }] });
+        let claim = json!({ "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "1Gi" } } });
+        let pod = json!({
+            "serviceAccountName": "nodes",
+            "automountServiceAccountToken": false,
+            "shareProcessNamespace": true,
+            "terminationGracePeriodSeconds": 1,
+            "volumes": [{ "name": "data", "persistentVolumeClaim": { "claimName": name } }],
+            "containers": [{
+                "name": "node",
+                "image": image,
+                "command": ["/trellis/bin/contract-program", "node", "0.0.0.0:8000", "/", "/data", "obedient"],
+                "env": [{ "name": "LD_LIBRARY_PATH", "value": "/trellis/lib" }],
+                "volumeMounts": [{ "name": "data", "mountPath": "/data" }],
+            }],
+        });
+        let kinds = [
+            ("Service", service),
+            ("PersistentVolumeClaim", claim),
+            ("Secret", Value::Null),
+            ("Pod", pod),
+        ];
+        items.extend(kinds.map(|(kind, spec)| object(kind, &name, spec)));
+    }
+    json!({ "apiVersion": "v1", "kind": "List", "items": items })
 }
 
 /// The time from `begun` until all nodes answer.
@@ -136,32 +236,38 @@ async fn is_ready(address: &str) -> bool {
         .is_ok_and(|answer| answer == "pong")
 }
 
-async fn boot_with_trellis(nodes: usize) -> Duration {
+async fn boot_with_trellis(deployer: &Arc<dyn Deployer>, nodes: usize) -> Duration {
     let home = tempfile::tempdir().unwrap();
-    let request = request(home.path(), nodes);
+    let request = request(deployer.clone(), home.path(), nodes);
     request.deployer.check().await.unwrap();
     let begun = Instant::now();
     let cluster = bootstrap(request).await.unwrap();
     let took = begun.elapsed();
     let fleet = cluster.fleet.expect("all nodes are managed");
     fleet.control().teardown().await.unwrap();
+    if deployer.name() == "kubernetes" {
+        delete_namespaces();
+    }
     took
 }
 
-fn request(home: &Path, nodes: usize) -> BootstrapRequest {
+fn request(deployer: Arc<dyn Deployer>, home: &Path, nodes: usize) -> BootstrapRequest {
     let app: Arc<dyn Application> = Arc::new(Server("server".parse().unwrap()));
     let nodes = (1..=nodes).map(|number| format!("NODE_{number}").parse().unwrap());
     let sources = ScenarioSources::Managed {
         nodes: nodes.map(ManagedNode::new).collect(),
         external: Vec::new(),
     };
+    let mut spec = ScenarioSpec::new(app.name().clone(), sources);
+    spec.ready_within = Duration::from_mins(5);
     BootstrapRequest {
-        spec: ScenarioSpec::new(app.name().clone(), sources),
+        spec,
         app,
-        deployer: Arc::new(DockerDeployer::default()),
+        deployer,
         attach: Vec::new(),
         cluster: ClusterRequest {
-            network: format!("bench-{}", std::process::id()),
+            network: unique("bench"),
+            reaches: Vec::new(),
             folder: home.join("cluster"),
             logs: home.join("logs"),
             ledger: Arc::new(RunLedger::open(home, "bench".parse().unwrap()).unwrap()),

@@ -117,7 +117,7 @@ async fn no_namespace_is_left_after_kills_at_random_moments() {
 }
 
 #[tokio::test]
-async fn only_runs_without_a_sign_of_life_are_stale() {
+async fn only_runs_without_a_heartbeat_are_stale() {
     let backend = kubernetes();
     if !backend.is_there().await {
         return;
@@ -136,7 +136,7 @@ async fn only_runs_without_a_sign_of_life_are_stale() {
             "--overwrite",
             "namespace",
             &namespace,
-            "trellis.alive=1",
+            "trellis.heartbeat=1",
         ])
         .output()
         .unwrap();

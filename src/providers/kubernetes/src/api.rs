@@ -22,20 +22,51 @@ pub(crate) const BACKEND: &str = "kubernetes";
 /// The label with the run id, on every namespace of a run.
 pub(crate) const RUN: &str = "trellis.run";
 
-/// The annotation of a namespace with the last sign of life of its harness, in seconds since 1970.
-pub(crate) const ALIVE: &str = "trellis.alive";
+/// The annotation of a namespace with the last heartbeat of its harness, in seconds since 1970.
+pub(crate) const HEARTBEAT: &str = "trellis.heartbeat";
 
-/// The pause between two signs of life.
-pub(crate) const ALIVE_EVERY: Duration = Duration::from_mins(1);
+/// The pause between two heartbeats.
+pub(crate) const HEARTBEAT_EVERY: Duration = Duration::from_mins(1);
 
 /// The label of a pod with the host name of its node.
 pub(crate) const NODE: &str = "trellis.node";
+
+/// The container that runs the program. A cluster may inject others.
+pub(crate) const CONTAINER: &str = "node";
+
+/// The variable that marks a harness in a Job. It has the built images by program, as JSON.
+pub(crate) const JOB_IMAGES: &str = "TRELLIS_JOB_IMAGES";
+
+/// Whether this process is the harness of a [`HarnessJob`](crate::HarnessJob).
+pub(crate) fn is_inside() -> bool {
+    std::env::var_os(JOB_IMAGES).is_some()
+}
 
 /// Connects to the cluster of `context`, or of the current context if that cluster is on this machine.
 ///
 /// # Errors
 /// No kubeconfig, a cluster on another machine, or a server that does not answer; each with advice.
 pub(crate) async fn connect(context: Option<&str>) -> Result<Client, ProviderError> {
+    let mut config = if is_inside() {
+        Config::incluster().map_err(|error| unusable(readable::in_one_line(&error)))?
+    } else {
+        read_kubeconfig(context).await?
+    };
+    // Logs and forwarded connections may be silent for hours.
+    config.read_timeout = None;
+    let server = config.cluster_url.to_string();
+    let unreachable = |error: Error| {
+        unusable(format!(
+            "cannot connect to Kubernetes at {server} ({}); start the cluster, or set KUBECONFIG to the file of another one",
+            in_words(&error)
+        ))
+    };
+    let client = Client::try_from(config).map_err(unreachable)?;
+    client.apiserver_version().await.map_err(unreachable)?;
+    Ok(client)
+}
+
+async fn read_kubeconfig(context: Option<&str>) -> Result<Config, ProviderError> {
     let options = KubeConfigOptions {
         context: context.map(str::to_owned),
         ..KubeConfigOptions::default()
@@ -56,15 +87,7 @@ pub(crate) async fn connect(context: Option<&str>) -> Result<Client, ProviderErr
             "the cluster of the current context {context:?} ({server}) is not on this machine; to use it, add `kube_context = {context:?}` to [run] in trellis.toml"
         )));
     }
-    let unreachable = |error: Error| {
-        unusable(format!(
-            "cannot connect to Kubernetes at {server} ({}); start the cluster, or set KUBECONFIG to the file of another one",
-            in_words(&error)
-        ))
-    };
-    let client = Client::try_from(config).map_err(unreachable)?;
-    client.apiserver_version().await.map_err(unreachable)?;
-    Ok(client)
+    Ok(config)
 }
 
 async fn is_on_this_machine(host: &str) -> bool {

@@ -1,4 +1,4 @@
-//! Attach provider `kubernetes`: running pods, found by their labels. Nothing here changes them.
+//! Attach provider `kubernetes`: running pods, found by their labels or by those of their services. Nothing here changes them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,7 +7,10 @@ use std::{
 };
 
 use async_trait::async_trait;
-use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::Pod};
+use k8s_openapi::api::{
+    apps::v1::{ReplicaSet, StatefulSet},
+    core::v1::{Pod, Service},
+};
 use kube::{
     Api, Client, ResourceExt as _,
     api::{ListParams, LogParams},
@@ -34,13 +37,13 @@ pub struct KubernetesProvider {
 
 /// The parts of a cluster's name.
 #[derive(Debug, PartialEq, Eq)]
-struct Place<'a> {
+struct PodQuery<'a> {
     context: Option<&'a str>,
     namespace: &'a str,
     selector: &'a str,
 }
 
-impl<'a> Place<'a> {
+impl<'a> PodQuery<'a> {
     fn new(cluster: &'a str) -> Option<Self> {
         // A context may have any character; a selector has no `@`.
         let (context, rest) = match cluster.rsplit_once('@') {
@@ -75,7 +78,7 @@ impl AttachProvider for KubernetesProvider {
             cluster: cluster.to_owned(),
             source,
         };
-        let place = Place::new(cluster);
+        let place = PodQuery::new(cluster);
         let place = place.ok_or_else(|| {
             unknown("write it as NAMESPACE/SELECTOR, such as shop/app=kv".to_owned())
         })?;
@@ -85,6 +88,11 @@ impl AttachProvider for KubernetesProvider {
         let api = Api::<Pod>::namespaced(client.clone(), place.namespace);
         let selected = ListParams::default().labels(place.selector);
         let mut pods = list(&api, &selected).await.map_err(failed)?;
+        if pods.is_empty() {
+            pods = behind_services(&client, &api, &selected)
+                .await
+                .map_err(failed)?;
+        }
         // Replaced pods, and those of jobs.
         pods.retain(|pod| pod.metadata.deletion_timestamp.is_none() && !is_completed(pod));
         if pods.is_empty() {
@@ -102,6 +110,23 @@ async fn list(api: &Api<Pod>, selected: &ListParams) -> Result<Vec<Pod>, DynErro
         .map_err(|error| crate::api::in_words(&error).into())
 }
 
+/// The pods of the `selected` services. Without the right to list services, there are none.
+async fn behind_services(
+    client: &Client,
+    api: &Api<Pod>,
+    selected: &ListParams,
+) -> Result<Vec<Pod>, DynError> {
+    let services = Api::<Service>::namespaced(client.clone(), api.namespace().unwrap_or_default());
+    let services = services.list(selected).await.into_iter().flatten();
+    let mut pods = BTreeMap::new();
+    for labels in services.filter_map(|service| service.spec?.selector) {
+        let selected = ListParams::default().labels_from(&labels.into_iter().collect());
+        let found = list(api, &selected).await?;
+        pods.extend(found.into_iter().map(|pod| (pod.name_any(), pod)));
+    }
+    Ok(pods.into_values().collect())
+}
+
 fn is_completed(pod: &Pod) -> bool {
     let phase = pod
         .status
@@ -111,7 +136,7 @@ fn is_completed(pod: &Pod) -> bool {
 }
 
 fn labels(namespace: &str, pods: &[Pod]) -> String {
-    let labels = pods.iter().flat_map(|pod| pod.labels());
+    let labels = pods.iter().flat_map(Pod::labels);
     let labels: BTreeSet<String> = labels
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
@@ -208,23 +233,28 @@ fn not_ready(pod: &Pod) -> Option<String> {
     Some(format!("pod {} {why}", pod.name_any()))
 }
 
-/// Replicas of stateful sets that have no pod. Without the right to read the sets, none are known.
+/// Replicas that have no pod. Without the right to read their sets, none are known.
 async fn absent(client: &Client, api: &Api<Pod>, pods: &[Pod]) -> Vec<String> {
-    let sets: BTreeSet<&str> = pods
-        .iter()
-        .filter_map(owner)
-        .filter(|(kind, _)| *kind == "StatefulSet")
-        .map(|(_, name)| name)
-        .collect();
     let namespace = api.namespace().unwrap_or_default();
-    let all = Api::<StatefulSet>::namespaced(client.clone(), namespace);
-    let existing: BTreeSet<String> = pods.iter().map(|pod| pod.name_any()).collect();
     let mut absent = Vec::new();
-    for name in sets {
-        let set = all.get(name).await.ok();
-        let replicas = set.and_then(|set| set.spec?.replicas).unwrap_or_default();
-        let names = (0..replicas).map(|number| format!("{name}-{number}"));
-        absent.extend(names.filter(|name| !existing.contains(name)));
+    for (kind, name) in pods.iter().filter_map(owner).collect::<BTreeSet<_>>() {
+        let owned = pods.iter().filter(|pod| owner(pod) == Some((kind, name)));
+        let existing: BTreeSet<String> = owned.map(Pod::name_any).collect();
+        let names = |replicas: Option<i32>| {
+            (0..replicas.unwrap_or_default()).map(|number| format!("{name}-{number}"))
+        };
+        if kind == "StatefulSet" {
+            let set = Api::<StatefulSet>::namespaced(client.clone(), namespace)
+                .get(name)
+                .await;
+            let wanted = names(set.ok().and_then(|set| set.spec?.replicas));
+            absent.extend(wanted.filter(|name| !existing.contains(name)));
+        } else if kind == "ReplicaSet" {
+            let set = Api::<ReplicaSet>::namespaced(client.clone(), namespace)
+                .get(name)
+                .await;
+            absent.extend(names(set.ok().and_then(|set| set.spec?.replicas)).skip(existing.len()));
+        }
     }
     absent
 }
@@ -353,7 +383,7 @@ mod tests {
     #[test]
     fn a_cluster_is_a_namespace_a_selector_and_maybe_a_context() {
         let place = |context, namespace, selector| {
-            Some(Place {
+            Some(PodQuery {
                 context,
                 namespace,
                 selector,
@@ -361,11 +391,14 @@ mod tests {
         };
         let selector = "app.kubernetes.io/name=kv";
         let cluster = format!("shop/{selector}");
-        assert_eq!(Place::new(&cluster), place(None, "shop", selector));
+        assert_eq!(PodQuery::new(&cluster), place(None, "shop", selector));
         let context = "arn:aws:eks:eu:1:cluster/qa@x";
         let cluster = format!("{context}@shop/{selector}");
-        assert_eq!(Place::new(&cluster), place(Some(context), "shop", selector));
-        assert_eq!(Place::new("shop"), None);
+        assert_eq!(
+            PodQuery::new(&cluster),
+            place(Some(context), "shop", selector)
+        );
+        assert_eq!(PodQuery::new("shop"), None);
     }
 
     #[test]

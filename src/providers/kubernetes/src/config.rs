@@ -1,6 +1,6 @@
 //! Configuration of the Kubernetes backend.
 
-use std::{fs, path::PathBuf};
+use std::{collections::BTreeMap, fs, path::PathBuf};
 
 use serde_json::Value;
 use trellis_bootstrap::ProviderError;
@@ -14,9 +14,33 @@ pub struct KubernetesConfig {
     pub context: Option<String>,
     /// A YAML file with fields that are added to the manifest of each pod, such as resources, a node selector or tolerations.
     pub pod: Option<PathBuf>,
+    /// The size of the volume claim of each node, 1Gi by default. With `none`, nodes have an `emptyDir` and cannot be restarted.
+    pub storage: Option<String>,
+    /// The resource quota of each namespace, such as `pods=50,limits.memory=8Gi`.
+    pub quota: Option<String>,
+    /// Whether the program of an application is preferred to its image.
+    pub build_images: bool,
+    /// The registry for built images. Without one, the cluster must use the images of the local Docker engine.
+    pub registry: Option<String>,
 }
 
 impl KubernetesConfig {
+    /// The size of volume claims, if nodes have them.
+    pub(crate) fn claim_size(&self) -> Option<&str> {
+        Some(self.storage.as_deref().unwrap_or("1Gi")).filter(|size| *size != "none")
+    }
+
+    /// The limits of the quota by resource.
+    pub(crate) fn limits(&self) -> Result<BTreeMap<&str, &str>, ProviderError> {
+        let limits = self.quota.iter().flat_map(|quota| quota.split(','));
+        let limits: Option<_> = limits.map(|limit| limit.trim().split_once('=')).collect();
+        limits.ok_or_else(|| {
+            unusable(
+                "invalid kube_quota; expected limits such as pods=50,limits.memory=8Gi".to_owned(),
+            )
+        })
+    }
+
     /// The fields that are added to each pod.
     ///
     /// # Errors

@@ -1,6 +1,7 @@
 //! The control of a cluster, which is a namespace.
 
 use std::{
+    collections::BTreeMap,
     path::Path,
     sync::{Arc, atomic::AtomicU32},
     time::Duration,
@@ -8,33 +9,39 @@ use std::{
 
 use async_trait::async_trait;
 use futures::future;
-use k8s_openapi::api::core::v1::{Namespace, ServiceAccount};
-use kube::{Api, Client, api::PostParams};
-use serde_json::Value;
-use tokio::sync::Mutex;
+use k8s_openapi::api::core::v1::ResourceQuota;
+use kube::{Client, ResourceExt as _, api::PostParams, runtime::wait::await_condition};
+use tokio::{
+    sync::{Mutex, Semaphore},
+    time::timeout,
+};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 use trellis_bootstrap::{
     ArtifactFile, ClusterRequest, Doing, ExitReport, Instance, LogTail, NodeCommand, NodeControl,
-    NodeOperations, PlacedNodes, Placement, PortSpec, ProviderError, Resource, RunLedger,
-    SavedCopies, StopReport,
+    NodeOperations, PlacedNodes, Placement, PortSpec, ProviderError, SavedCopies, StopReport,
 };
 use trellis_docker::Images;
 use trellis_domain::{NodeName, Operation, OwnedNode, Permit};
 
 use crate::{
-    api::{self, BACKEND, in_words, unusable},
+    KubernetesConfig,
+    api::{self, in_words, unusable},
     manifest,
+    namespace::{OwnedNamespace, keep_alive},
     node::{Cluster, Node},
     pods::Pods,
-    remains,
 };
+
+/// The maximum number of concurrent requests that create objects.
+const REQUESTS_MAX: usize = 16;
+/// The deadline for the cluster to enforce a new quota.
+const QUOTA_ACTIVE_WITHIN: Duration = Duration::from_secs(30);
 
 /// Controls the nodes of one cluster.
 pub(crate) struct KubernetesControl {
     cluster: Arc<Cluster>,
-    ledger: Arc<RunLedger>,
-    entry: Resource,
+    namespace: OwnedNamespace,
     nodes: PlacedNodes<Node>,
     /// Whether the namespace was deleted. Locked during the deletion.
     removed: Mutex<bool>,
@@ -46,34 +53,39 @@ impl KubernetesControl {
         request: ClusterRequest,
         client: Client,
         images: Arc<Images>,
-        additions: Value,
+        config: &KubernetesConfig,
     ) -> Result<Self, ProviderError> {
-        let namespace = api::namespace(&request.network);
-        let entry = Resource {
-            backend: BACKEND.to_owned(),
-            kind: "namespace".to_owned(),
-            id: namespace.clone(),
+        let namespace = if api::is_inside() {
+            // Runs that start in the same second have the same name there, because each is process 1.
+            api::namespace(&format!(
+                "{}-{}",
+                request.network,
+                client.default_namespace()
+            ))
+        } else {
+            api::namespace(&request.network)
         };
-        let owned = request.ledger.own(&entry);
-        owned.map_err(|error| unusable(readable::in_one_line(&error)))?;
+        let (additions, limits) = (config.additions()?, config.limits()?);
         let control = Self {
+            namespace: OwnedNamespace::new(client.clone(), request.ledger, &namespace)?,
             cluster: Arc::new(Cluster {
                 client,
                 images,
                 additions,
                 namespace,
+                claim_size: config.claim_size().map(str::to_owned),
+                requests: Semaphore::new(REQUESTS_MAX),
                 logs: request.logs,
                 pods: Pods::default(),
                 copies: SavedCopies::default(),
                 claims: AtomicU32::new(0),
                 end: CancellationToken::new(),
             }),
-            ledger: request.ledger,
-            entry,
+
             nodes: PlacedNodes::default(),
             removed: Mutex::new(false),
         };
-        if let Err(error) = control.create_namespace().await {
+        if let Err(error) = control.create_namespace(&limits).await {
             // The first error is the relevant one.
             let _ = control.teardown().await;
             return Err(unusable(format!(
@@ -85,22 +97,38 @@ impl KubernetesControl {
         Ok(control)
     }
 
-    async fn create_namespace(&self) -> Result<(), kube::Error> {
-        let namespace = manifest::namespace(&self.cluster.namespace, self.ledger.run());
-        let namespaces: Api<Namespace> = Api::all(self.cluster.client.clone());
-        let create = PostParams::default();
-        namespaces.create(&create, &namespace).await?;
-        let accounts = self.cluster.api::<ServiceAccount>();
-        accounts.create(&create, &manifest::account()).await?;
-        Ok(())
+    async fn create_namespace(&self, limits: &BTreeMap<&str, &str>) -> kube::Result<()> {
+        self.namespace.create().await?;
+        if limits.is_empty() {
+            return Ok(());
+        }
+        let (quotas, mut quota) = (self.cluster.api(), manifest::quota(limits));
+        quota = quotas.create(&PostParams::default(), &quota).await?;
+        // A quota is not enforced until its controller has set its status.
+        let is_active = |quota: Option<&ResourceQuota>| {
+            quota
+                .and_then(|it| it.status.as_ref()?.used.as_ref())
+                .is_some()
+        };
+        let name = quota.name_any();
+        let active = timeout(
+            QUOTA_ACTIVE_WITHIN,
+            await_condition(quotas, &name, is_active),
+        )
+        .await;
+        match active {
+            Ok(Ok(_)) => Ok(()),
+            _ => Err(kube::Error::Service(
+                "its quota did not become active".into(),
+            )),
+        }
     }
 
-    /// Watches all pods and gives signs of life until the teardown.
+    /// Watches all pods and renews the heartbeat until the teardown.
     fn watch(&self) {
         let Cluster { pods, end, .. } = &*self.cluster;
         let (end, watching) = (end.clone(), pods.clone().watch(self.cluster.api()));
-        let living =
-            remains::keep_alive(self.cluster.client.clone(), self.cluster.namespace.clone());
+        let living = keep_alive(self.cluster.client.clone(), self.cluster.namespace.clone());
         let both = future::join(watching, living);
         tokio::spawn(async move { end.run_until_cancelled(both).await });
     }
@@ -110,18 +138,6 @@ impl KubernetesControl {
         self.nodes
             .end_all(|node| Box::pin(node.pod.run.end(&*node.pod)))
             .await
-    }
-
-    async fn remove(&self) -> Vec<String> {
-        // The deletion also ends pods.
-        self.end_all().await;
-        self.cluster.end.cancel();
-        let removed = remains::delete(&self.cluster.client, &self.cluster.namespace).await;
-        let struck = removed.and_then(|()| {
-            let struck = self.ledger.removed(&self.entry);
-            struck.map_err(|error| format!("{} is deleted, but {error}", self.entry.id))
-        });
-        struck.err().into_iter().collect()
     }
 }
 
@@ -222,6 +238,11 @@ impl NodeControl for KubernetesControl {
         }
     }
 
+    fn log_error(&self, name: &NodeName) -> Option<String> {
+        let node = self.nodes.find(Doing::Collecting, name).ok()?;
+        node.pod.run.log_error()
+    }
+
     async fn halt(&self) -> Result<(), ProviderError> {
         let left = self.end_all().await;
         if left.is_empty() {
@@ -240,12 +261,12 @@ impl NodeControl for KubernetesControl {
         if *removed {
             return Ok(());
         }
-        let left = self.remove().await;
-        *removed = left.is_empty();
-        if *removed {
-            return Ok(());
-        }
-        Err(ProviderError::LeftBehind { left })
+        // The deletion also ends pods that are left.
+        self.end_all().await;
+        self.cluster.end.cancel();
+        self.namespace.remove().await?;
+        *removed = true;
+        Ok(())
     }
 }
 

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use kube::api::{LogParams, PostParams};
 use trellis_bootstrap::{Doing, ProviderError, RunEnd};
+use trellis_docker::ContainerProgram;
 use trellis_domain::NodeName;
 
 use crate::{
     api::{self, Of as _},
-    manifest::{Container, ContainerProgram, claimed},
+    manifest::{Container, claimed},
     node::Cluster,
-    pods::PodState,
 };
 
 /// The saved data of a node.
@@ -37,6 +37,7 @@ impl Cluster {
         let copy = Container {
             program,
             args: ["-a", "/from/.", "/to/"].map(str::to_owned).into(),
+            env: BTreeMap::new(),
             volumes: BTreeMap::from([("/from", claimed(&data.claim)), ("/to", claimed(to))]),
         };
         let name = format!("copy-{to}");
@@ -44,12 +45,10 @@ impl Cluster {
         let pods = self.api();
         let created = pods.create(&PostParams::default(), &pod).await;
         created.of(doing, node, "cannot create a pod that copies its data")?;
-        let end = self.pods.until(&name, |state| match state {
-            PodState::Ended(end) => Some(end.clone()),
-            PodState::Stuck(reason) => Some(RunEnd::because(reason.clone())),
-            _ => None,
-        });
-        let RunEnd { status, .. } = end.await;
+        let status = match self.pods.started(&name).await {
+            Ok(()) => self.pods.ended(&name).await.status,
+            Err(reason) => reason,
+        };
         if status != RunEnd::of_code(0).status {
             let log = pods.logs(&name, &LogParams::default()).await;
             let log = log.unwrap_or_default();

@@ -1,6 +1,6 @@
 //! The deployer for Kubernetes.
 
-use std::{sync::Arc, time::Duration};
+use std::{env, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use trellis_bootstrap::{
@@ -11,9 +11,9 @@ use trellis_domain::{Capability, CapabilitySet};
 
 use crate::{
     KubernetesConfig,
-    api::{ALIVE_EVERY, BACKEND, connect, unusable},
+    api::{BACKEND, HEARTBEAT_EVERY, JOB_IMAGES, connect, is_inside, unusable},
     control::KubernetesControl,
-    remains,
+    namespace,
 };
 
 /// Runs nodes as pods of the cluster in the kubeconfig.
@@ -28,10 +28,11 @@ pub struct KubernetesDeployer {
 impl KubernetesDeployer {
     /// A deployer that connects for each cluster.
     pub fn new(config: KubernetesConfig) -> Self {
-        Self {
-            config,
-            ..Self::default()
-        }
+        let prebuilt = env::var(JOB_IMAGES).unwrap_or_default();
+        let prebuilt = serde_json::from_str(&prebuilt).unwrap_or_default();
+        let images = Images::new(config.build_images, config.registry.clone());
+        let images = Arc::new(images.with_prebuilt(prebuilt));
+        Self { config, images }
     }
 }
 
@@ -42,14 +43,23 @@ impl Deployer for KubernetesDeployer {
     }
 
     fn capabilities(&self) -> CapabilitySet {
-        Capability::ALL
-            .into_iter()
-            .filter(|capability| *capability != Capability::NetworkFault)
-            .collect()
+        let all: CapabilitySet = Capability::ALL.into_iter().collect();
+        let all = all.without(Capability::NetworkFault);
+        if self.config.claim_size().is_some() {
+            return all;
+        }
+        // A new pod would start without the data of the node.
+        all.without(Capability::Lifecycle)
+            .without(Capability::Snapshot)
+    }
+
+    fn needs_program(&self, has_image: bool) -> bool {
+        !is_inside() && self.images.builds(has_image)
     }
 
     async fn check(&self) -> Result<(), ProviderError> {
         self.config.additions()?;
+        self.config.limits()?;
         connect(self.config.context.as_deref()).await.map(drop)
     }
 
@@ -62,7 +72,7 @@ impl Deployer for KubernetesDeployer {
         let client = connect(self.config.context.as_deref()).await;
         let client =
             client.map_err(|error| failed(vec![error.to_string()], ReapReport::default()))?;
-        let (done, left) = remains::reap(&client, run.run().as_str()).await;
+        let (done, left) = namespace::reap(&client, run.run().as_str()).await;
         if left.is_empty() {
             return Ok(done);
         }
@@ -77,15 +87,15 @@ impl Deployer for KubernetesDeployer {
         /// A live run may be late, for example on a machine that was suspended.
         const AGE_MIN: Duration = Duration::from_mins(10);
         if age < AGE_MIN {
-            let every = ALIVE_EVERY.as_secs();
+            let every = HEARTBEAT_EVERY.as_secs();
             return Err(unusable(format!(
-                "runs give a sign of life every {every} seconds and may be late; the age must be at least 10 minutes"
+                "runs renew their heartbeat every {every} seconds and may be late; the age must be at least 10 minutes"
             )));
         }
         let client = connect(self.config.context.as_deref()).await?;
-        let stale = remains::stale(&client, age).await.map_err(unusable)?;
+        let stale = namespace::stale(&client, age).await.map_err(unusable)?;
         for namespace in stale.iter().filter(|_| !list_only) {
-            let deleted = remains::delete(&client, namespace).await;
+            let deleted = namespace::delete(&client, namespace).await;
             deleted.map_err(|left| ProviderError::LeftBehind { left: vec![left] })?;
         }
         let stale = stale.into_iter();
@@ -94,8 +104,9 @@ impl Deployer for KubernetesDeployer {
 
     async fn open(&self, request: ClusterRequest) -> Result<Arc<dyn NodeControl>, ProviderError> {
         let client = connect(self.config.context.as_deref()).await?;
-        let (images, additions) = (self.images.clone(), self.config.additions()?);
-        let control = KubernetesControl::open(request, client, images, additions).await?;
+
+        let control =
+            KubernetesControl::open(request, client, self.images.clone(), &self.config).await?;
         Ok(Arc::new(control))
     }
 }

@@ -63,6 +63,8 @@ async fn accept(target: Arc<dyn Target>, port: u16, listener: TcpListener) {
 }
 
 async fn connect(target: Arc<dyn Target>, port: u16, mut stream: TcpStream) {
+    // An answer in several parts would wait for delayed acknowledgements.
+    let _ = stream.set_nodelay(true);
     let Some(pod) = target.running().await else {
         return;
     };

@@ -2,7 +2,7 @@
 //!
 //! Readiness, peers and permissions are decided in `trellis-bootstrap` and `trellis-runtime`.
 //!
-//! Suggested order of reading: [`KubernetesDeployer`], `control` (the cluster, which is a namespace), `node` (creates the objects of a node), `pod` (follows and signals its pod), `pods` (the watch of all pods), `forward` (connections from this machine), `remains` (deletes namespaces). [`KubernetesProvider`] finds pods that are not ours.
+//! Suggested order of reading: [`KubernetesDeployer`], `control` (the cluster, which is a namespace), `node` (creates the objects of a node), `pod` (follows and signals its pod), `pods` (the watch of all pods), `forward` (connections from this machine), `namespace` (creation, heartbeat and deletion). [`KubernetesProvider`] finds pods that are not ours, and [`HarnessJob`] runs the harness itself in the cluster.
 
 mod api;
 mod attach;
@@ -11,13 +11,15 @@ mod control;
 mod data;
 mod deployer;
 mod forward;
+mod job;
 mod log;
 mod manifest;
+mod namespace;
 mod node;
 mod pod;
 mod pods;
-mod remains;
 
 pub use attach::KubernetesProvider;
 pub use config::KubernetesConfig;
 pub use deployer::KubernetesDeployer;
+pub use job::HarnessJob;

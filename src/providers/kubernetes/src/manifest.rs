@@ -4,42 +4,44 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::{
     ByteString,
-    api::core::v1::{Namespace, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount},
+    api::core::v1::{
+        Namespace, PersistentVolumeClaim, Pod, ResourceQuota, Secret, Service, ServiceAccount,
+    },
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use trellis_bootstrap::{ArtifactFile, NodeCommand, NodePort, PortSpec, Transport};
-use trellis_docker::Images;
+use trellis_bootstrap::{ArtifactFile, NodePort, PortSpec, Transport};
+use trellis_docker::ContainerProgram;
 use trellis_domain::RunId;
 
-use crate::api::{ALIVE, NODE, RUN, now};
+use crate::api::{CONTAINER, HEARTBEAT, NODE, RUN, now};
 
 /// The folders of a node inside its container.
 const HOME: &str = "/trellis";
 pub(crate) const CONFIG: &str = "/trellis/config";
 pub(crate) const DATA: &str = "/trellis/data";
 
-/// The service account of all pods. It has no rights, and exists before the cluster creates the default one.
-const ACCOUNT: &str = "nodes";
+/// The service account of all pods. It exists before the cluster creates the default one.
+pub(crate) const ACCOUNT: &str = "nodes";
 
 /// The group that owns the volumes, so that programs of any user can use them.
 const GROUP: u32 = 1000;
 
-fn typed<T: DeserializeOwned>(manifest: Value) -> T {
+pub(crate) fn typed<T: DeserializeOwned>(manifest: Value) -> T {
     serde_json::from_value(manifest).expect("the manifest has the fields of its type")
 }
 
 /// The namespace of a cluster.
 pub(crate) fn namespace(name: &str, run: &RunId) -> Namespace {
-    let mut namespace = alive();
+    let mut namespace = heartbeat();
     namespace["metadata"]["name"] = json!(name);
     namespace["metadata"]["labels"] = json!({ RUN: run.as_str() });
     typed(namespace)
 }
 
-/// A sign of life of the harness, as a patch of its namespace.
-pub(crate) fn alive() -> Value {
-    json!({ "metadata": { "annotations": { ALIVE: now().to_string() } } })
+/// A heartbeat of the harness, as a patch of its namespace.
+pub(crate) fn heartbeat() -> Value {
+    json!({ "metadata": { "annotations": { HEARTBEAT: now().to_string() } } })
 }
 
 /// The service account of all pods.
@@ -47,57 +49,16 @@ pub(crate) fn account() -> ServiceAccount {
     typed(json!({ "metadata": { "name": ACCOUNT } }))
 }
 
-/// The image and program of a container.
-#[derive(Debug, Clone)]
-pub(crate) struct ContainerProgram {
-    pub(crate) image: String,
-    /// Replaces the entry point of the image.
-    pub(crate) entrypoint: Option<String>,
-    pub(crate) env: BTreeMap<String, String>,
-    /// Whether the image was built from the program, so that only this machine has it.
-    pub(crate) is_built: bool,
-}
-
-impl ContainerProgram {
-    /// The image of the application. Without one, it is built from the program.
-    ///
-    /// # Errors
-    /// The reason, with advice.
-    pub(crate) async fn new(command: &NodeCommand, images: &Images) -> Result<Self, String> {
-        let (image, program) = (command.image.clone(), command.program.as_deref());
-        let mut container = match (image, program) {
-            (Some(image), program) => {
-                let bare = program.filter(|program| program.components().count() == 1);
-                Self {
-                    image,
-                    entrypoint: bare.map(|program| program.display().to_string()),
-                    env: BTreeMap::new(),
-                    is_built: false,
-                }
-            }
-            (None, Some(program)) => {
-                let built = images.build(program).await?;
-                Self {
-                    env: built.env(),
-                    image: built.name,
-                    entrypoint: Some(built.program),
-                    is_built: true,
-                }
-            }
-            (None, None) => {
-                let neither = "its application specifies neither an image nor a program";
-                return Err(neither.to_owned());
-            }
-        };
-        container.env.extend(command.env.clone());
-        Ok(container)
-    }
+/// The quota of a namespace.
+pub(crate) fn quota(limits: &BTreeMap<&str, &str>) -> ResourceQuota {
+    typed(json!({ "metadata": { "name": "trellis" }, "spec": { "hard": limits } }))
 }
 
 /// The container of a pod.
 pub(crate) struct Container {
     pub(crate) program: ContainerProgram,
     pub(crate) args: Vec<String>,
+    pub(crate) env: BTreeMap<String, String>,
     /// The volumes by the folder where they are mounted.
     pub(crate) volumes: BTreeMap<&'static str, Value>,
 }
@@ -113,8 +74,10 @@ pub(crate) fn pod(
     additions: &Value,
 ) -> Result<Pod, serde_json::Error> {
     let program = container.program;
-    let env = program.env.iter();
+    let mut env = program.env();
+    env.extend(container.env);
     let env: Vec<Value> = env
+        .iter()
         .map(|(name, value)| json!({ "name": name, "value": literal(value) }))
         .collect();
     let volume = |(number, source): (usize, &Value)| {
@@ -127,6 +90,8 @@ pub(crate) fn pod(
     let mounts: Vec<Value> = folders
         .map(|(number, folder)| json!({ "name": format!("volume-{number}"), "mountPath": folder }))
         .collect();
+    // A built image without a registry must not be pulled from a public one.
+    let is_local = program.is_built && !program.image.contains('/');
     let mut pod = json!({
         "metadata": { "name": name, "labels": host.map(|host| json!({ NODE: host })) },
         "spec": {
@@ -141,9 +106,9 @@ pub(crate) fn pod(
             "terminationGracePeriodSeconds": 1,
             "securityContext": { "fsGroup": GROUP },
             "containers": [{
-                "name": "node",
+                "name": CONTAINER,
                 "image": program.image,
-                "imagePullPolicy": if program.is_built { "Never" } else { "IfNotPresent" },
+                "imagePullPolicy": if is_local { "Never" } else { "IfNotPresent" },
                 "command": program.entrypoint.as_deref().map(|program| [literal(program)]),
                 "workingDir": program.is_built.then_some(HOME),
                 "args": container.args.iter().map(|arg| literal(arg)).collect::<Vec<_>>(),
@@ -193,7 +158,12 @@ pub(crate) fn service(host: &str, ports: &[(&PortSpec, &NodePort)]) -> Service {
     });
     typed(json!({
         "metadata": { "name": host },
-        "spec": { "selector": { NODE: host }, "ports": ports.collect::<Vec<_>>() },
+        "spec": {
+            "selector": { NODE: host },
+            "ports": ports.collect::<Vec<_>>(),
+            // Readiness is decided by the harness, and may depend on peers.
+            "publishNotReadyAddresses": true,
+        },
     }))
 }
 
@@ -218,12 +188,12 @@ pub(crate) fn files(name: &str, files: &[ArtifactFile]) -> (Secret, Value) {
 }
 
 /// A claim for the data of a node, which survives its pods.
-pub(crate) fn claim(name: &str) -> PersistentVolumeClaim {
+pub(crate) fn claim(name: &str, size: &str) -> PersistentVolumeClaim {
     typed(json!({
         "metadata": { "name": name },
         "spec": {
             "accessModes": ["ReadWriteOnce"],
-            "resources": { "requests": { "storage": "1Gi" } },
+            "resources": { "requests": { "storage": size } },
         },
     }))
 }
@@ -242,10 +212,10 @@ mod tests {
             program: ContainerProgram {
                 image: "kv:1".to_owned(),
                 entrypoint: None,
-                env: BTreeMap::new(),
                 is_built: false,
             },
             args: vec!["$(HOME)".to_owned()],
+            env: BTreeMap::new(),
             volumes: BTreeMap::from([(DATA, claimed("node-1"))]),
         }
     }

@@ -17,20 +17,21 @@ use k8s_openapi::{
 };
 use kube::{Api, Client, Resource, api::PostParams};
 use serde::{Serialize, de::DeserializeOwned};
-use serde_json::Value;
+use serde_json::{Value, json};
+use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
     Address, Doing, Instance, NodeCommand, NodePort, NodeRun, Placement, PortSpec, ProviderError,
     SavedCopies, StoredFiles, Transport, container_ports, host_name, log_file,
 };
-use trellis_docker::Images;
+use trellis_docker::{ContainerProgram, Images};
 use trellis_domain::{EndpointName, NodeName, Operation};
 
 use crate::{
     api::{self, Of as _},
     data::SavedData,
     forward::{Target as _, forward},
-    manifest::{self, CONFIG, Container, ContainerProgram, DATA, claimed},
+    manifest::{self, CONFIG, Container, DATA, claimed},
     pod::NodePod,
     pods::Pods,
 };
@@ -42,6 +43,10 @@ pub(crate) struct Cluster {
     /// The fields that are added to each pod.
     pub(crate) additions: Value,
     pub(crate) namespace: String,
+    /// The size of volume claims, if nodes have them.
+    pub(crate) claim_size: Option<String>,
+    /// Limits concurrent requests that create objects.
+    pub(crate) requests: Semaphore,
     pub(crate) logs: PathBuf,
     pub(crate) pods: Pods,
     pub(crate) copies: SavedCopies<SavedData>,
@@ -89,6 +94,7 @@ impl Cluster {
         K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
         K: Clone + Debug + Serialize + DeserializeOwned,
     {
+        let _permit = self.requests.acquire().await;
         let created = self.api().create(&PostParams::default(), object).await;
         let kind = K::kind(&()).to_ascii_lowercase();
         created.of(doing, node, &format!("cannot create its {kind}"))
@@ -100,7 +106,10 @@ impl Cluster {
         node: &NodeName,
         name: &str,
     ) -> Result<(), ProviderError> {
-        let claim: PersistentVolumeClaim = manifest::claim(name);
+        let Some(size) = &self.claim_size else {
+            return Ok(());
+        };
+        let claim = manifest::claim(name, size);
         self.create(doing, node, &claim).await.map(drop)
     }
 
@@ -118,6 +127,20 @@ impl Cluster {
             node: node.clone(),
             detail: format!("the additions to the manifest of its pod are wrong: {error}"),
         })
+    }
+
+    /// The container whose `sh` sends signals: one called `shell`, if the additions have it.
+    fn shell(&self) -> &'static str {
+        const SHELL: &str = "shell";
+        let mut added = self.additions["spec"]["containers"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        if added.any(|container| container["name"] == SHELL) {
+            SHELL
+        } else {
+            api::CONTAINER
+        }
     }
 
     fn next_claim(&self, prefix: &str) -> String {
@@ -142,7 +165,7 @@ impl Node {
             host,
             specs: ports.to_vec(),
             ports: OnceLock::new(),
-            pod: NodePod::new(cluster.api(), cluster.pods.clone(), run),
+            pod: NodePod::new(cluster.api(), cluster.pods.clone(), cluster.shell(), run),
             cluster,
             files: StoredFiles::new(name.clone()),
             state: Mutex::new(state),
@@ -203,7 +226,7 @@ impl Node {
         self.pod.run.must_be_down(doing)?;
         let command = self.state().command.clone();
         let command = command.ok_or_else(|| self.misplaced(doing, "it was never launched"))?;
-        let program = ContainerProgram::new(&command, &self.cluster.images).await;
+        let program = self.cluster.images.of_command(&command).await;
         let program = program.map_err(|detail| self.misplaced(doing, &detail))?;
         let (number, claim) = {
             let mut state = self.state();
@@ -214,16 +237,22 @@ impl Node {
         let name = self.pod_name(number);
         let (secret, files) = manifest::files(&name, &self.files.all());
         let _: Secret = self.cluster.create(doing, &self.name, &secret).await?;
+        let data = match self.cluster.claim_size {
+            Some(_) => claimed(&claim),
+            None => json!({ "emptyDir": {} }),
+        };
         let container = Container {
             program,
             args: command.args,
-            volumes: BTreeMap::from([(CONFIG, files), (DATA, claimed(&claim))]),
+            env: command.env,
+            volumes: BTreeMap::from([(CONFIG, files), (DATA, data)]),
         };
         let host = Some(&*self.host);
         let pod = self
             .cluster
             .pod(doing, &self.name, &name, host, container)?;
-        self.pod.start(doing, &name, &pod).await?;
+        self.cluster.create(doing, &self.name, &pod).await?;
+        self.pod.follow(doing, &name).await?;
         if number > 1 {
             self.remove_pod(&self.pod_name(number - 1)).await;
         }
@@ -252,6 +281,10 @@ impl Node {
         &self,
         doing: Doing,
     ) -> Result<BTreeMap<EndpointName, Address>, ProviderError> {
+        if api::is_inside() {
+            // The harness uses the service, like other nodes.
+            return Ok(BTreeMap::new());
+        }
         let mut addresses = self.state().addresses.clone();
         let placed = self.placement().ports;
         let forwarded = self.specs.iter();

@@ -9,11 +9,11 @@ use std::{
 };
 
 use async_trait::async_trait;
-use futures::future::OptionFuture;
+use futures::{FutureExt as _, future::OptionFuture};
 use k8s_openapi::{api::core::v1::Pod, apimachinery::pkg::apis::meta::v1::Status};
 use kube::{
     Api,
-    api::{AttachParams, LogParams, PostParams},
+    api::{AttachParams, LogParams},
 };
 use tokio::{
     io::AsyncReadExt as _,
@@ -24,7 +24,7 @@ use trellis_bootstrap::{Doing, EndSignal, EndSignals, NodeRun, ProviderError, Ru
 use trellis_domain::Operation;
 
 use crate::{
-    api::{self, Of as _, in_words, is_missing},
+    api::{self, CONTAINER, Of as _, in_words, is_missing},
     forward::Target,
     log,
     pods::{PodState, Pods},
@@ -32,9 +32,6 @@ use crate::{
 
 /// The maximum time until the API server knows that a container has ended.
 const REPORTED_WITHIN: Duration = Duration::from_secs(10);
-
-/// How long a pod may fail to start for a reason that may go away.
-const DELAY_MAX: Duration = Duration::from_secs(10);
 
 /// Finds the first process of the container, which has no parent in the pod, and says so before a signal is sent.
 const FIND: &str = r#"
@@ -58,16 +55,19 @@ const NO_PROCESS: &str = "3";
 pub(crate) struct NodePod {
     api: Api<Pod>,
     pods: Pods,
+    /// The container that sends signals.
+    shell: &'static str,
     /// The name of the current pod.
     name: Mutex<String>,
     pub(crate) run: NodeRun,
 }
 
 impl NodePod {
-    pub(crate) fn new(api: Api<Pod>, pods: Pods, run: NodeRun) -> Arc<Self> {
+    pub(crate) fn new(api: Api<Pod>, pods: Pods, shell: &'static str, run: NodeRun) -> Arc<Self> {
         Arc::new(Self {
             api,
             pods,
+            shell,
             name: Mutex::default(),
             run,
         })
@@ -78,15 +78,12 @@ impl NodePod {
         name.clone()
     }
 
-    /// Creates a pod, and follows it until it has ended.
-    pub(crate) async fn start(
+    /// Follows a new pod until it has ended.
+    pub(crate) async fn follow(
         self: &Arc<Self>,
         doing: Doing,
         name: &str,
-        pod: &Pod,
     ) -> Result<(), ProviderError> {
-        let created = self.api.create(&PostParams::default(), pod).await;
-        created.of(doing, self.run.node(), "cannot create its pod")?;
         name.clone_into(&mut self.name.lock().unwrap_or_else(PoisonError::into_inner));
         self.run.log().change_source().await;
         self.run.begin(doing, format!("pod {name}")).await?;
@@ -104,35 +101,18 @@ impl NodePod {
     }
 
     async fn until_ended(&self, pod: &str) -> RunEnd {
-        loop {
-            let state = self.pods.until(pod, |state| match state {
-                PodState::Waiting | PodState::Running => None,
-                other => Some(other.clone()),
-            });
-            let reason = match state.await {
-                PodState::Ended(end) => return end,
-                PodState::Delayed(_) if self.starts_soon(pod).await => continue,
-                PodState::Delayed(reason) | PodState::Stuck(reason) => reason,
-                PodState::Waiting | PodState::Running => continue,
-            };
-            // It must not start later.
-            if let Err(error) = api::delete(&self.api, pod).await {
-                warn!(node = %self.run.node(), pod, error = in_words(&error), "cannot delete a pod");
-            }
-            return RunEnd::because(format!("its pod cannot start: {reason}"));
+        let Err(reason) = self.pods.started(pod).await else {
+            return self.pods.ended(pod).await;
+        };
+        // It must not start later.
+        if let Err(error) = api::delete(&self.api, pod).await {
+            warn!(node = %self.run.node(), pod, error = in_words(&error), "cannot delete a pod");
         }
-    }
-
-    async fn starts_soon(&self, pod: &str) -> bool {
-        let starts = self.pods.until(pod, |state| match state {
-            PodState::Delayed(_) => None,
-            _ => Some(()),
-        });
-        timeout(DELAY_MAX, starts).await.is_ok()
+        RunEnd::because(format!("its pod cannot start: {reason}"))
     }
 
     /// Copies the log until the pod has ended.
-    async fn write_log(&self, pod: &str) {
+    async fn write_log(&self, pod: &str) -> io::Result<()> {
         const RETRY_AFTER: Duration = Duration::from_secs(1);
         let begun = self.pods.until(pod, |state| match state {
             PodState::Running | PodState::Ended(_) => Some(()),
@@ -140,19 +120,19 @@ impl NodePod {
         });
         begun.await;
         loop {
-            if let Err(error) = self.copy_log(pod).await {
-                let log = self.run.log().path().display();
-                warn!(node = %self.run.node(), %error, %log, "cannot write the log of a pod");
-                sleep(RETRY_AFTER).await;
-            } else if timeout(REPORTED_WITHIN, self.pods.ended(pod)).await.is_ok() {
-                return;
+            let had_ended = self.pods.ended(pod).now_or_never().is_some();
+            match self.copy_log(pod).await {
+                copied if had_ended => return copied,
+                Err(_) => sleep(RETRY_AFTER).await,
+                // Only a stream that begins after the end is known to be complete.
+                Ok(()) => drop(timeout(REPORTED_WITHIN, self.pods.ended(pod)).await),
             }
-            // The connection was lost.
         }
     }
 
     async fn copy_log(&self, pod: &str) -> io::Result<()> {
         let params = LogParams {
+            container: Some(CONTAINER.to_owned()),
             follow: true,
             timestamps: true,
             ..LogParams::default()
@@ -214,7 +194,9 @@ impl NodePod {
             return Ok(false);
         }
         let detail = detail.unwrap_or_default();
-        let detail = format!("cannot run `sh` in its container, which sends the signal: {detail}");
+        let detail = format!(
+            "cannot run `sh` in its container, which sends the signal: {detail}; for an image without `sh`, add a container called `shell` with --kube-pod"
+        );
         Err(self.unfinished(operation, detail))
     }
 
@@ -226,7 +208,7 @@ impl NodePod {
         output: &mut Vec<u8>,
     ) -> kube::Result<Option<Status>> {
         let script = format!("{FIND}{signal}");
-        let params = AttachParams::default().stderr(false);
+        let params = AttachParams::default().container(self.shell).stderr(false);
         let mut shell = self.api.exec(pod, ["sh", "-c", &script], &params).await?;
         let status = shell.take_status();
         if let Some(mut stdout) = shell.stdout() {

@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     pin::pin,
     sync::Arc,
+    time::Duration,
 };
 
 use futures::StreamExt as _;
@@ -15,9 +16,14 @@ use kube::{
         watcher::{self, Event, watcher},
     },
 };
-use tokio::sync::watch;
+use tokio::{sync::watch, time::timeout};
 use tracing::warn;
 use trellis_bootstrap::RunEnd;
+
+use crate::api::CONTAINER;
+
+/// How long a pod may fail to start for a reason that may go away.
+const DELAY_MAX: Duration = Duration::from_secs(10);
 
 /// The last state of each pod, by name.
 #[derive(Clone, Default)]
@@ -46,6 +52,32 @@ impl Pods {
         let found = pods.wait_for(|pods| find(pods).is_some()).await;
         let found = found.ok().and_then(|pods| find(&pods));
         found.expect("the sender is in self, and the value was just seen")
+    }
+
+    /// Waits until `pod` runs or has ended. The error is the reason why it cannot start.
+    pub(crate) async fn started(&self, pod: &str) -> Result<(), String> {
+        let is_delayed = |state: &PodState| matches!(state, PodState::Delayed(_));
+        loop {
+            let state = self.until(pod, |state| {
+                (*state != PodState::Waiting).then(|| state.clone())
+            });
+            match state.await {
+                PodState::Stuck(reason) => return Err(reason),
+                PodState::Delayed(reason) => {
+                    let changed = self.until(pod, |state| (!is_delayed(state)).then_some(()));
+                    timeout(DELAY_MAX, changed).await.map_err(|_| reason)?;
+                }
+                _ => return Ok(()),
+            }
+        }
+    }
+
+    /// Waits for a pod, and returns its name. Cancel-safe.
+    pub(crate) async fn first(&self) -> String {
+        let mut pods = self.0.subscribe();
+        let pods = pods.wait_for(|pods| !pods.is_empty()).await;
+        let name = pods.ok().and_then(|pods| pods.keys().next().cloned());
+        name.expect("the sender is in self, and a pod was just seen")
     }
 
     /// Waits for the end of `pod`. Cancel-safe.
@@ -109,7 +141,8 @@ impl PodState {
             return Self::Waiting;
         };
         let containers = status.container_statuses.as_deref().unwrap_or_default();
-        let state = containers.first().and_then(|it| it.state.as_ref());
+        let ours = containers.iter().find(|it| it.name == CONTAINER);
+        let state = ours.or(containers.first()).and_then(|it| it.state.as_ref());
         if let Some(terminated) = state.and_then(|state| state.terminated.as_ref()) {
             return Self::Ended(end(terminated));
         }
@@ -147,7 +180,9 @@ impl PodState {
 fn unschedulable(status: &PodStatus) -> Option<String> {
     let mut conditions = status.conditions.iter().flatten();
     let found = conditions.find(|it| it.reason.as_deref() == Some("Unschedulable"))?;
-    Some(because(found.reason.as_deref(), found.message.as_deref()))
+    let reason = because(found.reason.as_deref(), found.message.as_deref());
+    // Every new pod waits for its volume, for as long as the storage class takes.
+    Some(reason).filter(|reason| !reason.contains("unbound immediate PersistentVolumeClaims"))
 }
 
 fn end(terminated: &ContainerStateTerminated) -> RunEnd {

@@ -1,20 +1,95 @@
-//! Deletes namespaces with everything in them.
+//! Our namespaces: their creation, heartbeat and deletion.
 
-use std::time::Duration;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
-use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::api::core::v1::{Namespace, ServiceAccount};
 use kube::{
-    Api, Client, ResourceExt as _,
-    api::{DeleteParams, ListParams, Patch, PatchParams},
+    Api, Client, Resource as _, ResourceExt as _,
+    api::{DeleteParams, ListParams, Patch, PatchParams, PostParams},
 };
 use tokio::time::{Instant, sleep};
 use tracing::warn;
-use trellis_bootstrap::ReapReport;
+use trellis_bootstrap::{ProviderError, ReapReport, Resource, RunLedger};
 
 use crate::{
-    api::{ALIVE, ALIVE_EVERY, RUN, in_words, is_missing, now},
+    api::{
+        BACKEND, HEARTBEAT, HEARTBEAT_EVERY, RUN, in_words, is_inside, is_missing, now, unusable,
+    },
     manifest,
 };
+
+/// A namespace in the ledger of a run.
+pub(crate) struct OwnedNamespace {
+    client: Client,
+    ledger: Arc<RunLedger>,
+    entry: Resource,
+    /// Whether a run on another machine has a namespace of this name.
+    is_taken: AtomicBool,
+}
+
+impl OwnedNamespace {
+    /// Adds the namespace `name` to the ledger.
+    pub(crate) fn new(
+        client: Client,
+        ledger: Arc<RunLedger>,
+        name: &str,
+    ) -> Result<Self, ProviderError> {
+        let entry = Resource {
+            backend: BACKEND.to_owned(),
+            kind: "namespace".to_owned(),
+            id: name.to_owned(),
+        };
+        let owned = ledger.own(&entry);
+        owned.map_err(|error| unusable(readable::in_one_line(&error)))?;
+        Ok(Self {
+            client,
+            ledger,
+            entry,
+            is_taken: AtomicBool::new(false),
+        })
+    }
+
+    /// Creates it with the service account of its pods.
+    pub(crate) async fn create(&self) -> kube::Result<Namespace> {
+        let (name, create) = (&self.entry.id, PostParams::default());
+        let namespaces: Api<Namespace> = Api::all(self.client.clone());
+        let mut namespace = manifest::namespace(name, self.ledger.run());
+        if is_inside() {
+            // The ledger is lost with the Job, so the cluster deletes this namespace with that of the Job.
+            let job = namespaces.get(self.client.default_namespace()).await?;
+            namespace.owner_references_mut().extend(job.owner_ref(&()));
+        }
+        let created = namespaces.create(&create, &namespace).await;
+        let is_taken =
+            matches!(&created, Err(kube::Error::Api(status)) if status.is_already_exists());
+        self.is_taken.store(is_taken, Ordering::Relaxed);
+        let created = created?;
+        let accounts: Api<ServiceAccount> = Api::namespaced(self.client.clone(), name);
+        accounts.create(&create, &manifest::account()).await?;
+        Ok(created)
+    }
+
+    /// Begins to delete it, and removes it from the ledger.
+    pub(crate) async fn remove(&self) -> Result<(), ProviderError> {
+        let name = &self.entry.id;
+        let deleted = if self.is_taken.load(Ordering::Relaxed) {
+            Ok(())
+        } else {
+            delete(&self.client, name).await
+        };
+        let removed = deleted.and_then(|()| {
+            let removed = self.ledger.removed(&self.entry);
+            removed.map_err(|error| format!("{name} is deleted, but {error}"))
+        });
+        removed.map_err(|left| ProviderError::LeftBehind { left: vec![left] })
+    }
+}
 
 /// Begins to delete a namespace. The cluster completes it by itself. A missing one is no error.
 pub(crate) async fn delete(client: &Client, namespace: &str) -> Result<(), String> {
@@ -29,25 +104,22 @@ pub(crate) async fn delete(client: &Client, namespace: &str) -> Result<(), Strin
     }
 }
 
-/// Gives signs of life for a namespace. Never returns.
+/// Renews the heartbeat of a namespace. Never returns.
 pub(crate) async fn keep_alive(client: Client, namespace: String) {
     let namespaces: Api<Namespace> = Api::all(client);
     let params = PatchParams::default();
     loop {
-        sleep(ALIVE_EVERY).await;
-        let alive = Patch::Merge(manifest::alive());
+        sleep(HEARTBEAT_EVERY).await;
+        let alive = Patch::Merge(manifest::heartbeat());
         let patched = namespaces.patch(&namespace, &params, &alive);
         if let Err(error) = patched.await {
             let error = in_words(&error);
-            warn!(
-                namespace,
-                error, "cannot renew the sign of life of a cluster"
-            );
+            warn!(namespace, error, "cannot renew the heartbeat of a cluster");
         }
     }
 }
 
-/// The namespaces of runs that have given no sign of life for `age`.
+/// The namespaces of runs without a heartbeat for `age`.
 ///
 /// # Errors
 /// They cannot be listed.
@@ -56,13 +128,13 @@ pub(crate) async fn stale(client: &Client, age: Duration) -> Result<Vec<String>,
     let found = namespaces.list(&ListParams::default().labels(RUN)).await;
     let found = found.map_err(|error| format!("cannot list namespaces: {}", in_words(&error)))?;
     let is_stale = |namespace: &Namespace| {
-        let alive = namespace.annotations().get(ALIVE);
+        let alive = namespace.annotations().get(HEARTBEAT);
         let alive = alive.and_then(|alive| alive.parse::<u64>().ok());
         let is_left = namespace.metadata.deletion_timestamp.is_none();
         is_left && alive.is_some_and(|alive| now().saturating_sub(alive) >= age.as_secs())
     };
     let stale = found.items.iter().filter(|namespace| is_stale(namespace));
-    Ok(stale.map(|namespace| namespace.name_any()).collect())
+    Ok(stale.map(Namespace::name_any).collect())
 }
 
 /// Deletes all namespaces of a killed run, and waits until they are gone. Returns the remaining ones.

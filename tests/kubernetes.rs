@@ -1,0 +1,162 @@
+//! Kubernetes as users of the command see it: the harness as a Job, attached pods, and settings. Skipped without a cluster, except in CI.
+
+use std::{fs, process::Command};
+
+use tests::{
+    machine::{has, has_etcd},
+    trellis_command::TrellisCommand,
+};
+
+const ETCD: &str = include_str!("../fixtures/apps/etcd.toml");
+
+/// A project that runs etcd in pods.
+fn project() -> Option<TrellisCommand> {
+    // A cluster on another machine is refused, and must not be touched by these tests either.
+    let program = env!("CARGO_BIN_EXE_trellis-command");
+    let probe = [
+        program,
+        "clean",
+        "--on=kubernetes",
+        "--older-than=1h",
+        "--dry-run",
+    ];
+    if !has_etcd() || !has(&probe, "start a Kubernetes cluster on this machine") {
+        return None;
+    }
+    let trellis = TrellisCommand::new(program);
+    trellis.write("apps/etcd.toml", ETCD);
+    trellis.write(
+        "trellis.toml",
+        "[run]\non = 'kubernetes'\nbuild_images = true\n",
+    );
+    Some(trellis)
+}
+
+fn kubectl(arguments: &str) -> String {
+    let output = Command::new("kubectl")
+        .args(arguments.split(' '))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "kubectl {arguments}: {output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// Waits until no namespace or cluster role has `part` in its name.
+fn await_removal(part: &str) {
+    let left = || {
+        let all = kubectl("get namespaces,clusterroles,clusterrolebindings -o name");
+        all.lines()
+            .filter(|name| name.contains(part))
+            .map(str::to_owned)
+            .collect::<Vec<_>>()
+    };
+    for object in left() {
+        // It fails for an object that is gone already.
+        let _ = Command::new("kubectl")
+            .args(["wait", "--for=delete", "--timeout=3m", &object])
+            .output();
+    }
+    assert_eq!(left(), [""; 0]);
+}
+
+#[test]
+fn a_job_runs_the_features_and_its_reports_come_back() {
+    let Some(trellis) = project() else { return };
+    trellis.write_scenario(
+        "Given a cluster of 1 node
+        When I restart NODE_1
+        Then NODE_1 has metric etcd_server_is_leader = 1 within 20 seconds
+        Scenario: Red
+        Given a cluster of 1 node
+        Then NODE_1 has metric etcd_server_is_leader = 2",
+    );
+    trellis.write("job.yaml", &trellis.ok(&["test", "--inside", "--print"]));
+    let objects = kubectl(&format!(
+        "create --dry-run=client -f {}",
+        trellis.path("job.yaml").display()
+    ));
+    assert!(objects.contains("job.batch/harness"), "{objects}");
+
+    let printed = trellis.call(&["test", "--inside"]);
+    printed.assert(1, &["1 passed, 1 failed", "FAILED features/a.feature:6"]);
+    assert!(
+        !printed.out.contains("http=http://127.0.0.1"),
+        "{printed:?}"
+    );
+    let junit = fs::read_to_string(trellis.path("target/trellis/latest/junit.xml"));
+    assert!(junit.unwrap().contains("<failure"));
+    trellis.assert_clean();
+}
+
+#[test]
+fn nothing_is_left_of_a_job_that_is_interrupted_or_abandoned() {
+    let Some(trellis) = project() else { return };
+    trellis.write_scenario("Given a cluster of 1 node\nWhen the cluster runs for 10 minutes");
+    for (signal, expected) in [("INT", Some(130)), ("KILL", None)] {
+        let mut run = trellis.start(&["test", "--inside"]);
+        run.wait_for("pod node-1");
+        run.signal(signal);
+        let (code, printed) = run.wait();
+        assert_eq!(code, expected, "{printed}");
+        trellis.ok(&["clean"]);
+        await_removal(
+            printed
+                .split_whitespace()
+                .find(|it| it.starts_with("job-"))
+                .unwrap(),
+        );
+    }
+    assert!(trellis.path("target/trellis/latest/junit.xml").exists());
+}
+
+#[test]
+fn running_pods_are_borrowed_by_their_labels_or_by_those_of_a_service() {
+    let Some(trellis) = project() else { return };
+    trellis.write("pod.yaml", "{ metadata: { labels: { app: theirs } }, spec: { containers: [{ ports: [{ containerPort: 2379 }] }] } }");
+    trellis.write(
+        "theirs.toml",
+        "[run]\non = 'kubernetes'\nbuild_images = true\nkube_pod = 'pod.yaml'",
+    );
+    let theirs = trellis.up(&["apps/etcd.toml", "--nodes=1", "--config=theirs.toml"]);
+    let namespace = kubectl(
+        "get pods -A -l app=theirs --sort-by=.metadata.creationTimestamp -o jsonpath={.items[-1].metadata.namespace}",
+    );
+    kubectl(&format!("-n {namespace} label service node-1 role=store"));
+    for selector in ["app=theirs", "role=store"] {
+        let attach = format!(
+            "Given the attached cluster \"kubernetes:{namespace}/{selector}\"\nWhen the nodes are ready"
+        );
+        trellis.write_scenario(&format!("{attach}\nThen \"node-1\" is borrowed\nAnd every node has metric etcd_server_is_leader = 1"));
+        trellis.call(&["test"]).assert(0, &["1 passed"]);
+        trellis.write_scenario(&format!("{attach}\nAnd I stop \"node-1\""));
+        trellis
+            .call(&["test"])
+            .assert(2, &["refused to stop node-1"]);
+    }
+    trellis.ok(&["down"]);
+    assert_eq!(theirs.wait().0, Some(0));
+}
+
+#[test]
+fn storage_quota_and_registry_are_settings() {
+    let Some(trellis) = project() else { return };
+    trellis.write_scenario("Given a cluster of 2 nodes\nWhen I restart NODE_1");
+    trellis
+        .call(&["test", "--kube-storage=none"])
+        .assert(2, &["lifecycle"]);
+    trellis
+        .call(&["test", "--kube-quota=pods=1"])
+        .assert(1, &["exceeded quota"]);
+    trellis
+        .call(&["test", "--registry=127.0.0.1:9"])
+        .assert(1, &["cannot push the image 127.0.0.1:9/"]);
+    trellis.write_scenario("Given a cluster of 1 node");
+    trellis
+        .call(&[
+            "test",
+            "--kube-storage=none",
+            "--kube-quota=persistentvolumeclaims=0",
+        ])
+        .assert(0, &["1 passed"]);
+    trellis.assert_clean();
+}
