@@ -64,7 +64,8 @@ Feature: Real nodes of another chain: litecoind on regtest
     Scenario: A payment changes the balances of both wallets
       Then wallet "ALICE" has exactly 10000000000 LGO in 20 seconds
       When I do a coin split for "ALICE" of 10 UTXOs valued at 10000000 LGO tokens each
-      And I mine 1 blocks on NODE_2
+      # Only the node of the wallet is certain to have the transaction.
+      And I mine 1 blocks on NODE_1
       Then wallet "ALICE" has exactly 12 outputs in 20 seconds
       When I send 5 transactions of 1000000 LGO each from wallet "ALICE" to wallet "BOB"
       And I send one transaction with 3 outputs of 2000000 LGO each from wallet "ALICE" to wallet "BOB"

@@ -1,6 +1,6 @@
 Feature: Logos nodes are started from a settings file or are already running
 
-  A settings file describes a real node: its program, its arguments, and templates of its files.
+  An application file describes a real node: its program, its arguments, and templates of its files.
   "logos-rehearsal" is the application for real nodes, but with devchain as the program, which has
   the same HTTP interface. Running nodes need neither a program nor a file.
 
@@ -62,7 +62,7 @@ Feature: Logos nodes are started from a settings file or are already running
             And a cluster of 1 node
         """
       Then the exit code is 1
-      And it prints "what they own is in the genesis block that their templates make"
+      And it prints "their application file defines the genesis block"
 
   Rule: Running nodes need no program
 

@@ -11,7 +11,7 @@ use std::{
 use async_trait::async_trait;
 use devchain::{DevchainClient, Genesis};
 use logos_node::LogosApp;
-use trellis::{Application, NodeHandle, Program};
+use trellis::{AppFile, Application, NodeHandle, Program};
 use trellis_chain::{ChainObserverConfig, ChainSource, StartAt};
 use trellis_domain::{ExternalNode, NoEndpoint};
 use trellis_scenario::{
@@ -24,24 +24,22 @@ use crate::{
     devchain::{DevchainWallets, accounts, ledger},
 };
 
-/// The variable with the path of the settings for Logos nodes.
+/// The variable with the path of the application file for Logos nodes.
 pub const VARIABLE: &str = "TRELLIS_LOGOS_NODE";
-/// The settings for devchain nodes.
-const DEVCHAIN: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/../fixtures/devchain/logos-node.toml"
-);
+const DEVCHAIN: &str = include_str!("../../fixtures/devchain/devchain.toml");
 
-/// Real Logos nodes with the settings in `file`. Without a file, only running nodes can be used.
+/// Real Logos nodes of the application file `file`. Without a file, only running nodes can be used.
 ///
 /// # Errors
 /// The first problem in the file.
 pub fn logos(file: Option<&Path>) -> StepResult<LogosApp> {
     let name = "logos".parse()?;
-    Ok(match file {
-        Some(file) => LogosApp::load(name, file)?,
-        None => LogosApp::without_program(name),
-    })
+    let Some(file) = file else {
+        return Ok(LogosApp::new(AppFile::undescribed(name)));
+    };
+    let mut file = AppFile::load(file).map_err(|error| StepError::new(error.render(false)))?;
+    file.name = name;
+    Ok(LogosApp::new(file))
 }
 
 /// devchain as the application `name`, run by the node program at `program`.
@@ -49,15 +47,15 @@ pub fn logos(file: Option<&Path>) -> StepResult<LogosApp> {
 /// # Panics
 /// The files of the fixture are invalid.
 pub fn devchain(name: &str, program: impl Into<PathBuf>) -> LogosApp {
-    let name = name.parse().expect("the name is valid");
-    let app = LogosApp::load(name, Path::new(DEVCHAIN));
-    app.expect("the files come with the repository")
-        .with_program(program)
+    let file = AppFile::parse(Path::new(name), DEVCHAIN);
+    let mut file = file.expect("the file comes with the repository");
+    file.program = Some(program.into());
+    LogosApp::new(file)
 }
 
 /// The program of the nodes of `app`.
 pub fn program(app: &LogosApp) -> Program {
-    match app.program() {
+    match &app.file().program {
         Some(program) => Program::named(program, format!("see the file in {VARIABLE}")),
         None => Program::named(
             "a Logos node",
@@ -87,7 +85,7 @@ impl LogosPort {
         Self { app, is_devchain }
     }
 
-    /// The placeholders that the options change, with their values.
+    /// The names that the options change, with their values.
     fn values(&self, options: &ChainOptions) -> StepResult<Vec<(&'static str, String)>> {
         let mut values = Vec::new();
         let mut add = |name, value: Option<String>| values.extend(value.map(|value| (name, value)));
@@ -104,7 +102,7 @@ impl LogosPort {
             add("accounts", Some(serde_json::to_string(&accounts(options))?));
         } else if !options.resources.is_empty() || options.sponsor.is_some() {
             return Err(StepError::new(
-                "wallets of these nodes cannot be given anything: what they own is in the genesis block that their templates make",
+                "cannot fund wallets on these nodes: their application file defines the genesis block",
             ));
         }
         Ok(values)
@@ -112,9 +110,9 @@ impl LogosPort {
 }
 
 /// The scenario sets a value that no template uses.
-fn not_used(placeholder: &str) -> StepError {
+fn not_used(name: &str) -> StepError {
     StepError::new(format!(
-        "the nodes cannot be configured so: none of their templates uses {{{{{placeholder}}}}}"
+        "cannot configure the nodes: their application file does not use values.{name}"
     ))
 }
 
@@ -123,17 +121,13 @@ impl ChainApp for LogosPort {
     fn deploy(&self, options: &ChainOptions) -> StepResult<Arc<dyn ChainDeployment>> {
         let genesis_time = SystemTime::now() + options.begins_in.unwrap_or_default();
         let mut app = self.app.clone().with_genesis_time(genesis_time);
-        let placeholders = [
-            "genesis_time",
-            "genesis_time_unix_s",
-            "genesis_time_unix_ms",
-        ];
-        if options.begins_in.is_some() && !placeholders.iter().any(|name| app.uses(name)) {
+        let names = ["genesis_time", "genesis_time_unix_ms"];
+        if options.begins_in.is_some() && !names.iter().any(|name| app.file().uses_value(name)) {
             return Err(not_used("genesis_time"));
         }
         for (name, value) in self.values(options)? {
-            if !app.uses(name) {
-                return Err(not_used(&format!("value.{name}")));
+            if !app.file().uses_value(name) {
+                return Err(not_used(name));
             }
             app = app.with_value(name, value);
         }

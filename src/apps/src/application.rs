@@ -11,8 +11,9 @@ use std::{
 };
 
 use async_trait::async_trait;
-use minijinja::Value;
+use minijinja::{Value, value::Serde};
 use reqwest::Client;
+use serde::Serialize;
 use trellis_bootstrap::{
     Application, ArtifactFile, DynError, FileMode, LogAlarms, NodeCommand, NodePlan, PeerPlan,
     PortSpec, Probe, SelfDescription,
@@ -42,8 +43,10 @@ pub struct FileApp {
     logs: Option<PathBuf>,
     /// What templates find under `needs`.
     needs: Names,
-    /// Whom each node was told of last, for its arguments.
-    peers: Arc<Mutex<BTreeMap<NodeName, Vec<PeerPlan>>>>,
+    /// Values that replace those of the file.
+    values: Names,
+    /// The names that the files of each node were last rendered with, for its command.
+    last_names: Arc<Mutex<BTreeMap<NodeName, Names>>>,
 }
 
 impl FileApp {
@@ -60,13 +63,15 @@ impl FileApp {
         Self::of(AppFile::undescribed(name))
     }
 
-    fn of(file: AppFile) -> Self {
+    /// The application of a checked file.
+    pub fn of(file: AppFile) -> Self {
         Self {
             file: Arc::new(file),
             http: node_http::client(),
             logs: None,
             needs: Names::new(),
-            peers: Arc::default(),
+            values: Names::new(),
+            last_names: Arc::default(),
         }
     }
 
@@ -81,9 +86,41 @@ impl FileApp {
         let needed = needed.into_iter();
         Self {
             needs: needed
-                .map(|(name, node)| (name, template::of_handle(&node)))
+                .map(|(name, node)| (name, template::of_needed(&node)))
                 .collect(),
             ..self.clone()
+        }
+    }
+
+    /// Replaces an entry of `values` in the file, for applications that compute it in Rust.
+    #[must_use]
+    pub fn with_value(mut self, name: &str, value: impl Serialize) -> Self {
+        self.values
+            .insert(name.to_owned(), Value::from(Serde(value)));
+        self
+    }
+
+    /// The application for one cluster, whose nodes write their logs below `logs`.
+    #[must_use]
+    pub fn for_cluster(&self, logs: &Path) -> Self {
+        Self {
+            logs: Some(logs.to_owned()),
+            last_names: Arc::default(),
+            ..self.clone()
+        }
+    }
+
+    /// Renders a file that is the same for all nodes of `cluster`.
+    ///
+    /// # Errors
+    /// There is no such file, or it depends on the node.
+    pub fn shared_file(&self, path: &str, cluster: &str) -> Result<String, DynError> {
+        let mut names = self.file.names_with(None, &self.values);
+        names.insert("cluster".to_owned(), Value::from(cluster));
+        match self.file.files.get(path) {
+            Some(Content::Template(text)) => rendered(text, &names),
+            Some(Content::Bytes(bytes)) => Ok(String::from_utf8(bytes.clone())?),
+            None => Err(format!("the application {} has no such file", self.file.name).into()),
         }
     }
 
@@ -94,7 +131,7 @@ impl FileApp {
 
     /// What templates can use for `node` among `peers`.
     fn names(&self, node: &NodePlan, peers: &[PeerPlan]) -> Names {
-        let mut names = self.file.names_of(&node.name);
+        let mut names = self.file.names_with(Some(&node.name), &self.values);
         // A borrowed node may be known by one of its ports only.
         let peers = peers
             .iter()
@@ -109,8 +146,10 @@ impl FileApp {
         names
     }
 
-    fn peers(&self) -> MutexGuard<'_, BTreeMap<NodeName, Vec<PeerPlan>>> {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
+    fn last_names(&self) -> MutexGuard<'_, BTreeMap<NodeName, Names>> {
+        self.last_names
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn value_of(&self, node: &NodeHandle, value: &ValueRef) -> Result<String, DynError> {
@@ -154,8 +193,8 @@ impl Application for FileApp {
     }
 
     fn command(&self, node: &NodePlan) -> NodeCommand {
-        let peers = self.peers().get(&node.name).cloned().unwrap_or_default();
-        let names = self.names(node, &peers);
+        let names = self.last_names().get(&node.name).cloned();
+        let names = names.unwrap_or_else(|| self.names(node, &[]));
         // `artifacts` has rendered them for this node before.
         let text = |text: &String| template::render(text, &names).unwrap_or_default();
         let env = self.file.env.iter();
@@ -176,7 +215,7 @@ impl Application for FileApp {
     ) -> Result<Vec<ArtifactFile>, DynError> {
         self.file.check_secrets()?;
         let names = self.names(node, peers);
-        self.peers().insert(node.name.clone(), peers.to_vec());
+        self.last_names().insert(node.name.clone(), names.clone());
         for text in self.file.args.iter().chain(self.file.env.values()) {
             rendered(text, &names)?;
         }
@@ -217,13 +256,7 @@ impl Application for FileApp {
     }
 
     fn reading_logs(&self, logs: &Path) -> Option<Arc<dyn Application>> {
-        let logs = Some(logs.to_owned());
-        let peers = Arc::default();
-        Some(Arc::new(Self {
-            logs,
-            peers,
-            ..self.clone()
-        }))
+        Some(Arc::new(self.for_cluster(logs)))
     }
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {

@@ -1,6 +1,12 @@
 //! The client of one node: asks it a question, over HTTP or by a command of this machine.
 
-use std::{fmt, path::Path, process::Stdio, sync::Arc, time::Duration};
+use std::{
+    fmt,
+    path::Path,
+    process::Stdio,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
 use reqwest::{Client, Method, header::CONTENT_TYPE};
 use serde_json::Value;
@@ -87,7 +93,7 @@ pub enum AskError {
 /// Asks one node.
 #[derive(Clone)]
 pub struct NodeClient {
-    node: NodeHandle,
+    node: Arc<NodeHandle>,
     file: Arc<AppFile>,
     http: Client,
 }
@@ -95,7 +101,7 @@ pub struct NodeClient {
 impl NodeClient {
     /// The client of `node`, which runs the application of `file`.
     pub fn new(file: Arc<AppFile>, http: Client, node: &NodeHandle) -> Self {
-        let node = node.clone();
+        let node = Arc::new(node.clone());
         Self { node, file, http }
     }
 
@@ -127,8 +133,12 @@ impl NodeClient {
     }
 
     async fn ask_unbounded(&self, question: &Question, names: &Names) -> Result<Answer, AskError> {
-        let names = self.names(names);
+        // Most requests have no template, and a workload sends thousands a second.
+        let names = LazyLock::new(|| self.names(names));
         let render = |text: &str| {
+            if !text.contains('{') {
+                return Ok(text.to_owned());
+            }
             template::render(text, &names).map_err(|error| AskError::Template {
                 question: question.text().to_owned(),
                 problem: template::explain(&error),

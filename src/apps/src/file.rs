@@ -76,10 +76,17 @@ impl AppFile {
     /// # Errors
     /// Its first mistake, with the line.
     pub fn load(file: &Path) -> Result<Self, TomlError> {
-        let text = read_text(file)?;
+        Self::parse(file, &read_text(file)?)
+    }
+
+    /// Checks `text` as the content of `file`.
+    ///
+    /// # Errors
+    /// Its first mistake, with the line.
+    pub fn parse(file: &Path, text: &str) -> Result<Self, TomlError> {
         let raw: RawFile =
-            parse_toml(file, &text).map_err(|error| error.showing_values(file, &text))?;
-        Checker::new(file, &text, &raw).check(&raw)
+            parse_toml(file, text).map_err(|error| error.showing_values(file, text))?;
+        Checker::new(file, text, &raw).check(&raw)
     }
 
     /// Whether `file` describes an application, and nothing else.
@@ -118,8 +125,15 @@ impl AppFile {
 
     /// The names that every template for `node` can use: `values` and `secrets`.
     pub(crate) fn names_of(&self, node: &NodeName) -> Names {
+        self.names_with(Some(node), &Names::new())
+    }
+
+    /// The same with `replaced` values. Those of the node itself take precedence.
+    pub(crate) fn names_with(&self, node: Option<&NodeName>, replaced: &Names) -> Names {
         let mut values = self.values.clone();
-        values.extend(self.node_values.get(node).cloned().unwrap_or_default());
+        values.extend(replaced.clone());
+        let own = node.and_then(|node| self.node_values.get(node));
+        values.extend(own.cloned().unwrap_or_default());
         let secrets = self.secrets.iter().filter_map(|(name, variable)| {
             Some((name.clone(), Value::from(process_variable(variable)?)))
         });
@@ -227,6 +241,22 @@ impl AppFile {
         variables
             .filter_map(|variable| process_variable(variable))
             .collect()
+    }
+
+    /// Whether nodes get a file at `path`.
+    pub fn has_file(&self, path: &str) -> bool {
+        self.files.contains_key(path)
+    }
+
+    /// Whether an argument, a variable or a file uses `values.NAME`.
+    pub fn uses_value(&self, name: &str) -> bool {
+        let files = self.files.values().filter_map(|content| match content {
+            Content::Template(text) => Some(text),
+            Content::Bytes(_) => None,
+        });
+        let texts = files.chain(&self.args).chain(self.env.values());
+        let mut used = texts.flat_map(|text| template::names_in(text).unwrap_or_default());
+        used.any(|used| used.strip_prefix("values.") == Some(name))
     }
 
     /// Whether it says which node leads.

@@ -106,10 +106,24 @@ pub(crate) fn of_peer(node: &PeerPlan) -> Value {
 
 /// `node` in what is asked of a running node: its ports are where we reach it.
 pub(crate) fn of_handle(node: &NodeHandle) -> Value {
+    of_running(node, false)
+}
+
+/// An entry of `needs`: its ports are where other nodes reach it.
+pub(crate) fn of_needed(node: &NodeHandle) -> Value {
+    of_running(node, true)
+}
+
+fn of_running(node: &NodeHandle, for_peers: bool) -> Value {
     let ports = node.endpoints.iter().map(|endpoint| {
+        let place = if for_peers {
+            endpoint.peer_place()
+        } else {
+            endpoint.place()
+        };
         let address = Address {
-            host: endpoint.place().host().to_owned(),
-            port: endpoint.place().port(),
+            host: place.host().to_owned(),
+            port: place.port(),
             scheme: "http".into(),
         };
         (endpoint.name().to_string(), table(of_address(&address)))

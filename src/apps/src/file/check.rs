@@ -139,8 +139,9 @@ impl<'a> Checker<'a> {
 
     /// Where paths in the file begin.
     fn folder(&self) -> PathBuf {
-        let folder = self.file.parent().unwrap_or(Path::new(""));
-        std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned())
+        let mut folder = std::path::absolute(self.file).unwrap_or_else(|_| self.file.to_owned());
+        folder.pop();
+        folder
     }
 
     fn ports(&self, raw: &RawFile) -> Checked<Vec<PortSpec>> {

@@ -71,7 +71,7 @@ async fn requests_do_not_grow_with_the_number_of_waits() {
         let (watcher, runtime) = watch(client);
         let waits = (0..count).map(|_| async {
             let mut claim = answers(200);
-            let waited = watcher.wait_until(&mut claim, Duration::from_secs(60));
+            let waited = watcher.wait_until(&mut claim, Duration::from_mins(1));
             waited.await.unwrap();
         });
         join_all(waits).await;

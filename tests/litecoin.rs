@@ -1,41 +1,49 @@
 //! Bitcoin sources with real nodes: litecoind on regtest, if it is installed.
 
-use std::{process::ExitCode, time::Duration};
+use std::time::Duration;
 
-use bitcoin_node::{Flavour, NodeOptions, RegtestNode, skipped};
+use bitcoin_node::BitcoinApp;
 use serde_json::json;
+use tests::{
+    machine,
+    test_folder::{TestFolder, node},
+};
 use tokio::time::{sleep, timeout};
 use trellis_chain::{
     BlockId, ChainObserver, ChainObserverConfig, ChainSource, LedgerConfig, SourceErrorKind,
-    StartAt, Submitted,
-    bitcoin::BitcoinSource,
-    http::{HttpAuth, HttpConfig},
+    StartAt, Submitted, bitcoin::BitcoinSource,
 };
 use trellis_observation::{ObservedSource, Observer as _};
+use trellis_runtime::{Cluster, Journal};
 
-const USER: &str = "test";
 const PATIENCE: Duration = Duration::from_mins(1);
 
 struct Node {
-    process: RegtestNode,
+    cluster: Cluster,
+    folder: TestFolder,
+    peer_address: String,
     source: BitcoinSource,
 }
 
 impl Node {
     async fn start(name: &str) -> Self {
-        let options = NodeOptions {
-            password: Some((USER.to_owned(), USER.to_owned())),
-            ..NodeOptions::default()
-        };
-        let process = RegtestNode::start(&Flavour::litecoin(), &options).unwrap();
-        let auth = HttpAuth::Basic {
-            user: USER.to_owned(),
-            password: USER.to_owned(),
-        };
-        let config = HttpConfig::new(name, process.rpc_url().into(), auth);
-        let source = BitcoinSource::new(config).unwrap().with_finality_depth(10);
-        eventually(async || source.head().await.is_ok()).await;
-        Self { process, source }
+        let app = BitcoinApp::litecoin("test".to_owned().into()).with_finality_depth(10);
+        let folder = TestFolder::new(name);
+        let mut request = folder.request(app.clone(), vec![node(name, &[])]);
+        request.spec.ready_within = PATIENCE;
+        let cluster = Cluster::boot(request, Journal::default()).await.unwrap();
+        let node = &cluster.running()[0];
+        Self {
+            source: app.source(node).unwrap(),
+            peer_address: app.peer_address(node).unwrap(),
+            cluster,
+            folder,
+        }
+    }
+
+    async fn release(self) {
+        self.cluster.release().await.unwrap();
+        self.folder.assert_clean();
     }
 
     async fn mine(&self, blocks: u32) -> BlockId {
@@ -56,8 +64,12 @@ async fn eventually(mut is_true: impl AsyncFnMut() -> bool) {
     timeout(PATIENCE, waiting).await.expect("it becomes true");
 }
 
+#[tokio::test]
 async fn a_whole_chain_is_read_and_its_headers_are_valid() {
-    let node = Node::start("NODE_1").await;
+    if !has_litecoind() {
+        return;
+    }
+    let node = Node::start("miner").await;
     let tip = node.mine(260).await;
     let source = &node.source;
 
@@ -104,17 +116,19 @@ async fn a_whole_chain_is_read_and_its_headers_are_valid() {
         (wallet.outputs_count(), wallet.balance()),
         (2, 5_000_000_000)
     );
+    node.release().await;
 }
 
+#[tokio::test]
 async fn a_stale_branch_is_left_and_its_blocks_can_still_be_read() {
-    let (one, two) = tokio::join!(Node::start("NODE_1"), Node::start("NODE_2"));
+    if !has_litecoind() {
+        return;
+    }
+    let (one, two) = tokio::join!(Node::start("loser"), Node::start("winner"));
     let lost = one.mine(2).await;
     let won = two.mine(3).await;
 
-    one.source
-        .connect(&two.process.peer_address())
-        .await
-        .unwrap();
+    one.source.connect(&two.peer_address).await.unwrap();
     eventually(async || one.source.head().await.unwrap().tip == won).await;
 
     assert_eq!(one.source.peers().await.unwrap().count, 1);
@@ -134,18 +148,9 @@ async fn a_stale_branch_is_left_and_its_blocks_can_still_be_read() {
         .call::<serde_json::Value>("getrawmempool", json!([]))
         .await;
     assert_eq!(mempool.unwrap(), json!([]));
+    tokio::join!(one.release(), two.release());
 }
 
-fn main() -> ExitCode {
-    let flavour = Flavour::litecoin();
-    if !flavour.is_installed() {
-        return skipped(2, &flavour);
-    }
-    let runtime = tokio::runtime::Runtime::new().unwrap();
-    runtime.block_on(async {
-        a_whole_chain_is_read_and_its_headers_are_valid().await;
-        a_stale_branch_is_left_and_its_blocks_can_still_be_read().await;
-    });
-    println!("2 passed");
-    ExitCode::SUCCESS
+fn has_litecoind() -> bool {
+    machine::has(&["litecoind", "-version"], "apt-get install litecoind")
 }
