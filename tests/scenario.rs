@@ -1,12 +1,13 @@
 //! Scenarios in Rust, on real local processes.
 
-use std::{env, fmt, fs, path::Path, process::Command, time::Duration};
+use std::{fmt, fs, path::Path, time::Duration};
 
 use async_trait::async_trait;
 use openraft_kv::OpenRaftKv;
 use serde_json::Value;
 use tests::{
     logos::{self, LogosPort},
+    machine::has_etcd,
     openraft::OpenRaftPort,
     sleeper::Sleeper,
     test_folder::processes_of,
@@ -15,8 +16,8 @@ use tests::{
 use trellis_local::{LocalConfig, LocalDeployer};
 use trellis_scenario::{
     AllSubmitted, Context, Convergence, DeployScenario as _, Expectation, Kills, Liveness,
-    NothingLost, Pauses, Restarts, Runner, Scenario, ScenarioApp, ScenarioBuilder, ScenarioFailed,
-    StepError, StepResult, Topology, Transfers, Workload, Writes,
+    NothingLost, Pauses, Reads, Requests, Restarts, Runner, Scenario, ScenarioApp, ScenarioBuilder,
+    ScenarioFailed, StepError, StepResult, Topology, Transfers, Workload, Writes, kv::Read,
 };
 
 fn secs(seconds: u64) -> Duration {
@@ -99,12 +100,93 @@ async fn writes_go_on_while_single_nodes_are_paused() -> StepResult {
         .topology(Topology::full_mesh(3))
         .application(openraft())
         .workload(Writes::by_clients(2))
+        .workload(Reads::after_writes(Read::Linearizable))
         .workload(Pauses::every(secs(1)..secs(2), secs(1)))
         .expect(NothingLost::within(secs(30)))
         .run_for(secs(5))
         .build()?;
     deploy(&scenario).await?.run().await?;
     Ok(())
+}
+
+/// Checks that the scenario fails, and only with `error`.
+async fn assert_fails(scenario: ScenarioBuilder, error: &str) {
+    let failed = deploy(&scenario.build().unwrap())
+        .await
+        .unwrap()
+        .run()
+        .await
+        .unwrap_err();
+    assert!(
+        failed.failures.len() == 1 && failed.to_string().contains(error),
+        "{failed}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stale_reads_are_found() {
+    let scenario = scenario("local reads")
+        .topology(Topology::full_mesh(3))
+        .application(openraft())
+        .workload(Reads::after_writes(Read::Local))
+        .workload(Restarts::every(secs(1)..secs(2)))
+        .run_for(secs(60));
+    assert_fails(scenario, "stale read").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_chain_without_blocks_is_not_live_in_a_short_run() {
+    let scenario = scenario("no blocks")
+        .application(devchain())
+        .override_config("leads", "false")
+        .expect(Liveness::blocks_every(secs(5)))
+        .run_for(secs(1));
+    assert_fails(scenario, "a block after the workloads").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn successes_of_one_request_do_not_hide_another_without_any() {
+    let scenario = scenario("two requests")
+        .application(devchain())
+        .workload(Requests::per_second(10, "GET /cryptarchia/info"))
+        .workload(Requests::per_second(10, "GET /nothing"))
+        .run_for(secs(1));
+    assert_fails(scenario, "GET /nothing a second: no request was answered").await;
+}
+
+/// An expectation that is breached after the time is over, while a workload completes its operation.
+struct LateBreach;
+
+impl fmt::Display for LateBreach {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("late breach")
+    }
+}
+
+#[async_trait]
+impl Workload for LateBreach {
+    async fn run(&self, context: &Context) -> StepResult {
+        context.stop.cancelled().await;
+        tokio::task::yield_now().await;
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl Expectation for LateBreach {
+    async fn watch(&self, context: &Context) -> StepResult {
+        context.stop.cancelled().await;
+        Err(StepError::new("two leaders"))
+    }
+}
+
+#[tokio::test]
+async fn a_breach_while_workloads_stop_is_a_failure() {
+    let scenario = idle_scenario()
+        .workload(LateBreach)
+        .expect(LateBreach)
+        .run_for(secs(1));
+    assert_fails(scenario, "two leaders").await;
 }
 
 /// A workload or expectation that does one thing.
@@ -231,6 +313,7 @@ fn all_mistakes_are_found_before_anything_starts() {
         "the workloads have no time",
         "no chain port",
         "it needs a rate",
+        "may end before the first fault",
         r#"cannot spare "NODE_9""#,
         "no key-value port",
     ] {
@@ -247,23 +330,13 @@ fn trellis() -> TrellisCommand {
     TrellisCommand::new(env!("CARGO_BIN_EXE_trellis-command"))
 }
 
-fn has_etcd() -> bool {
-    let version = Command::new("etcd").arg("--version").output();
-    let is_needed = env::var_os("CI").is_some();
-    assert!(
-        version.is_ok() || !is_needed,
-        "etcd is missing; install it: apt-get install etcd-server"
-    );
-    version.is_ok()
-}
-
 #[test]
 fn a_scenario_file_runs_with_load_and_faults() {
     if !has_etcd() {
         return;
     }
     let trellis = trellis();
-    let printed = trellis.ok(&["run", CHURN, "--for", "6s", "--seed", "7", "--json"]);
+    let printed = trellis.ok(&["run", CHURN, "--for", "11s", "--seed", "7", "--json"]);
     let result: Value = serde_json::from_str(&printed).expect("it prints JSON");
     assert_eq!(result["seed"], 7);
     assert!(

@@ -1,8 +1,10 @@
-//! Publishes the events of a run to a NATS JetStream server, while the run writes them.
+//! Publishes the events of a run to a NATS JetStream server or an OTLP receiver, while the run writes them.
 //!
 //! [`publish`] reads the event file, so that it needs no memory for events while the server is unavailable. `manifest.yaml` in this crate defines views of the events for a projection node.
 
+mod otlp;
 mod publisher;
+mod spans;
 
 use std::{
     path::Path,
@@ -14,6 +16,7 @@ use thiserror::Error;
 use tokio::time::sleep;
 use trellis_report::{Event, EventReadError, EventReader, RecordedEvent};
 
+pub use otlp::export;
 pub use publisher::{NotStored, OpenError, Publisher};
 
 /// The stream that the events of all runs are published to.
@@ -34,6 +37,14 @@ pub enum PublishError {
     /// The events cannot be read.
     #[error(transparent)]
     Events(#[from] EventReadError),
+    /// The OTLP receiver did not take spans or metrics.
+    #[error("cannot export to the OTLP/HTTP receiver at {url}: {reason}")]
+    Export {
+        /// The receiver, without secrets.
+        url: String,
+        /// The error of the exporter.
+        reason: String,
+    },
 }
 
 /// Publishes the events of the run in `folder` to the server at `url`, and returns after the last event of the run.

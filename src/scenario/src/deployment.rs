@@ -20,7 +20,7 @@ use trellis_runtime::{Cluster, Journal};
 use trellis_settings::RunSettings;
 
 use crate::{
-    Context, Failure, Runner, Scenario, StepError, StepResult,
+    Context, Failure, Monitoring, Publishing, Query, Runner, Scenario, StepError, StepResult,
     chain::{ChainDeployment, ChainSession, WalletRegistry},
     kv::KvSession,
 };
@@ -40,23 +40,25 @@ pub trait DeployScenario {
 impl<D: Deployer> DeployScenario for D {
     async fn deploy(self, scenario: &Scenario) -> StepResult<Runner> {
         let stop = CancellationToken::new();
-        let deployed = scenario.deploy_on(Arc::new(self), Arc::new(Silent), stop);
+        let settings = RunSettings::from_environment()?;
+        let deployed = scenario.deploy_on(Arc::new(self), &settings, Arc::new(Silent), stop);
         deployed.await
     }
 }
 
 impl Scenario {
-    /// Like [`DeployScenario::deploy`], with reports to `progress`. Cancelling `stop` ends the start or the run early, as a failure.
+    /// Like [`DeployScenario::deploy`], with `settings` instead of the environment, and with reports to `progress`. Cancelling `stop` ends the start or the run early, as a failure.
     ///
     /// # Errors
     /// See [`DeployScenario::deploy`].
     pub async fn deploy_on(
         &self,
         deployer: Arc<dyn Deployer>,
+        settings: &RunSettings,
         progress: Arc<dyn Progress>,
         stop: CancellationToken,
     ) -> StepResult<Runner> {
-        let deployment = Deployment::new(self.clone(), deployer, progress, stop);
+        let deployment = Deployment::new(self.clone(), deployer, settings, progress, stop);
         Ok(Runner(deployment.await?))
     }
 }
@@ -67,6 +69,8 @@ pub(crate) struct Deployment {
     pub(crate) context: Arc<Context>,
     pub(crate) folder: RunFolder,
     record: Record,
+    ledger: Arc<RunLedger>,
+    pub(crate) publishing: Option<Publishing>,
     is_released: bool,
 }
 
@@ -81,14 +85,18 @@ impl Deployment {
     async fn new(
         scenario: Scenario,
         deployer: Arc<dyn Deployer>,
+        settings: &RunSettings,
         progress: Arc<dyn Progress>,
         stop: CancellationToken,
     ) -> StepResult<Self> {
         raise_open_files();
         deployer.check().await?;
-        let settings = RunSettings::from_environment()?;
+        if scenario.plan.queries_metrics && settings.metrics_query_url.is_none() {
+            return Err(StepError::new(Query::NO_SERVER));
+        }
         let folder = RunFolder::create(settings.out.as_ref().unwrap_or(&scenario.target_dir))?;
         let ledger = RunLedger::open(&settings.state_folder(), folder.id().parse()?)?;
+        let ledger = Arc::new(ledger);
         let record = Record::begin(&folder, deployer.name(), &scenario)?;
         let chain = scenario.app.chain.as_ref();
         let chain = chain
@@ -101,7 +109,7 @@ impl Deployment {
         let request = BootstrapRequest {
             progress,
             cancel: stop.clone(),
-            ..request(&scenario, app, deployer, &folder, ledger)
+            ..request(&scenario, app, deployer, &folder, Arc::clone(&ledger))
         };
         let journal = Journal::new(record.log.clone(), record.attempt.clone());
         let cluster = match Cluster::boot(request, journal).await {
@@ -109,15 +117,19 @@ impl Deployment {
             Err(error) => {
                 let failure = Failure::new("the start of the cluster", error);
                 record.end(std::slice::from_ref(&failure));
+                ledger.close()?;
                 return Err(failure.error);
             }
         };
-        let context = context(&scenario, chain, cluster).interrupted_by(stop);
+        let mut context = context(&scenario, chain, cluster).interrupted_by(stop);
+        context.monitoring = Monitoring::start(&context.cluster, settings);
         Ok(Self {
             scenario,
             context: Arc::new(context),
             folder,
             record,
+            ledger,
+            publishing: None,
             is_released: false,
         })
     }
@@ -134,6 +146,12 @@ impl Deployment {
         }
         let left = cluster.release().await.err();
         failures.extend(left.map(|error| Failure::new("cleanup", error)));
+        failures.extend(
+            self.ledger
+                .close()
+                .err()
+                .map(|error| Failure::new("cleanup", error)),
+        );
         let panics = cluster.tasks().panics().into_iter();
         failures.extend(panics.map(|panic| Failure::new("background tasks", panic)));
         self.is_released = true;
@@ -142,6 +160,10 @@ impl Deployment {
         failures.extend(lost.map(|error| Failure::new("record of the run", error)));
         let page = write_page(self.folder.path()).err();
         failures.extend(page.map(|error| Failure::new("page of the run", error)));
+        if let Some(publishing) = self.publishing.take() {
+            let error = publishing.end().await.err();
+            failures.extend(error.map(|error| Failure::new("record of the run", error)));
+        }
     }
 }
 
@@ -153,12 +175,14 @@ impl Drop for Deployment {
         self.context.stop.cancel();
         // Without a runtime the backend kills the nodes, and `trellis clean` removes their files.
         if let Ok(runtime) = Handle::try_current() {
-            let cluster = self.context.cluster.clone();
+            let (cluster, ledger) = (self.context.cluster.clone(), Arc::clone(&self.ledger));
             runtime.spawn(async move {
                 cluster.halt().await;
                 if let Err(error) = cluster.release().await {
                     tracing::warn!(%error, "not everything could be released");
                 }
+                // A ledger that stays is removed by `trellis clean`.
+                let _ = ledger.close();
             });
         }
     }
@@ -169,7 +193,7 @@ fn request(
     app: Arc<dyn Application>,
     deployer: Arc<dyn Deployer>,
     folder: &RunFolder,
-    ledger: RunLedger,
+    ledger: Arc<RunLedger>,
 ) -> BootstrapRequest {
     let sources = ScenarioSources::Managed {
         nodes: scenario.nodes.clone(),
@@ -183,9 +207,10 @@ fn request(
         attach: Vec::new(),
         cluster: ClusterRequest {
             network: folder.id().to_owned(),
+            reaches: Vec::new(),
             folder: folder.path().join("cluster"),
             logs: nodes.clone(),
-            ledger: Arc::new(ledger),
+            ledger,
         },
         planned: scenario.plan.operations.clone(),
         keep_on_failure: Some(nodes),

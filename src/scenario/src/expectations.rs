@@ -46,6 +46,21 @@ impl Expectation for Liveness {
             grown.await?;
         }
     }
+
+    /// The chain may have stopped less than an interval ago.
+    async fn evaluate(&self, context: &Context) -> StepResult {
+        let mut first = None;
+        let grown = context.chain()?.wait_for(
+            Needs::AnyNode,
+            "a block after the workloads",
+            self.0,
+            |view| {
+                let best = view.best_head().map_or(0, |best| best.height);
+                best > *first.get_or_insert(best)
+            },
+        );
+        grown.await
+    }
 }
 
 /// All nodes agree on one chain after the workloads.
@@ -249,9 +264,7 @@ impl fmt::Display for Latency {
 #[async_trait]
 impl Expectation for Latency {
     fn plan(&self, plan: &mut Plan) {
-        if !(self.percent > 0.0 && self.percent <= 100.0) {
-            plan.refuse(format!("{self}: expected more than 0 and at most 100 %"));
-        }
+        plan.require_percent(self, self.percent);
     }
 
     async fn evaluate(&self, context: &Context) -> StepResult {
@@ -263,7 +276,7 @@ impl Expectation for Latency {
         }
         let mut text = format!("only {:.2} % were; {}", share * 100.0, latencies.summary());
         if let Some(error) = latencies.last_error() {
-            text += &format!("; the last error: {error}");
+            text = format!("{text}; the last error: {error}");
         }
         Err(StepError::new(text))
     }

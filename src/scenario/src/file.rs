@@ -11,8 +11,8 @@ use trellis_settings::{Scalars, TomlError, read_toml};
 
 use crate::{
     AllSubmitted, Always, Convergence, Faults, Finally, Kills, Latency, Liveness, NothingLost,
-    Pauses, Requests, Restarts, Scenario, ScenarioApp, ScenarioBuilder, Shape, Topology, Transfers,
-    Writes,
+    Pauses, Query, Reads, Requests, Restarts, Scenario, ScenarioApp, ScenarioBuilder, Shape,
+    Topology, Transfers, Writes, kv::Read,
 };
 
 /// A scenario that a file describes.
@@ -63,6 +63,7 @@ enum WorkloadTable {
     Writes {
         clients: usize,
     },
+    Reads {},
     Transfers {
         per_second: Option<u32>,
         per_block: Option<u32>,
@@ -110,6 +111,11 @@ enum ExpectTable {
         #[serde(deserialize_with = "duration")]
         within: Duration,
     },
+    Query {
+        query: String,
+        below: f64,
+        percent: Option<f64>,
+    },
     NothingLost {
         #[serde(deserialize_with = "duration")]
         within: Duration,
@@ -144,7 +150,7 @@ impl ScenarioFile {
     pub fn app_file(&self) -> Option<PathBuf> {
         let app = self.app.as_ref()?;
         let folder = self.path.parent().unwrap_or(Path::new("."));
-        app.ends_with(".toml").then(|| folder.join(app))
+        (Path::new(app).extension()? == "toml").then(|| folder.join(app))
     }
 
     /// The scenario, with `app` as its application.
@@ -191,6 +197,7 @@ impl WorkloadTable {
                     None => requests,
                 })
             }
+            Self::Reads {} => scenario.workload(Reads::after_writes(Read::Linearizable)),
             Self::Writes { clients } => scenario.workload(Writes::by_clients(clients)),
             Self::Transfers {
                 per_second,
@@ -232,6 +239,12 @@ impl ExpectTable {
             Self::Always { that } => scenario.expect(Always::that(that)),
             Self::Finally { that, within } => scenario.expect(Finally::within(within, that)),
             Self::Latency { percent, within } => scenario.expect(Latency::of(percent, within)),
+            Self::Query {
+                query,
+                below,
+                percent,
+            } => scenario
+                .expect(Query::stays_below(query, below).for_percent(percent.unwrap_or(100.0))),
             Self::NothingLost { within } => scenario.expect(NothingLost::within(within)),
             Self::Liveness { blocks_every } => {
                 scenario.expect(Liveness::blocks_every(blocks_every))

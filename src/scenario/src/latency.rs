@@ -8,7 +8,6 @@ use std::{
 
 use hdrhistogram::Histogram;
 use serde::Serialize;
-use tokio::sync::Notify;
 
 /// The longest latency that is told apart from longer ones.
 const LATENCY_MAX: Duration = Duration::from_mins(10);
@@ -19,7 +18,6 @@ const RECORD_EVERY: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, Default)]
 pub struct Latencies {
     state: Arc<Mutex<State>>,
-    answered: Arc<Notify>,
 }
 
 #[derive(Debug)]
@@ -114,22 +112,6 @@ impl Latencies {
         };
         state.all.add(latency);
         state.recent.add(latency);
-        if latency.is_some() {
-            self.answered.notify_waiters();
-        }
-    }
-
-    /// Waits until a request was answered with a success.
-    ///
-    /// Cancel-safe.
-    pub async fn answered(&self) {
-        loop {
-            let answered = self.answered.notified();
-            if self.summary().answered > 0 {
-                return;
-            }
-            answered.await;
-        }
     }
 
     /// All requests so far.

@@ -32,13 +32,16 @@
 //! Not here: phrases, which are in `trellis-steps`, and anything that names an application or a backend.
 
 pub mod chain;
+mod command_file;
 mod deployment;
 mod error;
 mod expectations;
 mod file;
 pub mod kv;
 mod latency;
+mod monitoring;
 mod needs;
+mod publishing;
 mod runner;
 mod scenario;
 mod topology;
@@ -47,6 +50,7 @@ mod waiter;
 mod workload;
 mod workloads;
 
+pub use command_file::CommandFile;
 pub use deployment::DeployScenario;
 pub use error::{StepError, StepResult};
 pub use expectations::{
@@ -54,11 +58,13 @@ pub use expectations::{
 };
 pub use file::ScenarioFile;
 pub use latency::{Latencies, RequestSummary};
+pub use monitoring::{Monitoring, Query};
 pub use needs::Needs;
+pub use publishing::Publishing;
 pub use runner::{Failure, Load, Report, Runner, ScenarioFailed};
 pub use scenario::{InvalidScenario, Scenario, ScenarioApp, ScenarioBuilder};
 pub use topology::{Shape, Topology};
 pub use values::NodeValues;
 pub use waiter::Waiter;
 pub use workload::{Context, Expectation, Plan, Workload};
-pub use workloads::{Faults, Kills, Pauses, Requests, Restarts, Transfers, Writes};
+pub use workloads::{Faults, Kills, Pauses, Reads, Requests, Restarts, Transfers, Writes};

@@ -19,7 +19,7 @@ use trellis_domain::ReadinessPolicy;
 use trellis_runtime::panic_message;
 
 use crate::{
-    Context, Expectation, Plan, RequestSummary, StepError, StepResult, Workload,
+    Context, Expectation, Plan, Publishing, RequestSummary, StepError, StepResult, Workload,
     deployment::Deployment,
 };
 
@@ -47,6 +47,8 @@ pub struct Report {
     pub requests: RequestSummary,
     /// The folder of the run, with `events.ndjson` and the logs of all nodes.
     pub folder: PathBuf,
+    /// The link to its Grafana dashboard, if the settings name a server.
+    pub dashboard: Option<String>,
 }
 
 /// A scenario that failed.
@@ -70,6 +72,9 @@ impl fmt::Display for ScenarioFailed {
         for failure in &self.failures {
             let failure = failure.to_string().replace('\n', "\n    ");
             write!(f, "\n  {failure}")?;
+        }
+        if let Some(link) = &self.report.dashboard {
+            write!(f, "\n  dashboard: {link}")?;
         }
         write!(f, "\n  logs and events: {}", folder.display())
     }
@@ -95,6 +100,15 @@ impl Runner {
         self.0.folder.path()
     }
 
+    /// Sends the events in the folder of the run to a server. `publish` must return after the last one; its error fails the run.
+    pub fn publishing<F>(mut self, publish: impl FnOnce(PathBuf) -> F) -> Self
+    where
+        F: Future<Output = StepResult> + Send + 'static,
+    {
+        self.0.publishing = Some(Publishing::begin(publish(self.folder().to_owned()), |_| {}));
+        self
+    }
+
     /// Runs the scenario to its end and releases the cluster.
     ///
     /// # Errors
@@ -105,6 +119,7 @@ impl Runner {
         let load = &deployment.scenario.load;
         let mut failures = load.run(&deployment.context).await;
         let took = begun.elapsed();
+        let dashboard = deployment.context.monitoring.note_dashboard();
         deployment.release(&mut failures).await;
         let report = Report {
             scenario: deployment.scenario.name.clone(),
@@ -112,6 +127,7 @@ impl Runner {
             took,
             requests: deployment.context.latencies().summary(),
             folder: deployment.folder.path().to_owned(),
+            dashboard,
         };
         if failures.is_empty() {
             return Ok(report);
@@ -134,6 +150,7 @@ pub struct Load {
 impl Load {
     /// Adds the requirements of all workloads and expectations to `plan`.
     pub fn plan(&self, plan: &mut Plan) {
+        plan.run_for = self.run_for;
         if self.run_for.is_zero() && !self.workloads.is_empty() {
             plan.refuse("the workloads have no time; set how long they run");
         }
@@ -148,10 +165,13 @@ impl Load {
     /// Runs all workloads, waits until all nodes are ready, and evaluates all expectations. Returns all failures.
     pub async fn run(&self, context: &Arc<Context>) -> Vec<Failure> {
         let mut failures = self.run_workloads(context).await;
-        if context.interrupt.is_cancelled() {
-            failures.push(Failure::new("the run", StepError::interrupted()));
-        } else {
-            failures.extend(self.evaluate(context).await);
+        match context
+            .interrupt
+            .run_until_cancelled(self.evaluate(context))
+            .await
+        {
+            Some(unmet) => failures.extend(unmet),
+            None => failures.push(Failure::new("the run", StepError::interrupted())),
         }
         failures
     }
@@ -187,6 +207,10 @@ impl Load {
             let text = format!("it did not stop within {STOP_WITHIN:?}");
             let late = workloads.running.iter();
             failures.extend(late.map(|name| Failure::new(name, StepError::new(&*text))));
+        }
+        // Watches that failed while the workloads completed their last operations.
+        while let Some((name, result)) = watches.tasks.try_join_next().and_then(Result::ok) {
+            failures.extend(result.err().map(|error| Failure::new(name, error)));
         }
         failures
     }

@@ -203,6 +203,11 @@ impl ScenarioBuilder {
         plan.chain.nodes.extend(plan.nodes.iter().cloned());
         if let Some(file) = app.and_then(|app| app.file.as_ref()) {
             plan.file = Arc::clone(file.file());
+            if let Some(needed) = file.file().needs.keys().next() {
+                plan.refuse(format!(
+                    "the application needs {needed}, which only features can start"
+                ));
+            }
         }
         if nodes.is_empty() {
             plan.refuse("the topology has no node");

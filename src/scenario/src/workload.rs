@@ -14,9 +14,10 @@ use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::PlannedOperation;
 use trellis_domain::{NodeName, Operation};
 use trellis_runtime::Cluster;
+use trellis_settings::RunSettings;
 
 use crate::{
-    Latencies, NodeValues, StepError, StepResult,
+    Latencies, Monitoring, NodeValues, StepError, StepResult,
     chain::{ChainOptions, ChainSession},
     kv::KvSession,
     values::Statement,
@@ -73,6 +74,9 @@ pub struct Plan {
     pub chain: ChainOptions,
     /// What the file of the application says.
     pub(crate) file: Arc<AppFile>,
+    /// How long the workloads run.
+    pub run_for: Duration,
+    pub(crate) queries_metrics: bool,
     has_kv: bool,
     has_chain: bool,
     pub(crate) operations: Vec<PlannedOperation>,
@@ -87,6 +91,8 @@ impl Plan {
             nodes,
             chain,
             file: Arc::clone(undescribed().file()),
+            run_for: Duration::ZERO,
+            queries_metrics: false,
             has_kv,
             has_chain,
             operations: Vec::new(),
@@ -110,6 +116,13 @@ impl Plan {
     pub fn require_chain(&mut self, name: &dyn fmt::Display) {
         if !self.has_chain {
             self.refuse(format!("{name}: the application has no chain port"));
+        }
+    }
+
+    /// Requires a share that can fail and can pass.
+    pub(crate) fn require_percent(&mut self, name: &dyn fmt::Display, percent: f64) {
+        if !(percent > 0.0 && percent <= 100.0) {
+            self.refuse(format!("{name}: expected more than 0 and at most 100 %"));
         }
     }
 
@@ -150,6 +163,7 @@ pub struct Context {
     /// Cancelled when the whole run is to end early.
     pub(crate) interrupt: CancellationToken,
     pub(crate) file: FileApp,
+    pub(crate) monitoring: Monitoring,
     values: OnceLock<NodeValues>,
     latencies: OnceLock<Latencies>,
 }
@@ -163,6 +177,7 @@ impl Context {
         seed: u64,
     ) -> Self {
         Self {
+            monitoring: Monitoring::start(&cluster, &RunSettings::default()),
             cluster,
             stop: CancellationToken::new(),
             interrupt: CancellationToken::new(),

@@ -1,11 +1,13 @@
 //! Ready-made workloads.
 
 mod faults;
+mod reads;
 mod requests;
 mod transfers;
 mod writes;
 
 pub use faults::{Faults, Kills, Pauses, Restarts};
+pub use reads::Reads;
 pub use requests::Requests;
 pub use transfers::Transfers;
 pub use writes::Writes;

@@ -166,6 +166,23 @@ impl ChainSession {
         Ok(())
     }
 
+    /// Makes the outputs available again that the pending transactions of `wallet` spend. Those that are in no block are no longer awaited.
+    ///
+    /// # Errors
+    /// No poll that was finished in time.
+    pub async fn clear_encumbrances(&self, wallet: &WalletView) -> StepResult {
+        let view = self.now().await?;
+        let is_pending = |sent: &mut SentTransaction| {
+            let inclusion = wallet.inclusion(&view, &sent.id);
+            sent.wallet == wallet.wallet.name && !inclusion.is_some_and(|it| it.is_included())
+        };
+        let state = &mut *self.state();
+        for sent in state.sent.extract_if(.., is_pending) {
+            state.spent.give_up(&sent.id);
+        }
+        Ok(())
+    }
+
     /// All submitted transactions, in that order.
     pub fn sent(&self) -> Vec<SentTransaction> {
         self.state().sent.clone()

@@ -104,6 +104,12 @@ impl fmt::Display for Faults {
 #[async_trait]
 impl Workload for Faults {
     fn plan(&self, plan: &mut Plan) {
+        if self.interval.end >= plan.run_for {
+            plan.refuse(format!(
+                "{self}: the workloads may end before the first fault; run them for more than {:?}",
+                self.interval.end
+            ));
+        }
         for name in &self.spared {
             if !plan.nodes.iter().any(|node| node.as_str() == name) {
                 plan.refuse(format!("{self}: cannot spare {name:?}, which is no node"));

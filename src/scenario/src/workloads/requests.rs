@@ -7,6 +7,7 @@ use tokio::{
     task::JoinSet,
     time::{Instant, interval},
 };
+use tokio_util::sync::CancellationToken;
 use trellis_apps::{AppFile, Names, NodeClient, Question};
 use trellis_report::Fact;
 
@@ -26,6 +27,8 @@ pub struct Requests {
     request: String,
     body: Option<String>,
     headers: BTreeMap<String, String>,
+    /// Cancelled at the first success of this request.
+    answered: CancellationToken,
 }
 
 impl Requests {
@@ -36,6 +39,7 @@ impl Requests {
             request: request.into(),
             body: None,
             headers: BTreeMap::new(),
+            answered: CancellationToken::new(),
         }
     }
 
@@ -51,6 +55,11 @@ impl Requests {
     pub fn with_headers(mut self, headers: BTreeMap<String, String>) -> Self {
         self.headers.extend(headers);
         self
+    }
+
+    /// Waits for the first success of this workload or of a clone. Cancel-safe.
+    pub async fn answered(&self) {
+        self.answered.cancelled().await;
     }
 
     fn question(&self, file: &AppFile) -> Result<Question, String> {
@@ -88,7 +97,8 @@ impl Workload for Requests {
         // Requests that are late are sent at once, and their latency counts from when they were due.
         let mut due = interval(Duration::from_secs(1) / self.per_second);
         let mut look_up = interval(LOOK_UP_EVERY);
-        let mut nodes = Vec::new();
+        let mut nodes = values.running();
+        let mut has_success = false;
         let mut in_turn = 0;
         let mut sent = JoinSet::new();
         loop {
@@ -98,7 +108,10 @@ impl Workload for Requests {
                     nodes = values.running();
                     record(context);
                 }
-                Some(_) = sent.join_next() => {}
+                Some(is_success) = sent.join_next() => if is_success? && !has_success {
+                    has_success = true;
+                    self.answered.cancel();
+                },
                 due = due.tick() => {
                     in_turn += 1;
                     match nodes.get(in_turn % nodes.len().max(1)) {
@@ -113,9 +126,7 @@ impl Workload for Requests {
                 }
             }
         }
-        sent.join_all().await;
-        let summary = latencies.summary();
-        if summary.answered > 0 {
+        if sent.join_all().await.contains(&true) || has_success {
             return Ok(());
         }
         let error = latencies.last_error().unwrap_or_default();
@@ -133,9 +144,15 @@ fn record(context: &Context) {
     }
 }
 
-async fn send(node: NodeClient, question: Arc<Question>, due: Instant, latencies: Latencies) {
+/// Returns whether the answer was a success.
+async fn send(
+    node: NodeClient,
+    question: Arc<Question>,
+    due: Instant,
+    latencies: Latencies,
+) -> bool {
     let answer = node.ask(&question, &Names::new(), ANSWER_WITHIN).await;
-    latencies.add(match answer {
+    let result = match answer {
         Ok(answer) if answer.is_success => Ok(due.elapsed()),
         Ok(answer) => Err(format!("{} answered {answer}", node.node())),
         Err(error) => Err(format!(
@@ -143,5 +160,8 @@ async fn send(node: NodeClient, question: Arc<Question>, due: Instant, latencies
             node.node(),
             readable::in_one_line(&error)
         )),
-    });
+    };
+    let is_success = result.is_ok();
+    latencies.add(result);
+    is_success
 }

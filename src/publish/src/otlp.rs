@@ -1,0 +1,151 @@
+//! Exports the spans and metrics of a run by OTLP over HTTP.
+
+use std::{fmt::Display, mem, path::Path, time::Duration};
+
+use async_trait::async_trait;
+use opentelemetry::{
+    KeyValue,
+    metrics::{Meter, MeterProvider as _},
+};
+use opentelemetry_http::{Bytes, HttpClient, HttpError, Request, Response};
+use opentelemetry_otlp::{
+    MetricExporter, SpanExporter, WithExportConfig as _, WithHttpConfig as _,
+};
+use opentelemetry_sdk::{
+    Resource,
+    metrics::{PeriodicReader, SdkMeterProvider},
+    trace::SpanExporter as _,
+};
+use readable::NodeUrl;
+use tokio::{runtime::Handle, task::spawn_blocking};
+use trellis_report::{ClusterEvent, Event, EventReader};
+use url::Url;
+
+use crate::{INTERVAL, PublishError, spans::Spans};
+
+const METRICS_EVERY: Duration = Duration::from_secs(5);
+const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+const ANSWER_BYTES_MAX: usize = 1 << 20;
+/// The maximum number of spans in one request.
+const SPANS_MAX: usize = 512;
+
+/// Exports the run in `folder` to the receiver at `url`, and returns after the last event of the run.
+///
+/// # Errors
+/// A receiver that does not take everything, or events that cannot be read.
+pub async fn export(url: &Url, folder: &Path) -> Result<(), PublishError> {
+    let (url, events) = (NodeUrl::from(url), EventReader::open(folder)?);
+    let shown = url.to_string();
+    let failed = |error: &dyn Display| PublishError::Export {
+        url: shown.clone(),
+        reason: error.to_string(),
+    };
+    // The exporters block their thread between retries.
+    let exported = spawn_blocking(move || follow(url, events)).await;
+    exported
+        .map_err(|error| failed(&error))?
+        .map_err(|error| failed(&error))
+}
+
+fn follow(url: NodeUrl, mut events: EventReader) -> Result<(), HttpError> {
+    let runtime = Handle::current();
+    let client = Client {
+        url,
+        http: node_http::client(),
+        runtime: runtime.clone(),
+    };
+    let resource = Resource::builder().with_service_name("trellis").build();
+    let mut traces = SpanExporter::builder()
+        .with_http()
+        .with_endpoint("/v1/traces")
+        .with_http_client(client.clone())
+        .build()?;
+    traces.set_resource(&resource);
+    let metrics = MetricExporter::builder()
+        .with_http()
+        .with_endpoint("/v1/metrics")
+        .with_http_client(client)
+        .build()?;
+    let metrics = PeriodicReader::builder(metrics)
+        .with_interval(METRICS_EVERY)
+        .build();
+    let metrics = SdkMeterProvider::builder()
+        .with_resource(resource)
+        .with_reader(metrics)
+        .build();
+    let (meter, mut spans, mut batch) = (metrics.meter("trellis"), Spans::new(), Vec::new());
+    loop {
+        let event = events.next_event()?;
+        if let Some(event) = &event {
+            batch.extend(spans.apply(event));
+            measure(&meter, &event.event, spans.attributes(event));
+        }
+        let is_last = matches!(&event, Some(it) if matches!(it.event, Event::RunFinished { .. }));
+        if is_last || batch.len() == SPANS_MAX || (event.is_none() && !batch.is_empty()) {
+            runtime.block_on(traces.export(mem::take(&mut batch)))?;
+        }
+        if is_last {
+            return Ok(metrics.shutdown()?);
+        }
+        if event.is_none() {
+            // As a task, so that it fails when the runtime shuts down.
+            runtime.block_on(runtime.spawn(tokio::time::sleep(INTERVAL)))?;
+        }
+    }
+}
+
+fn measure(meter: &Meter, event: &Event, mut attributes: Vec<KeyValue>) {
+    match event {
+        Event::AttemptFinished { status, .. } => {
+            attributes.push(KeyValue::new(
+                "status",
+                format!("{status:?}").to_lowercase(),
+            ));
+            meter
+                .u64_counter("trellis.scenarios")
+                .build()
+                .add(1, &attributes);
+        }
+        Event::Cluster(ClusterEvent::Operation { operation, .. }) => {
+            attributes.push(KeyValue::new("operation", operation.clone()));
+            meter
+                .u64_counter("trellis.operations")
+                .build()
+                .add(1, &attributes);
+        }
+        Event::Observed(fact) if fact.kind == "requests" => {
+            for (name, value) in fact.value.as_object().into_iter().flatten() {
+                let gauge = meter.u64_gauge(format!("trellis.requests.{name}")).build();
+                gauge.record(value.as_u64().unwrap_or_default(), &attributes);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Our HTTP client for the exporters. They know only paths, so their errors cannot show a key in the address.
+#[derive(Debug, Clone)]
+struct Client {
+    url: NodeUrl,
+    http: reqwest::Client,
+    /// Metrics are exported by a thread without a runtime.
+    runtime: Handle,
+}
+
+#[async_trait]
+impl HttpClient for Client {
+    async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        let (head, body) = request.into_parts();
+        let request = self.http.post(self.url.at(head.uri.path()).expose());
+        let request = request
+            .headers(head.headers)
+            .body(body)
+            .timeout(ANSWER_WITHIN);
+        let sent = self.runtime.spawn(async {
+            let response = request.send().await.map_err(node_http::HttpError::from)?;
+            let head = Response::builder().status(response.status());
+            Ok(head.body(node_http::body(response, ANSWER_BYTES_MAX).await?.into())?)
+        });
+        sent.await?
+    }
+}

@@ -1,0 +1,118 @@
+//! Prometheus and Grafana for one cluster: its scrape targets, PromQL expectations, and the link to its dashboard.
+
+mod query;
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+    time::{Duration, UNIX_EPOCH},
+};
+
+use serde_json::{Value, json};
+use trellis_domain::NodeInventory;
+use trellis_runtime::Cluster;
+use trellis_settings::RunSettings;
+use url::Url;
+
+pub use query::Query;
+
+/// The time before and after a scenario that its dashboard shows.
+const MARGIN: Duration = Duration::from_secs(10);
+
+/// The monitoring of a running cluster. It does nothing unless the settings name a server or a folder.
+#[derive(Clone)]
+pub struct Monitoring {
+    cluster: Cluster,
+    prometheus: Option<Url>,
+    grafana: Option<Url>,
+    has_targets: bool,
+    /// The time since 1970 at which the cluster was ready.
+    began: Duration,
+}
+
+impl Monitoring {
+    /// Keeps the scrape targets of `cluster` up to date until it is released.
+    pub fn start(cluster: &Cluster, settings: &RunSettings) -> Self {
+        if let Some(folder) = &settings.scrape_targets {
+            let file = folder.join(format!("{}.json", cluster.id()));
+            cluster
+                .tasks()
+                .spawn_to_end("scrape targets", keep_targets(cluster.clone(), file));
+        }
+        Self {
+            cluster: cluster.clone(),
+            prometheus: settings.metrics_query_url.clone(),
+            grafana: settings.grafana_url.clone(),
+            has_targets: settings.scrape_targets.is_some()
+                && !targets(cluster.id(), &cluster.inventory().snapshot()).is_empty(),
+            began: now(),
+        }
+    }
+
+    /// Records the link to the dashboard for the time until now, and returns it.
+    pub fn note_dashboard(&self) -> Option<String> {
+        let mut link = self.grafana.clone()?;
+        // Both fail only for addresses that cannot have credentials.
+        let _ = (link.set_username(""), link.set_password(None));
+        if !link.path().contains("/d/") {
+            link.set_path(&format!("{}/d/trellis", link.path().trim_end_matches('/')));
+        }
+        link.query_pairs_mut()
+            .clear()
+            .append_pair("var-cluster", self.cluster.id())
+            .append_pair(
+                "from",
+                &self.began.saturating_sub(MARGIN).as_millis().to_string(),
+            )
+            .append_pair("to", &(now() + MARGIN).as_millis().to_string());
+        self.cluster.journal().note(format!("dashboard: {link}"));
+        Some(link.into())
+    }
+}
+
+fn now() -> Duration {
+    UNIX_EPOCH.elapsed().unwrap_or_default()
+}
+
+async fn keep_targets(cluster: Cluster, file: PathBuf) {
+    let mut changes = cluster.inventory().watch();
+    loop {
+        let targets = targets(cluster.id(), &changes.borrow_and_update());
+        if let Err(error) = replace(&file, &json!(targets).to_string()) {
+            let text = format!(
+                "cannot write the scrape targets {}: {error}",
+                file.display()
+            );
+            cluster.journal().violated(text);
+            break;
+        }
+        let changed = cluster
+            .tasks()
+            .token()
+            .run_until_cancelled(changes.changed());
+        if !matches!(changed.await, Some(Ok(()))) {
+            break;
+        }
+    }
+    // It is missing if it could not be written.
+    let _ = fs::remove_file(file);
+}
+
+/// The managed nodes in the format of `file_sd_configs`.
+fn targets(cluster: &str, nodes: &NodeInventory) -> Vec<Value> {
+    let managed = nodes.nodes().filter(|node| node.is_managed());
+    let targets = managed.filter_map(|node| {
+        let endpoint = node.endpoint("metrics").or_else(|| node.endpoint("http"))?;
+        let labels = json!({ "cluster": cluster, "node": node.name() });
+        Some(json!({ "targets": [endpoint.place().to_string()], "labels": labels }))
+    });
+    targets.collect()
+}
+
+/// Prometheus must never read half of a file.
+fn replace(file: &Path, text: &str) -> io::Result<()> {
+    fs::create_dir_all(file.with_file_name(""))?;
+    let staged = file.with_extension("staged");
+    fs::write(&staged, text)?;
+    fs::rename(staged, file)
+}

@@ -1,0 +1,224 @@
+//! PromQL expectations with a real Prometheus, links to Grafana, and the export to an OTLP receiver.
+
+use std::{
+    fs,
+    io::{BufRead as _, BufReader},
+    process::{Child, Command, Stdio},
+    sync::mpsc,
+    thread,
+};
+
+use axum::{Router, body::Bytes, extract::Path, routing::post};
+use opentelemetry_proto::tonic::collector::{
+    metrics::v1::ExportMetricsServiceRequest, trace::v1::ExportTraceServiceRequest,
+};
+use prost::Message as _;
+use serde_json::Value;
+use tests::{
+    machine::{has, has_etcd},
+    trellis_command::TrellisCommand,
+};
+
+const DASHBOARD: &str = include_str!("../fixtures/monitoring/grafana/dashboards/trellis.json");
+
+fn etcd_project() -> TrellisCommand {
+    let trellis = TrellisCommand::new(env!("CARGO_BIN_EXE_trellis-command"));
+    trellis.write("apps/etcd.toml", include_str!("../fixtures/apps/etcd.toml"));
+    trellis
+}
+
+/// A server with the configuration of `fixtures/monitoring`; killed when this is dropped.
+struct Prometheus(Child);
+
+impl Prometheus {
+    /// Returns it with its URL when it is ready.
+    fn start(trellis: &TrellisCommand) -> (Self, String) {
+        trellis.write(
+            "prometheus.yaml",
+            include_str!("../fixtures/monitoring/prometheus.yaml"),
+        );
+        fs::create_dir(trellis.path("targets")).unwrap();
+        let mut command = Command::new("prometheus");
+        command.args([
+            "--config.file=prometheus.yaml",
+            "--storage.tsdb.path=data",
+            "--web.listen-address=127.0.0.1:0",
+        ]);
+        let mut server = Self(
+            command
+                .current_dir(trellis.path(""))
+                .stderr(Stdio::piped())
+                .spawn()
+                .unwrap(),
+        );
+        let mut lines = BufReader::new(server.0.stderr.take().unwrap())
+            .lines()
+            .map_while(Result::ok);
+        let (mut address, mut is_ready) = (None, false);
+        while address.is_none() || !is_ready {
+            let line = lines.next().expect("Prometheus keeps running");
+            is_ready |= line.contains("Server is ready");
+            if line.contains("Listening on") {
+                address = line.split_once("address=").map(|(_, it)| it.to_owned());
+            }
+        }
+        thread::spawn(|| lines.count());
+        (server, format!("http://{}", address.unwrap()))
+    }
+}
+
+impl Drop for Prometheus {
+    fn drop(&mut self) {
+        let _ = (self.0.kill(), self.0.wait());
+    }
+}
+
+#[test]
+fn queries_are_judged_by_a_prometheus_that_scrapes_the_nodes() {
+    if !has_etcd() || !has(&["prometheus", "--version"], "apt-get install prometheus") {
+        return;
+    }
+    let trellis = etcd_project();
+    let dashboard: Value = serde_json::from_str(DASHBOARD).unwrap();
+    let panels = dashboard["panels"].as_array().unwrap().iter();
+    let panels = panels.map(|panel| {
+        format!(
+            "And the query {} stays below 1000000000000",
+            panel["targets"][0]["expr"]
+        )
+    });
+    let (panels, down) = (
+        panels.collect::<Vec<_>>().join("\n"),
+        r#"the query "1 - up{cluster='$cluster'}""#,
+    );
+    let feature = format!(
+        r#"Feature: Metrics
+        Background:
+          Given a cluster of 1 node
+        Scenario: Every panel has data, and a short breach can be allowed
+          Then {down} stays below 2
+          {panels}
+          When I kill NODE_1
+          Then {down} stays below 1 for 10 % of the time
+        Scenario: A breach at the last moment
+          Then {down} stays below 2
+          When I kill NODE_1
+          Then {down} stays below 1
+        Scenario: A misspelt metric
+          Then the query "upp" stays below 1
+        Scenario: A syntax error
+          Then the query "rate(" stays below 1"#
+    );
+    trellis.write("features/a.feature", &feature);
+    trellis
+        .call(&["test"])
+        .assert(2, &["set TRELLIS_METRICS_QUERY_URL"]);
+
+    let (_server, url) = Prometheus::start(&trellis);
+    trellis.write("trellis.toml", &format!("[run]\nmetrics_query_url = {url:?}\nscrape_targets = 'targets'\ngrafana_url = 'http://qa:secret@grafana.invalid'"));
+    let link = "dashboard: http://grafana.invalid/d/trellis?var-cluster=run-";
+    trellis.call(&["test"]).assert(
+        1,
+        &[
+            "1 passed, 3 failed",
+            "FAILED features/a.feature:12",
+            "highest value was 1",
+            "has no data",
+            "parse error",
+            link,
+        ],
+    );
+    assert!(
+        fs::read_to_string(trellis.path("target/trellis/latest/junit.xml"))
+            .unwrap()
+            .contains(link)
+    );
+
+    trellis.write("a.toml", "app = 'apps/etcd.toml'\nnodes = 1\nrun_for = '1s'\nexpect = [{ type = 'query', query = 'up', below = 0 }]");
+    trellis
+        .call(&["run", "a.toml"])
+        .assert(1, &["for only 0.0 % of the time", link]);
+    assert_eq!(fs::read_dir(trellis.path("targets")).unwrap().count(), 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_run_is_exported_as_one_trace_with_metrics() {
+    if !has_etcd() {
+        return;
+    }
+    let (sender, received) = mpsc::channel();
+    let receive =
+        async move |Path(signal): Path<String>, body: Bytes| sender.send((signal, body)).unwrap();
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(
+        axum::serve(listener, Router::new().route("/v1/{signal}", post(receive))).into_future(),
+    );
+    let trellis = etcd_project();
+    trellis.write_scenario("Given a cluster of 1 node\nWhen I keep sending GET /health 20 times a second\nAnd the cluster runs for 2 seconds\nAnd I kill NODE_1\nThen NODE_1 is running");
+    trellis.write("trellis.toml", &format!("run.otlp_endpoint = {url:?}"));
+    trellis.call(&["test"]).assert(1, &["1 failed"]);
+
+    let (mut spans, mut metrics) = (Vec::new(), Vec::new());
+    for (signal, body) in received.try_iter() {
+        if signal == "traces" {
+            let resources = ExportTraceServiceRequest::decode(body)
+                .unwrap()
+                .resource_spans;
+            spans.extend(
+                resources
+                    .into_iter()
+                    .flat_map(|it| it.scope_spans)
+                    .flat_map(|it| it.spans),
+            );
+        } else {
+            let resources = ExportMetricsServiceRequest::decode(body)
+                .unwrap()
+                .resource_metrics;
+            metrics.extend(
+                resources
+                    .into_iter()
+                    .flat_map(|it| it.scope_metrics)
+                    .flat_map(|it| it.metrics),
+            );
+        }
+    }
+    let span = |name: &str| spans.iter().find(|span| span.name == name).expect(name);
+    for (child, parent) in [
+        ("S", "run"),
+        ("boot NODE_1", "S"),
+        ("I kill NODE_1", "S"),
+        ("kill NODE_1", "I kill NODE_1"),
+    ] {
+        assert_eq!(span(child).parent_span_id, span(parent).span_id, "{child}");
+        assert_eq!(span(child).trace_id, span(parent).trace_id);
+        assert!(span(child).start_time_unix_nano < span(child).end_time_unix_nano);
+    }
+    assert!(
+        span("NODE_1 is running")
+            .status
+            .as_ref()
+            .unwrap()
+            .message
+            .contains("stopped")
+    );
+    for name in [
+        "trellis.scenarios",
+        "trellis.operations",
+        "trellis.requests.p99_us",
+    ] {
+        assert!(metrics.iter().any(|metric| metric.name == name), "{name}");
+    }
+
+    trellis.write(
+        "a.toml",
+        "app = 'apps/etcd.toml'\nnodes = 1\nrun_for = '1s'",
+    );
+    trellis.write(
+        "trellis.toml",
+        &format!("run.otlp_endpoint = '{url}/secret-key'"),
+    );
+    let refused = trellis.call(&["run", "a.toml"]);
+    refused.assert(1, &["cannot export to the OTLP/HTTP receiver", "404"]);
+    assert!(!format!("{refused:?}").contains("secret-key"));
+}
