@@ -63,6 +63,35 @@ Feature: An application file says all that a node needs
     And no file of the harness run contains the token
     And no resources of that run are left
 
+  Scenario: A needed node that ends fails the scenario
+    Given the harness finds the file "trellis.toml":
+      """
+      [run]
+      apps = "apps"
+      """
+    And the harness finds the file "apps/database.toml":
+      """
+      program = "sh"
+      args = ["-c", "echo up; sleep 2; exit 3"]
+      ready = ["log up"]
+      """
+    And the harness finds the file "apps/server.toml":
+      """
+      program = "sleep"
+      args = ["1000"]
+      needs = { database = "database.toml" }
+      """
+    When I run the harness on this feature:
+      """
+      Feature: Needs
+        Scenario: No step looks at the database
+          Given the application is "server"
+          And a cluster of 1 node
+          When the cluster runs for 4 seconds
+      """
+    Then the exit code is 1
+    And it prints "exit code 3"
+
   Scenario: Alarms and identities fail a scenario
     Given the harness finds the file "trellis.toml":
       """

@@ -45,7 +45,7 @@ fn main() {
         cluster_files: None,
         settings: Arc::new(Settings::empty(|_| None)),
         budget: 12,
-        missing_is_wrong: true,
+        missing_is_error: true,
     };
     let mut times: Vec<Duration> = (0..ROUNDS)
         .map(|_| measure(folder.path(), &facts))

@@ -3,6 +3,7 @@
 mod branches;
 mod faucet;
 mod genesis;
+mod manual_control;
 mod mining;
 mod network;
 mod nodes;

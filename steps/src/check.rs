@@ -57,7 +57,7 @@ pub struct SuiteFacts {
     /// How many nodes may run at one time.
     pub budget: usize,
     /// Whether a scenario that needs a missing program is wrong, or may be skipped.
-    pub missing_is_wrong: bool,
+    pub missing_is_error: bool,
 }
 
 /// What the check must know of an application.

@@ -101,6 +101,8 @@ pub enum Effect {
     Records(Recorded, String),
     /// The step reads this of nodes, or sends it to them.
     Reads(Reads),
+    /// The step queries a Prometheus server.
+    QueriesMetrics,
     /// The step speaks of something that an earlier step named.
     Recalls(Recorded, String),
 }
@@ -149,6 +151,12 @@ impl StepArguments {
             .get(position)
             .ok_or("the step lacks a parameter")?;
         value.parse().map_err(|error| format!("{error}"))
+    }
+
+    /// The parameter at `position` as a share that can fail and can pass.
+    pub fn percent(&self, position: usize) -> Result<u8, String> {
+        let percent = self.get(position).ok().filter(|it| (1..=100).contains(it));
+        percent.ok_or_else(|| "expected 1 to 100 %".to_owned())
     }
 
     /// The node that the parameter at `position` names. A role is refused: who has it is known only while the cluster runs.

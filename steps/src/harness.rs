@@ -6,7 +6,6 @@ mod empty;
 mod missing;
 mod options;
 mod prepare;
-mod publishing;
 mod recording;
 mod results;
 mod run;
@@ -25,18 +24,19 @@ use std::{
     time::{Duration, Instant},
 };
 
+use futures::future::BoxFuture;
 use thiserror::Error;
-use trellis_apps::FileApp;
+use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::{
     AttachProvider, ClusterFiles, Deployer, LedgerError, ProviderError, raise_open_files,
 };
 use trellis_domain::AppName;
 use trellis_report::RunFolderError;
+use trellis_scenario::Publishing;
 use trellis_settings::{RunSettings, Settings, TomlError};
 
 use options::HarnessOptions;
 use prepare::Backend;
-use publishing::{Publisher, Publishing};
 use recording::Recording;
 use screen::Screen;
 use signals::Signals;
@@ -55,11 +55,22 @@ const THREADS_END_WITHIN: Duration = Duration::from_secs(5);
 /// The default command that runs the features of a crate.
 const COMMAND: &str = "cargo test --test cucumber --";
 
-/// Creates a backend from the settings.
-pub type MakeDeployer = Box<dyn Fn(&RunSettings) -> Arc<dyn Deployer>>;
+type MakeDeployer = Box<dyn Fn(&RunSettings) -> Arc<dyn Deployer>>;
+type MakeProviders = Box<dyn Fn(&RunSettings) -> Vec<Arc<dyn AttachProvider>>>;
+type Publisher = Box<dyn Fn(RunSettings, PathBuf) -> BoxFuture<'static, StepResult>>;
+type Launcher = Box<dyn FnOnce(RemoteRun<'_>) -> ExitCode>;
 
-/// Creates an attach provider from the settings.
-pub type MakeProvider = Box<dyn Fn(&RunSettings) -> Arc<dyn AttachProvider>>;
+/// A checked run that `--inside` hands to a harness in the cluster.
+pub struct RemoteRun<'a> {
+    /// Its settings.
+    pub settings: &'a Settings,
+    /// The files of the selected features.
+    pub features: Vec<PathBuf>,
+    /// The applications that this machine has everything for.
+    pub apps: Vec<Arc<AppFile>>,
+    /// Whether the manifest is printed instead.
+    pub print: bool,
+}
 
 /// Runs features; made by a composition root.
 #[must_use]
@@ -68,8 +79,8 @@ pub struct Harness {
     apps: Vec<SuiteApp>,
     app_files: Option<PathBuf>,
     deployers: Vec<(&'static str, MakeDeployer)>,
-    default_deployer: Option<&'static str>,
-    attach: Vec<MakeProvider>,
+    launcher: Option<Launcher>,
+    attach: Vec<MakeProviders>,
     cluster_files: Option<Arc<dyn ClusterFiles>>,
     publisher: Option<Publisher>,
     target: PathBuf,
@@ -81,7 +92,7 @@ pub struct Harness {
 enum HarnessError {
     #[error("there is no application; describe one in apps/NAME.toml, which `trellis init` writes")]
     NoApplication,
-    #[error("there is no backend {wanted:?}; known backends: {}", known.join(", "))]
+    #[error("there is no backend {wanted:?}; known backends: {} (others need a build with --all-features)", known.join(", "))]
     UnknownDeployer {
         wanted: String,
         known: Vec<&'static str>,
@@ -108,6 +119,8 @@ enum HarnessError {
     EventLog(#[source] io::Error),
     #[error("this program cannot publish events; build it with the cargo feature `publish`")]
     NoPublisher,
+    #[error("--inside needs `trellis test`, built with --all-features")]
+    NoLauncher,
     #[error("{0}")]
     Broken(StepError),
 }
@@ -120,7 +133,7 @@ impl Harness {
             apps: Vec::new(),
             app_files: None,
             deployers: Vec::new(),
-            default_deployer: None,
+            launcher: None,
             attach: Vec::new(),
             cluster_files: None,
             publisher: None,
@@ -142,37 +155,27 @@ impl Harness {
     }
 
     /// Adds a backend, which is created if it is chosen. The first is the default.
-    pub fn deployer<D: Deployer>(
-        self,
+    pub fn deployer(
+        mut self,
         name: &'static str,
-        make: impl Fn(&RunSettings) -> D + 'static,
+        make: impl Fn(&RunSettings) -> Arc<dyn Deployer> + 'static,
     ) -> Self {
-        self.backend(name, Box::new(move |options| Arc::new(make(options))))
-    }
-
-    /// The same, for a program that chooses among backends of several types.
-    pub fn backend(mut self, name: &'static str, make: MakeDeployer) -> Self {
-        self.deployers.push((name, make));
+        self.deployers.push((name, Box::new(make)));
         self
     }
 
-    /// Sets the default backend.
-    pub fn default_deployer(mut self, name: &'static str) -> Self {
-        self.default_deployer = Some(name);
+    /// Adds providers that find the nodes of running clusters. Features call them by their names.
+    pub fn attach_providers(
+        mut self,
+        make: impl Fn(&RunSettings) -> Vec<Arc<dyn AttachProvider>> + 'static,
+    ) -> Self {
+        self.attach.push(Box::new(make));
         self
     }
 
-    /// Adds a provider that finds the nodes of running clusters. Features call it by its name.
-    pub fn attach_provider<P: AttachProvider>(
-        self,
-        make: impl Fn(&RunSettings) -> P + 'static,
-    ) -> Self {
-        self.provider(Box::new(move |options| Arc::new(make(options))))
-    }
-
-    /// The same, for a program that has providers of several types.
-    pub fn provider(mut self, make: MakeProvider) -> Self {
-        self.attach.push(make);
+    /// Sets the function that carries out `--inside`.
+    pub fn launcher(mut self, launch: impl FnOnce(RemoteRun<'_>) -> ExitCode + 'static) -> Self {
+        self.launcher = Some(Box::new(launch));
         self
     }
 
@@ -182,12 +185,14 @@ impl Harness {
         self
     }
 
-    /// Sets what publishes the events in a run folder to the server of `--publish`. It must return after the last event of the run.
-    pub fn publisher<F>(mut self, publish: impl Fn(String, PathBuf) -> F + 'static) -> Self
+    /// Sets the function that sends the events in a run folder to the servers in the settings. It must return after the last event of the run.
+    pub fn publisher<F>(mut self, publish: impl Fn(RunSettings, PathBuf) -> F + 'static) -> Self
     where
         F: Future<Output = StepResult> + Send + 'static,
     {
-        self.publisher = Some(Box::new(move |url, folder| Box::pin(publish(url, folder))));
+        self.publisher = Some(Box::new(move |settings, folder| {
+            Box::pin(publish(settings, folder))
+        }));
         self
     }
 
@@ -267,7 +272,7 @@ impl Harness {
             return Err(HarnessError::NoFeatures(self.features));
         };
         self.features = features;
-        if options.publish.is_some() && self.publisher.is_none() {
+        if options.run.publishes() && self.publisher.is_none() {
             return Err(HarnessError::NoPublisher);
         }
         if let Some(files) = &self.cluster_files {
@@ -305,6 +310,23 @@ impl Harness {
             ));
             summary::missing(&checked.plans, screen);
             return Ok(ExitCode::SUCCESS);
+        }
+        if options.inside {
+            let launch = self.launcher.ok_or(HarnessError::NoLauncher)?;
+            let apps = self
+                .apps
+                .iter()
+                .filter(|app| app.missing(&*backend.deployer).is_empty());
+            return Ok(launch(RemoteRun {
+                settings: &settings,
+                features: checked
+                    .features
+                    .into_iter()
+                    .filter_map(|it| it.path)
+                    .collect(),
+                apps: apps.map(SuiteApp::file).collect(),
+                print: options.print,
+            }));
         }
         self.run(options, settings, screen, checked, backend)
     }
@@ -346,10 +368,13 @@ impl Harness {
             let _inside = runtime.enter();
             let signals = Signals::take().map_err(HarnessError::Runtime)?;
             runtime.spawn(signals.answer(cancel.clone(), screen.clone()));
-            let publishing = publisher.zip(options.publish.as_ref());
-            let publishing = publishing.map(|(publisher, url)| {
+            let publishing = publisher.filter(|_| options.run.publishes());
+            let publishing = publishing.map(|publisher| {
                 let folder = context.folder.path().to_owned();
-                Publishing::begin(&publisher, url, folder, screen.clone())
+                let screen = screen.clone();
+                Publishing::begin(publisher(options.run.clone(), folder), move |error| {
+                    screen.error_line(format_args!("error: {error}"));
+                })
             });
             let run = run::run(&context, recording, features, options, screen);
             let (outcome, ended) = runtime.block_on(run);

@@ -3,8 +3,7 @@
 use std::{
     any::Any,
     collections::{BTreeMap, BTreeSet, HashMap},
-    ffi::OsStr,
-    fmt,
+    env, fmt,
     path::PathBuf,
     sync::{
         Arc, OnceLock,
@@ -108,12 +107,16 @@ impl SuiteApp {
         self
     }
 
-    /// The programs that it needs and that are not on `search_path`.
-    pub(crate) fn missing(&self, search_path: Option<&OsStr>) -> Vec<Program> {
+    /// The programs that it needs on `deployer` and that this machine lacks.
+    pub(crate) fn missing(&self, deployer: &dyn Deployer) -> Vec<Program> {
+        if !deployer.needs_program(self.file().image.is_some()) {
+            return Vec::new();
+        }
+        let search_path = env::var_os("PATH");
         let missing = self
             .needs
             .iter()
-            .filter(|needed| !needed.is_on(search_path));
+            .filter(|needed| !needed.is_on(search_path.as_deref()));
         missing.cloned().collect()
     }
 

@@ -35,21 +35,6 @@ pub(crate) const LEADER: &str = "leader";
 /// Connects the phrases to an application that a file describes.
 pub(crate) struct FilePort(pub(crate) FileApp);
 
-/// The clusters of applications that the scenario's application needs.
-#[derive(Default)]
-struct Needed(Vec<TrellisWorld>);
-
-#[async_trait]
-impl Extension for Needed {
-    async fn release(self: Box<Self>) {
-        for mut world in self.0 {
-            if let Err(error) = world.release().await {
-                tracing::warn!(%error, "a needed node was not released");
-            }
-        }
-    }
-}
-
 #[async_trait]
 impl Port for FilePort {
     fn subjects(&self) -> Vec<&'static str> {
@@ -72,22 +57,16 @@ impl Port for FilePort {
             let node: NodeName = name.to_uppercase().parse()?;
             let folder = world.folder().join("needs").join(name);
             let mut beside = world.foreign(folder)?;
+            // Its crashes and alarms fail the scenario, too.
+            beside.journal = world.journal.clone();
+            beside.title = format!("{name} for {}", world.title);
             let app = path.file_stem().unwrap_or_default().to_string_lossy();
             beside.draft.app = Some(app.parse()?);
             // Boxed, since a needed application could need others.
             let booted = Box::pin(beside.boot([node.clone()])).await;
             let handle = booted.and_then(|()| Ok(beside.cluster()?.node(&node)?));
-            world.extension_mut::<Needed>().0.push(beside);
+            world.needed.push(beside);
             let handle = handle.map_err(failed)?;
-            let mut endpoints = handle.endpoints.iter();
-            // The nodes of another cluster cannot use the address at which we reach a container.
-            if endpoints.any(|endpoint| endpoint.peer_place() != endpoint.place()) {
-                let text = format!(
-                    "{} needs {name}, which works for processes on this machine only so far",
-                    file.name
-                );
-                return Err(StepError::new(text));
-            }
             needed.push((name.clone(), handle));
         }
         Ok(Some(Arc::new(self.0.beside(needed))))

@@ -44,6 +44,8 @@ pub struct TrellisWorld {
     pub(crate) draft: Draft,
     pub(crate) journal: Journal,
     pub(crate) cluster: Option<Cluster>,
+    /// The clusters of the applications that its application needs.
+    pub(crate) needed: Vec<Self>,
     /// Starts that no step awaited so far.
     pub(crate) starting: Vec<(NodeName, JoinHandle<Result<NodeHandle, OperationError>>)>,
     /// State of steps for as long as the cluster runs.
@@ -54,8 +56,8 @@ pub struct TrellisWorld {
     ledger: Arc<RunLedger>,
     /// How many clusters the scenario had before this one.
     earlier_clusters: usize,
-    /// Whether the node budget does not apply, as for a foreign cluster.
-    unbudgeted: bool,
+    /// Whether it has its own ledger, and the node budget does not apply.
+    is_foreign: bool,
     /// Its share of the node budget.
     budget: Option<OwnedSemaphorePermit>,
     serial: Option<SerialGuard>,
@@ -98,12 +100,13 @@ impl TrellisWorld {
             draft: Draft::default(),
             journal: Journal::default(),
             cluster: None,
+            needed: Vec::new(),
             starting: Vec::new(),
             sessions: Extensions::default(),
             extensions: Extensions::default(),
             ledger,
             earlier_clusters: 0,
-            unbudgeted: false,
+            is_foreign: false,
             budget: None,
             serial: None,
         }
@@ -121,7 +124,7 @@ impl TrellisWorld {
         let mut world = Self::with(Arc::clone(&self.suite), ledger, folder);
         world.title = format!("foreign nodes of {}", self.title);
         world.draft.app.clone_from(&self.draft.app);
-        world.unbudgeted = true;
+        world.is_foreign = true;
         Ok(world)
     }
 

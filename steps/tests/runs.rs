@@ -29,6 +29,7 @@ use trellis_bootstrap::{
 };
 use trellis_domain::{AppName, CapabilitySet, NodeHandle};
 use trellis_report::{Event, EventReader};
+use trellis_settings::RunSettings;
 use trellis_steps::{Harness, StepError, StepResult, SuiteApp, TrellisWorld};
 
 /// The folder with the features of a harness process.
@@ -51,7 +52,9 @@ fn main() -> ExitCode {
             .app(SuiteApp::new(NoNodes(
                 "none".parse().expect("a valid name"),
             )))
-            .deployer("none", |_| NoNodes("none".parse().expect("a valid name")))
+            .deployer("none", |_| {
+                std::sync::Arc::new(NoNodes("none".parse().expect("a valid name")))
+            })
             .publisher(publish)
             .main();
     }
@@ -80,8 +83,8 @@ fn main() -> ExitCode {
 }
 
 /// Copies the number of each event of a run to a file, which stands for a server.
-async fn publish(file: String, folder: PathBuf) -> StepResult {
-    let mut file = fs::File::create(file)?;
+async fn publish(settings: RunSettings, folder: PathBuf) -> StepResult {
+    let mut file = fs::File::create(settings.publish.unwrap())?;
     let mut events = EventReader::open(&folder)?;
     loop {
         match events.next_event()? {

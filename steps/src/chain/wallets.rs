@@ -20,6 +20,9 @@ fn reads_wallet(step: &StepArguments) -> Result<Vec<Effect>, String> {
 }
 
 effects! {
+    "I verify each wallet has minimum {int} outputs {string} in {duration}" => |step| {
+        step.get::<OutputState>(1).map(|_| Vec::new())
+    },
     "wallet {string} has {amount} outputs in {duration}" => reads_wallet,
     "wallet {string} has {amount} LGO in {duration}" => reads_wallet,
     "wallet {string} has {amount} outputs and {amount} LGO in {duration}" => reads_wallet,
@@ -42,7 +45,7 @@ pub(crate) enum Amount {
 }
 
 impl Amount {
-    fn holds(self, found: u128) -> bool {
+    pub(super) fn holds(self, found: u128) -> bool {
         match self {
             Self::AtLeast(wanted) => found >= wanted,
             Self::AtMost(wanted) => found <= wanted,
@@ -76,6 +79,50 @@ impl fmt::Display for Amount {
             Self::AtMost(wanted) => write!(f, "{wanted} or less"),
             Self::Exactly(wanted) => write!(f, "exactly {wanted}"),
         }
+    }
+}
+
+/// Which outputs of a wallet count.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum OutputState {
+    OnChain,
+    Encumbered,
+    Available,
+}
+
+impl OutputState {
+    /// The number and the value of these outputs.
+    pub(super) fn of(self, wallet: &Wallet) -> (u128, u128) {
+        let (count, value) = match self {
+            Self::OnChain => (wallet.outputs_count(), wallet.balance()),
+            Self::Encumbered => (
+                wallet.encumbered.len(),
+                wallet.balance() - wallet.available_balance(),
+            ),
+            Self::Available => (wallet.available().count(), wallet.available_balance()),
+        };
+        (count as u128, value)
+    }
+}
+
+impl FromStr for OutputState {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let mut all = [Self::OnChain, Self::Encumbered, Self::Available].into_iter();
+        all.find(|state| state.to_string() == text).ok_or_else(|| {
+            format!("unknown state of outputs {text:?}; expected on-chain, encumbered or available")
+        })
+    }
+}
+
+impl fmt::Display for OutputState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::OnChain => "on-chain",
+            Self::Encumbered => "encumbered",
+            Self::Available => "available",
+        })
     }
 }
 
@@ -187,23 +234,13 @@ async fn await_transactions(
 async fn each_has(
     world: &mut TrellisWorld,
     least: usize,
-    state: String,
+    state: OutputState,
     within: Within,
 ) -> StepResult {
-    let count: fn(&Wallet) -> usize = match state.as_str() {
-        "on-chain" => |wallet| wallet.outputs_count(),
-        "encumbered" => |wallet| wallet.encumbered.len(),
-        "available" => |wallet| wallet.available().count(),
-        other => {
-            return Err(StepError::new(format!(
-                "unknown state of outputs {other:?}; expected on-chain, encumbered or available"
-            )));
-        }
-    };
     let wallets = named_wallets(world).await?;
     let goal = format!("each wallet to have {least} {state} outputs or more");
     await_wallets(world, &goal, *within, &wallets, |wallet| {
-        count(wallet) >= least
+        state.of(wallet).0 >= least as u128
     })
     .await
 }
@@ -213,8 +250,13 @@ async fn each_has(
 async fn log_balances(world: &mut TrellisWorld) -> StepResult {
     let chain = world.chain()?;
     let wallets = world.interruptible(chain.wallets(true, true)).await??;
+    log_wallets(world, &wallets).await
+}
+
+pub(super) async fn log_wallets(world: &TrellisWorld, wallets: &[WalletView]) -> StepResult {
+    let chain = world.chain()?;
     chain.now().await?;
-    let text = chain.describe_wallets(&wallets);
+    let text = chain.describe_wallets(wallets);
     world.suite.progress.note(&text);
     world.journal.note(text);
     Ok(())
@@ -259,7 +301,7 @@ pub(super) async fn named_wallets(world: &TrellisWorld) -> StepResult<Vec<Wallet
     Ok(wallets)
 }
 
-async fn await_wallet(
+pub(super) async fn await_wallet(
     world: &TrellisWorld,
     name: &str,
     what: &str,

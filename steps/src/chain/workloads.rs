@@ -4,9 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use cucumber::{given, then, when};
 use trellis_domain::NodeName;
-use trellis_scenario::{
-    Context, Convergence, Failure, Liveness, Load, Plan, Transfers, chain::WalletView,
-};
+use trellis_scenario::{Context, Convergence, Liveness, Load, Plan, Transfers, chain::WalletView};
 
 use super::{transactions::pay, wallets::named_wallets};
 use crate::{
@@ -16,7 +14,7 @@ use crate::{
 };
 
 /// How long a phrase without a time may take.
-const DONE_WITHIN: Duration = Duration::from_mins(10);
+pub(super) const DONE_WITHIN: Duration = Duration::from_mins(10);
 /// The longest time without a new block that counts as liveness.
 const BLOCK_WITHIN: Duration = Duration::from_secs(30);
 /// How long all nodes may take to be on one chain after the transactions.
@@ -50,7 +48,7 @@ struct Declared {
     per_block: u32,
     expects_liveness: bool,
     lag: Option<u64>,
-    failures: Option<Vec<Failure>>,
+    has_succeeded: bool,
 }
 
 impl Extension for Declared {}
@@ -68,7 +66,17 @@ async fn continuous(
     cycles: usize,
 ) -> StepResult {
     let split = Some((outputs, output_value));
-    perform(world, split, transactions, value, cycles, DONE_WITHIN).await
+    let wallets = named_wallets(world).await?;
+    perform(
+        world,
+        &wallets,
+        split,
+        transactions,
+        value,
+        cycles,
+        DONE_WITHIN,
+    )
+    .await
 }
 
 /// As the phrase without a timeout, within so many seconds.
@@ -85,7 +93,8 @@ async fn continuous_within(
     seconds: u64,
 ) -> StepResult {
     let (split, within) = (Some((outputs, output_value)), Duration::from_secs(seconds));
-    perform(world, split, transactions, value, cycles, within).await
+    let wallets = named_wallets(world).await?;
+    perform(world, &wallets, split, transactions, value, cycles, within).await
 }
 
 /// Every cycle, each named wallet sends so many transactions of so much each to the next wallet. Waits until all submitted transactions are final. All of it has 10 minutes.
@@ -98,21 +107,31 @@ async fn stress(
     transactions: usize,
     value: u64,
 ) -> StepResult {
-    perform(world, None, transactions, value, cycles, DONE_WITHIN).await
+    let wallets = named_wallets(world).await?;
+    perform(
+        world,
+        &wallets,
+        None,
+        transactions,
+        value,
+        cycles,
+        DONE_WITHIN,
+    )
+    .await
 }
 
-async fn perform(
+pub(super) async fn perform(
     world: &TrellisWorld,
+    wallets: &[WalletView],
     split: Option<(usize, u64)>,
     transactions: usize,
     value: u64,
     cycles: usize,
     within: Duration,
 ) -> StepResult {
-    let wallets = named_wallets(world).await?;
     let work = async {
         for cycle in 1..=cycles {
-            let done = perform_cycle(world, &wallets, split, transactions, value).await;
+            let done = perform_cycle(world, wallets, split, transactions, value).await;
             done.map_err(|error| error.within(format!("cycle {cycle} of {cycles}")))?;
         }
         let chain = world.chain()?;
@@ -124,7 +143,7 @@ async fn perform(
     };
     let done = tokio::time::timeout(within, work).await;
     done.unwrap_or_else(|_| {
-        let wallets = world.chain()?.describe_wallets(&wallets);
+        let wallets = world.chain()?.describe_wallets(wallets);
         let text = format!("not done within {within:?}\n{wallets}");
         Err(StepError::new(text))
     })
@@ -214,7 +233,7 @@ fn lag_allowance(world: &mut TrellisWorld, blocks: u64) {
     world.extension_mut::<Declared>().lag = Some(blocks);
 }
 
-/// Starts the nodes of the declared scenario, runs it, and notes its result for `scenario should succeed`.
+/// Starts the nodes of the declared scenario, runs it, and fails with all of its failures.
 #[when(expr = "run scenario")]
 async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
     let declared = world.extension_mut::<Declared>().clone();
@@ -242,23 +261,23 @@ async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
     let chain = world.chain()?.clone();
     let context = Context::new(chain.cluster().clone(), None, Some(chain), SEED);
     let failures = world.interruptible(load.run(&Arc::new(context))).await?;
-    world.extension_mut::<Declared>().failures = Some(failures);
+    if !failures.is_empty() {
+        let failures: Vec<String> = failures.iter().map(ToString::to_string).collect();
+        return Err(StepError::new(failures.join("\n")));
+    }
+    world.extension_mut::<Declared>().has_succeeded = true;
     Ok(())
 }
 
-/// Fails with all failures of the declared scenario, or if it did not run.
+/// Fails unless the declared scenario was run.
 #[then(expr = "scenario should succeed")]
 fn succeeded(world: &mut TrellisWorld) -> StepResult {
-    let Some(failures) = &world.extension_mut::<Declared>().failures else {
-        return Err(StepError::new(
-            "no scenario was run; say `run scenario` first",
-        ));
-    };
-    if failures.is_empty() {
+    if world.extension_mut::<Declared>().has_succeeded {
         return Ok(());
     }
-    let failures = failures.iter().map(ToString::to_string);
-    Err(StepError::new(failures.collect::<Vec<_>>().join("\n")))
+    Err(StepError::new(
+        "no scenario was run; say `run scenario` first",
+    ))
 }
 
 impl Declared {

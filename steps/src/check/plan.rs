@@ -143,6 +143,12 @@ impl Walk<'_> {
         }
     }
 
+    fn require_prometheus(&mut self, step: &Step) {
+        if self.facts.settings.run.metrics_query_url.is_none() {
+            self.problem(step, trellis_scenario::Query::NO_SERVER.to_owned(), None);
+        }
+    }
+
     fn ambiguous(&mut self, step: &Step, matching: &[&Definition]) {
         self.uncertain = true;
         let mut lines: Vec<String> = matching
@@ -253,6 +259,7 @@ impl Walk<'_> {
             Effect::OpensWallet(name, account, home) => self.open_wallet(name, account, home, step),
             Effect::UsesWallet(name) => self.use_wallet(&name, step),
             Effect::Records(what, name) => self.record(what, name),
+            Effect::QueriesMetrics => self.require_prometheus(step),
             Effect::Reads(reads) => self.check_reads(&reads, step),
             Effect::Recalls(what, name) => self.recall(what, &name, step),
         }
@@ -424,7 +431,7 @@ impl Walk<'_> {
             let help = "raise the node budget with --nodes, or use fewer nodes".to_owned();
             self.problems.add(at(message).helped(help));
         }
-        if self.facts.missing_is_wrong {
+        if self.facts.missing_is_error {
             for program in &self.plan.missing {
                 let help = format!(
                     "{}; or skip the scenario with --missing skip",

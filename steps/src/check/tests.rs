@@ -71,7 +71,7 @@ pub(super) fn facts() -> SuiteFacts {
         cluster_files: None,
         settings: Arc::new(Settings::empty(|_| None)),
         budget: 5,
-        missing_is_wrong: true,
+        missing_is_error: true,
     }
 }
 

@@ -111,9 +111,19 @@ const TRANSACTIONS: &[&str] = &[
     "transaction {string} remains not pending in mempool of all nodes for {int} blocks in {int} seconds",
 ];
 
+/// Workloads and declared scenarios.
+const WORKLOADS: &[&str] = &[
+    "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles",
+    "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet",
+    "I perform manual control of transactions for all wallets for {int} seconds",
+    "I perform manual control of transactions for all wallets no time-out",
+    "topology has {int} validators",
+    "transactions rate is {int} per block",
+];
+
 #[test]
 fn every_phrase_that_qa_knows_is_one_step() {
-    for phrase in [CLUSTER, NODES, CHAIN, WALLETS, TRANSACTIONS].concat() {
+    for phrase in [CLUSTER, NODES, CHAIN, WALLETS, TRANSACTIONS, WORKLOADS].concat() {
         let text = phrase
             .replace("{int}", "3")
             .replace("{string}", "\"NODE_1\"");

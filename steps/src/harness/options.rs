@@ -34,7 +34,7 @@ const SCENARIOS_MAX: usize = 16;
 /// Exit code: 0 all passed, 1 some failed, 2 the check found problems or the call was wrong, 130 interrupted.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "cucumber", disable_version_flag = true, verbatim_doc_comment)]
-#[command(next_help_heading = "Selection")]
+#[command(next_help_heading = "Selection", args_override_self = true)]
 pub(crate) struct HarnessOptions {
     /// Feature files, folders or globs, a file also with a line (`a.feature:12`); any other text is a part of scenario names
     #[arg(value_name = "FEATURES|FILTER")]
@@ -71,9 +71,12 @@ pub(crate) struct HarnessOptions {
     /// Scenarios whose application lacks a program on this machine [default: fail if CI is set, else skip]
     #[arg(long, value_enum, value_name = "ACTION")]
     missing: Option<Missing>,
-    /// Publishes the events of the run to a NATS server, such as nats://127.0.0.1:4222
-    #[arg(long, value_name = "URL")]
-    pub(crate) publish: Option<String>,
+    /// Runs the harness itself in the cluster of --on, and fetches its results
+    #[arg(long)]
+    pub(crate) inside: bool,
+    /// Prints the manifest for --inside and runs nothing
+    #[arg(long, requires = "inside")]
+    pub(crate) print: bool,
     /// Shows more; twice for doc strings
     #[arg(short, action = ArgAction::Count)]
     pub(crate) verbose: u8,
@@ -142,8 +145,9 @@ impl HarnessOptions {
     /// # Errors
     /// A file that cannot be used.
     pub(crate) fn complete(&mut self, features: &Path) -> Result<Settings, TomlError> {
-        let settings = Settings::load(self.config.as_deref(), features)?;
+        let mut settings = Settings::load(self.config.as_deref(), features)?;
         self.run = mem::take(&mut self.run).or(settings.run.clone());
+        settings.run.clone_from(&self.run);
         Ok(settings)
     }
 

@@ -2,7 +2,6 @@
 
 use std::{
     collections::HashMap,
-    env,
     path::Path,
     sync::{Arc, atomic::AtomicU64},
 };
@@ -54,7 +53,7 @@ impl Harness {
     }
 
     pub(super) fn choose_backend(&self, options: &HarnessOptions) -> Result<Backend, HarnessError> {
-        let said = options.run.on.as_deref().or(self.default_deployer);
+        let said = options.run.on.as_deref();
         let found = match said {
             Some(wanted) => self.deployers.iter().find(|(name, _)| *name == wanted),
             None => self.deployers.first(),
@@ -63,7 +62,11 @@ impl Harness {
             Some((name, make)) => Ok(Backend {
                 name,
                 deployer: make(&options.run),
-                attach: self.attach.iter().map(|make| make(&options.run)).collect(),
+                attach: self
+                    .attach
+                    .iter()
+                    .flat_map(|make| make(&options.run))
+                    .collect(),
                 budget: options.budget(),
             }),
             None => Err(HarnessError::UnknownDeployer {
@@ -105,12 +108,11 @@ impl Harness {
         if self.apps.is_empty() {
             return Err(HarnessError::NoApplication);
         }
-        let search_path = env::var_os("PATH");
         let facts = |app: &SuiteApp| AppFacts {
             name: app.application.name().clone(),
             capabilities: app.application.capabilities(),
             subjects: app.subjects(),
-            missing: app.missing(search_path.as_deref()),
+            missing: app.missing(&*backend.deployer),
             registered: Some(app.clone()),
         };
         let facts = SuiteFacts {
@@ -124,7 +126,7 @@ impl Harness {
             cluster_files: self.cluster_files.clone(),
             settings: Arc::clone(settings),
             budget: backend.budget,
-            missing_is_wrong: options.missing() == Missing::Fail,
+            missing_is_error: options.missing() == Missing::Fail,
         };
         Ok(check(&self.features, selection, &facts)?)
     }
@@ -185,11 +187,13 @@ fn again_command(command: &str, options: &HarnessOptions) -> String {
     let app = app.map(|name| format!(" --app {name}"));
     let backend = options.run.on.as_ref();
     let backend = backend.map(|name| format!(" --on {name}"));
+    let built = (options.run.build_images == Some(true)).then_some(" --build-images");
     format!(
-        "{command}{}{}{}",
+        "{command}{}{}{}{}",
         config.unwrap_or_default(),
         app.unwrap_or_default(),
-        backend.unwrap_or_default()
+        backend.unwrap_or_default(),
+        built.unwrap_or_default()
     )
 }
 

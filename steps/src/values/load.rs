@@ -15,7 +15,11 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 const SEED: u64 = 0;
 
 effects! {
-    "I keep sending {request} {count} times a second" => |step| request(step, 0),
+    "I keep sending {request} {count} times a second" => |step| match *step.get::<Count>(1)? {
+        1..=1_000_000 => request(step, 0),
+        _ => Err("expected 1 to 1000000 requests a second".to_owned()),
+    },
+    "the slowest of {int} % of answers took less than {duration}" => |step| step.percent(0).map(|_| Vec::new()),
 }
 
 /// The workloads on one cluster, and their measurements.
@@ -51,9 +55,9 @@ async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Coun
         .with_headers(memory.headers.clone());
     let goal = format!("a success for {requests}");
     let (tasks, journal) = (context.cluster.tasks(), context.cluster.journal().clone());
-    let work = Arc::clone(&context);
+    let (work, workload) = (Arc::clone(&context), requests.clone());
     tasks.spawn(requests.to_string(), async move {
-        if let Err(error) = requests.run(&work).await {
+        if let Err(error) = workload.run(&work).await {
             journal.violated(error.to_string());
         }
     });
@@ -63,7 +67,7 @@ async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Coun
             .last_error()
             .unwrap_or_else(|| "no answer".to_owned())
     };
-    let answered = tokio::time::timeout(ANSWERED_WITHIN, latencies.answered());
+    let answered = tokio::time::timeout(ANSWERED_WITHIN, requests.answered());
     let answered = world.watched(Needs::AnyNode, &goal, ANSWERED_WITHIN, seen, answered);
     let answered = answered.await?.map_err(|_| {
         let seen = seen();

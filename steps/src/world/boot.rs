@@ -5,6 +5,7 @@ use std::sync::Arc;
 use trellis_bootstrap::{BootstrapRequest, ClusterRequest};
 use trellis_domain::{NodeName, ScenarioSpec};
 use trellis_runtime::Cluster;
+use trellis_scenario::Monitoring;
 
 use super::release::release;
 use crate::{StepError, StepResult, TrellisWorld, cluster::RUNS_ALREADY};
@@ -29,12 +30,14 @@ impl TrellisWorld {
         self.take_budget(&spec).await?;
         let described = self.draft.described.as_ref();
         let deployer = described.map_or(&self.suite.deployer, |(_, cluster)| &cluster.deployer);
+        let needed = self.needed.iter().filter_map(|it| it.cluster.as_ref());
         let request = BootstrapRequest {
             app: application,
             deployer: Arc::clone(deployer),
             attach: self.suite.attach.clone(),
             cluster: ClusterRequest {
                 network: format!("{}-{}", self.ledger.run(), self.suite.next_number()),
+                reaches: needed.map(|cluster| cluster.id().to_owned()).collect(),
                 folder: self.folder.join("cluster"),
                 logs: self.nodes_folder(),
                 ledger: Arc::clone(&self.ledger),
@@ -49,6 +52,7 @@ impl TrellisWorld {
         let boot = tokio::spawn(Cluster::boot(request, journal));
         let cluster = boot.await.map_err(StepError::from)??;
         self.cluster = Some(cluster.clone());
+        self.add_session(Monitoring::start(&cluster, &self.suite.settings.run));
         for port in &app.ports {
             port.connect(self, &cluster);
         }
@@ -84,7 +88,7 @@ impl TrellisWorld {
 
     /// Waits for room in the node budget. A scenario takes its whole share at once, so that no two can block each other.
     async fn take_budget(&mut self, spec: &ScenarioSpec) -> StepResult {
-        if self.budget.is_some() || self.unbudgeted {
+        if self.budget.is_some() || self.is_foreign {
             // An earlier cluster took it, and the plan is for the largest one.
             return Ok(());
         }

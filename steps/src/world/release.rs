@@ -2,18 +2,25 @@
 
 use trellis_report::ClusterEvent;
 use trellis_runtime::Cluster;
+use trellis_scenario::Monitoring;
 
 use crate::{StepError, StepResult, TrellisWorld};
 
 impl TrellisWorld {
     /// Ends all nodes and reads their logs to the end. Returns the incidents that no step expected.
     pub(crate) async fn halt(&mut self) -> Vec<ClusterEvent> {
+        if let Some(monitoring) = self.sessions.get::<Monitoring>() {
+            monitoring.note_dashboard();
+        }
         if let Some(cluster) = self.cluster.clone() {
             // Not on the thread of the steps, which must not block.
             let halted = tokio::spawn(async move { cluster.halt().await }).await;
             if let Err(error) = halted {
                 tracing::warn!(%error, "the nodes were not ended");
             }
+        }
+        for needed in &mut self.needed {
+            Box::pin(needed.halt()).await;
         }
         self.journal.incidents()
     }
@@ -29,11 +36,17 @@ impl TrellisWorld {
             Some(cluster) => release(&cluster).await,
             None => Ok(()),
         };
-        let released = released.and(failed);
+        let mut released = released.and(failed);
+        for mut needed in std::mem::take(&mut self.needed) {
+            released = released.and(Box::pin(needed.release()).await);
+        }
         self.extensions.release().await;
         // Also if something is left: reports may keep this World for long, and other scenarios wait for the budget.
         self.budget = None;
         self.serial = None;
+        if std::mem::take(&mut self.is_foreign) {
+            self.ledger.close()?;
+        }
         released
     }
 

@@ -1,0 +1,140 @@
+//! Manual control: phrases that run the commands which a user appends to a file.
+
+mod command;
+
+use std::{env, path::PathBuf, time::Duration};
+
+use cucumber::when;
+use tokio::time::{Instant, timeout};
+use trellis_scenario::{CommandFile, chain::WalletView};
+
+use super::{
+    wallets::{await_wallet, log_wallets},
+    workloads::{DONE_WITHIN, perform},
+};
+use crate::{Effect, Program, StepError, StepResult, TrellisWorld, Within, effects};
+
+use command::{Command, Wallets};
+
+/// The variable with the path of the file.
+const VARIABLE: &str = "CUCUMBER_MANUAL_COMMAND_FILE";
+
+effects! {
+    "I perform manual control of transactions for all wallets for {duration}" => |_| Ok(needs_file()),
+    "I perform manual control of transactions for all wallets no time-out" => |_| Ok(needs_file()),
+}
+
+fn path() -> Option<PathBuf> {
+    env::var_os(VARIABLE)
+        .filter(|path| !path.is_empty())
+        .map(PathBuf::from)
+}
+
+fn needs_file() -> Vec<Effect> {
+    let lacks = || Effect::Lacks(Program::named("a command file", format!("set {VARIABLE}")));
+    path().is_none().then(lacks).into_iter().collect()
+}
+
+/// Runs the [commands](../how-to/chains.md#control-a-scenario-by-hand) in the file that `CUCUMBER_MANUAL_COMMAND_FILE` names, until `STOP` or the end of the time. An invalid line is reported and skipped. A command that fails is reported, and fails the step at its end.
+#[when(expr = "I perform manual control of transactions for all wallets for {duration}")]
+async fn control_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
+    control(world, *duration).await
+}
+
+/// The same until `STOP`.
+#[when(expr = "I perform manual control of transactions for all wallets no time-out")]
+async fn control_until_stopped(world: &mut TrellisWorld) -> StepResult {
+    control(world, Duration::MAX).await
+}
+
+async fn control(world: &mut TrellisWorld, duration: Duration) -> StepResult {
+    let path = path().ok_or_else(|| StepError::new(format!("set {VARIABLE}")))?;
+    let (mut file, path) = (CommandFile::new(path.clone()), path.display());
+    report(world, &format!("waiting for commands in {path}"));
+    let (begun, mut failures) = (Instant::now(), Vec::new());
+    while let Some(left) = duration.checked_sub(begun.elapsed())
+        && let Ok(next) = world.interruptible(timeout(left, file.next())).await?
+    {
+        let (number, line) =
+            next.map_err(|error| StepError::from(error).within(format!("cannot read {path}")))?;
+        let place = format!("{path}:{number}: {line}");
+        let result = match line.parse() {
+            Ok(Command::Stop) => break,
+            Ok(command) => run(world, command).await.map(|()| "done".to_owned()),
+            Err(problem) => Ok(format!("skipped: {problem}")),
+        };
+        let (Ok(text) | Err(text)) = result.clone().map_err(|error| format!("failed: {error}"));
+        report(world, &format!("{place}: {text}"));
+        failures.extend(result.err().map(|error| error.within(place).to_string()));
+    }
+    if failures.is_empty() {
+        return Ok(());
+    }
+    Err(StepError::new(failures.join("\n")))
+}
+
+fn report(world: &TrellisWorld, text: &str) {
+    world.suite.progress.note(text);
+    world.journal.note(text);
+}
+
+async fn run(world: &mut TrellisWorld, command: Command) -> StepResult {
+    match command {
+        Command::Stop => Ok(()),
+        Command::Step(text) => world.run(&format!("When {text}")).await,
+        Command::Balance(wallets) => log_wallets(world, &open(world, wallets).await?).await,
+        Command::ClearEncumbrances(wallets) => {
+            for wallet in open(world, wallets).await? {
+                world.chain()?.clear_encumbrances(&wallet).await?;
+            }
+            Ok(())
+        }
+        Command::Verify {
+            wallet,
+            state,
+            outputs,
+            value,
+            within,
+        } => {
+            let goal = format!("{outputs} {state} outputs and {value} LGO");
+            await_wallet(world, &wallet, &goal, within, |wallet| {
+                let (count, sum) = state.of(wallet);
+                outputs.holds(count) && value.holds(sum)
+            })
+            .await
+        }
+        Command::Continuous {
+            wallets,
+            split,
+            transactions,
+            value,
+            cycles,
+        } => {
+            let wallets = open(world, wallets).await?;
+            perform(
+                world,
+                &wallets,
+                Some(split),
+                transactions,
+                value,
+                cycles,
+                DONE_WITHIN,
+            )
+            .await
+        }
+    }
+}
+
+async fn open(world: &TrellisWorld, wallets: Wallets) -> StepResult<Vec<WalletView>> {
+    let chain = world.chain()?;
+    let found = match wallets {
+        Wallets::Named(name) => vec![chain.wallet(&name).await?],
+        Wallets::All => chain.wallets(true, true).await?,
+        Wallets::User => chain.wallets(true, false).await?,
+        Wallets::Funding => chain.wallets(false, true).await?,
+    };
+    if found.is_empty() {
+        return Err(StepError::new("the scenario has no such wallets"));
+    }
+    Ok(found)
+}
