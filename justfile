@@ -6,7 +6,7 @@ verify: lint doc test
 # Formatting and clippy.
 lint:
     cargo fmt --all --check
-    cargo clippy --workspace --all-targets --features tests/publish,tests/docker,tests/kubernetes -- -D warnings
+    cargo clippy --workspace --all-targets --all-features -- -D warnings
 
 # The API documentation, without warnings.
 doc:
@@ -14,11 +14,7 @@ doc:
 
 # All tests, the feature suite among them.
 test:
-    cargo test --workspace
-
-# Ten times as many simulated lives of a projection node as `test` has: two minutes, or as many as are told.
-simulate LIVES="10000":
-    PROJECTION_TEST_SIMULATIONS={{LIVES}} cargo test -p projection --lib simulation
+    cargo test --workspace --all-features
 
 # The main job: the feature suite.
 features *ARGS:
@@ -41,10 +37,9 @@ deny:
 bench:
     cargo bench --workspace
 
-# The `trellis` command as one static program for download; needs musl-tools.
+# The `trellis` command as one static program for download.
 dist:
-    rustup target add x86_64-unknown-linux-musl
-    cargo build -p trellis --profile dist --target x86_64-unknown-linux-musl
+    cargo rustc -p trellis --bin trellis --all-features --profile dist -- -C target-feature=+crt-static
 
 # The book; needs `cargo install mdbook`.
 book:

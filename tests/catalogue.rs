@@ -26,6 +26,7 @@ A phrase that ends in a colon takes the table or the doc string below it.
 ";
 /// Parameter types that are built into cucumber.
 const FOREIGN_PARAMETERS: &[(&str, &str)] = &[
+    ("float", "A number, with or without a fraction."),
     ("int", "A whole number, in digits."),
     (
         "string",

@@ -1,7 +1,7 @@
-//! `fixtures/openraft-kv/compose.yaml`, whose nodes fetch their files from cfgsync: as the cluster of a scenario, and as a running project. Skipped without Docker, except in CI.
+//! Compose projects and containers, as users of the command see them. Skipped without Docker, except in CI.
 
 use std::{
-    env, fs,
+    fs,
     path::{Path, PathBuf},
     process::Command,
     sync::{Arc, LazyLock},
@@ -9,7 +9,10 @@ use std::{
 };
 
 use openraft_kv::OpenRaftKv;
-use tests::{openraft::OpenRaftPort, test_folder::TestFolder, trellis_command::TrellisCommand};
+use tests::{
+    machine::has_docker, openraft::OpenRaftPort, test_folder::TestFolder,
+    trellis_command::TrellisCommand,
+};
 use trellis::ComposeFiles;
 use trellis_bootstrap::{BootstrapRequest, ClusterFiles as _};
 use trellis_domain::{ManagedNode, ScenarioSources};
@@ -19,9 +22,9 @@ use trellis_scenario::{Needs, StepResult, kv::KvSession};
 /// Longer than any wait on a busy machine.
 const SOON: Duration = Duration::from_mins(2);
 
-/// The Compose file, after its image was made. None without Docker.
+/// The Compose file of openraft-kv, whose nodes fetch their files from cfgsync, after its image was made. None without Docker.
 static PROJECT: LazyLock<Option<PathBuf>> = LazyLock::new(|| {
-    if env::var_os("CI").is_none() && !docker(&["info"]).0 {
+    if !has_docker() {
         return None;
     }
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fixtures");
@@ -153,4 +156,80 @@ fn trellis_up_attaches_to_a_running_project() {
     trellis.ok(&["down"]);
     assert_eq!(up.wait().0, Some(0));
     assert_eq!(project.compose(&["ps", "--quiet"]), before);
+}
+
+/// The command in a copy of `fixtures/shop`.
+fn shop() -> TrellisCommand {
+    let trellis = TrellisCommand::new(env!("CARGO_BIN_EXE_trellis-command"));
+    let shop = concat!(env!("CARGO_MANIFEST_DIR"), "/../fixtures/shop/.");
+    let copied = Command::new("cp")
+        .args(["-r", shop])
+        .arg(trellis.path(""))
+        .status();
+    assert!(copied.unwrap().success());
+    trellis
+}
+
+#[test]
+fn a_compose_project_needs_only_a_feature() {
+    if !has_docker() {
+        return;
+    }
+    let trellis = shop();
+    // A real project would get this image from a registry.
+    assert!(
+        Command::new(trellis.path("base-image"))
+            .status()
+            .unwrap()
+            .success()
+    );
+    trellis
+        .call(&["test"])
+        .assert(0, &["1 passed, 0 failed, 0 skipped"]);
+    trellis.call(&["history"]).assert(0, &["web-2"]);
+
+    // Without its log, a panic of the service would go unnoticed.
+    trellis.write("silent.yaml", "services: { db: { image: trellis-fixture-debian, command: sleep 1000, logging: { driver: none } } }");
+    trellis.write_scenario("Given the cluster of the compose file \"silent.yaml\"");
+    trellis
+        .call(&["test", "features/a.feature"])
+        .assert(1, &["cannot keep the log of db"]);
+    trellis.assert_clean();
+}
+
+#[test]
+fn steps_are_checked_with_the_services_of_the_file() {
+    if !has_docker() {
+        return;
+    }
+    let trellis = shop();
+    trellis.write("shared.yaml", "volumes: { data: { external: true } }\n");
+    for (files, step, problem) in [
+        (
+            "compose.yaml",
+            r#"When I stop "wep""#,
+            r#"there is no node "wep"; known nodes: api, db, web-1, web-2, worker"#,
+        ),
+        (
+            "compose.yaml",
+            r#"When I start "seed""#,
+            r#"there is no node "seed""#,
+        ),
+        (
+            "compose.yaml",
+            r#"When I create a snapshot "s" of "db""#,
+            "it would need the capability snapshot",
+        ),
+        ("compose.yml", "", r#"there is no file "compose.yml""#),
+        (
+            "compose.yaml:shared.yaml",
+            "",
+            r#"volume "data" is external"#,
+        ),
+    ] {
+        trellis.write_scenario(&format!(
+            "Given the cluster of the compose file {files:?}\n{step}"
+        ));
+        trellis.call(&["test"]).assert(2, &[problem]);
+    }
 }

@@ -1,10 +1,10 @@
 //! The main test: runs every feature in `features/` on real nodes.
 //!
-//! This is the composition root, which registers applications and backends. `cargo test --test cucumber -- --help` lists its options.
+//! This is the composition root, which registers applications. `cargo test --test cucumber -- --help` lists its options.
 
-use std::{env, path::Path, process::ExitCode};
+use std::{env, path::Path, process::ExitCode, sync::Arc};
 
-use bitcoin_node::{BitcoinApp, Flavour};
+use bitcoin_node::BitcoinApp;
 use openraft_kv::OpenRaftKv;
 use tests::{
     bitcoin::BitcoinPort,
@@ -16,8 +16,7 @@ use tests::{
     sleeper::Sleeper,
     steps::{Programs, foreign},
 };
-use trellis::{FileApp, Harness, LocalConfig, LocalDeployer, Program, SuiteApp, UpClusters};
-use trellis_static::StaticProvider;
+use trellis::{FileApp, Program, SuiteApp};
 
 fn main() -> ExitCode {
     let program = env!("CARGO_BIN_EXE_openraft-kv-node");
@@ -25,8 +24,7 @@ fn main() -> ExitCode {
     let devchain = env!("CARGO_BIN_EXE_devchain-node");
     let devchain_app = logos::devchain("devchain", devchain);
     let rehearsal = logos::devchain("logos-rehearsal", devchain);
-    let litecoin = "litecoin".parse().expect("the name is a valid one");
-    let litecoin = BitcoinApp::new(litecoin, Flavour::litecoin()).with_password(foreign::secret());
+    let litecoin = BitcoinApp::litecoin(foreign::secret());
     let file = env::var_os(logos::VARIABLE).filter(|file| !file.is_empty());
     let logos = match logos::logos(file.as_deref().map(Path::new)) {
         Ok(logos) => logos,
@@ -52,7 +50,7 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    let harness = Harness::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../features"))
+    trellis::harness(Path::new(env!("CARGO_MANIFEST_DIR")).join("../features"))
         .app(SuiteApp::new(app.clone()).with_kv(OpenRaftPort::new(app.clone())))
         .app(SuiteApp::new(squatted).with_kv(OpenRaftPort::new(app)))
         .app(SuiteApp::new(closed.clone()).with_kv(OpenRaftPort::new(closed)))
@@ -78,31 +76,7 @@ fn main() -> ExitCode {
             )),
         )
         .app_files(described)
-        .deployer("local", |settings| {
-            LocalDeployer::new(LocalConfig {
-                ports: settings.ports.clone(),
-                ..LocalConfig::default()
-            })
-        })
-        .attach_provider(|_| StaticProvider)
-        .attach_provider(|settings| UpClusters::new(settings.state_folder()))
-        .attach_provider(|_| Signals)
-        .target_dir(Path::new(env!("CARGO_TARGET_TMPDIR")).join("../trellis"));
-    #[cfg(feature = "docker")]
-    let harness = harness
-        .deployer("docker", |_| trellis::DockerDeployer::default())
-        .attach_provider(|_| trellis::ComposeProvider)
-        .cluster_files(trellis::ComposeFiles::default());
-    #[cfg(feature = "kubernetes")]
-    let harness = harness
-        .deployer("kubernetes", trellis::kubernetes)
-        .attach_provider(|settings| trellis::KubernetesProvider {
-            context: settings.kube_context.clone(),
-        });
-    #[cfg(feature = "publish")]
-    let harness = harness.publisher(|url, folder| async move {
-        trellis_publish::publish(&url, &folder).await?;
-        Ok(())
-    });
-    harness.main()
+        .attach_providers(|_| vec![Arc::new(Signals)])
+        .target_dir(Path::new(env!("CARGO_TARGET_TMPDIR")).join("../trellis"))
+        .main()
 }

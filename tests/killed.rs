@@ -1,6 +1,6 @@
 //! Kills a harness at random moments, also while it removes a cluster, and checks that `trellis clean` removes everything.
 //!
-//! With the feature `docker`, its nodes are containers, next to a project that must not be affected.
+//! With the feature `docker`, the same is done with containers, next to a project that must not be affected.
 //! This program is also the harness, if [`HARNESS`] is in its environment.
 //! `TRELLIS_TEST_KILLS=50` sets the number of kills; `TRELLIS_TEST_SEED` repeats a run.
 
@@ -18,7 +18,7 @@ use std::{
 use openraft_kv::OpenRaftKv;
 use rustix::process::{Pid, Signal, kill_process};
 use tests::openraft::OpenRaftPort;
-use trellis::{Harness, LocalConfig, LocalDeployer, SuiteApp};
+use trellis::SuiteApp;
 
 #[cfg(feature = "docker")]
 #[path = "killed/neighbour.rs"]
@@ -27,12 +27,6 @@ mod neighbour;
 /// Set in the environment of the harness.
 const HARNESS: &str = "TRELLIS_TEST_IS_HARNESS";
 const ROUNDS: usize = 3;
-/// The backend of the nodes.
-const ON: &str = if cfg!(feature = "docker") {
-    "docker"
-} else {
-    "local"
-};
 /// Longer than any wait on a busy machine.
 const SOON: Duration = Duration::from_mins(1);
 /// The number of files in a node's folder; enough to make its removal slow.
@@ -64,34 +58,32 @@ fn main() -> ExitCode {
     let seed = number("TRELLIS_TEST_SEED").unwrap_or_else(|| fastrand::u64(..));
     println!("{rounds} rounds with TRELLIS_TEST_SEED={seed}");
     let mut random = fastrand::Rng::with_seed(seed);
+    kill_rounds("local", rounds, &mut random);
     #[cfg(feature = "docker")]
-    let neighbour = neighbour::Neighbour::start();
-    let whole = Round::new(&mut random).run(Moment::Never);
+    if tests::machine::has_docker() {
+        let neighbour = neighbour::Neighbour::start();
+        kill_rounds("docker", rounds, &mut random);
+        neighbour.assert_unaffected();
+    }
+    ExitCode::SUCCESS
+}
+
+fn kill_rounds(on: &'static str, rounds: usize, random: &mut fastrand::Rng) {
+    let whole = Round::new(on, random).run(Moment::Never);
     for number in 1..=rounds {
-        let moment = Moment::random(&mut random, whole);
+        let moment = Moment::random(on, random, whole);
         print!("round {number}: {moment:?}");
-        let took = Round::new(&mut random).run(moment);
+        let took = Round::new(on, random).run(moment);
         println!(", ended after {took:?}");
     }
-    #[cfg(feature = "docker")]
-    neighbour.assert_unaffected();
-    println!("nothing was left, {rounds} of {rounds}");
-    ExitCode::SUCCESS
+    println!("{on}: nothing was left, {rounds} of {rounds}");
 }
 
 fn harness() -> ExitCode {
     let app = OpenRaftKv::new(env!("CARGO_BIN_EXE_openraft-kv-node"));
-    let harness = Harness::new(".")
+    trellis::harness(".")
         .app(SuiteApp::new(app.clone()).with_kv(OpenRaftPort::new(app)))
-        .deployer("local", |options| {
-            LocalDeployer::new(LocalConfig {
-                ports: options.ports.clone(),
-                ..LocalConfig::default()
-            })
-        });
-    #[cfg(feature = "docker")]
-    let harness = harness.deployer("docker", |_| trellis::DockerDeployer::default());
-    harness.main()
+        .main()
 }
 
 /// When and how the harness is killed.
@@ -114,7 +106,7 @@ enum Kill {
 }
 
 impl Moment {
-    fn random(random: &mut fastrand::Rng, whole: Duration) -> Self {
+    fn random(on: &str, random: &mut fastrand::Rng, whole: Duration) -> Self {
         let mut within = |longest: Duration| longest.mul_f64(random.f64());
         let (after, removing) = (within(whole), within(Duration::from_millis(50)));
         let between = within(Duration::from_millis(300));
@@ -124,7 +116,7 @@ impl Moment {
             Kill::Interrupts(between)
         };
         // The folders of containers are not on this machine, so their removal cannot be seen.
-        if ON == "docker" || random.bool() {
+        if on == "docker" || random.bool() {
             Self::After(after, kill)
         } else {
             Self::WhileRemoving(removing, kill)
@@ -134,12 +126,13 @@ impl Moment {
 
 /// A run of the harness with its own folders and ports.
 struct Round {
+    on: &'static str,
     home: tempfile::TempDir,
     ports: RangeInclusive<u16>,
 }
 
 impl Round {
-    fn new(random: &mut fastrand::Rng) -> Self {
+    fn new(on: &'static str, random: &mut fastrand::Rng) -> Self {
         // Below the ephemeral ports of the system.
         let ports = loop {
             let first = random.u16(20_000..32_000);
@@ -151,7 +144,7 @@ impl Round {
         let home = tempfile::tempdir().unwrap();
         fs::write(home.path().join("killed.feature"), FEATURE).unwrap();
         fs::create_dir(home.path().join("tmp")).unwrap();
-        Self { home, ports }
+        Self { on, home, ports }
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -211,7 +204,7 @@ impl Round {
             .arg(self.path("out"))
             .arg("--state")
             .arg(self.path("state"))
-            .args(["--ports", &ports, "--on", ON])
+            .args(["--ports", &ports, "--on", self.on])
             .env(HARNESS, "1")
             .env("TMPDIR", self.path("tmp"))
             .env_remove("TRELLIS_CONFIG")
@@ -263,7 +256,7 @@ impl Round {
         let processes: Vec<String> = runs.iter().flat_map(|run| labelled(run)).collect();
         assert!(processes.is_empty(), "processes are left: {processes:?}");
         #[cfg(feature = "docker")]
-        for run in &runs {
+        for run in runs.iter().filter(|_| self.on == "docker") {
             neighbour::assert_removed(run);
         }
         for folder in ["tmp", "state/runs"] {

@@ -54,6 +54,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "trellis-scenario",
         &[
+            "node-http",
             "readable",
             "trellis-apps",
             "trellis-bootstrap",
@@ -140,28 +141,38 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-local",
             "trellis-manual",
             "trellis-observation",
+            "trellis-publish",
             "trellis-report",
             "trellis-runtime",
             "trellis-scenario",
             "trellis-settings",
+            "trellis-static",
             "trellis-steps",
         ],
     ),
     // Separate from trellis-report, so that only users of `--publish` build a NATS client.
-    ("trellis-publish", &["trellis-report"]),
+    (
+        "trellis-publish",
+        &["node-http", "readable", "trellis-report"],
+    ),
     ("fixture-node", &["node-http", "readable", "trellis-domain"]),
     ("devchain", &["fixture-node", "node-http"]),
     (
         "bitcoin-node",
-        &["trellis-bootstrap", "trellis-chain", "trellis-domain"],
+        &[
+            "trellis-apps",
+            "trellis-bootstrap",
+            "trellis-chain",
+            "trellis-domain",
+        ],
     ),
     (
         "logos-node",
         &[
+            "trellis-apps",
             "trellis-bootstrap",
             "trellis-chain",
             "trellis-domain",
-            "trellis-settings",
         ],
     ),
     (
@@ -190,7 +201,6 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-steps",
         ],
     ),
-    ("shop", &[]),
     (
         "tests",
         &[
@@ -207,7 +217,6 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-domain",
             "trellis-local",
             "trellis-observation",
-            "trellis-publish",
             "trellis-runtime",
             "trellis-scenario",
             "trellis-static",

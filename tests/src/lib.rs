@@ -7,6 +7,7 @@ pub mod devchain;
 pub mod etcd_kv;
 mod falsify;
 pub mod logos;
+pub mod machine;
 pub mod openraft;
 pub mod port_conflict;
 pub mod signals;

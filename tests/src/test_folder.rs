@@ -51,6 +51,7 @@ impl TestFolder {
             attach: Vec::new(),
             cluster: ClusterRequest {
                 network: "test".to_owned(),
+                reaches: Vec::new(),
                 folder: self.clusters(),
                 logs: self.folder.path().join("logs"),
                 ledger: Arc::clone(&self.ledger),

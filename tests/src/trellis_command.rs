@@ -33,6 +33,23 @@ pub struct Printed {
     pub err: String,
 }
 
+impl Printed {
+    /// Checks the exit code, and that the output contains all `parts`, even in wrapped lines.
+    ///
+    /// # Panics
+    /// It does not.
+    #[track_caller]
+    pub fn assert(&self, code: i32, parts: &[&str]) {
+        let text = format!("{}{}", self.out, self.err);
+        assert_eq!(self.code, Some(code), "{text}");
+        let words = text.split_whitespace().filter(|word| *word != "│");
+        let unwrapped = words.collect::<Vec<_>>().join(" ");
+        for part in parts {
+            assert!(unwrapped.contains(part), "{part:?} is not in:\n{text}");
+        }
+    }
+}
+
 impl TrellisCommand {
     /// The command `program` in a new folder.
     ///
@@ -50,12 +67,27 @@ impl TrellisCommand {
         self.folder.path().join("state")
     }
 
+    /// The path of a file in the folder.
+    pub fn path(&self, file: &str) -> PathBuf {
+        self.folder.path().join(file)
+    }
+
+    /// Writes `features/a.feature` with one scenario of these steps.
+    pub fn write_scenario(&self, steps: &str) {
+        self.write(
+            "features/a.feature",
+            &format!("Feature: F\nScenario: S\n{steps}\n"),
+        );
+    }
+
     /// Writes a file into the folder.
     ///
     /// # Panics
     /// It cannot be written.
     pub fn write(&self, file: &str, text: &str) {
-        fs::write(self.folder.path().join(file), text).expect("a file can be written");
+        let path = self.path(file);
+        fs::create_dir_all(path.with_file_name("")).expect("a folder can be created");
+        fs::write(path, text).expect("a file can be written");
     }
 
     /// A call with `arguments`, not started yet.

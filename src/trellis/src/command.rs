@@ -1,6 +1,6 @@
 //! The `trellis` command: manages clusters, shows the history of runs, removes leftovers of killed runs, and checks whether nodes follow a public chain.
 //!
-//! A test crate has its own binary, which registers its applications and backends and calls [`Trellis::main`]. The plain `trellis` has no applications, and all commands except `up`.
+//! A test crate can have its own binary, which registers applications written in Rust and calls [`Trellis::main`].
 
 mod clean;
 mod cluster;
@@ -8,6 +8,8 @@ mod console;
 mod exit;
 mod history;
 mod init;
+#[cfg(feature = "kubernetes")]
+mod inside;
 mod node;
 mod run;
 mod signals;
@@ -22,18 +24,22 @@ use std::{
 };
 
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-use trellis_bootstrap::{AttachProvider, Deployer, raise_open_files};
+use trellis_bootstrap::{Deployer, raise_open_files};
 use trellis_domain::ClusterName;
-use trellis_manual::{ClientError, ClusterClient, UpClusters};
+use trellis_manual::{ClientError, ClusterClient};
 use trellis_scenario::ScenarioApp;
 use trellis_settings::{RunSettings, Settings, ignore_empty_variables};
 
 use exit::Failure;
 
-type MakeDeployer = Box<dyn Fn(&RunSettings) -> Arc<dyn Deployer>>;
+use crate::backends::DEPLOYERS;
+
+/// The default folder for the folders of runs.
+const OUT: &str = "target/trellis";
 
 /// The commands that are not in the list of `--help`.
 const MORE: &str = "\
+During or after a run: history
 With a cluster that is up: status, logs, start, stop, restart, down
 With nodes of a public chain: sync-check";
 
@@ -60,6 +66,7 @@ enum Command {
     Init(init::Arguments),
     Test(test::Arguments),
     Run(run::Arguments),
+    #[command(hide = true)]
     History(history::Arguments),
     Up(up::Arguments),
     Clean(clean::Arguments),
@@ -93,7 +100,9 @@ impl StateArguments {
     /// The settings of the environment and the file.
     fn settings(&self) -> Result<RunSettings, Failure> {
         let settings = Settings::load(self.config.as_deref(), Path::new("."))?;
-        Ok(RunSettings::from_environment()?.or(settings.run))
+        let mut settings = RunSettings::from_environment()?.or(settings.run);
+        settings.state = self.state.clone().or(settings.state);
+        Ok(settings)
     }
 
     /// The state folder. With `--state` no settings are read, so that `trellis clean` works despite an invalid file.
@@ -118,13 +127,11 @@ impl ClusterArguments {
     }
 }
 
-/// The command, with the applications and backends of a composition root.
+/// The command, with the applications of a composition root.
 #[must_use]
 #[derive(Default)]
 pub struct Trellis {
     apps: Vec<ScenarioApp>,
-    deployers: Vec<(&'static str, MakeDeployer)>,
-    attach: Vec<Arc<dyn AttachProvider>>,
 }
 
 impl Trellis {
@@ -139,46 +146,6 @@ impl Trellis {
         self
     }
 
-    /// Registers a backend, which is created from the settings. The first is the default.
-    pub fn deployer<D: Deployer>(
-        mut self,
-        name: &'static str,
-        make: impl Fn(&RunSettings) -> D + 'static,
-    ) -> Self {
-        let make = move |settings: &RunSettings| -> Arc<dyn Deployer> { Arc::new(make(settings)) };
-        self.deployers.push((name, Box::new(make)));
-        self
-    }
-
-    /// The backend called `name`, or the first one.
-    fn backend(
-        &self,
-        name: Option<&str>,
-        settings: &RunSettings,
-    ) -> Result<Arc<dyn Deployer>, Failure> {
-        let (_, make) = up::choose("backend", name, &self.deployers, |(name, _)| name)?;
-        Ok(make(settings))
-    }
-
-    /// Registers an attach provider; the one for clusters of `trellis up` is built in.
-    pub fn attach_provider(mut self, provider: impl AttachProvider) -> Self {
-        self.attach.push(Arc::new(provider));
-        self
-    }
-
-    /// The attach provider called `name`.
-    fn provider(
-        &self,
-        name: &str,
-        state: &StateArguments,
-    ) -> Result<Option<Arc<dyn AttachProvider>>, Failure> {
-        if name == UpClusters::NAME {
-            return Ok(Some(Arc::new(UpClusters::new(state.folder()?))));
-        }
-        let mut known = self.attach.iter();
-        Ok(known.find(|provider| provider.name() == name).cloned())
-    }
-
     /// Runs the command with the arguments of this process.
     pub fn main(self) -> ExitCode {
         raise_open_files();
@@ -187,24 +154,30 @@ impl Trellis {
         let Arguments { state, command } = arguments.unwrap_or_else(|error| error.exit());
         let done = match command {
             Command::Init(arguments) => init::run(&arguments),
-            Command::Test(arguments) => return test::run(self, &state, arguments),
+            Command::Test(arguments) => return test::run(&state, arguments),
             Command::Run(arguments) => run::run(&self, &state, &arguments),
             Command::Up(arguments) => up::run(self, &state, &arguments),
-            Command::Down(arguments) => cluster::down(&self, &state, &arguments),
+            Command::Down(arguments) => cluster::down(&state, &arguments),
             Command::Status(arguments) => cluster::status(&state, &arguments),
             Command::Logs(arguments) => node::logs(&state, &arguments),
             Command::Start(arguments) => node::start(&state, &arguments),
             Command::Stop(arguments) => node::stop(&state, &arguments),
             Command::Restart(arguments) => node::restart(&state, &arguments),
             Command::History(arguments) => history::run(&state, &arguments),
-            Command::Clean(arguments) => clean::run(&self, &state, &arguments),
-            Command::SyncCheck(arguments) => sync_check::run(&self, &state, &arguments),
+            Command::Clean(arguments) => clean::run(&state, &arguments),
+            Command::SyncCheck(arguments) => sync_check::run(&state, &arguments),
         };
         match done {
             Ok(()) => ExitCode::SUCCESS,
             Err(failure) => failure.exit(),
         }
     }
+}
+
+/// The backend called `name`, or the default one.
+fn backend(name: Option<&str>, settings: &RunSettings) -> Result<Arc<dyn Deployer>, Failure> {
+    let (_, make) = up::choose("backend", name, DEPLOYERS, |(name, _)| name)?;
+    Ok(make(settings))
 }
 
 #[cfg(test)]
@@ -221,6 +194,6 @@ mod tests {
         let command = Arguments::command();
         let shown = command.get_subcommands().filter(|it| !it.is_hide_set());
         let names: Vec<&str> = shown.map(clap::Command::get_name).collect();
-        assert_eq!(names, ["init", "test", "history", "up", "clean"]);
+        assert_eq!(names, ["init", "test", "run", "up", "clean"]);
     }
 }

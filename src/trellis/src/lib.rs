@@ -1,11 +1,13 @@
 //! The facade: everything that a test crate needs to run features on its own application.
 //!
-//! Implement [`Application`], register it with a [`Harness`] and a backend such as [`LocalDeployer`], and call [`Harness::main`].
+//! Implement [`Application`], register it with a [`harness`], and call [`Harness::main`].
 //! For the steps about keys and leaders, also bind [`kv::ReplicatedKv`].
 
+mod backends;
 pub mod command;
 
-pub use trellis_apps::FileApp;
+pub use backends::harness;
+pub use trellis_apps::{AppFile, FileApp};
 pub use trellis_bootstrap::{
     Address, Application, ArtifactFile, DynError, NodeCommand, NodePlan, NodePort, PeerPlan,
     PortSpec, Probe, SelfDescription, Transport,
@@ -25,12 +27,3 @@ pub use trellis_observation as observation;
 pub use trellis_runtime::Cluster;
 pub use trellis_scenario::{self as scenario, kv};
 pub use trellis_steps::{Harness, Program, StepError, StepResult, SuiteApp, TrellisWorld};
-
-/// The Kubernetes backend of `settings`.
-#[cfg(feature = "kubernetes")]
-pub fn kubernetes(settings: &trellis_settings::RunSettings) -> KubernetesDeployer {
-    KubernetesDeployer::new(KubernetesConfig {
-        context: settings.kube_context.clone(),
-        pod: settings.kube_pod.clone(),
-    })
-}

@@ -274,10 +274,7 @@ impl ForeignNode {
 
     /// The endpoint for clients.
     fn endpoint(&self) -> &Endpoint {
-        let endpoint = self
-            .handle
-            .endpoint("http")
-            .or_else(|| self.handle.endpoint("rpc"));
+        let endpoint = self.handle.endpoint("http");
         endpoint.expect("foreign nodes are nodes of applications with such an endpoint")
     }
 

@@ -132,6 +132,16 @@ async fn finds_file(world: &mut TrellisWorld, name: String, step: &Step) -> Step
     Ok(())
 }
 
+/// Sets a variable of the following harness runs to the path of a file that the harness finds.
+#[given(expr = "the harness has the path of {string} in the variable {word}")]
+fn path_variable(world: &mut TrellisWorld, name: String, variable: String) {
+    let path = self_test_folder(world).join(name).display().to_string();
+    world
+        .extension_mut::<SelfTest>()
+        .variables
+        .insert(variable, Secret::from(path));
+}
+
 /// Places the run folder of the following harness runs, with all nodes, on a file system of this size, which is removed after the run.
 #[given(expr = "the harness has a disk of {int} MiB")]
 fn small_disk(world: &mut TrellisWorld, mib: usize) {

@@ -6,7 +6,7 @@ use clap::Args;
 use trellis_bootstrap::{AbandonedRun, Resource, known_runs};
 use trellis_manual::remove_leftovers;
 
-use super::{StateArguments, Trellis, console::print_progress, exit::Failure, up::block_on};
+use super::{StateArguments, console::print_progress, exit::Failure, up::block_on};
 
 /// Removes the leftovers of killed runs and clusters.
 ///
@@ -16,7 +16,7 @@ pub(crate) struct Arguments {
     /// Only shows what would be removed
     #[arg(long)]
     dry_run: bool,
-    /// Removes what runs on any machine left on the backend --on, if they have given no sign of life for this long
+    /// Removes what runs on any machine left on the backend --on, if their last heartbeat is older than this
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, conflicts_with = "images")]
     older_than: Option<Duration>,
     /// Backend for --older-than
@@ -27,13 +27,9 @@ pub(crate) struct Arguments {
     images: bool,
 }
 
-pub(crate) fn run(
-    trellis: &Trellis,
-    state: &StateArguments,
-    arguments: &Arguments,
-) -> Result<(), Failure> {
+pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), Failure> {
     if let Some(age) = arguments.older_than {
-        return clean_stale(trellis, state, arguments, age);
+        return clean_stale(state, arguments, age);
     }
     let folder = state.folder()?;
     let known = known_runs(&folder)?;
@@ -54,26 +50,25 @@ pub(crate) fn run(
             }
         } else {
             // A failure does not affect the other runs.
-            let cleaned = clean_run(trellis, state, run);
+            let cleaned = clean_run(state, run);
             result = result.and(cleaned);
         }
     }
     if arguments.images {
-        result = result.and(remove_images(trellis, state));
+        result = result.and(remove_images(state));
     }
     result
 }
 
 /// Removes the leftovers of runs on any machine.
 fn clean_stale(
-    trellis: &Trellis,
     state: &StateArguments,
     arguments: &Arguments,
     age: Duration,
 ) -> Result<(), Failure> {
     let settings = state.settings()?;
     let backend = arguments.on.as_deref().or(settings.on.as_deref());
-    let deployer = trellis.backend(backend, &settings)?;
+    let deployer = super::backend(backend, &settings)?;
     let stale = block_on(deployer.reap_stale(age, arguments.dry_run))??;
     if stale.is_empty() {
         print_progress("nothing to clean");
@@ -89,9 +84,9 @@ fn clean_stale(
     Ok(())
 }
 
-fn remove_images(trellis: &Trellis, state: &StateArguments) -> Result<(), Failure> {
+fn remove_images(state: &StateArguments) -> Result<(), Failure> {
     let settings = state.settings().unwrap_or_default();
-    for (_, make) in &trellis.deployers {
+    for (_, make) in super::DEPLOYERS {
         for image in block_on(make(&settings).remove_images())?? {
             print_progress(format_args!("removed image {image}"));
         }
@@ -100,11 +95,7 @@ fn remove_images(trellis: &Trellis, state: &StateArguments) -> Result<(), Failur
 }
 
 /// Removes the leftovers of a killed run on all its backends, then its ledger.
-pub(crate) fn clean_run(
-    trellis: &Trellis,
-    state: &StateArguments,
-    run: AbandonedRun,
-) -> Result<(), Failure> {
+pub(crate) fn clean_run(state: &StateArguments, run: AbandonedRun) -> Result<(), Failure> {
     // An invalid settings file must not prevent the cleanup.
     let settings = state.settings().unwrap_or_default();
     let backends: BTreeSet<&str> = run.left().iter().map(|left| &*left.backend).collect();
@@ -113,8 +104,7 @@ pub(crate) fn clean_run(
     }
     let mut result = Ok(());
     for backend in backends {
-        let cleaned = trellis
-            .backend(Some(backend), &settings)
+        let cleaned = super::backend(Some(backend), &settings)
             .and_then(|deployer| Ok(block_on(deployer.reap(&run))??));
         match cleaned {
             Ok(report) => print_progress(format_args!("{}: {report}", run.run())),

@@ -8,7 +8,7 @@ use trellis_domain::{ClusterName, NodeName};
 use trellis_manual::{ClientError, ClusterClient, ClusterStatus, Phase, Released, known_clusters};
 
 use super::{
-    ClusterArguments, StateArguments, Trellis,
+    ClusterArguments, StateArguments,
     clean::clean_run,
     console::{print_json, print_progress, print_result},
     exit::{FAILED, Failure},
@@ -113,16 +113,12 @@ fn as_text((name, status): &Shown) -> String {
     text.trim_end().to_owned()
 }
 
-pub(crate) fn down(
-    trellis: &Trellis,
-    state: &StateArguments,
-    arguments: &DownArguments,
-) -> Result<(), Failure> {
+pub(crate) fn down(state: &StateArguments, arguments: &DownArguments) -> Result<(), Failure> {
     let folder = state.folder()?;
     let client = match arguments.cluster.client(&folder) {
         Err(ClientError::Killed { name, run }) => {
             print_progress(format_args!("the supervisor of {name} was killed"));
-            clean_run(trellis, state, run)?;
+            clean_run(state, run)?;
             return print_result(format_args!("{name} is down"));
         }
         client => client?,

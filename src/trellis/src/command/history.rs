@@ -7,13 +7,10 @@ use serde_json::json;
 use trellis_report::{History, write_page};
 
 use super::{
-    StateArguments,
+    OUT, StateArguments,
     console::{print_json, print_result},
     exit::{Failure, NOT_FOUND},
 };
-
-/// The default folder for run folders.
-const OUT: &str = "target/trellis";
 
 /// Shows what happened in a run.
 ///

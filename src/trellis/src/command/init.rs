@@ -30,6 +30,12 @@ const KNOWN: &[(&str, &str, &str)] = &[
     ),
 ];
 
+const SETTINGS: &str = r#"# Defaults for the options of `trellis test --help`.
+[run]
+apps = "apps"
+# on = "docker"
+"#;
+
 /// Writes the first files for a program.
 ///
 /// `apps/NAME.toml` describes how a node runs, and `features/NAME.feature` what must be true.
@@ -51,14 +57,26 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         |(_, name, _)| (*name).to_owned(),
     );
     let name = arguments.name.clone().unwrap_or(default);
+    if let Err(error) = name.parse::<trellis_domain::AppName>() {
+        return Err(Failure::wrong(format!(
+            "{error}; choose a name with --name"
+        )));
+    }
     let app = match known {
-        Some((.., text)) => (*text).to_owned(),
+        // The first comment is about the features of Trellis.
+        Some((.., text)) => text
+            .split_inclusive('\n')
+            .skip_while(|line| line.starts_with('#'))
+            .collect(),
         None => described(program),
     };
-    let files = [
+    let mut files = vec![
         (format!("apps/{name}.toml"), app),
         (format!("features/{name}.feature"), feature(&name)),
     ];
+    if !Path::new("trellis.toml").exists() {
+        files.push(("trellis.toml".to_owned(), SETTINGS.to_owned()));
+    }
     let existing = files.iter().find(|(path, _)| Path::new(path).exists());
     if let Some((path, _)) = existing {
         return Err(Failure::wrong(format!(

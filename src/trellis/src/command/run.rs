@@ -1,4 +1,4 @@
-//! `trellis run`: runs a scenario file, with progress on one line.
+//! `trellis run`: runs a scenario file, with live progress.
 
 use std::{
     io::{IsTerminal as _, Write as _, stderr},
@@ -27,8 +27,6 @@ use super::{
 
 /// How often progress is shown where the output is no terminal.
 const SHOWN_EVERY: Duration = Duration::from_secs(10);
-/// A longer line would be broken, and could not be replaced.
-const LINE_CHARS_MAX: usize = 100;
 
 /// Runs a scenario file: workloads and faults on a new cluster, and what must be true.
 ///
@@ -60,22 +58,26 @@ pub(crate) fn run(
     arguments: &Arguments,
 ) -> Result<(), Failure> {
     let settings = state.settings()?;
+    if settings.publishes() && !cfg!(feature = "publish") {
+        return Err(Failure::wrong(
+            "this program cannot publish events; build it with the cargo feature `publish`",
+        ));
+    }
     let mut file = ScenarioFile::load(&arguments.file)?;
     file.nodes = arguments.nodes.map_or(file.nodes, NonZeroUsize::get);
     file.run_for = arguments.run_for.unwrap_or(file.run_for);
     file.seed = arguments.seed.or(file.seed);
-    let app = match file.app_file() {
-        Some(path) => ScenarioApp::from(FileApp::load(&path)?),
-        None => {
-            let name = file.app.as_deref().or(settings.app.as_deref());
-            choose("application", name, &trellis.apps, |app| {
-                app.application().name().as_str()
-            })?
-            .clone()
-        }
+    let app = if let Some(path) = file.app_file() {
+        ScenarioApp::from(FileApp::load(&path)?)
+    } else {
+        let name = file.app.as_deref().or(settings.app.as_deref());
+        choose("application", name, &trellis.apps, |app| {
+            app.application().name().as_str()
+        })?
+        .clone()
     };
     let on = arguments.on.as_deref().or(settings.on.as_deref());
-    let deployer = trellis.backend(on, &settings)?;
+    let deployer = super::backend(on, &settings)?;
     let scenario = file.scenario(app).build();
     let scenario = scenario.map_err(|mistakes| Failure::wrong(mistakes.to_string()))?;
     let console = Arc::new(Console::new(arguments.json));
@@ -83,7 +85,8 @@ pub(crate) fn run(
     let result = block_on(async {
         let signals = Signals::take()?;
         tokio::spawn(signals.end(stop.clone(), Arc::clone(&console)));
-        let deployed = scenario.deploy_on(deployer, Arc::clone(&console) as _, stop.clone());
+        let deployed =
+            scenario.deploy_on(deployer, &settings, Arc::clone(&console) as _, stop.clone());
         let runner = deployed.await.map_err(|error| {
             let code = if stop.is_cancelled() {
                 INTERRUPTED
@@ -93,6 +96,8 @@ pub(crate) fn run(
             Failure::new(code, error.to_string())
         })?;
         let progress = (!arguments.json).then(|| show(Arc::clone(runner.context()), file.run_for));
+        #[cfg(feature = "publish")]
+        let runner = runner.publishing(|folder| crate::backends::publish(settings.clone(), folder));
         let running = runner.run();
         Ok::<_, Failure>(match progress {
             None => running.await,
@@ -129,6 +134,7 @@ fn print(report: Report, failures: &[ScenarioFailure], as_json: bool) -> Result<
         took,
         requests,
         folder,
+        dashboard,
     } = report;
     if as_json {
         let failures = failures
@@ -140,6 +146,7 @@ fn print(report: Report, failures: &[ScenarioFailure], as_json: bool) -> Result<
             "took_ms": u64::try_from(took.as_millis()).unwrap_or(u64::MAX),
             "requests": requests,
             "folder": folder,
+            "dashboard": dashboard,
             "failures": failures.collect::<Vec<_>>(),
         }));
     }
@@ -161,6 +168,9 @@ fn print(report: Report, failures: &[ScenarioFailure], as_json: bool) -> Result<
             failure.to_string().replace('\n', "\n    ")
         ))?;
     }
+    if let Some(link) = dashboard {
+        print_result(format_args!("dashboard: {link}"))?;
+    }
     print_result(format_args!("run folder: {}", folder.display()))
 }
 
@@ -168,6 +178,7 @@ fn print(report: Report, failures: &[ScenarioFailure], as_json: bool) -> Result<
 async fn show(context: Arc<Context>, run_for: Duration) {
     let is_terminal = stderr().is_terminal();
     let begun = Instant::now();
+    let mut shown = 0;
     let mut ticks = interval(if is_terminal {
         Duration::from_secs(1)
     } else {
@@ -176,31 +187,40 @@ async fn show(context: Arc<Context>, run_for: Duration) {
     ticks.tick().await;
     loop {
         ticks.tick().await;
-        let line = line(&context, begun.elapsed(), run_for);
+        let lines = progress(&context, begun.elapsed(), run_for);
         // A closed output is no reason to end the scenario.
         let _ = if is_terminal {
-            let shown: String = line.chars().take(LINE_CHARS_MAX).collect();
-            write!(stderr(), "\r\x1b[2K{shown}")
+            // Without line wrapping, so that the lines can be counted and erased.
+            let erase = "\x1b[A\x1b[2K".repeat(std::mem::replace(&mut shown, lines.len()));
+            writeln!(stderr(), "{erase}\x1b[?7l{}\x1b[?7h", lines.join("\n"))
         } else {
-            writeln!(stderr(), "{line}")
+            writeln!(stderr(), "{}", lines.join(", "))
         };
     }
 }
 
-fn line(context: &Context, elapsed: Duration, run_for: Duration) -> String {
+fn progress(context: &Context, elapsed: Duration, run_for: Duration) -> Vec<String> {
     let nodes = context.cluster.inventory().snapshot().len();
     let running = context.cluster.running().len();
     let (elapsed, run_for) = (elapsed.as_secs(), run_for.as_secs());
-    let mut line = format!("{elapsed}s of {run_for}s, {running} of {nodes} nodes run");
+    let mut parts = vec![format!(
+        "{elapsed}s of {run_for}s, {running} of {nodes} nodes run"
+    )];
     let requests = context.latencies().summary();
     if requests != RequestSummary::default() {
-        line += &format!(", {requests}");
+        parts.push(requests.to_string());
     }
     if let Ok(chain) = context.chain() {
-        line += &format!(", {}", chain.last_seen().lines().next().unwrap_or_default());
+        parts.extend(chain.last_seen().lines().next().map(str::to_owned));
     }
     if let Some(last) = context.cluster.journal().entries().last() {
-        line += &format!(", last: {}", last.event);
+        parts.extend(
+            last.event
+                .to_string()
+                .lines()
+                .next()
+                .map(|event| format!("last: {event}")),
+        );
     }
-    line.replace('\n', " ")
+    parts
 }

@@ -14,7 +14,7 @@ use trellis_chain::sync::{NoTarget, SyncCheck, SyncProgress, SyncReport, Verdict
 
 use self::nodes::{NodeArguments, Wire};
 use super::{
-    StateArguments, Trellis,
+    StateArguments,
     console::print_progress,
     exit::{FAILED, Failure, INTERRUPTED, NO_TARGET, OTHER_NETWORK},
     signals::Signals,
@@ -53,12 +53,8 @@ pub(crate) struct Arguments {
     json: bool,
 }
 
-pub(crate) fn run(
-    trellis: &Trellis,
-    state: &StateArguments,
-    arguments: &Arguments,
-) -> Result<(), Failure> {
-    let (local, public) = arguments.nodes.sources(trellis, state)?;
+pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), Failure> {
+    let (local, public) = arguments.nodes.sources(state)?;
     let mut check = SyncCheck::new(local, public, arguments.within);
     check.interval = Duration::from_millis(arguments.every_ms.get());
     check.lag_max = arguments.lag;

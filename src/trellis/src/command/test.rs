@@ -1,12 +1,14 @@
 //! `trellis test`: runs features with applications that files describe.
 
-use std::{ffi::OsString, process::ExitCode, sync::Arc};
+use std::{ffi::OsString, process::ExitCode};
 
 use clap::Args;
-use trellis_manual::UpClusters;
-use trellis_steps::Harness;
 
-use super::{StateArguments, Trellis};
+use super::{OUT, StateArguments};
+
+/// The default folders of a project.
+pub(super) const FEATURES: &str = "features";
+pub(super) const APPS: &str = "apps";
 
 /// Runs features on the applications in `apps`.
 ///
@@ -23,7 +25,7 @@ pub(crate) struct Arguments {
     arguments: Vec<OsString>,
 }
 
-pub(crate) fn run(trellis: Trellis, state: &StateArguments, arguments: Arguments) -> ExitCode {
+pub(crate) fn run(state: &StateArguments, arguments: Arguments) -> ExitCode {
     let mut all = vec![OsString::from("trellis")];
     // Options that were written before `test`.
     let paths = [("--state", &state.state), ("--config", &state.config)];
@@ -33,16 +35,16 @@ pub(crate) fn run(trellis: Trellis, state: &StateArguments, arguments: Arguments
         }
     }
     all.extend(arguments.arguments);
-    let mut harness = Harness::new("features")
+    let harness = crate::harness(FEATURES)
         .command("trellis test")
-        .app_files("apps")
-        .target_dir("results")
-        .attach_provider(|settings| UpClusters::new(settings.state_folder()));
-    for (name, make) in trellis.deployers {
-        harness = harness.backend(name, make);
-    }
-    for provider in trellis.attach {
-        harness = harness.provider(Box::new(move |_| Arc::clone(&provider)));
-    }
+        .app_files(APPS)
+        .target_dir(OUT);
+    #[cfg(feature = "kubernetes")]
+    let harness = {
+        let arguments = all[1..].to_vec();
+        harness.launcher(move |run| {
+            super::inside::run(&run, &arguments).unwrap_or_else(super::Failure::exit)
+        })
+    };
     harness.run_with(all)
 }

@@ -67,6 +67,10 @@ pub(crate) fn run(
     } else {
         UpSpec::load(&arguments.spec)?
     };
+    #[cfg(feature = "docker")]
+    if spec.attaches() {
+        trellis.apps.push(crate::ComposeServices::default().into());
+    }
     if trellis.apps.is_empty() {
         return Err(Failure::wrong(
             "name the file of an application, such as apps/etcd.toml; `trellis init` writes one",
@@ -79,10 +83,11 @@ pub(crate) fn run(
     })?;
     let app = app.application();
     let deployer = spec.on.as_deref().or(settings.on.as_deref());
-    let deployer = trellis.backend(deployer, &settings)?;
+    let deployer = super::backend(deployer, &settings)?;
     let name = arguments.name.clone().map_or_else(|| spec.name(), Ok)?;
     let folder = state.folder()?;
-    let mut attach = trellis.attach;
+    let mut attach = crate::backends::attach_providers(&settings);
+    attach.retain(|provider| provider.name() != UpClusters::NAME);
     attach.push(Arc::new(
         UpClusters::new(&folder).with_client(format!("cluster {name}")),
     ));

@@ -16,7 +16,7 @@ use trellis_chain::{
 use trellis_settings::{process_variable, resolve_cell};
 
 use super::super::{
-    StateArguments, Trellis,
+    StateArguments,
     exit::{FAILED, Failure},
     up::block_on,
 };
@@ -59,18 +59,27 @@ pub(super) enum Wire {
 
 impl NodeArguments {
     /// The addresses of the local nodes, with those of all nodes of a named cluster.
-    fn local(&self, trellis: &Trellis, state: &StateArguments) -> Result<Vec<String>, Failure> {
+    fn local(&self, state: &StateArguments) -> Result<Vec<String>, Failure> {
         let mut urls = Vec::new();
         for local in &self.local {
             let named = local.split_once(':').filter(|_| !local.contains("://"));
             let provider = match named {
-                Some((name, _)) => trellis.provider(name, state)?,
+                Some((name, _)) => {
+                    let providers = crate::backends::attach_providers(&state.settings()?);
+                    providers
+                        .into_iter()
+                        .find(|provider| provider.name() == name)
+                }
                 None => None,
             };
             let (Some(provider), Some((_, cluster))) = (provider, named) else {
                 urls.push(local.clone());
                 continue;
             };
+            if provider.name() == "kubernetes" {
+                let text = "sync-check cannot forward ports; use `kubectl port-forward`, and name its addresses";
+                return Err(Failure::wrong(text));
+            }
             let found = block_on(provider.discover(cluster))??;
             if let Some(missing) = found.missing.first() {
                 return Err(Failure::new(FAILED, format!("{local} lacks {missing}")));
@@ -88,12 +97,8 @@ impl NodeArguments {
         Ok(urls)
     }
 
-    pub(super) fn sources(
-        &self,
-        trellis: &Trellis,
-        state: &StateArguments,
-    ) -> Result<Sources, Failure> {
-        let local_urls = self.local(trellis, state)?;
+    pub(super) fn sources(&self, state: &StateArguments) -> Result<Sources, Failure> {
+        let local_urls = self.local(state)?;
         let local = access(
             self.local_user_env.as_ref(),
             self.local_password_env.as_ref(),

@@ -1,0 +1,32 @@
+//! Programs and services that tests need. A test is skipped without them, and fails in CI.
+
+use std::{
+    env,
+    io::{self, Write as _},
+    process::Command,
+};
+
+/// Whether the command line `probe` succeeds.
+///
+/// # Panics
+/// It fails in CI.
+pub fn has(probe: &[&str], install: &str) -> bool {
+    let output = Command::new(probe[0]).args(&probe[1..]).output();
+    let succeeds = output.is_ok_and(|output| output.status.success());
+    if !succeeds {
+        let reason = format!("`{}` fails; try: {install}", probe.join(" "));
+        assert!(env::var_os("CI").is_none(), "{reason}");
+        let _ = writeln!(io::stderr(), "skipped: {reason}");
+    }
+    succeeds
+}
+
+/// Whether a Docker engine runs.
+pub fn has_docker() -> bool {
+    has(&["docker", "info"], "apt-get install docker.io")
+}
+
+/// Whether etcd is installed.
+pub fn has_etcd() -> bool {
+    has(&["etcd", "--version"], "apt-get install etcd-server")
+}
