@@ -45,7 +45,7 @@ dist:
 book:
     mdbook build docs
 
-# Mends what can be mended by machine.
+# Applies the automatic fixes.
 fix:
     cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
     cargo fmt --all

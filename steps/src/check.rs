@@ -1,6 +1,6 @@
 //! The check before boot: everything about a suite that can be known wrong from its text, found with no process started.
 //!
-//! It reads features, looks up their steps, and walks through the effects of each scenario in thought (see `effect`).
+//! It reads features, looks up their steps, and simulates the effects of each scenario (see `effect`).
 //! Not here: what only a running cluster can tell; preflight checks the same operations again with the nodes that there are (`trellis-bootstrap`).
 
 mod convert;
@@ -41,14 +41,14 @@ use problem::Problems;
 
 use crate::{Program, ScenarioKey, ScenarioPlan, SuiteApp};
 
-/// What the check must know of the suite that the features are to be run with.
+/// The properties of the suite that the check needs.
 #[derive(Debug, Clone)]
 pub struct SuiteFacts {
     /// The applications; the first is the default.
     pub apps: Vec<AppFacts>,
-    /// What the backend can do.
+    /// The capabilities of the backend.
     pub backend: CapabilitySet,
-    /// What can attach to running clusters, and what each can do to nodes there that are opted in.
+    /// The attach providers, with their capabilities for nodes that are opted in.
     pub attach: Vec<(&'static str, CapabilitySet)>,
     /// Reads files that describe whole clusters.
     pub cluster_files: Option<Arc<dyn ClusterFiles>>,
@@ -60,12 +60,12 @@ pub struct SuiteFacts {
     pub missing_is_error: bool,
 }
 
-/// What the check must know of an application.
+/// The properties of an application that the check needs.
 #[derive(Debug, Clone)]
 pub struct AppFacts {
     /// Its name.
     pub name: AppName,
-    /// What it supports.
+    /// Its capabilities.
     pub capabilities: CapabilitySet,
     /// The subjects whose steps it supports.
     pub subjects: Vec<&'static str>,
@@ -75,14 +75,14 @@ pub struct AppFacts {
     pub registered: Option<SuiteApp>,
 }
 
-/// What the check found out.
+/// The result of the check.
 #[derive(Debug, Default)]
 pub struct SuiteCheck {
     /// The features that can be read, with the scenarios that are meant, outlines expanded.
     pub features: Vec<Feature>,
-    /// What each scenario will do.
+    /// The plan of each scenario.
     pub plans: HashMap<ScenarioKey, ScenarioPlan>,
-    /// What is wrong, by file and line.
+    /// The problems, by file and line.
     pub problems: Vec<Problem>,
     /// How many steps the scenarios have, backgrounds not counted.
     pub steps: usize,
@@ -94,7 +94,7 @@ impl SuiteCheck {
         self.plans.len()
     }
 
-    /// What the scenarios are called in full, in the order of the features.
+    /// The full names of the scenarios, in the order of the features.
     pub fn names(&self) -> impl Iterator<Item = String> {
         let named =
             |feature| all_scenarios(feature).map(move |scenario| full_name(feature, scenario));

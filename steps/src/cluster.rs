@@ -28,11 +28,11 @@ effects! {
     },
 }
 
-/// What is wrong with another cluster while one runs.
+/// The error for a second cluster while one runs.
 pub(crate) const RUNS_ALREADY: &str =
     "the cluster runs already; stop all its nodes before another one is declared";
 
-/// What is wrong with configuring a node that is in the cluster already.
+/// The error for configuring a node that is already in the cluster.
 pub(crate) fn in_cluster_already(name: &NodeName) -> String {
     format!(
         "{name} is in the cluster already, with its configuration; say this before it starts, or restart it with the override"

@@ -14,13 +14,13 @@ use trellis_scenario::chain::{ChainOptions, WalletRegistry};
 
 use crate::StepError;
 
-/// What is wrong with two clusters to attach to.
+/// The error for two attached clusters.
 pub(crate) const TWO_CLUSTERS: &str =
     "the scenario attaches to a cluster already; list the nodes of another one as external nodes";
-/// What is wrong with nodes of ours beside an attached cluster.
+/// The error for managed nodes with an attached cluster.
 pub(crate) const MANAGED_AND_ATTACHED: &str = "nodes of ours cannot be started beside an attached cluster; list its nodes as external nodes instead";
 
-/// What the scenario said so far.
+/// The description of a cluster that has not started yet.
 #[derive(Debug, Clone, Default)]
 pub struct Draft {
     /// The application, where one was named.
@@ -39,7 +39,7 @@ pub struct Draft {
     pub attached_credential: Option<Credential>,
     /// Nodes whose ownership clash is settled as owned.
     pub adopted: BTreeSet<NodeName>,
-    /// What may be done to borrowed nodes, by name.
+    /// The allowed operations on borrowed nodes, by name.
     pub opt_ins: OptIns,
     /// Whether nodes may keep parts of their network identity to themselves.
     pub unknown_identity: UnknownIdentity,
@@ -49,7 +49,7 @@ pub struct Draft {
     pub node_overrides: BTreeMap<NodeName, BTreeMap<String, String>>,
     /// The peers that are named for single nodes.
     pub connections: BTreeMap<NodeName, BTreeSet<NodeName>>,
-    /// What the scenario said about the chain that the nodes keep.
+    /// The options of the chain.
     pub chain: ChainOptions,
     /// Wallets and groups of nodes that it spoke of before there was a cluster.
     pub(crate) wallets: WalletRegistry,
@@ -86,7 +86,7 @@ impl Draft {
         }
     }
 
-    /// What holds for another cluster after this one: everything but its nodes and wallets.
+    /// The draft for the next cluster: everything except nodes and wallets.
     pub(crate) fn for_another_cluster(self) -> Self {
         Self {
             capacity: None,
@@ -113,7 +113,7 @@ impl Draft {
         Ok(())
     }
 
-    /// What the scenario wants, if it begins with the managed nodes `names`.
+    /// The specification of a cluster that begins with the managed nodes `names`.
     ///
     /// # Errors
     /// Managed nodes beside an attached cluster.

@@ -8,11 +8,11 @@ use trellis_domain::{AppName, Capability, ManagedNode, NodeName, Operation};
 
 use crate::{NodeRef, Program, external::ExternalRow, values::Reads};
 
-/// What one phrase will do. Register it with [`effects!`](crate::effects).
+/// The effects of one phrase. Register them with [`effects!`](crate::effects).
 pub struct StepEffects {
-    /// The step's expression, to the letter.
+    /// The exact expression of the step.
     pub expression: &'static str,
-    /// What the step does with these arguments.
+    /// Its effects with these arguments.
     ///
     /// # Errors
     /// A malformed argument, in words.
@@ -81,9 +81,9 @@ pub enum Effect {
     Starts(NodeName),
     /// These nodes come into the cluster, or begin it, each after the peers that it names.
     StartsAll(Vec<ManagedNode>),
-    /// The step speaks of this node.
+    /// The step refers to this node.
     Mentions(NodeRef),
-    /// The step speaks of this node, or of a foreign one that is not in the scenario.
+    /// The step refers to this node, or of a foreign one that is not in the scenario.
     MentionsAny(NodeRef),
     /// The step does this to this node.
     Does(Operation, NodeRef),
@@ -95,7 +95,7 @@ pub enum Effect {
     OverridesDeployment(String, String),
     /// The wallet of this name belongs to the account with this number, at this node.
     OpensWallet(String, u64, NodeName),
-    /// The step speaks of this wallet.
+    /// The step refers to this wallet.
     UsesWallet(String),
     /// The step gives something a name that later steps may use.
     Records(Recorded, String),
@@ -103,7 +103,7 @@ pub enum Effect {
     Reads(Reads),
     /// The step queries a Prometheus server.
     QueriesMetrics,
-    /// The step speaks of something that an earlier step named.
+    /// The step refers to something that an earlier step named.
     Recalls(Recorded, String),
 }
 
@@ -116,7 +116,7 @@ pub fn foreign_names(present: usize, count: usize) -> impl Iterator<Item = NodeN
     })
 }
 
-/// What steps give names to.
+/// The kinds of values that steps record by name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Recorded {
     /// A height of a chain.

@@ -13,7 +13,7 @@ use crate::{
     effects,
 };
 
-/// What a phrase does that starts a node by name, whether it is in the cluster already or not.
+/// The effects of a phrase that starts a new or a stopped node by name.
 fn starts(step: &StepArguments) -> Result<Vec<Effect>, String> {
     match step.get(0)? {
         NodeRef::Named(name) => Ok(vec![

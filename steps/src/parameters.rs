@@ -11,9 +11,9 @@ use crate::{StepError, StepResult};
 
 /// A parameter type that the check before a run must know. Register it with [`parameter!`](crate::parameter).
 pub struct ParameterType {
-    /// What stands in the braces.
+    /// Its name in braces.
     pub name: &'static str,
-    /// What stands for it in features.
+    /// Its pattern in features.
     pub regex: &'static str,
 }
 

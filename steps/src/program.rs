@@ -1,6 +1,6 @@
 //! Programs: what applications need of the machine that a run is on, and whether it is there.
 //!
-//! What becomes of scenarios whose application lacks one is the harness's.
+//! The harness decides whether a scenario without its program is skipped.
 
 use std::{
     env,
@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// A program that somebody else provides. Shown as what it is called and how it is installed.
+/// An external program. Displayed with its installation command.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Program {
     name: PathBuf,
@@ -26,7 +26,7 @@ impl Program {
         }
     }
 
-    /// Whether it can be run by somebody who looks for programs in the folders of `search_path`.
+    /// Whether it is an executable file, at its path or on `search_path`.
     pub fn is_on(&self, search_path: Option<&OsStr>) -> bool {
         if self.name.components().count() > 1 {
             return is_program(&self.name);
@@ -37,7 +37,7 @@ impl Program {
             .any(|path| is_program(&path))
     }
 
-    /// What is said of it where it is missing.
+    /// The message if it is missing.
     pub(crate) fn is_missing(&self) -> String {
         format!("{} is not on this machine", self.name.display())
     }

@@ -28,7 +28,7 @@ effects! {
 
 crate::parameter!(Touched);
 
-/// What may be done to a borrowed node: `stopped and started`, `paused and resumed`, `reconfigured`, `saved and restored`, `asked for its log`.
+/// An allowed operation on a borrowed node: `stopped and started`, `paused and resumed`, `reconfigured`, `saved and restored`, `asked for its log`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Parameter)]
 #[param(
     name = "touched",
@@ -111,7 +111,7 @@ async fn await_ready(world: &TrellisWorld, policy: ReadinessPolicy, within: With
     Ok(world.interruptible(ready).await??)
 }
 
-/// Says that a node is ours although another source lists it as one of somebody else; without this such a clash fails the cluster. Any of its names will do. Must come before the cluster.
+/// Declares a node as owned although another source lists it as borrowed; otherwise that conflict fails the cluster. Accepts any of its names. Must come before the cluster.
 #[then(expr = "{node} is adopted")]
 fn adopt(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = node.named()?;
@@ -119,7 +119,7 @@ fn adopt(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     Ok(())
 }
 
-/// Allows something to be done to one borrowed node: `stopped and started`, `paused and resumed`, `reconfigured`, `saved and restored` or `asked for its log`. The provider that found the node must be able to do it; nobody can do anything to an external node. Each use is noted in the journal. Must come before the cluster.
+/// Allows one borrowed node to be `stopped and started`, `paused and resumed`, `reconfigured`, `saved and restored` or `asked for its log`. Its provider must support that; external nodes have no provider. Each use is recorded. Must come before the cluster.
 #[then(expr = "{node} may be {touched} although it is borrowed")]
 fn opt_in(world: &mut TrellisWorld, node: NodeRef, touched: Touched) -> StepResult {
     let name = node.named()?;
@@ -135,7 +135,7 @@ fn refuse_unknown(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Fails unless the node is somebody else's, so that it is only queried and submitted to.
+/// Fails unless the node is borrowed, so that it is only queried and submitted to.
 #[then(expr = "{node} is borrowed")]
 async fn is_borrowed(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     expect_ownership(world, &node, Ownership::Borrowed).await
@@ -160,7 +160,7 @@ async fn expect_ownership(world: &TrellisWorld, node: &NodeRef, expected: Owners
     )))
 }
 
-/// Fails unless the node is somebody else's and did not answer when the cluster came up, nor since.
+/// Fails unless the node is borrowed and has not answered since the cluster started.
 #[then(expr = "{node} is unreachable")]
 async fn is_unreachable(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;

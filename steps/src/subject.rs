@@ -12,7 +12,7 @@ use crate::{StepResult, TrellisWorld};
 /// The steps of one subject, such as key-value steps. Submit it with `cucumber::codegen::submit!`.
 #[derive(Debug)]
 pub struct Subject {
-    /// What stands before `steps` in messages: `key-value`.
+    /// Its name in messages, such as `key-value`.
     pub name: &'static str,
     /// The source file that declares it, as `file!()` gives it. Its steps are in there, or in the folder of the same name.
     pub file: &'static str,
@@ -28,7 +28,7 @@ impl Subject {
     }
 }
 
-/// What the steps of one subject need of an application.
+/// Connects the steps of one subject to an application.
 #[async_trait]
 pub trait Port: Any + Send + Sync {
     /// The names of the [`Subject`]s that it supports.
@@ -37,7 +37,7 @@ pub trait Port: Any + Send + Sync {
     /// The application for a cluster that is about to start, where it depends on what the scenario said so far.
     ///
     /// # Errors
-    /// What the scenario said and the application cannot do.
+    /// A setting of the scenario that the application does not support.
     async fn application(
         &self,
         world: &mut TrellisWorld,
@@ -50,7 +50,7 @@ pub trait Port: Any + Send + Sync {
     fn connect(&self, world: &mut TrellisWorld, cluster: &Cluster);
 }
 
-/// What is wrong with steps of the subject `name` for `app`.
+/// The error for steps of the subject `name` that `app` does not support.
 pub(crate) fn unsupported(app: &AppName, name: &str) -> String {
     format!("the application {app} does not support {name} steps")
 }

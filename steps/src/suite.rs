@@ -68,7 +68,7 @@ impl SuiteApp {
         }
     }
 
-    /// What its file says; nothing, if no file describes it.
+    /// Its application file; an empty one if it has none.
     pub(crate) fn file(&self) -> Arc<AppFile> {
         match self.port::<FilePort>() {
             Some(port) => Arc::clone(port.0.file()),
@@ -145,14 +145,14 @@ pub struct ScenarioKey {
     pub line: usize,
 }
 
-/// What the check before boot found out about a scenario.
+/// The requirements of a scenario, found by the check before the run.
 #[derive(Debug, Clone, Default)]
 pub struct ScenarioPlan {
     /// The most nodes that it has at one time.
     pub nodes_max: usize,
     /// The managed nodes that its steps name.
     pub nodes: BTreeSet<NodeName>,
-    /// What its steps will do to nodes that they name.
+    /// The operations of its steps on named nodes.
     pub operations: Vec<PlannedOperation>,
     /// The clusters that files describe, by the text that names the files.
     pub described: BTreeMap<String, DescribedCluster>,
@@ -160,13 +160,13 @@ pub struct ScenarioPlan {
     pub missing: Vec<Program>,
 }
 
-/// What all scenarios of a run share. One a process.
+/// The shared state of all scenarios. There is one in each process.
 pub struct Suite {
     /// The applications; the first is the default.
     pub apps: Vec<SuiteApp>,
     /// The backend for managed nodes.
     pub deployer: Arc<dyn Deployer>,
-    /// What finds the nodes of clusters that run already.
+    /// The attach providers.
     pub attach: Vec<Arc<dyn AttachProvider>>,
     /// Where what we own is written down.
     pub ledger: Arc<RunLedger>,
@@ -180,11 +180,11 @@ pub struct Suite {
     pub serial: SerialLock,
     /// Ends the run.
     pub cancel: CancellationToken,
-    /// Who is told what is awaited.
+    /// Shows the progress of waits.
     pub progress: Arc<dyn Progress>,
-    /// What the check found out, by scenario.
+    /// The plan of each scenario.
     pub plans: HashMap<ScenarioKey, ScenarioPlan>,
-    /// What `trellis.toml` and the environment say: clusters and external nodes by name, and their credentials.
+    /// The settings of the run, with named clusters and external nodes.
     pub settings: Arc<Settings>,
     /// Counts clusters, so that each has its own network.
     pub clusters: AtomicU64,

@@ -1,4 +1,4 @@
-//! What the phrases about requests, values, commands and logs work on, for any application.
+//! The state of the phrases about requests, values, commands and logs.
 //!
 //! Here is only what joins them to the World. How nodes are asked, and how claims are judged, is in `trellis-apps`.
 
@@ -29,7 +29,7 @@ mod watched;
 
 pub use effects::Reads;
 
-/// What an application supports whose file says which node leads.
+/// The subject of applications whose file defines a leader.
 pub(crate) const LEADER: &str = "leader";
 
 /// Connects the phrases to an application that a file describes.
@@ -82,7 +82,7 @@ impl Port for FilePort {
 
 impl Extension for NodeValues {}
 
-/// What the phrases remember for the whole scenario.
+/// The state of these phrases for the whole scenario.
 #[derive(Default)]
 pub(crate) struct Memory {
     /// The last response, or output of a command.
@@ -117,7 +117,7 @@ impl TrellisWorld {
         result.map_err(|error| StepError::new(self.masked(&error.into().to_string())))
     }
 
-    /// What the phrases ask nodes with. An application that no file describes is asked at its port `http`.
+    /// The clients and watched values of the nodes. An application without a file is asked at its port `http`.
     pub(crate) fn values(&mut self) -> StepResult<NodeValues> {
         if let Ok(values) = self.session::<NodeValues>(LEADER) {
             return Ok(values.clone());

@@ -35,9 +35,9 @@ pub(crate) use boot::shown_nodes;
 #[world(init = Self::open)]
 pub struct TrellisWorld {
     pub(crate) suite: Arc<Suite>,
-    /// What the scenario is called in paths, reports and messages.
+    /// The name of the scenario in paths, reports and messages.
     pub(crate) title: String,
-    /// What the check before the run found out.
+    /// The result of the check before the run.
     pub(crate) plan: ScenarioPlan,
     /// The folder for everything that this attempt of the scenario leaves.
     pub(crate) folder: PathBuf,
@@ -196,7 +196,7 @@ impl TrellisWorld {
         &self.folder
     }
 
-    /// What happened to the cluster so far.
+    /// The events of the cluster.
     pub fn journal(&self) -> &Journal {
         &self.journal
     }

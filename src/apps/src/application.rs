@@ -41,7 +41,7 @@ pub struct FileApp {
     http: Client,
     /// The folder with the logs of the nodes, once there is a cluster.
     logs: Option<PathBuf>,
-    /// What templates find under `needs`.
+    /// The value of `needs` in templates.
     needs: Names,
     /// Values that replace those of the file.
     values: Names,
@@ -75,7 +75,7 @@ impl FileApp {
         }
     }
 
-    /// What the file says.
+    /// The application file.
     pub fn file(&self) -> &Arc<AppFile> {
         &self.file
     }
@@ -129,7 +129,7 @@ impl FileApp {
         NodeClient::new(Arc::clone(&self.file), self.http.clone(), node)
     }
 
-    /// What templates can use for `node` among `peers`.
+    /// The template names for `node` among `peers`.
     fn names(&self, node: &NodePlan, peers: &[PeerPlan]) -> Names {
         let mut names = self.file.names_with(Some(&node.name), &self.values);
         // A borrowed node may be known by one of its ports only.

@@ -22,7 +22,7 @@ use crate::{
     value::ValueRef,
 };
 
-/// A statement about the values of nodes. It remembers earlier looks where it speaks of changes.
+/// A statement about the values of nodes. It remembers earlier looks where it refers to changes.
 #[derive(Debug)]
 pub struct Claim {
     text: String,
@@ -50,7 +50,7 @@ enum Kind {
     NeverFalls(BTreeMap<NodeName, (u32, BigDecimal)>),
 }
 
-/// What can be claimed of one value on all nodes.
+/// A comparison of one value across all nodes.
 #[derive(Debug, Clone)]
 pub enum Comparison {
     /// All nodes have the same.
@@ -170,7 +170,7 @@ impl Claim {
         })
     }
 
-    /// What it reads of each node.
+    /// The values that it reads from each node.
     pub fn readings(&self) -> &[Reading] {
         &self.readings
     }
@@ -207,7 +207,7 @@ impl Claim {
     }
 }
 
-/// What is claimed, for "waited 10s for ..".
+/// The claim as a goal, for "waited 10s for ..".
 impl fmt::Display for Claim {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)

@@ -27,7 +27,7 @@ const BYTES_MAX: usize = 16 << 20;
 /// How much of an answer a message shows.
 const SHOWN_CHARS_MAX: usize = 4_000;
 
-/// What a node answered, or what a command printed.
+/// The response of a node, or the output of a command.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Answer {
     /// The status of the response, or the exit code.
@@ -49,7 +49,7 @@ pub enum AskError {
     Template {
         /// The question.
         question: String,
-        /// What is wrong.
+        /// The reason.
         problem: String,
     },
     /// The node has no such port.
@@ -82,7 +82,7 @@ pub enum AskError {
     Filter {
         /// The question.
         question: String,
-        /// What is wrong.
+        /// The reason.
         problem: String,
     },
     /// It took too long.

@@ -63,7 +63,7 @@ pub struct AppFile {
     known: Vocabulary,
 }
 
-/// What is in a file of a node.
+/// The content of a node's file.
 #[derive(Debug, Clone)]
 pub(crate) enum Content {
     Template(String),

@@ -18,7 +18,7 @@ impl Filter {
     /// Compiles a filter.
     ///
     /// # Errors
-    /// What is not jq, in words.
+    /// A jq syntax error.
     pub(crate) fn new(code: &str) -> Result<Self, String> {
         let definitions = jaq_core::defs()
             .chain(jaq_std::defs())
@@ -43,7 +43,7 @@ impl Filter {
     /// The first result for `value`; `null` if there is none.
     ///
     /// # Errors
-    /// What the filter cannot do with the value.
+    /// A runtime error of the filter.
     pub(crate) fn apply(&self, value: &Value) -> Result<Value, String> {
         let input = read::parse_single(value.to_string().as_bytes());
         let input = input.map_err(|error| format!("{error}"))?;

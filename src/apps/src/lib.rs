@@ -1,7 +1,7 @@
 //! Applications that a TOML file describes, and the values that features watch on their nodes.
 //!
 //! A file says how a node runs, when it is ready, and what to watch; [`FileApp`] is the [`Application`](trellis_bootstrap::Application) that it describes.
-//! Phrases speak of [`Condition`]s for a [`Quantifier`] of nodes. Together they are a [`Claim`], which the [`Watcher`] judges by looks at all running nodes.
+//! Phrases refer to [`Condition`]s for a [`Quantifier`] of nodes. Together they are a [`Claim`], which the [`Watcher`] judges by looks at all running nodes.
 //!
 //! Suggested order of reading: [`AppFile`], [`FileApp`], [`Question`], [`Claim`], [`Watcher`].
 //! Not here: the phrases themselves, and anything of a cluster.

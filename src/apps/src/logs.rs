@@ -51,7 +51,7 @@ pub struct LogSearch {
     pub nodes: Quantifier,
     /// The folder with the logs.
     pub logs: PathBuf,
-    /// What was logged before does not count.
+    /// Earlier lines are ignored.
     pub since: LogMarks,
     found: BTreeMap<NodeName, bool>,
 }

@@ -10,13 +10,13 @@ use crate::{client::Answer, question::Question, template::Names, value::ValueRef
 /// How much of a value is shown.
 const SHOWN_CHARS_MAX: usize = 300;
 
-/// What all running nodes answered. Stopped nodes are not in it.
+/// The answers of all running nodes.
 #[derive(Debug, Clone, Default)]
 pub struct Look {
     pub(crate) nodes: BTreeMap<NodeName, NodeLook>,
 }
 
-/// What one node answered.
+/// The answers of one node.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct NodeLook {
     /// Which start of the node it is.
@@ -38,18 +38,18 @@ pub(crate) struct Seen {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Silent;
 
-/// What a claim reads of each node.
+/// A value that a claim reads from each node.
 #[derive(Debug, Clone)]
 pub struct Reading {
     pub(crate) question: Question,
-    /// What its templates can use.
+    /// The names for its templates.
     pub(crate) names: Names,
     /// The value; the status of the answer if there is none.
     pub(crate) value: Option<ValueRef>,
 }
 
 impl NodeLook {
-    /// What a node says; `None` if its answer does not have the value.
+    /// The value in the node's answer, if it has one.
     ///
     /// # Errors
     /// No answer, or an error instead of one.

@@ -36,7 +36,7 @@ pub struct NodeWatch(Arc<Mutex<State>>);
 #[derive(Default)]
 struct State {
     next: u64,
-    /// What is asked, by who wants to know.
+    /// The readings of each subscriber.
     interests: BTreeMap<u64, Vec<Reading>>,
     guards: BTreeMap<u64, GuardedClaim>,
 }
@@ -46,12 +46,12 @@ struct GuardedClaim {
     state: watch::Sender<GuardState>,
 }
 
-/// What became of a claim that must always be true.
+/// The state of a claim that must always be true.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct GuardState {
     /// It was true in a look.
     pub(crate) was_true: bool,
-    /// What the nodes said when it was not.
+    /// The values of the nodes at the breach.
     pub(crate) breach: Option<String>,
 }
 
@@ -100,7 +100,7 @@ impl NodeWatch {
         (interest, receiver)
     }
 
-    /// What is to be asked, each question once.
+    /// The questions of all subscribers, without duplicates.
     fn questions(&self) -> BTreeMap<String, Reading> {
         let state = self.state();
         let readings = state.interests.values().flatten();

@@ -67,7 +67,7 @@ impl Quantifier {
     /// Refuses quantifiers that are true before anything has happened, for phrases that wait.
     ///
     /// # Errors
-    /// What to write instead.
+    /// A quantifier that would pass at once, with advice.
     pub fn check_awaitable(&self) -> Result<(), String> {
         let instead = match self {
             Self::No | Self::AtMost(0) => "to wait for an end, write `exactly 0 nodes`",

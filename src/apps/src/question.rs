@@ -17,7 +17,7 @@ pub struct Question {
     pub(crate) ask: Ask,
     pub(crate) filter: Option<Arc<Filter>>,
     text: String,
-    /// What tells it from other questions: its text, headers and body.
+    /// Its identity: text, headers and body.
     key: String,
 }
 
@@ -39,7 +39,7 @@ impl Question {
     /// Reads a question.
     ///
     /// # Errors
-    /// What it should be.
+    /// Invalid text, with the expected syntax.
     pub fn parse(text: &str) -> Result<Self, String> {
         let (ask, filter) = match text.split_once(" | ") {
             Some((ask, filter)) => (ask.trim(), Some(Arc::new(Filter::new(filter.trim())?))),
@@ -150,7 +150,7 @@ impl Question {
         &self.text
     }
 
-    /// What tells it from other questions, also from those with the same text and another body.
+    /// Its identity: text, headers and body.
     pub(crate) fn key(&self) -> &str {
         &self.key
     }

@@ -38,7 +38,7 @@ impl Ready {
     /// Reads an entry of `ready`.
     ///
     /// # Errors
-    /// What it should be.
+    /// Invalid text, with the expected syntax.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let (kind, rest) = text.split_once(' ').unwrap_or((text, ""));
         let rest = rest.trim().to_owned();
@@ -59,7 +59,7 @@ impl Ready {
         }
     }
 
-    /// The name of the port that it speaks of.
+    /// The name of the port that it refers to.
     pub(crate) fn port(&self) -> Option<&str> {
         match self {
             Self::Answers(question, _) => question.port(),

@@ -22,9 +22,9 @@ static ENGINE: LazyLock<Environment<'static>> = LazyLock::new(|| {
     engine
 });
 
-/// What can be said of a port, in a template.
+/// The members of a port in templates.
 pub(crate) const OF_PORT: [&str; 6] = ["listen", "listen_ip", "address", "url", "host", "port"];
-/// What can be said of a node beside its ports.
+/// The members of a node in templates, except its ports.
 pub(crate) const OF_NODE: [&str; 4] = ["name", "index", "data", "files"];
 
 /// Renders `text` with `names`.
@@ -48,7 +48,7 @@ pub(crate) fn names_in(text: &str) -> Result<Vec<String>, minijinja::Error> {
     Ok(names)
 }
 
-/// What an error of the engine is about: the expression and what is wrong with it.
+/// The expression and the reason of a template error.
 pub(crate) fn explain(error: &minijinja::Error) -> String {
     let source = error.template_source().zip(error.range());
     let expression = source.and_then(|(text, range)| text.get(range));

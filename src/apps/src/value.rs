@@ -1,4 +1,4 @@
-//! Values: which part of a node's answer a phrase speaks of, and how values compare.
+//! Values: which part of a node's answer a phrase refers to, and how values compare.
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
@@ -153,7 +153,7 @@ pub fn is_same_in_any_order(one: &Value, other: &Value) -> bool {
 /// A literal in a feature: JSON, or a bare word, which is a string.
 ///
 /// # Errors
-/// What begins like JSON and is not.
+/// Invalid JSON.
 pub fn literal(text: &str) -> Result<Value, String> {
     match serde_json::from_str(text) {
         Ok(value) => Ok(value),
@@ -164,7 +164,7 @@ pub fn literal(text: &str) -> Result<Value, String> {
     }
 }
 
-/// What a text shows: JSON; a table of lines such as `role:master`; or the text itself.
+/// Parses a text as JSON, else as lines such as `role:master`, else as a string.
 pub(crate) fn shaped(text: &str) -> Value {
     let text = text.trim();
     if let Ok(value) = serde_json::from_str(text) {

@@ -39,7 +39,7 @@ impl Watcher {
         Self { watch, handle }
     }
 
-    /// What the nodes said last of `readings`, a line for each node.
+    /// The last values of `readings`, a line for each node.
     pub fn describe(&self, readings: &[Reading]) -> String {
         match self.handle.latest() {
             Some(look) => look.snapshot.describe(readings),
@@ -125,7 +125,7 @@ impl Guard {
                 claim: self.text.clone(),
                 seen,
             },
-            // Nobody looks any more.
+            // The observation has ended.
             None => std::future::pending().await,
         }
     }
@@ -161,7 +161,7 @@ impl Guard {
     }
 }
 
-/// What is claimed.
+/// The claim.
 impl fmt::Display for Guard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)

@@ -47,7 +47,7 @@ pub enum ClusterFileError {
     Unavailable {
         /// The program.
         name: String,
-        /// What to do about it.
+        /// The command that installs it.
         install: String,
     },
     /// The files have a mistake.

@@ -31,7 +31,7 @@ pub enum ProviderError {
         node: NodeName,
         /// The program.
         program: PathBuf,
-        /// What to try.
+        /// Advice for the user.
         hint: String,
         /// The cause.
         #[source]

@@ -68,7 +68,7 @@ pub enum SourceErrorKind {
     UnexpectedAnswer {
         /// The place in the JSON, such as `cryptarchia_info.tip`.
         path: String,
-        /// What is wrong there.
+        /// The reason.
         reason: String,
     },
     /// The node answered with an error.

@@ -48,7 +48,7 @@ pub struct Transaction {
 pub struct Output {
     /// The id with which a later transaction spends it, if nodes report it.
     pub id: Option<OutputId>,
-    /// Who can spend it.
+    /// The owner, who can spend it.
     pub owner: Owner,
     /// Its value in the smallest unit.
     pub value: u64,

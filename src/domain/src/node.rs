@@ -159,7 +159,7 @@ pub struct NodeFacts {
     pub state: NodeState,
     /// The number of starts by the harness.
     pub incarnation: u32,
-    /// What runs it, for display: `pid 4711`, a container or a pod.
+    /// Its process, container or pod, such as `pid 4711`.
     pub instance: Option<String>,
 }
 

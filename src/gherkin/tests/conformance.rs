@@ -13,7 +13,7 @@ use trellis_gherkin::{
     StepType, TableRow, Tag, parse,
 };
 
-/// What differs by file name and by the order in which an implementation numbers its nodes.
+/// Fields that depend on the file name or on the implementation.
 const NOT_COMPARED: [&str; 4] = ["id", "astNodeId", "astNodeIds", "uri"];
 
 /// The folder of the test data; `None` where there is none and none is needed.

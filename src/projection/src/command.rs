@@ -48,7 +48,7 @@ struct Configured {
     settings: Option<PathBuf>,
 }
 
-/// What a command comes to.
+/// The result of a command.
 type Outcome = Result<ExitCode, Box<dyn Error>>;
 
 /// Runs the command line of the process.

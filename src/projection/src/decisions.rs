@@ -21,7 +21,7 @@ use crate::{
     types::{ViewTable, ViewType},
 };
 
-/// What an operator can decide. `projection` is a type of views.
+/// A decision of an operator. `projection` is a view type.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "decision", rename_all = "kebab-case")]
 pub enum Decision {
@@ -136,7 +136,7 @@ pub struct GenerationPlan {
     pub program: ProgramText,
     /// The hash of the program.
     pub hash: String,
-    /// What happens to events that cannot be applied.
+    /// The handling of events that cannot be applied.
     pub policy: PoisonPolicy,
     /// The first event to read.
     pub from: u64,
@@ -277,7 +277,7 @@ impl ViewPlan {
     }
 }
 
-/// What the node that takes a decision knows.
+/// The state of the node that takes a decision.
 pub(crate) struct Known<'k> {
     /// The projection in its manifest.
     pub(crate) projection: Option<&'k Projection>,

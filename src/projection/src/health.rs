@@ -40,7 +40,7 @@ pub struct Report {
     pub ready: bool,
     /// `starting`, `running`, `waiting`, `failed`, `stopping` or `stopped`.
     pub state: String,
-    /// What the node needs to be ready.
+    /// The readiness checks.
     pub checks: Vec<Check>,
     /// How long the process runs, in seconds.
     pub uptime_s: u64,
@@ -74,7 +74,7 @@ pub struct Check {
 pub struct GenerationReport {
     /// Its name, such as `account@1`.
     pub projection: String,
-    /// What it is kept for.
+    /// Its purpose.
     pub role: Role,
     /// The shards that this node keeps.
     pub shards: ShardSet,
@@ -94,7 +94,7 @@ pub struct GenerationReport {
     pub blocked: Option<String>,
 }
 
-/// What runs.
+/// The description of the running node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Info {
     /// The version.
@@ -151,7 +151,7 @@ impl Health {
         self.is_stopping.store(true, Ordering::Relaxed);
     }
 
-    /// What runs.
+    /// The description of the running node.
     pub fn info(&self) -> Info {
         self.info.clone()
     }
@@ -262,7 +262,7 @@ fn storage(status: &NodeStatus) -> Check {
 }
 
 fn blocked(of: &GenerationStatus, reason: &BlockedReason) -> String {
-    format!("{reason}; {}", reason.mend(&of.table.view_type))
+    format!("{reason}; {}", reason.advice(&of.table.view_type))
 }
 
 /// One report for each generation, whose shards may be at several places of the stream.

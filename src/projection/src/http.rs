@@ -77,7 +77,7 @@ async fn unknown(uri: Uri) -> ApiError {
     ApiError::not_found(format!("there is nothing at {}", uri.path()))
 }
 
-/// What answers are made of. Cheap to clone.
+/// The state of the HTTP handlers. Cheap to clone.
 #[derive(Clone)]
 pub struct Api(Arc<Shared>);
 

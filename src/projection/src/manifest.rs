@@ -59,7 +59,7 @@ pub struct Projection {
     pub program: Arc<Program>,
     /// The program as it was written.
     pub text: ProgramText,
-    /// What happens to events that the program cannot apply.
+    /// The handling of events that cannot be applied.
     pub policy: PoisonPolicy,
 }
 

@@ -123,7 +123,7 @@ fn number(value: u64) -> f64 {
     value as f64
 }
 
-/// What a node counts.
+/// The metrics of a node.
 #[derive(Debug)]
 pub struct Metrics {
     registry: Registry,

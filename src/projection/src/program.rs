@@ -268,7 +268,7 @@ impl Program {
     }
 }
 
-/// What a program can read besides the event.
+/// The metadata of an event, for programs.
 #[derive(Debug, Clone, Copy)]
 pub struct Meta<'a> {
     /// The sequence of the event.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{hex::hex, shards::ShardId, types::ViewId};
 
-/// What a projection does with an event that it can never apply.
+/// The handling of events that cannot be applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PoisonPolicy {

@@ -72,7 +72,7 @@ pub struct Settings {
     /// How many events of a projection may be in quarantine before it stops.
     #[serde(deserialize_with = "read::parsed")]
     pub quarantine_events_max: usize,
-    /// Who decides that a new generation of views is served.
+    /// The trigger for serving a new generation of views.
     pub cutover: Cutover,
     /// How long the generation that was served before is kept up to date.
     #[serde(deserialize_with = "read::duration")]
@@ -99,7 +99,7 @@ pub struct Settings {
     pub log_format: LogFormat,
 }
 
-/// Who decides that a new generation of views is served.
+/// The trigger for serving a new generation of views.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Cutover {

@@ -33,7 +33,7 @@ use crate::{
     settings::Settings,
 };
 
-/// What the client reports when the server refuses its credentials.
+/// The error of the client when the server refuses its credentials.
 const REFUSED: &str = "authorization violation";
 
 /// A message of the stream.

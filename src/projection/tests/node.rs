@@ -42,7 +42,7 @@ impl Node {
             line["address"].as_str().map(str::to_owned)
         });
         let url = format!("http://{}", address.expect("the node listens"));
-        // The node would wait for a log that nobody reads.
+        // The node would block on a full pipe.
         thread::spawn(move || lines.for_each(|line| eprintln!("{line}")));
         Self { child, url }
     }

@@ -1,4 +1,4 @@
-//! What a stream and its server can do to a node: nothing is lost, and nothing is skipped without a word.
+//! Failures of a stream and its server: no event is lost or skipped silently.
 
 mod place;
 
@@ -17,7 +17,7 @@ use place::{
 };
 use projection::{decisions::Decision, node::NodeState, stream::BlockedReason};
 
-/// What one would write first: a checkpoint, and everything up to it is taken for a duplicate.
+/// The naive design: all events up to the checkpoint count as duplicates.
 #[derive(Default)]
 struct NaiveGate {
     checkpoint: u64,

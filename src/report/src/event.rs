@@ -28,7 +28,7 @@ pub struct RecordedEvent {
     /// The attempt; none for events of the whole run.
     #[serde(flatten)]
     pub attempt: Option<Attempt>,
-    /// What happened.
+    /// The event.
     #[serde(flatten)]
     pub event: Event,
 }

@@ -155,7 +155,7 @@ impl Journal {
         self.record_incident(ClusterEvent::Violated { text, step });
     }
 
-    /// What was false that must always be true.
+    /// The first violated invariant.
     pub fn violation(&self) -> Option<String> {
         violation(&self.0.state.borrow())
     }

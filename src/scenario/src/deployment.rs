@@ -33,7 +33,7 @@ pub trait DeployScenario {
     /// Brings up the cluster of `scenario` and waits until it is ready.
     ///
     /// # Errors
-    /// What the backend does not support, or the reason why the cluster did not come up. Nothing is left then.
+    /// An unsupported operation, or a cluster that did not start. Nothing is left then.
     fn deploy(self, scenario: &Scenario) -> impl Future<Output = StepResult<Runner>> + Send;
 }
 

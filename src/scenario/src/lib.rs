@@ -1,4 +1,4 @@
-//! What steps and Rust tests do with a running cluster: workloads, waits and checks.
+//! Workloads, waits and checks on a running cluster, for steps and Rust tests.
 //!
 //! A Rust test describes a [`Scenario`], deploys it on any backend, and runs it:
 //!

@@ -136,7 +136,7 @@ impl Runner {
     }
 }
 
-/// What happens on a running cluster, and what is expected of it.
+/// The workloads and expectations for a running cluster.
 #[derive(Clone, Default)]
 pub struct Load {
     /// The workloads, which run at the same time.

@@ -38,7 +38,7 @@ impl NodeValues {
         &self.cluster
     }
 
-    /// What the file of the application says.
+    /// The application file.
     pub fn file(&self) -> &AppFile {
         self.app.file()
     }
@@ -56,7 +56,7 @@ impl NodeValues {
         Ok(self.app.client(&self.cluster.node(name)?))
     }
 
-    /// What commands can use beside the names of their node.
+    /// Template names for commands, in addition to those of their node.
     pub fn names(&self) -> Names {
         names_of_nodes(self.cluster.inventory().snapshot().nodes())
     }
@@ -67,7 +67,7 @@ impl NodeValues {
         running.iter().map(|node| self.app.client(node)).collect()
     }
 
-    /// What `statement` claims, such as `at most 1 node has status/role = leader`.
+    /// Parses a statement such as `at most 1 node has status/role = leader`.
     pub(crate) fn claim(&self, statement: &str) -> StepResult<Claim> {
         let statement = statement.parse::<Statement>();
         let claim = statement.and_then(|statement| statement.claim(self.file(), self.size()));

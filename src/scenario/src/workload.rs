@@ -72,7 +72,7 @@ pub struct Plan {
     pub nodes: Vec<NodeName>,
     /// The options of the chain, for applications that have one.
     pub chain: ChainOptions,
-    /// What the file of the application says.
+    /// The application file.
     pub(crate) file: Arc<AppFile>,
     /// How long the workloads run.
     pub run_for: Duration,

@@ -29,15 +29,15 @@ const CANDIDATES_MAX: usize = 32;
 pub(crate) struct Definition {
     /// Where it is in our source.
     pub(crate) location: Location,
-    /// What its text must match.
+    /// The pattern of its text.
     pub(crate) regex: Regex,
     /// Its expression as it stands in the source, as far as it can be told.
     pub(crate) expression: String,
-    /// What it will do, where that is more than to mention the nodes that it names.
+    /// Its effects, if it does more than mention nodes.
     effects: Option<&'static StepEffects>,
 }
 
-/// What a line of a feature is.
+/// The definitions that match a step.
 #[derive(Clone)]
 pub(crate) enum Found {
     /// No step of ours; with its phrase, in which parameters have no values.
@@ -81,7 +81,7 @@ fn phrases() -> Vec<(Location, Regex, StepFunction)> {
         .collect()
 }
 
-/// What the runner looks steps up in: each phrase with what runs `step`.
+/// The step collection for the runner, with each function wrapped by `step`.
 pub(crate) fn collection_of(
     run: impl Fn(StepFunction) -> StepFunction,
 ) -> Collection<TrellisWorld> {
@@ -263,7 +263,7 @@ fn phrase(text: &str) -> String {
 }
 
 impl Definition {
-    /// What it will do with these arguments.
+    /// Its effects with these arguments.
     ///
     /// # Errors
     /// A malformed argument, in words.

@@ -23,7 +23,7 @@ pub(crate) struct FeatureFile {
     pub(crate) lines: Vec<usize>,
 }
 
-/// What was found below a path.
+/// The result of a search below a path.
 #[derive(Default)]
 struct Found {
     files: Vec<PathBuf>,
@@ -158,7 +158,7 @@ fn walk(folder: &Path, pattern: &str) -> Result<Found, SelectionError> {
     Ok(found)
 }
 
-/// What to say of a path that cannot be looked into; `None` where nothing is missed.
+/// The message for an unreadable path; `None` if no feature is missed.
 fn passed_over(error: &WalkError) -> Option<Problem> {
     let path = error.path()?;
     let name = path.file_name()?.to_string_lossy();

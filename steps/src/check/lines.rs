@@ -2,7 +2,7 @@
 
 use trellis_gherkin::{Document, Location, Pickle, Scenario, Tag};
 
-/// What stands at a line: the innermost block around it, each known by the line of its keyword.
+/// The innermost block around a line, identified by the line of its keyword.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Meant {
     /// The line is past the end of the file.
@@ -17,7 +17,7 @@ pub(super) enum Meant {
 }
 
 impl Meant {
-    /// What `line` of `document`, which was read from `text`, means.
+    /// The block at `line` of `document`, which was read from `text`.
     pub(super) fn by(line: usize, document: &Document, text: &str) -> Self {
         let Some(feature) = &document.feature else {
             return Self::Nothing;
@@ -40,7 +40,7 @@ impl Meant {
         meant
     }
 
-    /// What `line` means in `scenario`, if it is not above it.
+    /// The block at `line` in `scenario`, unless the line is above it.
     fn or_in(self, scenario: &Scenario, line: usize) -> Self {
         if start(scenario.location, &scenario.tags) > line {
             return self;

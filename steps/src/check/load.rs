@@ -24,7 +24,7 @@ pub(crate) struct LoadedFeature {
     pub(crate) file: PathBuf,
 }
 
-/// What a scenario is called in lists, filters and reports: unlike any other of the suite.
+/// The unique name of a scenario in lists, filters and reports.
 pub(crate) fn full_name(feature: &Feature, scenario: &Scenario) -> String {
     let path = feature
         .path

@@ -1,4 +1,4 @@
-//! Plans: walks through a scenario's steps in thought, and finds what it would need and what would be refused.
+//! Plans: simulates the steps of a scenario to find its requirements and refused operations.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -23,7 +23,7 @@ use crate::{
     effect::Effect,
 };
 
-/// What was looked up before: steps by text, and configurations by application.
+/// A cache of steps by text, and of configurations by application.
 #[derive(Default)]
 pub(crate) struct Lookup {
     steps: HashMap<String, Found>,
@@ -63,7 +63,7 @@ impl Place<'_> {
     }
 }
 
-/// What is known of a scenario's cluster while its steps are walked through.
+/// The simulated state of a scenario's cluster.
 pub(super) struct Walk<'a> {
     pub(super) place: &'a Place<'a>,
     pub(super) facts: &'a SuiteFacts,
@@ -78,10 +78,10 @@ pub(super) struct Walk<'a> {
     capacity: Option<usize>,
     /// Nodes that were given a configuration before they were known, with the step that did.
     configured: Vec<(NodeName, Step)>,
-    /// What its steps have named.
+    /// The names that its steps have defined.
     pub(super) names: Names,
     pub(super) overrides: Overrides,
-    /// What this machine lacks for its steps.
+    /// The programs that it needs and that this machine lacks.
     pub(super) lacks: Vec<Program>,
     /// A step was not understood, so nodes may exist that are not known of.
     pub(super) uncertain: bool,
@@ -356,15 +356,15 @@ impl Walk<'_> {
         })
     }
 
-    /// Why `operation` cannot be done to managed nodes that the step calls `whom`.
-    pub(super) fn incapable(&self, operation: Operation, whom: &str) -> Option<String> {
+    /// Why `operation` cannot be done to managed nodes that the step calls `nodes`.
+    pub(super) fn incapable(&self, operation: Operation, nodes: &str) -> Option<String> {
         let (needs, has) = (operation.capability(), self.capabilities()?);
         (!has.contains(needs)).then(|| {
-            format!("cannot {operation} {whom}: it would need the capability {needs}, and they have {has}")
+            format!("cannot {operation} {nodes}: it would need the capability {needs}, and they have {has}")
         })
     }
 
-    /// What managed nodes of the scenario's application can have done to them.
+    /// The capabilities of managed nodes.
     fn capabilities(&self) -> Option<CapabilitySet> {
         let described = self.described.as_ref();
         let backend = described.map(|described| described.deployer.capabilities());
@@ -443,7 +443,7 @@ impl Walk<'_> {
         self.plan
     }
 
-    /// What this machine lacks for the scenario.
+    /// The programs that it needs and that this machine lacks.
     fn missing(&self) -> Vec<Program> {
         let starts_nodes = !self.managed.is_empty() || self.borrowed.foreign > 0;
         let app = self.app_facts().filter(|_| starts_nodes);

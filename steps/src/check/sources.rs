@@ -1,6 +1,6 @@
 //! Sources in a plan: which nodes of a scenario are not ours, and what its steps must leave alone.
 //!
-//! What is refused here is refused in the words of the same refusal at run time, where it is decided again (`trellis-domain`).
+//! Refusals have the same text as at run time, where `trellis-domain` decides again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,7 @@ use crate::{
     suite::attach_spec,
 };
 
-/// What is known of the nodes that are not ours.
+/// The simulated state of borrowed nodes.
 #[derive(Default)]
 pub(super) struct Borrowed {
     /// Nodes by name, with where they come from.
@@ -38,7 +38,7 @@ pub(super) struct Borrowed {
 struct Attached {
     /// Provider and cluster, as far as they are known.
     shown: String,
-    /// What its provider can do to nodes that are opted in.
+    /// The capabilities of its provider for nodes that are opted in.
     can: CapabilitySet,
 }
 
@@ -233,7 +233,7 @@ impl Walk<'_> {
         })
     }
 
-    /// Why `operation` is refused for whoever has the role that `node` means, where no node is ours.
+    /// Why `operation` is refused for the role `node`, if all nodes are borrowed.
     pub(super) fn refused_for_all(&self, operation: Operation, node: &NodeRef) -> Option<String> {
         let needs = operation.capability();
         let refused = self.borrowed.is_everything()
@@ -246,7 +246,7 @@ impl Walk<'_> {
         })
     }
 
-    /// What is done to all nodes of ours would do nothing where there are none, and pass.
+    /// An operation on all managed nodes would pass without effect if there are none.
     pub(super) fn touch_all(&mut self, operation: Operation, step: &Step) {
         if self.borrowed.is_everything() && self.managed.is_empty() {
             let message = format!(

@@ -54,7 +54,7 @@ impl Walk<'_> {
         self.problem(step, message, Some(help));
     }
 
-    /// What is known of the scenario's application, if the suite has it.
+    /// The scenario's application, if the suite has it.
     pub(super) fn app_facts(&self) -> Option<&AppFacts> {
         let mut apps = self.facts.apps.iter();
         let described = self.described.as_ref().map(|described| &described.app);

@@ -75,7 +75,7 @@ pub(super) fn facts() -> SuiteFacts {
     }
 }
 
-/// What is wrong with a scenario of these steps, as it is shown.
+/// The rendered problems of a scenario with these steps.
 fn problems(steps: &str) -> String {
     let steps = steps.trim().replace('\n', "\n    ");
     problems_of(&format!("Feature: F\n\n  Scenario: S\n    {steps}\n"))

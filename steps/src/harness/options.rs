@@ -113,7 +113,7 @@ struct LibtestOptions {
     quiet: bool,
 }
 
-/// What happens to scenarios whose application lacks a program.
+/// The handling of scenarios whose application lacks a program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Missing {
     /// They are skipped, with the reason.
@@ -186,7 +186,7 @@ impl HarnessOptions {
         self.libtest.format.as_deref() == Some("terse")
     }
 
-    /// What happens to scenarios whose application lacks a program. In CI nobody reads what was skipped.
+    /// The handling of missing programs. In CI, a skipped scenario would go unnoticed.
     pub(crate) fn missing(&self) -> Missing {
         let is_ci = env::var("CI").is_ok_and(|ci| !["", "0", "false"].contains(&&*ci));
         let default = if is_ci { Missing::Fail } else { Missing::Skip };

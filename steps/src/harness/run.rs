@@ -37,7 +37,7 @@ pub(crate) struct AttemptKey {
     pub(crate) attempt: usize,
 }
 
-/// What the hooks and the tracker of a run share.
+/// The shared state of the hooks and the tracker.
 pub(crate) struct Context {
     pub(crate) suite: Arc<Suite>,
     pub(crate) folder: RunFolder,
@@ -51,7 +51,7 @@ pub(crate) struct Context {
     evidence: Mutex<HashMap<AttemptKey, Evidence>>,
 }
 
-/// What is known of a failed attempt's cluster, taken before it was released.
+/// The state of a failed attempt's cluster before its release.
 #[derive(Default)]
 struct Evidence {
     nodes: Option<String>,

@@ -23,7 +23,7 @@ const ERASE_LINE: &[u8] = b"\r\x1b[2K";
 
 /// Standard output and error of this process. Cheap to clone; clones are the same screen.
 ///
-/// A closed output is not an error: a run must clean up even if nobody reads what it prints.
+/// A closed output is not an error, because the run must still clean up.
 #[derive(Clone)]
 pub(crate) struct Screen(Arc<Mutex<State>>);
 

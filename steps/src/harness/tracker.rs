@@ -41,7 +41,7 @@ pub(crate) struct Tracker {
     /// The last failure of each scenario that has not passed since.
     failed: BTreeMap<ScenarioKey, FailureReport>,
     flaky: Vec<FailureReport>,
-    /// What began after the run was interrupted.
+    /// Features and scenarios that began after an interrupt.
     late: HashSet<Late>,
 }
 

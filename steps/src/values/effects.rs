@@ -1,4 +1,4 @@
-//! What the phrases about requests and values will do, for the check before a run.
+//! The effects of the phrases about requests and values.
 
 use trellis_apps::{AppFile, Condition, Quantifier, ValueRef};
 
@@ -8,7 +8,7 @@ use crate::{
     effect::{Effect, Recorded, StepArguments},
 };
 
-/// What a phrase reads; whether the application has it is known from its file.
+/// A value or request of a phrase, which the check looks up in the application file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reads {
     /// A value of nodes.

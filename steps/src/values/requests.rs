@@ -1,4 +1,4 @@
-//! Requests: phrases that send requests to nodes, and that speak of the last answer. They need an application with a port called `http`.
+//! Requests: phrases that send requests to nodes, and that refer to the last answer. They need an application with a port called `http`.
 
 use std::time::Duration;
 
@@ -111,7 +111,7 @@ async fn send_request(
 }
 
 impl Memory {
-    /// The request that a phrase speaks of, with recorded values filled in.
+    /// The request that a phrase refers to, with recorded values filled in.
     fn question(
         &self,
         file: &trellis_apps::AppFile,

@@ -28,7 +28,7 @@ impl TrellisWorld {
     /// Ends everything that the scenario owns; called by the `after` hook.
     ///
     /// # Errors
-    /// What is left, after trying everything.
+    /// Resources that could not be removed.
     pub async fn release(&mut self) -> StepResult {
         self.sessions.release().await;
         let failed = self.failed_starts().await;

@@ -1,4 +1,4 @@
-//! What a node gets from the file of its application.
+//! The command and files that a node gets.
 
 use std::fs;
 

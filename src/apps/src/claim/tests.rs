@@ -128,7 +128,7 @@ fn a_number_is_compared_with_those_of_earlier_looks() {
 }
 
 proptest! {
-    /// What is said while nodes are silent stays true when they speak.
+    /// A verdict with silent nodes still holds when they answer.
     #[test]
     fn no_answer_that_comes_later_changes_a_verdict(
         values in prop::collection::vec((0..4_u8, any::<bool>()), 1..5),

@@ -32,7 +32,7 @@ pub(super) struct Checker<'a> {
     text: &'a str,
     /// The names that templates can use in any place, with sample values.
     names: Names,
-    /// What can be said after the name of a table, such as `values`.
+    /// The members of tables such as `values`.
     known: Vocabulary,
 }
 

@@ -1,4 +1,4 @@
-//! What people read when a file has a mistake, and that the files that come along have none.
+//! The messages for invalid files, and the validity of the included ones.
 
 use std::{fs, path::Path};
 

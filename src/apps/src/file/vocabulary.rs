@@ -20,7 +20,7 @@ pub(super) enum Place {
     Step,
 }
 
-/// What a file defines, for names such as `node.PORT` and `values.NAME`.
+/// The names that a file defines, such as `node.PORT` and `values.NAME`.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Vocabulary {
     pub(super) ports: Vec<String>,
@@ -33,7 +33,7 @@ pub(super) struct Vocabulary {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Unknown {
     pub(super) message: String,
-    /// What is known instead.
+    /// The known names.
     pub(super) help: String,
 }
 
@@ -48,12 +48,12 @@ impl Place {
         }
     }
 
-    /// Whether everybody on the machine can read it.
+    /// Whether all users of the machine can read it.
     fn is_open(self) -> bool {
         matches!(self, Self::Arguments | Self::Command | Self::Step)
     }
 
-    /// What can be said of a node and of a port. The addresses to listen on belong to the node alone.
+    /// The members of a node and of a port. Only the node itself gets its listen addresses.
     fn of_node_and_port(self) -> (&'static [&'static str], &'static [&'static str]) {
         match self {
             Self::Node | Self::Arguments => (&OF_NODE, &OF_PORT),

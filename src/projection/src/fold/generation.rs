@@ -199,8 +199,8 @@ impl Generation {
             }
             let blocked = examine(facts, &share.checkpoint, &source, gap).err();
             if let Some(reason) = blocked.as_ref().filter(|_| blocked != share.blocked) {
-                let mend = reason.mend(&table.view_type);
-                tracing::error!(projection = %table, %reason, mend, "not updated");
+                let advice = reason.advice(&table.view_type);
+                tracing::error!(projection = %table, %reason, advice, "not updated");
             }
             share.blocked = blocked;
         }

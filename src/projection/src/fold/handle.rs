@@ -33,7 +33,7 @@ use crate::{
 #[derive(Debug, Clone)]
 pub(crate) struct FoldOptions {
     pub(crate) tenancy: Tenancy,
-    /// What is read, as written in checkpoints.
+    /// The source, as written in checkpoints.
     pub(crate) source: String,
     pub(crate) batch_events_max: usize,
     pub(crate) batch_delay: Duration,

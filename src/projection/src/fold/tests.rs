@@ -207,7 +207,7 @@ impl Run {
         }
     }
 
-    /// Delivers everything to everybody, and shows the views of both generations.
+    /// Delivers all events, and returns the views of both generations.
     fn finish(mut self) -> [Vec<(String, String)>; 2] {
         (self.half, self.second) = (false, true);
         self.arrange();

@@ -11,7 +11,7 @@ use crate::{settings::Settings, types::TenantId};
 /// Hashes are compared instead of tokens, so that the time of a comparison says nothing about valid tokens.
 type Hash = [u8; 32];
 
-/// Who may read which views, and who may operate the node.
+/// The access rights of tenants and operators.
 pub(super) struct Access {
     tenants: BTreeMap<Hash, TenantId>,
     /// The tenant of requests without a token; `None` if they are refused.

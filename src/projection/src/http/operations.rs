@@ -29,7 +29,7 @@ use crate::{
 pub struct Quarantined {
     /// The sequence of the event.
     pub sequence: u64,
-    /// What is known of it.
+    /// Its quarantine record.
     pub record: Record,
 }
 
@@ -115,7 +115,7 @@ async fn verify(
 }
 
 impl Api {
-    /// What all other nodes answer; nothing if one of them is asking.
+    /// The answers of all other nodes; none for a forwarded request.
     async fn ask_others<T: DeserializeOwned>(
         &self,
         headers: &HeaderMap,

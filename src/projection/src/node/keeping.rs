@@ -33,7 +33,7 @@ const FAREWELL_MAX: Duration = Duration::from_secs(1);
 #[derive(Default)]
 struct LoopState {
     readers: Readers,
-    /// What the fold thread was sent last.
+    /// The last assignment of the fold thread.
     arranged: Vec<(ViewTable, Role, ShardSet, u64, usize)>,
     announced: Option<(Instant, Member)>,
     /// When to try the stream again after a failure.

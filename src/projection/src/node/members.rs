@@ -19,7 +19,7 @@ pub(super) const FORGOTTEN_AFTER: Duration = Duration::from_hours(1);
 
 pub(super) const MEMBER_PREFIX: &str = "node.";
 
-/// What a node announces.
+/// The announcement of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Member {
     /// Its name.

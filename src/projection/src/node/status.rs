@@ -14,7 +14,7 @@ use crate::{
 /// A node as it is now.
 #[derive(Debug, Clone, Default)]
 pub struct NodeStatus {
-    /// What the node is doing.
+    /// The state of a node.
     pub state: NodeState,
     /// Whether there is a connection to the server.
     pub connected: bool,
@@ -38,7 +38,7 @@ pub struct NodeStatus {
     pub(crate) attach: bool,
 }
 
-/// What a node is doing.
+/// The state of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum NodeState {
     /// It has not read the stream yet.
@@ -55,7 +55,7 @@ pub enum NodeState {
     Stopped,
 }
 
-/// What a generation is kept for.
+/// The purpose of a generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {

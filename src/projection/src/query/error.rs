@@ -12,7 +12,7 @@ pub enum QueryError {
     /// The query is not valid.
     #[error("invalid query: {what}")]
     Malformed {
-        /// What is wrong, and what is expected.
+        /// The problem, with the expected value.
         what: String,
     },
     /// The manifest has no such view type.

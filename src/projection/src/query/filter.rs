@@ -99,7 +99,7 @@ impl Operator {
         }
     }
 
-    /// What it can be given, if that is not `value`.
+    /// The expected kind of value, if `value` is of another.
     fn expects(self, value: &Value) -> Option<&'static str> {
         let (fits, expected) = match self {
             Self::Eq | Self::Ne | Self::Contains => return None,

@@ -21,7 +21,7 @@ use crate::{
 /// How often the time is checked; reading a view takes about a microsecond.
 const VIEWS_PER_CHECK: u64 = 16;
 
-/// What one query may cost.
+/// The limits of one query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QueryLimits {
     /// How many views it reads.

@@ -28,7 +28,7 @@ pub enum StorageError {
         "the store has format {found}, which this version does not read; remove it, and the views are rebuilt from the stream"
     )]
     Format {
-        /// What was found.
+        /// The value that was found.
         found: String,
     },
     /// The disk is full, or reports the same error as a full one.

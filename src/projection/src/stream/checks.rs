@@ -38,7 +38,7 @@ pub enum BlockedReason {
     Poison {
         /// The event.
         sequence: u64,
-        /// What is wrong with it.
+        /// The reason.
         reason: String,
     },
     /// The quarantine is full.
@@ -49,8 +49,8 @@ pub enum BlockedReason {
 }
 
 impl BlockedReason {
-    /// What an operator can do about it, for the views of `view_type`.
-    pub fn mend(&self, view_type: &ViewType) -> String {
+    /// Advice for the operator of `view_type`.
+    pub fn advice(&self, view_type: &ViewType) -> String {
         match self {
             Self::EventsLost { .. } => format!(
                 "projection accept-gap {view_type} to continue without them, or restore the stream"

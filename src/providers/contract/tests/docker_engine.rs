@@ -20,7 +20,7 @@ use tempfile::TempDir;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_contract-program");
 
-/// What the check of the backend says about the engine at `socket`.
+/// The output of the backend check for the engine at `socket`.
 fn checked(program: &mut Command, socket: &Path) -> String {
     let host = format!("unix://{}", socket.display());
     let output = program

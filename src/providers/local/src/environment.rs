@@ -58,7 +58,7 @@ pub(crate) fn assemble(
     Ok(assembled)
 }
 
-/// What to try when a program did not run.
+/// Advice for a program that did not run.
 pub(crate) fn hint(command: &NodeCommand, error: &std::io::Error) -> String {
     let program = program(command);
     let path = || {

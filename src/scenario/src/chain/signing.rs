@@ -17,7 +17,7 @@ pub enum AccountRef {
     Sponsor,
 }
 
-/// What is wrong with an invalid transaction.
+/// The defect of an invalid transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Defect {

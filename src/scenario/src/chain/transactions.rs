@@ -14,7 +14,7 @@ use crate::{StepError, StepResult};
 /// Unspent outputs with their values.
 type Coins = Vec<(OutputId, u64)>;
 
-/// What a transaction does.
+/// The content of a transaction.
 #[derive(Debug, Clone, Copy)]
 pub enum Payload<'a> {
     /// It pays these outputs.
@@ -255,7 +255,7 @@ impl ChainSession {
         Ok(coins.unwrap_or_default())
     }
 
-    /// What a wallet held in the last view, in words.
+    /// The balance of a wallet in the last view, as text.
     pub fn describe_wallet(&self, wallet: &WalletView) -> String {
         match self.chain().latest() {
             Some(seen) => wallet.describe(&seen.snapshot, &self.spent()),

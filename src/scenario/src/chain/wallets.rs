@@ -116,7 +116,7 @@ pub struct WalletView {
 }
 
 impl WalletView {
-    /// What it holds in `view`.
+    /// Its outputs in `view`.
     pub fn read(&self, view: &ChainView, submitted: &Submitted) -> Result<Wallet, WalletUnknown> {
         view.wallet(&self.owner, &self.voters(view), submitted)
     }
@@ -133,7 +133,7 @@ impl WalletView {
         self.group.iter().map(NodeName::as_str).collect()
     }
 
-    /// What it holds, in words.
+    /// Its balance, as text.
     pub(super) fn describe(&self, view: &ChainView, submitted: &Submitted) -> String {
         let name = &self.wallet.name;
         match self.read(view, submitted) {

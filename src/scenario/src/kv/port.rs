@@ -12,7 +12,7 @@ use super::ReplicaView;
 pub enum Read {
     /// Includes all writes that were acknowledged before it.
     Linearizable,
-    /// What the node has applied, which may be out of date.
+    /// The state of the node itself, which may be stale.
     Local,
 }
 
@@ -39,7 +39,7 @@ pub enum KvError {
     Other(String),
 }
 
-/// What key-value operations need of an application.
+/// The port of key-value applications.
 #[async_trait]
 pub trait ReplicatedKv: Send + Sync + 'static {
     /// Asks all `nodes` for their state at the same time, each with a timeout. The view has every node, also those that do not answer.

@@ -1,4 +1,4 @@
-//! What the harness understands of its command line. Variables and the settings file are in `steps/tests/settings.rs`.
+//! The command line of the harness. Variables and the settings file are in `steps/tests/settings.rs`.
 
 use std::time::Duration;
 

@@ -110,8 +110,8 @@ impl Generation {
             return None;
         };
         let table = &self.projection.table;
-        let mend = reason.mend(&table.view_type);
-        tracing::error!(projection = %table, sequence, %reason, mend, "not updated");
+        let advice = reason.advice(&table.view_type);
+        tracing::error!(projection = %table, sequence, %reason, advice, "not updated");
         Some(reason)
     }
 
