@@ -34,3 +34,22 @@ Feature: What must always be true is judged by every look
     And it prints "would pass at once"
     And it prints "there is no recorded value"
     And it prints "does not name a request"
+
+  Scenario: An invariant is judged after the last step, and must have been seen
+    When I run the harness on this feature:
+      """
+      Feature: Invariants
+        Background:
+          Given the application is "etcd"
+          And a cluster of 1 node
+        Scenario: The last step breaches it
+          Given from now on, every node has status/header/revision < 2
+          When I send POST /v3/kv/put to NODE_1:
+            ```
+            {"key": "YQ==", "value": "Yg=="}
+            ```
+        Scenario: No node has the value
+          Given from now on, status/misspelt never falls on any node
+      """
+    Then the exit code is 1
+    And it prints "0 passed, 2 failed"

@@ -152,7 +152,7 @@ impl Guard {
         }
         if must_be_seen && !state.was_true {
             return Err(Unmet {
-                problem: "too few nodes answered to see".to_owned(),
+                problem: "too few nodes ever reported the value; expected".to_owned(),
                 claim: self.text.clone(),
                 seen: self.watcher.describe(&[]),
             });

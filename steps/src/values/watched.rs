@@ -1,6 +1,9 @@
 //! Values: phrases about what nodes show of themselves, as the file of the application watches it.
 
+use std::time::Duration;
+
 use cucumber::{gherkin::Step, then, when};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_apps::{Claim, Condition};
 use trellis_scenario::NodeValues;
 
@@ -10,7 +13,9 @@ use super::{
     masked,
     parameters::{ConditionText, NodesRef, ValueText},
 };
-use crate::{NodeRef, StepError, StepResult, TrellisWorld, Within, effect::Effect, effects};
+use crate::{
+    Extension, NodeRef, StepError, StepResult, TrellisWorld, Within, effect::Effect, effects,
+};
 
 effects! {
     "{nodes} has/have {condition}" => has,
@@ -98,7 +103,7 @@ async fn has_always(
     world.hiding(held)
 }
 
-/// Judges every look from now on until the scenario ends. When it is false, the scenario fails, with the step that was running and the values of all nodes. For example `from now on, at most 1 node has status/role = leader`.
+/// Judges every look from now on until after the last step. It must be seen to be true at least once. When it is false, the scenario fails, with the step that was running and the values of all nodes. For example `from now on, at most 1 node has status/role = leader`.
 #[then(expr = "from now on, {nodes} has/have {condition}")]
 async fn has_from_now_on(
     world: &mut TrellisWorld,
@@ -109,20 +114,48 @@ async fn has_from_now_on(
     world.guard(&values, claim).await
 }
 
+/// The tasks that watch claims `from now on`.
+#[derive(Default)]
+struct Invariants {
+    end: CancellationToken,
+    running: TaskTracker,
+}
+
+impl Extension for Invariants {}
+
 impl TrellisWorld {
+    /// Judges all claims `from now on` once more, because the last step may have breached one.
+    pub(crate) async fn finish_invariants(&mut self) {
+        let Invariants { end, running } = std::mem::take(self.extension_mut());
+        end.cancel();
+        running.close();
+        running.wait().await;
+    }
+
     /// Lets the scenario fail when `claim` is false from now on.
     pub(super) async fn guard(&mut self, values: &NodeValues, claim: Claim) -> StepResult {
         let mut guard = values.watcher().guard(claim);
-        let first = guard.hold(std::time::Duration::ZERO, false);
+        let first = guard.hold(Duration::ZERO, false);
         let first = self.interruptible(first).await?;
         self.hiding(first)?;
         let secrets = self.extension_mut::<Memory>().secrets.clone();
         let journal = self.journal().clone();
         let name = self.masked(&format!("watching for {guard}"));
-        values.cluster().tasks().spawn(name, async move {
-            let breach = guard.breached().await.to_string();
-            journal.violated(masked(&breach, &secrets));
-        });
+        let Invariants { end, running } = self.extension_mut();
+        let end = end.clone();
+        let watch = async move {
+            let unmet = match end.run_until_cancelled(guard.breached()).await {
+                Some(breach) => Some(breach),
+                None => guard.hold(Duration::ZERO, true).await.err(),
+            };
+            if let Some(unmet) = unmet {
+                journal.violated(masked(&unmet.to_string(), &secrets));
+            }
+        };
+        values
+            .cluster()
+            .tasks()
+            .spawn(name, running.track_future(watch));
         Ok(())
     }
 }

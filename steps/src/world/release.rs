@@ -9,6 +9,7 @@ use crate::{StepError, StepResult, TrellisWorld};
 impl TrellisWorld {
     /// Ends all nodes and reads their logs to the end. Returns the incidents that no step expected.
     pub(crate) async fn halt(&mut self) -> Vec<ClusterEvent> {
+        self.finish_invariants().await;
         if let Some(monitoring) = self.sessions.get::<Monitoring>() {
             monitoring.note_dashboard();
         }
