@@ -77,12 +77,10 @@ fn a_job_runs_the_features_and_its_reports_come_back() {
     ));
     assert!(objects.contains("job.batch/harness"), "{objects}");
 
-    let printed = trellis.call(&["test", "--inside"]);
+    let printed = trellis.call(&["test", "--inside", "--log=kube_client=debug"]);
     printed.assert(1, &["1 passed, 1 failed", "FAILED features/a.feature:6"]);
-    assert!(
-        !printed.out.contains("http=http://127.0.0.1"),
-        "{printed:?}"
-    );
+    let log = fs::read_to_string(trellis.path("target/trellis/latest/harness.log")).unwrap();
+    assert!(log.contains("/pods?") && !log.contains("/portforward"));
     let junit = fs::read_to_string(trellis.path("target/trellis/latest/junit.xml"));
     assert!(junit.unwrap().contains("<failure"));
     trellis.assert_clean();

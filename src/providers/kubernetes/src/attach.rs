@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
     sync::Arc,
     time::Duration,
 };
@@ -227,7 +228,7 @@ fn not_ready(pod: &Pod) -> Option<String> {
         _ if is_ready => return None,
         PodState::Waiting => "is starting".to_owned(),
         PodState::Delayed(reason) | PodState::Stuck(reason) => format!("cannot start: {reason}"),
-        PodState::Running => "is not ready".to_owned(),
+        PodState::Running(_) => "is not ready".to_owned(),
         PodState::Ended(end) => format!("has ended: {}", end.status),
     };
     Some(format!("pod {} {why}", pod.name_any()))
@@ -305,8 +306,8 @@ impl Target for AttachedPod {
         &self.api
     }
 
-    async fn running(&self) -> Option<String> {
-        Some(self.name.clone())
+    async fn running(&self) -> Option<(String, Option<IpAddr>)> {
+        Some((self.name.clone(), None))
     }
 }
 

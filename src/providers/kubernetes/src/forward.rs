@@ -1,8 +1,8 @@
-//! Connections from this machine to pods.
+//! Connections from the harness to pods: through the API server, or directly inside the cluster.
 
 use std::{
     io,
-    net::{Ipv4Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     sync::Arc,
     time::Duration,
 };
@@ -19,7 +19,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-use crate::api::in_words;
+use crate::api::{in_words, is_inside};
 
 /// A pod that may be replaced by another one.
 #[async_trait]
@@ -27,8 +27,8 @@ pub(crate) trait Target: Send + Sync + 'static {
     /// The pods of its namespace.
     fn api(&self) -> &Api<Pod>;
 
-    /// Waits until the current pod runs, and returns its name. `None` if there is none.
-    async fn running(&self) -> Option<String>;
+    /// Waits until the current pod runs, and returns its name, with its address if that is known. `None` if there is none.
+    async fn running(&self) -> Option<(String, Option<IpAddr>)>;
 }
 
 /// Forwards connections on a free port of the loopback to `port` of the current pod, until `end`. A connection waits for a pod that is starting.
@@ -65,9 +65,17 @@ async fn accept(target: Arc<dyn Target>, port: u16, listener: TcpListener) {
 async fn connect(target: Arc<dyn Target>, port: u16, mut stream: TcpStream) {
     // An answer in several parts would wait for delayed acknowledgements.
     let _ = stream.set_nodelay(true);
-    let Some(pod) = target.running().await else {
+    let Some((pod, ip)) = target.running().await else {
         return;
     };
+    // Not the service: until the cluster routes its address, a connection leaves the cluster.
+    if let Some(ip) = ip.filter(|_| is_inside()) {
+        if let Ok(mut pod) = TcpStream::connect((ip, port)).await {
+            let _ = pod.set_nodelay(true);
+            let _ = copy_bidirectional(&mut stream, &mut pod).await;
+        }
+        return;
+    }
     let mut forwarder = match target.api().portforward(&pod, &[port]).await {
         Ok(forwarder) => forwarder,
         Err(error) => {

@@ -281,10 +281,6 @@ impl Node {
         &self,
         doing: Doing,
     ) -> Result<BTreeMap<EndpointName, Address>, ProviderError> {
-        if api::is_inside() {
-            // The harness uses the service, like other nodes.
-            return Ok(BTreeMap::new());
-        }
         let mut addresses = self.state().addresses.clone();
         let placed = self.placement().ports;
         let forwarded = self.specs.iter();

@@ -4,6 +4,7 @@
 
 use std::{
     io,
+    net::IpAddr,
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
@@ -115,7 +116,7 @@ impl NodePod {
     async fn write_log(&self, pod: &str) -> io::Result<()> {
         const RETRY_AFTER: Duration = Duration::from_secs(1);
         let begun = self.pods.until(pod, |state| match state {
-            PodState::Running | PodState::Ended(_) => Some(()),
+            PodState::Running(_) | PodState::Ended(_) => Some(()),
             _ => None,
         });
         begun.await;
@@ -231,18 +232,17 @@ impl Target for NodePod {
         &self.api
     }
 
-    async fn running(&self) -> Option<String> {
-        let name = self.name();
-        let runs = self.run.is_running()
-            && self
-                .pods
-                .until(&name, |state| match state {
-                    PodState::Running => Some(true),
-                    PodState::Ended(_) => Some(false),
-                    _ => None,
-                })
-                .await;
-        runs.then_some(name)
+    async fn running(&self) -> Option<(String, Option<IpAddr>)> {
+        let name = self.run.is_running().then(|| self.name())?;
+        let ip = self
+            .pods
+            .until(&name, |state| match state {
+                PodState::Running(ip) => Some(Some(*ip)),
+                PodState::Ended(_) => Some(None),
+                _ => None,
+            })
+            .await?;
+        Some((name, ip))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
     pin::pin,
     sync::Arc,
     time::Duration,
@@ -38,8 +39,8 @@ pub(crate) enum PodState {
     Delayed(String),
     /// It cannot start, for this reason.
     Stuck(String),
-    /// Its container runs.
-    Running,
+    /// Its container runs, at this address.
+    Running(Option<IpAddr>),
     /// Its container has ended, or the pod was deleted.
     Ended(RunEnd),
 }
@@ -92,7 +93,10 @@ impl Pods {
     /// Whether `pod` is still starting.
     pub(crate) fn is_starting(&self, pod: &str) -> bool {
         let pods = self.0.borrow();
-        !matches!(pods.get(pod), Some(PodState::Running | PodState::Ended(_)))
+        !matches!(
+            pods.get(pod),
+            Some(PodState::Running(_) | PodState::Ended(_))
+        )
     }
 
     /// Updates the states, also after lost connections. Never returns.
@@ -151,7 +155,7 @@ impl PodState {
             return Self::Ended(RunEnd::because(reason));
         }
         if state.is_some_and(|state| state.running.is_some()) {
-            return Self::Running;
+            return Self::Running(status.pod_ip.as_ref().and_then(|ip| ip.parse().ok()));
         }
         let waiting = state.and_then(|state| state.waiting.as_ref());
         let reason = waiting.and_then(|waiting| waiting.reason.as_deref());
@@ -261,11 +265,11 @@ mod tests {
     #[test]
     fn pods_that_vanished_while_the_connection_was_lost_have_ended() {
         let pods = Pods::default();
-        pods.set("a".to_owned(), PodState::Running);
-        pods.set("b".to_owned(), PodState::Running);
+        pods.set("a".to_owned(), PodState::Running(None));
+        pods.set("b".to_owned(), PodState::Running(None));
         pods.keep(&BTreeSet::from(["a".to_owned()]));
         let all = pods.0.borrow();
-        assert_eq!(all["a"], PodState::Running);
+        assert_eq!(all["a"], PodState::Running(None));
         let deleted = PodState::Ended(RunEnd::because("its pod was deleted"));
         assert_eq!(all["b"], deleted);
     }
