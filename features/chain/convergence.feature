@@ -23,11 +23,12 @@ Feature: Nodes agree on one chain
     And all nodes share the same LIB at or above height 3 in 30 seconds
 
   Scenario: A chain begins at its genesis time
-    Given the chain starts 6 seconds from now
+    # This includes the start of the nodes, which takes several seconds in pods.
+    Given the chain starts 20 seconds from now
     And a cluster of 2 nodes
     Then the configured genesis time has not passed for 2 seconds
     And node "NODE_1" is exactly at height 0
-    And node "NODE_2" is at height 1 in 20 seconds
+    And node "NODE_2" is at height 1 in 40 seconds
 
   Scenario: Nodes are started one by one with named peers
     Given I have a cluster with capacity of 3 nodes
