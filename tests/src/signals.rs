@@ -91,37 +91,12 @@ impl Pauses {
 
 #[async_trait]
 impl NodeOperations for Pauses {
-    async fn start(&self, permit: &Permit) -> Result<Instance, ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
-    async fn stop(&self, permit: &Permit, _: Duration) -> Result<StopReport, ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
-    async fn kill(&self, permit: &Permit) -> Result<(), ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
     async fn pause(&self, permit: &Permit) -> Result<(), ProviderError> {
         self.send("-STOP", permit).await
     }
 
     async fn resume(&self, permit: &Permit) -> Result<(), ProviderError> {
         self.send("-CONT", permit).await
-    }
-
-    async fn save_data(&self, permit: &Permit, _: &str) -> Result<(), ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
-    async fn restore_data(
-        &self,
-        permit: &Permit,
-        _: &str,
-        _: &NodeName,
-    ) -> Result<(), ProviderError> {
-        Err(self.unsupported(permit))
     }
 
     async fn log_tail(&self, _: &NodeName, _: usize) -> Result<LogTail, ProviderError> {

@@ -4,7 +4,6 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
     sync::Arc,
-    time::Duration,
 };
 
 use async_trait::async_trait;
@@ -18,10 +17,10 @@ use kube::{
 };
 use tokio_util::sync::{CancellationToken, DropGuard};
 use trellis_bootstrap::{
-    Address, AttachError, AttachProvider, DiscoveredNode, Discovery, Doing, DynError, Instance,
-    LogTail, MissingNode, NodeOperations, ProviderError, StopReport,
+    Address, AttachError, AttachProvider, DiscoveredNode, Discovery, Doing, DynError, LogTail,
+    MissingNode, NodeOperations, ProviderError,
 };
-use trellis_domain::{Capability, CapabilitySet, Endpoint, NodeName, Operation, Permit};
+use trellis_domain::{Capability, CapabilitySet, Endpoint, NodeName, Operation};
 
 use crate::{
     api::{BACKEND, Of as _, connect},
@@ -320,39 +319,6 @@ struct AttachedPods {
 
 #[async_trait]
 impl NodeOperations for AttachedPods {
-    async fn start(&self, permit: &Permit) -> Result<Instance, ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
-    async fn stop(&self, permit: &Permit, _: Duration) -> Result<StopReport, ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
-    async fn kill(&self, permit: &Permit) -> Result<(), ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
-    async fn pause(&self, permit: &Permit) -> Result<(), ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
-    async fn resume(&self, permit: &Permit) -> Result<(), ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
-    async fn save_data(&self, permit: &Permit, _: &str) -> Result<(), ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
-    async fn restore_data(
-        &self,
-        permit: &Permit,
-        _: &str,
-        _: &NodeName,
-    ) -> Result<(), ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
     async fn log_tail(&self, node: &NodeName, lines: usize) -> Result<LogTail, ProviderError> {
         let doing = Doing::Operating(Operation::ReadLogs);
         let pod = self.names.get(node);

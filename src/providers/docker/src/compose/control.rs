@@ -264,19 +264,6 @@ impl NodeOperations for ComposeControl {
         container.resume().await
     }
 
-    async fn save_data(&self, permit: &Permit, _label: &str) -> Result<(), ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
-    async fn restore_data(
-        &self,
-        permit: &Permit,
-        _label: &str,
-        _source: &NodeName,
-    ) -> Result<(), ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
     async fn log_tail(&self, name: &NodeName, lines: usize) -> Result<LogTail, ProviderError> {
         let service = self.service(Doing::Operating(Operation::ReadLogs), name)?;
         service.container.run.log_tail(lines).await

@@ -146,19 +146,6 @@ impl NodeOperations for AttachedContainers {
         )
     }
 
-    async fn save_data(&self, permit: &Permit, _label: &str) -> Result<(), ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
-    async fn restore_data(
-        &self,
-        permit: &Permit,
-        _label: &str,
-        _source: &NodeName,
-    ) -> Result<(), ProviderError> {
-        Err(self.unsupported(permit))
-    }
-
     async fn log_tail(&self, node: &NodeName, lines: usize) -> Result<LogTail, ProviderError> {
         let doing = Doing::Operating(Operation::ReadLogs);
         let name = &self.find(doing, node)?.name;
