@@ -40,6 +40,7 @@ Feature: Transactions under load settle
           When run scenario
       """
     Then the exit code is 1
+    And it prints "no transfer was sent"
 
   Scenario: A file of commands controls the wallets
     Given the harness finds the file "commands":

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
-    Context, Plan, StepResult, Workload,
+    Context, Plan, StepError, StepResult, Workload,
     chain::{AccountRef, ChainSession, NamedWallet, WalletResource, WalletView},
 };
 
@@ -129,6 +129,9 @@ impl Workload for Transfers {
         journal.note(format!("{self}: {accepted} accepted, {failed} failed"));
         match last_error {
             Some(error) if accepted == 0 => Err(error.within("no transfer was accepted")),
+            None if accepted == 0 => Err(StepError::new(
+                "no transfer was sent: there was no new block",
+            )),
             _ => Ok(()),
         }
     }

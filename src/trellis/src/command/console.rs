@@ -50,7 +50,8 @@ pub(crate) fn unless_closed(printed: io::Result<()>) -> Result<(), Failure> {
 pub(crate) struct Console {
     is_quiet: bool,
     begun: Instant,
-    waited: Mutex<Instant>,
+    /// When a wait was last shown; `None` if waits are hidden.
+    waited: Mutex<Option<Instant>>,
 }
 
 impl Console {
@@ -59,16 +60,21 @@ impl Console {
         Self {
             is_quiet,
             begun,
-            waited: Mutex::new(begun),
+            waited: Mutex::new(Some(begun)),
         }
+    }
+
+    /// Shows no more waits, because other progress is shown.
+    pub(crate) fn hide_waits(&self) {
+        *self.waited.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 }
 
 impl Progress for Console {
     fn waiting(&self, goal: &str, seen: &dyn fmt::Display, left: Duration) {
         let mut waited = self.waited.lock().unwrap_or_else(PoisonError::into_inner);
-        if waited.elapsed() >= WAITING_EVERY {
-            *waited = Instant::now();
+        if waited.is_some_and(|waited| waited.elapsed() >= WAITING_EVERY) {
+            *waited = Some(Instant::now());
             let left = left.as_secs();
             self.note(&format!("waiting for {goal}: {seen} ({left}s left)"));
         }

@@ -95,6 +95,7 @@ pub(crate) fn run(
             };
             Failure::new(code, error.to_string())
         })?;
+        console.hide_waits();
         let progress = (!arguments.json).then(|| show(Arc::clone(runner.context()), file.run_for));
         #[cfg(feature = "publish")]
         let runner = runner.publishing(|folder| crate::backends::publish(settings.clone(), folder));
