@@ -158,3 +158,16 @@ fn storage_quota_and_registry_are_settings() {
         .assert(0, &["1 passed"]);
     trellis.assert_clean();
 }
+
+#[test]
+fn a_port_forward_alone_is_not_an_open_port() {
+    let Some(trellis) = project() else { return };
+    trellis.write(
+        "apps/deaf.toml",
+        "program = 'sleep'\nargs = ['{{ node.http.port }}']\nports = { http = 8080 }",
+    );
+    trellis.write_scenario("Given the application is \"deaf\"\nAnd nodes must be ready within 10 seconds\nAnd a cluster of 1 node");
+    trellis
+        .call(&["test"])
+        .assert(1, &["no process listens on port http"]);
+}

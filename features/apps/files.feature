@@ -72,8 +72,8 @@ Feature: An application file says all that a node needs
     And the harness finds the file "apps/database.toml":
       """
       program = "sh"
-      args = ["-c", "echo up; sleep 2; exit 3"]
-      ready = ["log up"]
+      args = ["-c", "echo {{ node.name }} is up; sleep 2; exit 3"]
+      ready = ["log {{ node.name }} is up"]
       """
     And the harness finds the file "apps/server.toml":
       """

@@ -11,6 +11,7 @@ use std::{
 };
 
 use async_trait::async_trait;
+use futures::future::join_all;
 use minijinja::{Value, value::Serde};
 use reqwest::Client;
 use serde::Serialize;
@@ -189,6 +190,10 @@ impl Application for FileApp {
     }
 
     fn ports(&self) -> Vec<PortSpec> {
+        if self.file.ports.is_empty() {
+            // The inventory tells nodes apart by their addresses.
+            return vec![PortSpec::tcp("unused", "tcp")];
+        }
         self.file.ports.clone()
     }
 
@@ -263,13 +268,15 @@ impl Application for FileApp {
         let client = self.client(node);
         let mut names = self.file.names_of(node.name());
         names.insert("node".to_owned(), template::of_handle(node));
-        for ready in &self.file.ready {
-            let probe = ready.probe(&client, &names, self.logs.as_deref()).await?;
-            if probe != Probe::Ready {
-                return Ok(probe);
-            }
-        }
-        Ok(Probe::Ready)
+        let probes = self
+            .file
+            .ready
+            .iter()
+            .map(|ready| ready.probe(&client, &names, self.logs.as_deref()));
+        let mut probes = join_all(probes).await.into_iter();
+        probes
+            .find(|probe| !matches!(probe, Ok(Probe::Ready)))
+            .unwrap_or(Ok(Probe::Ready))
     }
 
     async fn identify(&self, node: &NodeHandle) -> Result<SelfDescription, DynError> {

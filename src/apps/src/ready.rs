@@ -18,6 +18,8 @@ use crate::{
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// How long a connection must stay open: proxies of containers accept before the program listens, and then close.
 const OPEN_FOR: Duration = Duration::from_millis(50);
+/// The same for a port-forward, which asks the cluster before it closes.
+const FORWARD_OPEN_FOR: Duration = Duration::from_secs(1);
 /// The state of a listening socket in `/proc/net/tcp`.
 const LISTENING: &str = "0A";
 
@@ -96,7 +98,7 @@ impl Ready {
                 (is_ready, format!("{} gives {answer}", question.text()))
             }
             Self::Connects(port) => {
-                let connects = connects(endpoint(port)?).await;
+                let connects = connects(endpoint(port)?, open_for(node)).await;
                 (connects, format!("port {port} does not accept connections"))
             }
             Self::Bound(port) => {
@@ -104,6 +106,8 @@ impl Ready {
                 (is_bound, format!("no process listens on port {port}"))
             }
             Self::Logged(text) => {
+                let text =
+                    &template::render(text, names).map_err(|error| template::explain(&error))?;
                 let logs = logs.ok_or("its log cannot be read")?;
                 let log = log_file(logs, node.name());
                 (
@@ -120,14 +124,22 @@ impl Ready {
     }
 }
 
+fn open_for(node: &NodeHandle) -> Duration {
+    let is_pod = node
+        .instance
+        .as_ref()
+        .is_some_and(|it| it.starts_with("pod "));
+    if is_pod { FORWARD_OPEN_FOR } else { OPEN_FOR }
+}
+
 /// Whether the port accepts a connection and keeps it.
-async fn connects(endpoint: &Endpoint) -> bool {
+async fn connects(endpoint: &Endpoint, open_for: Duration) -> bool {
     let place = endpoint.place();
     let address = (place.host(), place.port());
     let Ok(Ok(mut stream)) = timeout(ANSWER_WITHIN, TcpStream::connect(address)).await else {
         return false;
     };
-    match timeout(OPEN_FOR, stream.read(&mut [0])).await {
+    match timeout(open_for, stream.read(&mut [0])).await {
         // Still open, with nothing to say.
         Err(_) => true,
         Ok(read) => read.is_ok_and(|bytes| bytes > 0),
@@ -153,7 +165,7 @@ async fn is_bound(node: &NodeHandle, endpoint: &Endpoint) -> bool {
             has_socket(&sockets.unwrap_or_default(), &port, is_udp)
         });
     }
-    is_udp || connects(endpoint).await
+    is_udp || connects(endpoint, open_for(node)).await
 }
 
 fn has_socket(sockets: &str, port: &str, is_udp: bool) -> bool {
@@ -198,12 +210,15 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("tcp://{}", listener.local_addr().unwrap());
         let endpoint = Endpoint::new("peer".parse().unwrap(), &url).unwrap();
-        let (connects_at_all, ()) = tokio::join!(connects(&endpoint), async {
+        let (connects_at_all, ()) = tokio::join!(connects(&endpoint, OPEN_FOR), async {
             drop(listener.accept().await.unwrap());
         });
         assert!(!connects_at_all);
-        assert!(connects(&endpoint).await, "the backlog keeps it open");
+        assert!(
+            connects(&endpoint, OPEN_FOR).await,
+            "the backlog keeps it open"
+        );
         drop(listener);
-        assert!(!connects(&endpoint).await);
+        assert!(!connects(&endpoint, OPEN_FOR).await);
     }
 }

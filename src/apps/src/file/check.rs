@@ -286,6 +286,7 @@ impl<'a> Checker<'a> {
                         self.condition(condition, &span)?;
                     }
                 }
+                Ready::Logged(text) => drop(self.template(text, &span, Place::Command)?),
                 other => other.port().map_or(Ok(()), |port| self.port(port, &span))?,
             }
             checked.push(ready);

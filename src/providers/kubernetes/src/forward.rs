@@ -8,12 +8,13 @@ use std::{
 };
 
 use async_trait::async_trait;
+use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},
-    task::JoinSet,
+    task::{JoinSet, unconstrained},
     time::sleep,
 };
 use tokio_util::sync::CancellationToken;
@@ -31,7 +32,7 @@ pub(crate) trait Target: Send + Sync + 'static {
     async fn running(&self) -> Option<(String, Option<IpAddr>)>;
 }
 
-/// Forwards connections on a free port of the loopback to `port` of the current pod, until `end`. A connection waits for a pod that is starting.
+/// Forwards connections on a free port of the loopback to `port` of the current pod, until `end`. Without a running pod, a connection is closed at once, so that it does not count as an open port.
 pub(crate) async fn forward(
     target: Arc<dyn Target>,
     port: u16,
@@ -65,7 +66,7 @@ async fn accept(target: Arc<dyn Target>, port: u16, listener: TcpListener) {
 async fn connect(target: Arc<dyn Target>, port: u16, mut stream: TcpStream) {
     // An answer in several parts would wait for delayed acknowledgements.
     let _ = stream.set_nodelay(true);
-    let Some((pod, ip)) = target.running().await else {
+    let Some((pod, ip)) = unconstrained(target.running()).now_or_never().flatten() else {
         return;
     };
     // Not the service: until the cluster routes its address, a connection leaves the cluster.
