@@ -6,14 +6,12 @@ use std::{
     collections::BTreeMap,
     process::Stdio,
     sync::{Arc, Mutex, PoisonError},
-    time::Duration,
 };
 
 use async_trait::async_trait;
 use tokio::process::Command;
 use trellis_bootstrap::{
-    AttachError, AttachProvider, DiscoveredNode, Discovery, Instance, LogTail, NodeOperations,
-    ProviderError, StopReport,
+    AttachError, AttachProvider, DiscoveredNode, Discovery, LogTail, NodeOperations, ProviderError,
 };
 use trellis_domain::{Capability, CapabilitySet, ExternalNode, NodeName, Permit};
 

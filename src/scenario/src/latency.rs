@@ -130,7 +130,9 @@ impl Latencies {
         if state.recorded.elapsed() < RECORD_EVERY {
             return None;
         }
-        state.recorded = Instant::now();
+        // In whole seconds, so that the windows do not drift.
+        let seconds = state.recorded.elapsed().as_secs();
+        state.recorded += Duration::from_secs(seconds);
         let summary = state.recent.summary();
         state.recent.answered_us.reset();
         state.recent.failed = 0;

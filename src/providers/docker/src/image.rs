@@ -41,6 +41,9 @@ const LIBRARIES: &str = "trellis/lib";
 /// A shell and programs that copy files: for users, and for backends that can only run commands in a container.
 const TOOLS: [&str; 3] = ["sh", "cp", "tar"];
 
+/// The users, for programs that look one up.
+const USERS: &str = "root:x:0:0::/trellis:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n";
+
 /// The root certificates, for programs that use TLS.
 const CERTIFICATES: &str = "etc/ssl/certs/ca-certificates.crt";
 
@@ -260,6 +263,7 @@ impl Contents {
         if let Ok(certificates) = read(&Path::new("/").join(CERTIFICATES)) {
             files.insert(CERTIFICATES.to_owned(), certificates);
         }
+        files.insert("etc/passwd".to_owned(), USERS.into());
         for tool in TOOLS {
             if let Ok(path) = find(Path::new(tool)) {
                 files.extend(libraries(&path)?);
