@@ -7,16 +7,17 @@ use std::{
 };
 
 use async_trait::async_trait;
+use trellis::{AppFile, FileApp};
 use trellis_bootstrap::{
     Application, ArtifactFile, DynError, NodeCommand, NodePlan, PeerPlan, PortSpec, Probe,
     SelfDescription,
 };
-use trellis_domain::{AppName, Capability, CapabilitySet, NetworkIdentity, NodeHandle, PeerId};
+use trellis_domain::{AppName, CapabilitySet, NetworkIdentity, NodeHandle, PeerId};
 
 /// An application whose nodes sleep. Clones share their records.
 #[derive(Clone)]
 pub struct Sleeper {
-    name: AppName,
+    file: FileApp,
     state: Arc<Mutex<State>>,
 }
 
@@ -43,8 +44,9 @@ impl Sleeper {
     /// # Panics
     /// The name is invalid.
     pub fn called(name: &str) -> Self {
+        let file = AppFile::parse(name.as_ref(), include_str!("sleeper.toml"));
         Self {
-            name: name.parse().expect("tests use valid names"),
+            file: FileApp::of(file.expect("tests use valid names")),
             state: Arc::default(),
         }
     }
@@ -94,25 +96,20 @@ impl Sleeper {
 #[async_trait]
 impl Application for Sleeper {
     fn name(&self) -> &AppName {
-        &self.name
+        self.file.name()
     }
 
     fn capabilities(&self) -> CapabilitySet {
-        Capability::ALL.into_iter().collect()
+        self.file.capabilities()
     }
 
     fn ports(&self) -> Vec<PortSpec> {
-        vec![PortSpec::tcp("http", "http")]
+        self.file.ports()
     }
 
     fn command(&self, node: &NodePlan) -> NodeCommand {
         self.state().events.push(format!("command {}", node.name));
-        NodeCommand {
-            program: Some("sleep".into()),
-            image: None,
-            args: vec!["1000".into()],
-            env: BTreeMap::new(),
-        }
+        self.file.command(node)
     }
 
     fn artifacts(
@@ -123,15 +120,15 @@ impl Application for Sleeper {
         if self.state().unmakeable.contains(node.name.as_str()) {
             return Err("its key ceremony failed".into());
         }
-        let peers: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
-        Ok(vec![ArtifactFile::new(
-            "sleeper.yaml",
-            format!("peers: [{}]\n", peers.join(", ")),
-        )])
+        let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
+        self.file
+            .clone()
+            .with_value("peers", names)
+            .artifacts(node, peers)
     }
 
     fn config_artifact(&self) -> Option<&str> {
-        Some("sleeper.yaml")
+        self.file.config_artifact()
     }
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
