@@ -264,7 +264,7 @@ fn only_listed_dependencies_between_crates_exist() {
 }
 
 /// The external crates that the domain may use: values and errors, without I/O.
-const DOMAIN_USES: &[&str] = &["readable", "serde", "thiserror", "url"];
+const DOMAIN_USES: &[&str] = &["readable", "secrecy", "serde", "thiserror", "url"];
 
 #[test]
 fn the_domain_does_no_io_and_knows_no_async_runtime() {

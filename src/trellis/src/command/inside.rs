@@ -45,7 +45,7 @@ pub(super) fn run(run: &RemoteRun<'_>, arguments: &[OsString]) -> Result<ExitCod
         tokio::spawn(Signals::take()?.end(stop.clone(), Arc::new(Console::new(false))));
         let code = job
             .run(Arc::clone(&ledger), &out, &stop, |line| {
-                print_progress(line)
+                print_progress(line);
             })
             .await;
         ledger.close()?;
