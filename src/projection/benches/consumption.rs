@@ -91,7 +91,7 @@ async fn receive(context: &Context, events: u64) {
 /// Folds all events into views, and commits them.
 async fn fold(place: &Place, events: u64) {
     let name = format!("node-{}", fastrand::u32(..));
-    let mut settings = place::read(&place.settings(&name, "storage_bytes_max: 4GiB"));
+    let mut settings = place::read(&place.settings(&name, ""));
     settings.group.clone_from(&name);
     let node = place::start_with(&settings).await;
     place::until(&node, |status| status.has_reached(events)).await;
