@@ -315,3 +315,27 @@ async fn a_full_quarantine_stops_the_projection_until_an_operator_makes_room() {
     assert!(dump(&node.store()).contains_key("account :d"));
     stop(node).await;
 }
+
+#[tokio::test]
+async fn a_node_that_has_caught_up_continues_with_its_durable_consumer() {
+    let Some(place) = Place::new().await else {
+        return;
+    };
+    place.publish_all(1..=10_100).await;
+    let node = place::start(&place.settings("a", "")).await;
+    until(&node, |status| status.has_reached(10_100)).await;
+    place.publish_all(10_101..=10_200).await;
+    let status = until(&node, |status| status.has_reached(10_200)).await;
+    assert_eq!((status.received, status.restarts.len()), (10_200, 0));
+    stop(node).await;
+    let stream = place.context.get_stream(&*STREAM).await.unwrap();
+    ask(
+        "the durable consumer has acknowledged the last 100 events",
+        async || {
+            let consumers: Vec<_> = stream.consumers().collect().await;
+            let mut acknowledged = consumers.into_iter().flatten().map(|it| it.ack_floor);
+            acknowledged.find(|it| (it.consumer_sequence, it.stream_sequence) == (100, 10_200))
+        },
+    )
+    .await;
+}

@@ -77,9 +77,13 @@ impl Inner {
 
     async fn read(&self, feed: Feed) -> Result<(), StreamError> {
         let durable = feed.is_live.then(|| self.durable());
-        let subscribing = self
-            .stream
-            .subscribe(feed.from, feed.created, durable.as_deref());
+        // The server is much faster for a consumer that acknowledges nothing.
+        let mut is_catching_up = feed.is_live && self.stream.is_far_behind(feed.from).await?;
+        let subscribing = self.stream.subscribe(
+            feed.from,
+            feed.created,
+            durable.as_deref().filter(|_| !is_catching_up),
+        );
         let mut subscription = subscribing.await?;
         if feed.is_live {
             self.status
@@ -90,6 +94,17 @@ impl Inner {
         let room = Arc::new(Semaphore::new(queue_bytes as usize));
         let mut committed = self.committed.clone();
         loop {
+            if is_catching_up && subscription.pending() == 0 {
+                is_catching_up = false;
+                subscription = self
+                    .stream
+                    .subscribe(
+                        subscription.next_sequence(),
+                        feed.created,
+                        durable.as_deref(),
+                    )
+                    .await?;
+            }
             tokio::select! {
                 biased;
                 () = self.stop.cancelled() => break,

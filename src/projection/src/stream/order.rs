@@ -36,7 +36,7 @@ impl Order {
         &mut self,
         consumer: u64,
         stream: u64,
-        times: i64,
+        times: u64,
     ) -> Result<(), Interruption> {
         if times > 1 || stream <= self.stream {
             return Err(Interruption::Disorder);

@@ -96,6 +96,12 @@ impl StreamClient {
         })
     }
 
+    /// Whether more than one pull of messages follows the sequence `from`.
+    pub(crate) async fn is_far_behind(&self, from: u64) -> Result<bool, StreamError> {
+        let last = self.stream().await?.cached_info().state.last_sequence;
+        Ok(last.saturating_sub(from) > PULL_EVENTS)
+    }
+
     fn consumer(&self, from: u64, durable: Option<&str>) -> pull::Config {
         let mut config = pull::Config {
             deliver_policy: DeliverPolicy::ByStartSequence {
@@ -124,6 +130,22 @@ impl StreamClient {
     }
 }
 
+/// The numbers in a reply subject: deliveries, stream sequence, consumer sequence, time in nanoseconds, and pending messages.
+///
+/// They follow `$JS.ACK.STREAM.CONSUMER`, or `$JS.ACK.DOMAIN.ACCOUNT.STREAM.CONSUMER` (NATS ADR-15). `Message::info` is slower.
+fn numbers(reply: &str) -> Option<[u64; 5]> {
+    let tokens = || reply.as_bytes().split(|byte| *byte == b'.');
+    let mut tokens = tokens().skip(if tokens().count() == 9 { 4 } else { 6 });
+    let mut next = || {
+        tokens.next()?.iter().try_fold(0_u64, |number, digit| {
+            number
+                .checked_mul(10)?
+                .checked_add(char::from(*digit).to_digit(10)?.into())
+        })
+    };
+    Some([next()?, next()?, next()?, next()?, next()?])
+}
+
 /// How many messages of average size are about [`PULL_BYTES`].
 fn pull_events(stream: &Stream) -> usize {
     let state = &stream.cached_info().state;
@@ -136,6 +158,11 @@ impl Subscription {
     /// How many messages are not received yet, as last reported.
     pub(crate) fn pending(&self) -> u64 {
         self.pending
+    }
+
+    /// The sequence after the last received message.
+    pub(crate) fn next_sequence(&self) -> u64 {
+        self.order.seen() + 1
     }
 
     /// Waits for a message, and returns it with others that have arrived, up to `events_max`.
@@ -202,25 +229,28 @@ impl Subscription {
             }
             _ => ended(),
         })?;
-        let info = message.info();
-        let info = info.map_err(|error| StreamError::server("number its messages", error))?;
+        let async_nats::Message {
+            subject,
+            payload,
+            reply,
+            ..
+        } = message.message;
+        let numbers = reply.as_deref().and_then(numbers);
+        let [times, sequence, consumer, published, pending] = numbers.ok_or_else(ended)?;
         self.order
-            .next(info.consumer_sequence, info.stream_sequence, info.delivered)
+            .next(consumer, sequence, times)
             .map_err(StreamError::Interrupted)?;
-        self.pending = info.pending;
-        let delivery = Delivery {
-            sequence: info.stream_sequence,
-            published: info.published.unix_timestamp_nanos(),
-            subject: message.subject.clone(),
-            payload: message.payload.clone(),
-            pending: info.pending,
-        };
-        if self.acknowledges
-            && let Some(reply) = &message.reply
-        {
-            self.note(delivery.sequence, reply.clone());
+        self.pending = pending;
+        if let Some(reply) = reply.filter(|_| self.acknowledges) {
+            self.note(sequence, reply);
         }
-        Ok(delivery)
+        Ok(Delivery {
+            sequence,
+            published: published.into(),
+            subject,
+            payload,
+            pending,
+        })
     }
 
     /// Notes a message that can be acknowledged. One of a few hundred is enough, since an acknowledgement includes all earlier messages.
@@ -266,5 +296,21 @@ impl Subscription {
             // Nothing depends on it: the next consumer is placed by the checkpoint.
             tracing::debug!(%error, "cannot acknowledge");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_forms_of_reply_subjects_are_read() {
+        for reply in [
+            "$JS.ACK.7.8.1.20.3.4.5",
+            "$JS.ACK._.hash.7.8.1.20.3.4.5.token",
+        ] {
+            assert_eq!(numbers(reply), Some([1, 20, 3, 4, 5]));
+        }
+        assert_eq!(numbers("_INBOX.1"), None);
     }
 }

@@ -53,7 +53,8 @@ impl Envelope {
     /// # Errors
     /// A field that is missing or has another type.
     pub fn decode(bytes: &[u8]) -> Result<Self, serde_json::Error> {
-        serde_json::from_slice(bytes)
+        // Validated once, which is faster than for each string.
+        serde_json::from_str(str::from_utf8(bytes).map_err(serde::de::Error::custom)?)
     }
 
     /// The id of the trace, if the event has one.
