@@ -39,7 +39,7 @@ bench:
 
 # The `trellis` command as one static program for download.
 dist:
-    cargo rustc -p trellis --bin trellis --all-features --profile dist -- -C target-feature=+crt-static
+    cargo rustc -p trellis --bin trellis --all-features --profile dist --config 'profile.dist.opt-level="s"' -- -C target-feature=+crt-static
 
 # The book; needs `cargo install mdbook`.
 book:
