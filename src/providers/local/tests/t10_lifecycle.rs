@@ -42,11 +42,16 @@ async fn a_node_runs_in_its_own_folder_with_a_clean_environment() {
     bed.file("NODE_1", "up").await;
     let home = bed.folder.join("nodes/NODE_1");
     assert_eq!(placement.data_dir, home.join("data"));
-    let (tmp, log): (Vec<String>, Vec<String>) = bed
-        .log("NODE_1")
+    // From the file, because a log tail shortens long lines such as search paths.
+    let log = bed
+        .control
+        .log_tail(&"NODE_1".parse().unwrap(), 1)
         .await
-        .into_iter()
-        .partition(|line| line.starts_with("TMPDIR="));
+        .unwrap()
+        .source;
+    let log = std::fs::read_to_string(log).unwrap();
+    let (tmp, log): (Vec<&str>, Vec<&str>) =
+        log.lines().partition(|line| line.starts_with("TMPDIR="));
     let tmp = Path::new(tmp[0].trim_start_matches("TMPDIR="));
     assert_eq!(tmp.canonicalize().unwrap(), home.join("tmp"));
     assert!(
@@ -61,10 +66,7 @@ async fn a_node_runs_in_its_own_folder_with_a_clean_environment() {
         "LANG=C.UTF-8".to_owned(),
         format!("PATH={path}"),
         format!("PWD={home}"),
-        format!(
-            "RUST_BACKTRACE={}",
-            std::env::var("RUST_BACKTRACE").as_deref().unwrap_or("1")
-        ),
+        "RUST_BACKTRACE=1".to_owned(),
         format!("TRELLIS_CLUSTER={}-net", bed.ledger.run()),
         "TRELLIS_NODE=NODE_1".to_owned(),
         format!("TRELLIS_RUN={}", bed.ledger.run()),
