@@ -248,6 +248,7 @@ fn no_step_means_two_things() {
         let text = text
             .replace("{count}", "3")
             .replace("{int}", "3")
+            .replace("{float}", "0.5")
             .replace("{node}", "NODE_1")
             .replace("{touched}", "reconfigured")
             .replace("{nodes}", "every node")

@@ -6,10 +6,7 @@ use super::*;
 fn a_node_is_configured_before_it_starts() {
     let late =
         problems("Given a cluster of 2 nodes\nAnd NODE_2 has user config override \"a\" as \"1\"");
-    assert!(
-        late.contains("NODE_2 is already in the cluster; this step must come before it starts"),
-        "{late}"
-    );
+    assert!(late.contains("NODE_2 is in the cluster already"), "{late}");
     let never =
         problems("Given NODE_7 has user config override \"a\" as \"1\"\nAnd a cluster of 2 nodes");
     assert!(
@@ -80,12 +77,12 @@ fn capacity_and_node_budget_are_checked() {
         "Given I have a cluster with capacity of 1 nodes\nWhen I start NODE_1\nAnd I start NODE_1\nAnd I start NODE_2",
     );
     assert!(
-        text.contains("cannot start NODE_2: the cluster already has 1 of at most 1 nodes"),
+        text.contains("cannot start NODE_2: the cluster has a capacity of 1 nodes"),
         "{text}"
     );
     let text = problems("Given a cluster of 6 nodes");
     assert!(
-        text.contains("the scenario has 6 nodes, but at most 5 may run at the same time"),
+        text.contains("the scenario has 6 nodes, and at most 5 may run at one time"),
         "{text}"
     );
 }
@@ -117,5 +114,8 @@ fn a_stopped_cluster_can_be_replaced() {
     };
     assert_eq!(problems(&steps("When I stop all nodes")), "");
     let text = problems(&steps("When I stop NODE_1"));
-    assert!(text.contains("stop all its nodes first"), "{text}");
+    assert!(
+        text.contains("stop all its nodes before another one is declared"),
+        "{text}"
+    );
 }
