@@ -13,9 +13,13 @@ use std::{
 };
 
 use async_trait::async_trait;
-use deployer_contract::{ask, http, serve, unique};
+use deployer_contract::{http, serve, unique};
 use serde_json::{Value, json};
-use tokio::task::JoinSet;
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    net::TcpStream,
+    task::JoinSet,
+};
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
     Application, ArtifactFile, BootstrapRequest, ClusterRequest, Deployer, DynError, NodeCommand,
@@ -194,13 +198,17 @@ fn objects(namespace: &str, image: &str, nodes: usize) -> Value {
             "automountServiceAccountToken": false,
             "shareProcessNamespace": true,
             "terminationGracePeriodSeconds": 1,
-            "volumes": [{ "name": "data", "persistentVolumeClaim": { "claimName": name } }],
+            "securityContext": { "fsGroup": 1000 },
+            "volumes": [
+                { "name": "config", "emptyDir": {} },
+                { "name": "data", "persistentVolumeClaim": { "claimName": name } },
+            ],
             "containers": [{
                 "name": "node",
                 "image": image,
                 "command": ["/trellis/bin/contract-program", "node", "0.0.0.0:8000", "/", "/data", "obedient"],
                 "env": [{ "name": "LD_LIBRARY_PATH", "value": "/trellis/lib" }],
-                "volumeMounts": [{ "name": "data", "mountPath": "/data" }],
+                "volumeMounts": [{ "name": "config", "mountPath": "/config" }, { "name": "data", "mountPath": "/data" }],
             }],
         });
         let kinds = [
@@ -229,11 +237,15 @@ async fn all_answer(addresses: Vec<String>, begun: Instant) -> Duration {
     begun.elapsed()
 }
 
-/// The probe.
+/// The probe. Like an HTTP client it does not wait for the end of the connection, which a port-forward delays.
 async fn is_ready(address: &str) -> bool {
-    ask(address, "ping")
-        .await
-        .is_ok_and(|answer| answer == "pong")
+    let mut answer = [0; 4];
+    let asked = async {
+        let mut stream = TcpStream::connect(address).await?;
+        stream.write_all(b"ping\n").await?;
+        stream.read_exact(&mut answer).await
+    };
+    asked.await.is_ok() && &answer == b"pong"
 }
 
 async fn boot_with_trellis(deployer: &Arc<dyn Deployer>, nodes: usize) -> Duration {
