@@ -2,12 +2,11 @@
 //!
 //! Readiness, peers and permissions are decided in `trellis-bootstrap` and `trellis-runtime`. Network faults are not supported yet.
 //!
-//! Suggested reading order: [`LocalDeployer`], `control` (the cluster), `node` (one node), `process` and `spawner` (the process of a node), `ports`, `survivors` and `reap` (remaining processes), [`Beside`] (helper processes).
+//! Suggested reading order: [`LocalDeployer`], `control` (the cluster), `node` (one node), `process` and `spawner` (the process of a node), `ports`, `survivors` and `reap` (remaining processes).
 //!
 //! Linux only: it uses the parent-death signal, process descriptors and `/proc`.
 
 mod artifacts;
-mod beside;
 mod config;
 mod control;
 mod copies;
@@ -26,6 +25,5 @@ mod reap;
 mod spawner;
 mod survivors;
 
-pub use beside::{Beside, BesideError};
 pub use config::LocalConfig;
 pub use deployer::LocalDeployer;
