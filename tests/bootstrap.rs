@@ -253,7 +253,10 @@ async fn nodes_use_the_addresses_of_their_backend() {
     }));
     let cluster = bootstrap(request).await.unwrap();
     for handle in cluster.inventory.snapshot().nodes() {
-        assert_eq!(handle.endpoint("http").unwrap().place().host(), "127.0.0.7");
+        assert_eq!(
+            handle.endpoint("http").unwrap().address().host(),
+            "127.0.0.7"
+        );
     }
     tear_down(cluster).await;
     test_folder.assert_clean();

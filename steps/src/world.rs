@@ -120,7 +120,7 @@ impl TrellisWorld {
     /// A state folder that cannot be written.
     pub fn foreign(&self, folder: PathBuf) -> StepResult<Self> {
         let run = format!("theirs-{}-{}", self.ledger.run(), self.next_number()).parse()?;
-        let ledger = Arc::new(self.ledger.beside(run)?);
+        let ledger = Arc::new(self.ledger.open_sibling(run)?);
         let mut world = Self::with(Arc::clone(&self.suite), ledger, folder);
         world.title = format!("foreign nodes of {}", self.title);
         world.draft.app.clone_from(&self.draft.app);

@@ -213,7 +213,7 @@ impl NodeClient {
             return Ok(endpoint.url().at(path).expose());
         }
         // Which ports speak HTTP is the feature's to know.
-        let url = Url::parse(&format!("http://{}{path}", endpoint.place()));
+        let url = Url::parse(&format!("http://{}{path}", endpoint.address()));
         url.map_err(|_| AskError::NoUrl(path.to_owned()))
     }
 }

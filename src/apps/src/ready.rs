@@ -134,7 +134,7 @@ fn open_for(node: &NodeHandle) -> Duration {
 
 /// Whether the port accepts a connection and keeps it.
 async fn connects(endpoint: &Endpoint, open_for: Duration) -> bool {
-    let place = endpoint.place();
+    let place = endpoint.address();
     let address = (place.host(), place.port());
     let Ok(Ok(mut stream)) = timeout(ANSWER_WITHIN, TcpStream::connect(address)).await else {
         return false;
@@ -159,7 +159,7 @@ async fn is_bound(node: &NodeHandle, endpoint: &Endpoint) -> bool {
         } else {
             ["tcp", "tcp6"]
         };
-        let port = format!(":{:04X}", endpoint.place().port());
+        let port = format!(":{:04X}", endpoint.address().port());
         return kinds.iter().any(|kind| {
             let sockets = fs::read_to_string(format!("/proc/net/{kind}"));
             has_socket(&sockets.unwrap_or_default(), &port, is_udp)

@@ -117,9 +117,9 @@ pub(crate) fn of_needed(node: &NodeHandle) -> Value {
 fn of_running(node: &NodeHandle, for_peers: bool) -> Value {
     let ports = node.endpoints.iter().map(|endpoint| {
         let place = if for_peers {
-            endpoint.peer_place()
+            endpoint.peer_address()
         } else {
-            endpoint.place()
+            endpoint.address()
         };
         let address = Address {
             host: place.host().to_owned(),

@@ -52,5 +52,5 @@ pub enum ClusterFileError {
     },
     /// The files have a mistake.
     #[error(transparent)]
-    Wrong(DynError),
+    Invalid(DynError),
 }

@@ -107,7 +107,7 @@ impl RunLedger {
     ///
     /// # Errors
     /// See [`RunLedger::open`].
-    pub fn beside(&self, run: RunId) -> Result<Self, LedgerError> {
+    pub fn open_sibling(&self, run: RunId) -> Result<Self, LedgerError> {
         let runs = self.path.parent().and_then(Path::parent);
         Self::open(
             runs.expect("a ledger is in a folder of the state folder"),

@@ -344,7 +344,7 @@ fn silent(inventory: &NodeInventory, borrowed: &[Asked]) -> Vec<NodeName> {
         .filter(|node| node.ownership == Ownership::Borrowed);
     let silent = theirs.filter(|node| {
         let mut answered = borrowed.iter().filter(|asked| asked.answered);
-        !answered.any(|asked| node.answers_to(&asked.sighting.name))
+        !answered.any(|asked| node.has_name(&asked.sighting.name))
     });
     silent.map(|node| node.name().clone()).collect()
 }

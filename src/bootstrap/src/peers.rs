@@ -65,7 +65,7 @@ fn as_peer(node: &NodeHandle, ports: &[PortSpec]) -> Option<PeerPlan> {
             let host = host.trim_start_matches('[').trim_end_matches(']');
             let address = Address {
                 host: host.to_owned(),
-                port: endpoint.place().port(),
+                port: endpoint.address().port(),
                 scheme: port.scheme.into(),
             };
             Some((port.endpoint.clone(), address))

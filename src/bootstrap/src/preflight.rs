@@ -93,7 +93,7 @@ pub(crate) fn check_operations(
         .iter()
         .filter_map(|planned| {
             let node = inventory.node(&planned.node).ok()?;
-            let refusal = Permit::check_ever(node, planned.operation, opt_ins).err()?;
+            let refusal = Permit::check_in_any_state(node, planned.operation, opt_ins).err()?;
             Some(PlannedRefusal {
                 step: planned.step.clone(),
                 refusal,
@@ -121,7 +121,7 @@ pub(crate) fn check_fit(nodes: &[NodeHandle]) -> Result<(), ValidationError> {
 pub(crate) fn check_reachable(nodes: &[NodeHandle]) -> Result<(), ValidationError> {
     let (ours, theirs): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| node.is_managed());
     let is_local = |endpoint: &&Endpoint| {
-        let host = endpoint.peer_place().host();
+        let host = endpoint.peer_address().host();
         let address: Result<IpAddr, _> = host.parse();
         host == "localhost" || address.is_ok_and(|address| address.is_loopback())
     };
@@ -136,7 +136,7 @@ pub(crate) fn check_reachable(nodes: &[NodeHandle]) -> Result<(), ValidationErro
         (Some(node), Some((peer, endpoint))) => Err(ValidationError::Loopback {
             node: node.name().clone(),
             peer: peer.name().clone(),
-            address: endpoint.place().to_string(),
+            address: endpoint.address().to_string(),
         }),
         _ => Ok(()),
     }
@@ -192,7 +192,7 @@ impl Preflight<'_> {
         let mut unknown = unknown_fields(nodes);
         unknown.retain(|field| {
             let mut involved = field.nodes.iter().chain([&field.stated_by]);
-            involved.any(|name| asked.iter().any(|node| node.answers_to(name)))
+            involved.any(|name| asked.iter().any(|node| node.has_name(name)))
         });
         if self.unknown == UnknownIdentity::Refuse && !unknown.is_empty() {
             return Err(ValidationError::Unknown(unknown).into());

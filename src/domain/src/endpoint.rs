@@ -105,12 +105,17 @@ impl fmt::Display for HostPort {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Endpoint {
     name: EndpointName,
-    place: HostPort,
+    #[serde(rename = "place")]
+    address: HostPort,
     #[serde(with = "as_written")]
     url: NodeUrl,
     /// The address for other nodes, if it differs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    peer_place: Option<HostPort>,
+    #[serde(
+        rename = "peer_place",
+        default,
+        skip_serializing_if = "Option::is_none"
+    )]
+    peer_address: Option<HostPort>,
 }
 
 impl Endpoint {
@@ -138,17 +143,17 @@ impl Endpoint {
         };
         Ok(Self {
             name,
-            place: HostPort::new(&host, port),
+            address: HostPort::new(&host, port),
             url: url.into(),
-            peer_place: None,
+            peer_address: None,
         })
     }
 
     /// The same endpoint with another address for other nodes.
     #[must_use]
-    pub fn with_peer_place(self, place: HostPort) -> Self {
+    pub fn with_peer_address(self, address: HostPort) -> Self {
         Self {
-            peer_place: Some(place),
+            peer_address: Some(address),
             ..self
         }
     }
@@ -159,17 +164,17 @@ impl Endpoint {
     }
 
     /// The canonical host and port.
-    pub fn place(&self) -> &HostPort {
-        &self.place
+    pub fn address(&self) -> &HostPort {
+        &self.address
     }
 
     /// The address that other nodes use. The harness reaches a node in a container at a published port instead.
-    pub fn peer_place(&self) -> &HostPort {
-        self.peer_place.as_ref().unwrap_or(&self.place)
+    pub fn peer_address(&self) -> &HostPort {
+        self.peer_address.as_ref().unwrap_or(&self.address)
     }
 
     /// Path and query without a trailing slash; usually empty. May contain a key.
-    pub(crate) fn behind_place(&self) -> String {
+    pub(crate) fn path_and_query(&self) -> String {
         let url = self.url.expose();
         let query = url.query().map(|query| format!("?{query}"));
         let path = url.path().trim_end_matches('/');
@@ -267,19 +272,19 @@ mod tests {
             "grpc://Localhost:80",
             "grpc://[::FFFF:127.0.0.1]:80",
         ] {
-            assert_eq!(http(url).unwrap().place(), &expected, "{url}");
+            assert_eq!(http(url).unwrap().address(), &expected, "{url}");
         }
         for text in ["localhost:80", "[::1]:80", "[::ffff:127.0.0.1]:80"] {
             assert_eq!(text.parse::<HostPort>().unwrap(), expected, "{text}");
         }
         for other in ["http://127.0.0.2", "https://127.0.0.1", "http://[::2]"] {
-            assert_ne!(http(other).unwrap().place(), &expected, "{other}");
+            assert_ne!(http(other).unwrap().address(), &expected, "{other}");
         }
         assert_eq!(
-            http("https://n").unwrap().place(),
-            http("wss://N:443").unwrap().place()
+            http("https://n").unwrap().address(),
+            http("wss://N:443").unwrap().address()
         );
-        assert_ne!(http("http://localhost:81").unwrap().place(), &expected);
+        assert_ne!(http("http://localhost:81").unwrap().address(), &expected);
         assert_eq!(
             "[::ffff:10.0.0.1]:7".parse::<HostPort>().unwrap(),
             HostPort::new("10.0.0.1", 7)

@@ -94,7 +94,7 @@ impl NodeInventory {
             let published = endpoints.iter().cloned().map(|endpoint| {
                 let mut before = sighting.endpoints.iter();
                 match before.find(|before| before.name() == endpoint.name()) {
-                    Some(before) => endpoint.with_peer_place(before.peer_place().clone()),
+                    Some(before) => endpoint.with_peer_address(before.peer_address().clone()),
                     None => endpoint,
                 }
             });
@@ -127,7 +127,7 @@ impl NodeInventory {
         let all = self
             .sightings
             .iter()
-            .filter(|s| !node.answers_to(&s.name))
+            .filter(|s| !node.has_name(&s.name))
             .cloned()
             .collect();
         Ok(self.rebuild(all)?)
@@ -195,7 +195,7 @@ impl NodeInventory {
     pub fn node(&self, name: &NodeName) -> Result<&NodeHandle, UnknownNode> {
         self.nodes
             .get(name)
-            .or_else(|| self.nodes.values().find(|node| node.answers_to(name)))
+            .or_else(|| self.nodes.values().find(|node| node.has_name(name)))
             .ok_or_else(|| UnknownNode {
                 name: name.as_str().to_owned(),
                 known: self.nodes.keys().cloned().collect(),
@@ -218,7 +218,7 @@ impl NodeInventory {
     ) -> Result<(), InventoryError> {
         let node = self.node(name)?.clone();
         let amended = self.sightings.iter().cloned().map(|mut sighting| {
-            if node.answers_to(&sighting.name) {
+            if node.has_name(&sighting.name) {
                 change(&mut sighting);
             }
             sighting
@@ -233,7 +233,7 @@ impl NodeInventory {
             let before = self
                 .nodes
                 .values()
-                .find(|node| node.answers_to(&name) || facts.aliases.contains(node.name()));
+                .find(|node| node.has_name(&name) || facts.aliases.contains(node.name()));
             if let Some(before) = before {
                 facts.state = before.state.clone();
                 facts.incarnation = before.incarnation;

@@ -27,7 +27,7 @@ pub use network::{NetworkIdentity, NetworkMismatch, UnknownIdentity};
 pub use node::{NoEndpoint, NodeFacts, NodeHandle, NodeIdentity, NodeSighting, NodeState};
 pub use operation::{Operation, OptIns, Permit, Refusal};
 pub use origin::{Origin, Ownership};
-pub use owned::{NotOurs, OwnedNode};
+pub use owned::{NotOwned, OwnedNode};
 pub use readiness::{ReadinessPolicy, ReadinessTally, ReadinessVerdict};
 pub use secret::{Credential, Secret};
 pub use sources::{

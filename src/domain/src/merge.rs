@@ -107,7 +107,7 @@ pub(crate) fn merge(
 enum Key<'a> {
     Peer(&'a PeerId),
     /// Host and port, with the path and query that distinguish nodes behind a gateway.
-    Place(&'a HostPort, String),
+    Address(&'a HostPort, String),
 }
 
 /// The keys of a sighting. For an address in `whole`, the path does not matter: only one node is there.
@@ -115,20 +115,20 @@ fn keys<'a>(
     sighting: &'a NodeSighting,
     whole: &BTreeSet<&HostPort>,
 ) -> impl Iterator<Item = Key<'a>> {
-    let places = sighting.endpoints.iter().map(move |endpoint| {
-        let is_whole = whole.contains(endpoint.place());
-        let behind = (!is_whole).then(|| endpoint.behind_place());
-        Key::Place(endpoint.place(), behind.unwrap_or_default())
+    let addresses = sighting.endpoints.iter().map(move |endpoint| {
+        let is_whole = whole.contains(endpoint.address());
+        let behind = (!is_whole).then(|| endpoint.path_and_query());
+        Key::Address(endpoint.address(), behind.unwrap_or_default())
     });
-    sighting.peer_id.iter().map(Key::Peer).chain(places)
+    sighting.peer_id.iter().map(Key::Peer).chain(addresses)
 }
 
 /// Groups sightings that share a key, directly or through others.
 fn groups(sightings: &BTreeSet<NodeSighting>) -> Result<Vec<Vec<&NodeSighting>>, MergeError> {
     let endpoints = sightings.iter().flat_map(|sighting| &sighting.endpoints);
     let whole = endpoints
-        .filter(|endpoint| endpoint.behind_place().is_empty())
-        .map(Endpoint::place)
+        .filter(|endpoint| endpoint.path_and_query().is_empty())
+        .map(Endpoint::address)
         .collect();
     let mut group_of: BTreeMap<Key<'_>, usize> = BTreeMap::new();
     let mut groups: Vec<Vec<&NodeSighting>> = Vec::new();
@@ -217,11 +217,11 @@ fn identity(name: &NodeName, group: &[&NodeSighting]) -> Result<NodeIdentity, Me
             }),
         };
     }
-    let places = group.iter().flat_map(|sighting| &sighting.endpoints);
-    let place = places
+    let addresses = group.iter().flat_map(|sighting| &sighting.endpoints);
+    let address = addresses
         .min()
         .expect("a sighting without peer id and endpoint is rejected before");
-    Ok(NodeIdentity::Place(place.place().clone()))
+    Ok(NodeIdentity::Address(address.address().clone()))
 }
 
 /// The credential of the node, if a sighting has one.

@@ -16,14 +16,14 @@ pub enum NodeIdentity {
     /// The id that the node reports.
     Peer(PeerId),
     /// Its address, if it reports no id.
-    Place(HostPort),
+    Address(HostPort),
 }
 
 impl fmt::Display for NodeIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Peer(peer) => write!(f, "peer {peer}"),
-            Self::Place(place) => write!(f, "{place}"),
+            Self::Address(address) => write!(f, "{address}"),
         }
     }
 }
@@ -55,7 +55,7 @@ impl NodeSighting {
     pub fn new(name: NodeName, origin: Origin) -> Self {
         Self {
             name,
-            ownership: origin.usual_ownership(),
+            ownership: origin.default_ownership(),
             origin,
             capabilities: CapabilitySet::NONE,
             peer_id: None,
@@ -211,7 +211,7 @@ impl NodeHandle {
     }
 
     /// Whether `name` is its name or an alias.
-    pub fn answers_to(&self, name: &NodeName) -> bool {
+    pub fn has_name(&self, name: &NodeName) -> bool {
         self.inner.name == *name || self.inner.aliases.contains(name)
     }
 }

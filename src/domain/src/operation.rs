@@ -105,7 +105,7 @@ impl OptIns {
     fn allows(&self, node: &NodeHandle, capability: Capability) -> bool {
         self.0
             .iter()
-            .any(|(name, set)| node.answers_to(name) && set.contains(capability))
+            .any(|(name, set)| node.has_name(name) && set.contains(capability))
     }
 }
 
@@ -172,7 +172,7 @@ impl Permit {
         operation: Operation,
         opt_ins: &OptIns,
     ) -> Result<Self, Refusal> {
-        Self::check_ever(node, operation, opt_ins)?;
+        Self::check_in_any_state(node, operation, opt_ins)?;
         if let Some(needs) = operation.lacks(&node.state) {
             return Err(Refusal::WrongState {
                 node: node.name().clone(),
@@ -191,7 +191,7 @@ impl Permit {
     ///
     /// # Errors
     /// [`Refusal`]; ownership is checked first, then capability.
-    pub fn check_ever(
+    pub fn check_in_any_state(
         node: &NodeHandle,
         operation: Operation,
         opt_ins: &OptIns,

@@ -28,7 +28,7 @@ pub enum Origin {
 
 impl Origin {
     /// The ownership of such a node unless the feature adopts it.
-    pub fn usual_ownership(&self) -> Ownership {
+    pub fn default_ownership(&self) -> Ownership {
         match self {
             Self::Managed { .. } => Ownership::Owned,
             Self::Attached { .. } | Self::External { .. } => Ownership::Borrowed,

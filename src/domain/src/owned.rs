@@ -13,7 +13,7 @@ pub struct OwnedNode(NodeHandle);
 /// A borrowed node where an owned one is required.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{node} is borrowed ({origins}); only owned nodes can be stopped, removed or collected")]
-pub struct NotOurs {
+pub struct NotOwned {
     /// The node.
     pub node: NodeName,
     /// Its origins.
@@ -21,12 +21,12 @@ pub struct NotOurs {
 }
 
 impl TryFrom<&NodeHandle> for OwnedNode {
-    type Error = NotOurs;
+    type Error = NotOwned;
 
-    fn try_from(node: &NodeHandle) -> Result<Self, NotOurs> {
+    fn try_from(node: &NodeHandle) -> Result<Self, NotOwned> {
         match node.ownership {
             Ownership::Owned => Ok(Self(node.clone())),
-            Ownership::Borrowed => Err(NotOurs {
+            Ownership::Borrowed => Err(NotOwned {
                 node: node.name().clone(),
                 origins: node.shown_origins(),
             }),

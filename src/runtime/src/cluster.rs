@@ -74,7 +74,7 @@ impl Cluster {
         let cancel: CancellationToken = request.cancel.clone();
         journal.note(format!("bringing up {} of {}", wanted(&spec), spec.app));
         let logs = NodeLogs::new(request.cluster.logs.clone(), app.log_alarms());
-        let tasks = Tasks::below(&cancel);
+        let tasks = Tasks::child_of(&cancel);
         if !spec.sources.managed().is_empty() {
             tasks.spawn("logs", logs.clone().follow(journal.clone()));
         }

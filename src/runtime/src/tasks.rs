@@ -53,7 +53,7 @@ struct State {
 
 impl Tasks {
     /// Tasks with a child token of `cancel`.
-    pub fn below(cancel: &CancellationToken) -> Self {
+    pub fn child_of(cancel: &CancellationToken) -> Self {
         Self {
             cancel: cancel.child_token(),
             ..Self::default()

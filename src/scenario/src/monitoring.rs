@@ -104,7 +104,7 @@ fn targets(cluster: &str, nodes: &NodeInventory) -> Vec<Value> {
     let targets = managed.filter_map(|node| {
         let endpoint = node.endpoint("metrics").or_else(|| node.endpoint("http"))?;
         let labels = json!({ "cluster": cluster, "node": node.name() });
-        Some(json!({ "targets": [endpoint.place().to_string()], "labels": labels }))
+        Some(json!({ "targets": [endpoint.address().to_string()], "labels": labels }))
     });
     targets.collect()
 }

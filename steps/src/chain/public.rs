@@ -87,7 +87,7 @@ fn check_other_place(listed: &[ExternalNode], peer: &ExternalNode) -> StepResult
         let url = endpoint.url().expose();
         let path = url.path().trim_end_matches('/').to_owned();
         (
-            endpoint.place().clone(),
+            endpoint.address().clone(),
             path,
             url.query().map(str::to_owned),
         )

@@ -34,7 +34,7 @@ impl Walk<'_> {
     }
 
     fn read_cluster(&self, files: &str) -> Result<DescribedCluster, ClusterFileError> {
-        let wrong = |text: String| ClusterFileError::Wrong(text.into());
+        let wrong = |text: String| ClusterFileError::Invalid(text.into());
         let Some(reader) = &self.facts.cluster_files else {
             return Err(wrong("this suite reads no Compose files".to_owned()));
         };

@@ -264,7 +264,7 @@ impl ForeignNode {
             proxy: None,
         };
         if connects {
-            let place = node.endpoint().place().clone();
+            let place = node.endpoint().address().clone();
             let connection = TcpStream::connect((place.host(), place.port()))?;
             connection.set_nonblocking(true)?;
             node.connection = Some(connection);

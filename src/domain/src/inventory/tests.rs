@@ -205,8 +205,8 @@ fn a_published_node_keeps_its_address_for_other_nodes() {
         inventory.publish(&name("A"), &published).unwrap();
         let node = inventory.node(&name("A")).unwrap();
         let endpoint = node.endpoint("http").unwrap();
-        assert_eq!(endpoint.place(), http(port).place());
-        assert_eq!(endpoint.peer_place(), http(1).place());
+        assert_eq!(endpoint.address(), http(port).address());
+        assert_eq!(endpoint.peer_address(), http(1).address());
     }
 }
 

@@ -327,7 +327,7 @@ impl Application for Server {
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
         let endpoint = node.endpoint("http").expect("the port was asked for");
-        if is_ready(&endpoint.place().to_string()).await {
+        if is_ready(&endpoint.address().to_string()).await {
             Ok(Probe::Ready)
         } else {
             Ok(Probe::NotYet("no answer".to_owned()))

@@ -14,8 +14,8 @@ use trellis_bootstrap::{ArtifactFile, FileMode, ProviderError, known_runs};
 use trellis_domain::{Capability, Operation};
 
 use crate::{
-    Backend, Bed, Running, SOON,
-    bed::{answers_within, serve},
+    Backend, SOON, TestCluster, TestNode,
+    cluster::{answers_within, serve},
     http, node, owned, permit, unique, until,
 };
 
@@ -35,13 +35,13 @@ pub async fn nodes_have_their_files_and_can_be_reached(backend: Backend) {
             "{capability}"
         );
     }
-    let bed = Bed::new(backend).await;
+    let cluster = TestCluster::new(backend).await;
     let files = [
         ArtifactFile::new("name", "first"),
         ArtifactFile::new("sub/key", "secret").with_mode(FileMode::PRIVATE),
     ];
-    let one = bed.launch("NODE_1", &files, OBEDIENT).await;
-    let two = bed.launch("NODE_2", &[], OBEDIENT).await;
+    let one = cluster.launch("NODE_1", &files, OBEDIENT).await;
+    let two = cluster.launch("NODE_2", &[], OBEDIENT).await;
     assert_eq!(one.ask("config name").await, "first");
     assert_eq!(one.ask("config sub/key").await, "secret");
     for (node, peer) in [(&one, &two), (&two, &one)] {
@@ -49,206 +49,208 @@ pub async fn nodes_have_their_files_and_can_be_reached(backend: Backend) {
         assert_eq!(node.ask(&question).await, "pong");
     }
     let outside = ArtifactFile::new("../data/log", "");
-    let refused = bed.control.configure(&node("NODE_1"), &[outside]).await;
+    let refused = cluster.control.configure(&node("NODE_1"), &[outside]).await;
     let refused = refused.unwrap_err();
     assert!(
         matches!(refused, ProviderError::PathEscape { .. }),
         "{refused}"
     );
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 /// Files of the first start are removed.
 pub async fn a_restarted_node_keeps_its_data_and_gets_the_new_files(backend: Backend) {
-    let bed = Bed::new(backend).await;
+    let cluster = TestCluster::new(backend).await;
     let files = [
         ArtifactFile::new("name", "first"),
         ArtifactFile::new("old", "old"),
     ];
-    let running = bed.launch("NODE_1", &files, OBEDIENT).await;
+    let running = cluster.launch("NODE_1", &files, OBEDIENT).await;
     running.ask("write log one").await;
-    let report = bed.stop("NODE_1", SOON).await;
+    let report = cluster.stop("NODE_1", SOON).await;
     assert!(!report.forced && report.crash.is_none(), "{report:?}");
     let files = [ArtifactFile::new("name", "second")];
-    bed.control
+    cluster
+        .control
         .configure(&node("NODE_1"), &files)
         .await
         .unwrap();
-    let running = bed.start("NODE_1", &running).await;
+    let running = cluster.start("NODE_1", &running).await;
     assert_eq!(running.ask("data log").await, "one");
     assert_eq!(running.ask("config name").await, "second");
     assert!(running.ask("config old").await.contains("No such file"));
-    bed.stop("NODE_1", SOON).await;
+    cluster.stop("NODE_1", SOON).await;
     let log = ["up", "bye", "--- start 2 ---", "up", "bye"];
-    assert_eq!(bed.log("NODE_1").await, log);
-    bed.control.teardown().await.unwrap();
+    assert_eq!(cluster.log("NODE_1").await, log);
+    cluster.control.teardown().await.unwrap();
 }
 
 /// The report says that the stop was forced.
 pub async fn a_node_that_ignores_a_stop_is_killed_after_the_grace(backend: Backend) {
-    let bed = Bed::new(backend).await;
-    bed.launch("NODE_1", &[], "stubborn").await;
-    let report = bed.stop("NODE_1", MOMENT).await;
+    let cluster = TestCluster::new(backend).await;
+    cluster.launch("NODE_1", &[], "stubborn").await;
+    let report = cluster.stop("NODE_1", MOMENT).await;
     assert!(report.forced && report.took >= MOMENT, "{report:?}");
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 /// A report contains the exit status and the last log lines.
 pub async fn only_ends_that_were_not_requested_are_reported(backend: Backend) {
-    let bed = Bed::new(backend).await;
+    let cluster = TestCluster::new(backend).await;
     let name = node("NODE_1");
-    let running = bed.launch("NODE_1", &[], OBEDIENT).await;
+    let running = cluster.launch("NODE_1", &[], OBEDIENT).await;
     let kill = permit("NODE_1", Operation::Kill);
-    bed.control.kill(&kill).await.unwrap();
-    let told = tokio::time::timeout(MOMENT, bed.control.exited(&name)).await;
+    cluster.control.kill(&kill).await.unwrap();
+    let told = tokio::time::timeout(MOMENT, cluster.control.exited(&name)).await;
     assert!(told.is_err(), "{told:?}");
 
-    let running = bed.start("NODE_1", &running).await;
+    let running = cluster.start("NODE_1", &running).await;
     running.ask("end 3").await;
-    let report = bed.control.exited(&name).await;
+    let report = cluster.control.exited(&name).await;
     assert_eq!(report.status, "exit code 3");
     assert_eq!(report.log.lines, ["up", "--- start 2 ---", "up"]);
     assert_eq!(
-        bed.control.exited(&name).await,
+        cluster.control.exited(&name).await,
         report,
         "the report is kept"
     );
     // A late request does not hide the crash.
-    let late = bed.control.kill(&kill).await.unwrap_err().to_string();
+    let late = cluster.control.kill(&kill).await.unwrap_err().to_string();
     assert!(late.contains("it had ended by itself before"), "{late}");
     let late = permit("NODE_1", Operation::Pause);
-    let late = bed.control.pause(&late).await.unwrap_err().to_string();
+    let late = cluster.control.pause(&late).await.unwrap_err().to_string();
     assert!(late.starts_with("cannot pause NODE_1: "), "{late}");
 
-    let running = bed.start("NODE_1", &running).await;
+    let running = cluster.start("NODE_1", &running).await;
     running.ask("abort").await;
-    let report = bed.control.exited(&name).await;
+    let report = cluster.control.exited(&name).await;
     assert_eq!(report.status, "killed by signal 6 (SIGABRT)");
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 /// A paused node does not answer.
 pub async fn a_paused_node_answers_again_when_resumed(backend: Backend) {
-    let bed = Bed::new(backend).await;
-    let running = bed.launch("NODE_1", &[], OBEDIENT).await;
+    let cluster = TestCluster::new(backend).await;
+    let running = cluster.launch("NODE_1", &[], OBEDIENT).await;
     let pause = permit("NODE_1", Operation::Pause);
-    bed.control.pause(&pause).await.unwrap();
+    cluster.control.pause(&pause).await.unwrap();
     assert!(!running.answers_within(MOMENT).await);
     let resume = permit("NODE_1", Operation::Resume);
-    bed.control.resume(&resume).await.unwrap();
+    cluster.control.resume(&resume).await.unwrap();
     assert_eq!(running.ask("ping").await, "pong");
-    assert_eq!(bed.log("NODE_1").await, ["up"]);
-    bed.control.teardown().await.unwrap();
+    assert_eq!(cluster.log("NODE_1").await, ["up"]);
+    cluster.control.teardown().await.unwrap();
 }
 
 /// The stop is not forced.
 pub async fn a_paused_node_can_be_stopped_and_killed(backend: Backend) {
-    let bed = Bed::new(backend).await;
-    let running = bed.launch("NODE_1", &[], OBEDIENT).await;
+    let cluster = TestCluster::new(backend).await;
+    let running = cluster.launch("NODE_1", &[], OBEDIENT).await;
     let pause = permit("NODE_1", Operation::Pause);
-    bed.control.pause(&pause).await.unwrap();
-    let report = bed.stop("NODE_1", SOON).await;
+    cluster.control.pause(&pause).await.unwrap();
+    let report = cluster.stop("NODE_1", SOON).await;
     assert!(!report.forced, "{report:?}");
-    assert_eq!(bed.log("NODE_1").await, ["up", "bye"]);
-    bed.start("NODE_1", &running).await;
-    bed.control.pause(&pause).await.unwrap();
+    assert_eq!(cluster.log("NODE_1").await, ["up", "bye"]);
+    cluster.start("NODE_1", &running).await;
+    cluster.control.pause(&pause).await.unwrap();
     let kill = permit("NODE_1", Operation::Kill);
-    bed.control.kill(&kill).await.unwrap();
-    bed.control.teardown().await.unwrap();
+    cluster.control.kill(&kill).await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 /// An unknown copy is an error that lists the known ones.
 pub async fn saved_data_can_be_restored_on_the_same_and_on_another_node(backend: Backend) {
-    let bed = Bed::new(backend).await;
-    let one = bed.launch("NODE_1", &[], OBEDIENT).await;
+    let cluster = TestCluster::new(backend).await;
+    let one = cluster.launch("NODE_1", &[], OBEDIENT).await;
     one.ask("write log one").await;
-    bed.stop("NODE_1", SOON).await;
+    cluster.stop("NODE_1", SOON).await;
     let save = permit("NODE_1", Operation::SaveData);
-    bed.control.save_data(&save, "before").await.unwrap();
-    let one = bed.start("NODE_1", &one).await;
+    cluster.control.save_data(&save, "before").await.unwrap();
+    let one = cluster.start("NODE_1", &one).await;
     one.ask("write log two").await;
     one.ask("write more two").await;
-    bed.stop("NODE_1", SOON).await;
+    cluster.stop("NODE_1", SOON).await;
     let restore = async |name: &str, label: &str| {
         let permit = permit(name, Operation::RestoreData);
-        bed.control
+        cluster
+            .control
             .restore_data(&permit, label, &node("NODE_1"))
             .await
     };
     restore("NODE_1", "before").await.unwrap();
-    let one = bed.start("NODE_1", &one).await;
+    let one = cluster.start("NODE_1", &one).await;
     assert_eq!(one.ask("data log").await, "one");
     assert!(one.ask("data more").await.contains("No such file"));
 
     // A new node can start with the data of another one.
     let name = node("NODE_2");
-    let placement = bed.control.place(&name, &[http()]).await.unwrap();
+    let placement = cluster.control.place(&name, &[http()]).await.unwrap();
     restore("NODE_2", "before").await.unwrap();
-    let command = serve(&bed.backend.program, &placement, OBEDIENT);
-    let instance = bed.control.launch(&name, &command).await.unwrap();
-    let two = Running::new(bed.ledger.run().as_str(), &placement, &instance);
+    let command = serve(&cluster.backend.program, &placement, OBEDIENT);
+    let instance = cluster.control.launch(&name, &command).await.unwrap();
+    let two = TestNode::new(cluster.ledger.run().as_str(), &placement, &instance);
     assert_eq!(two.ask("data log").await, "one");
-    bed.stop("NODE_2", SOON).await;
+    cluster.stop("NODE_2", SOON).await;
     let unknown = restore("NODE_2", "after").await.unwrap_err().to_string();
     assert!(
         unknown.ends_with("saved are \"before\" of NODE_1"),
         "{unknown}"
     );
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 /// They are also complete after a halt.
 pub async fn logs_are_written_immediately_and_kept_after_the_teardown(backend: Backend) {
-    let bed = Bed::new(backend).await;
-    let running = bed.launch("NODE_1", &[], OBEDIENT).await;
+    let cluster = TestCluster::new(backend).await;
+    let running = cluster.launch("NODE_1", &[], OBEDIENT).await;
     running.ask("say hello").await;
-    let log = bed.log_file("NODE_1");
+    let log = cluster.log_file("NODE_1");
     until("the line to be written", || {
         let text = fs::read_to_string(&log).unwrap_or_default();
         (text == "up\nhello\n").then_some(())
     })
     .await;
     running.ask("say last").await;
-    bed.control.halt().await.unwrap();
+    cluster.control.halt().await.unwrap();
     assert_eq!(fs::read_to_string(&log).unwrap(), "up\nhello\nlast\n");
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
     assert_eq!(fs::read_to_string(&log).unwrap(), "up\nhello\nlast\n");
 }
 
 /// Private files are not copied.
 pub async fn configuration_is_collected_without_secrets(backend: Backend) {
-    let bed = Bed::new(backend).await;
+    let cluster = TestCluster::new(backend).await;
     let files = [
         ArtifactFile::new("sub/node.yaml", "a: 1"),
         ArtifactFile::new("sub/token", "correct horse").with_mode(FileMode::PRIVATE),
     ];
-    bed.launch("NODE_1", &files, OBEDIENT).await;
-    bed.control.halt().await.unwrap();
-    let target = bed.home.path().join("kept/NODE_1");
+    cluster.launch("NODE_1", &files, OBEDIENT).await;
+    cluster.control.halt().await.unwrap();
+    let target = cluster.home.path().join("kept/NODE_1");
     let node = owned("NODE_1");
-    bed.control.collect(&node, &target).await.unwrap();
+    cluster.control.collect(&node, &target).await.unwrap();
     let collected = fs::read_to_string(target.join("config/sub/node.yaml"));
     assert_eq!(collected.unwrap(), "a: 1");
     assert!(!target.join("config/sub/token").exists());
-    fs::write(bed.home.path().join("occupied"), "").unwrap();
-    let blocked = bed.home.path().join("occupied/NODE_1");
-    let error = bed.control.collect(&node, &blocked).await.unwrap_err();
+    fs::write(cluster.home.path().join("occupied"), "").unwrap();
+    let blocked = cluster.home.path().join("occupied/NODE_1");
+    let error = cluster.control.collect(&node, &blocked).await.unwrap_err();
     assert!(
         error.to_string().contains("occupied/NODE_1/config"),
         "{error}"
     );
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 /// The error names the reason.
 pub async fn an_operation_in_the_wrong_state_is_rejected(backend: Backend) {
-    let bed = Bed::new(backend).await;
-    let (control, name) = (&bed.control, node("NODE_1"));
+    let cluster = TestCluster::new(backend).await;
+    let (control, name) = (&cluster.control, node("NODE_1"));
     let refused = |result: Result<(), ProviderError>, part: &str| {
         let text = result.unwrap_err().to_string();
         assert!(text.contains(part), "{text}");
     };
-    let command = crate::command(&bed.backend.program.display().to_string(), &[]);
+    let command = crate::command(&cluster.backend.program.display().to_string(), &[]);
     let launched = control.launch(&name, &command).await.map(drop);
     refused(launched, "no place in this cluster");
     let placement = control.place(&name, &[http()]).await.unwrap();
@@ -264,7 +266,7 @@ pub async fn an_operation_in_the_wrong_state_is_rejected(backend: Backend) {
     let resume = permit("NODE_1", Operation::Resume);
     refused(control.resume(&resume).await, never);
 
-    let command = serve(&bed.backend.program, &placement, OBEDIENT);
+    let command = serve(&cluster.backend.program, &placement, OBEDIENT);
     control.launch(&name, &command).await.unwrap();
     let runs = "it runs as ";
     refused(control.launch(&name, &command).await.map(drop), runs);
@@ -278,27 +280,27 @@ pub async fn an_operation_in_the_wrong_state_is_rejected(backend: Backend) {
 
 /// The ledger is empty afterwards.
 pub async fn a_teardown_interrupts_a_stop_and_can_be_repeated(backend: Backend) {
-    let bed = Bed::new(backend).await;
-    let paused = bed.launch("NODE_1", &[], OBEDIENT).await;
+    let cluster = TestCluster::new(backend).await;
+    let paused = cluster.launch("NODE_1", &[], OBEDIENT).await;
     let pause = permit("NODE_1", Operation::Pause);
-    bed.control.pause(&pause).await.unwrap();
-    let stubborn = bed.launch("NODE_2", &[], "stubborn").await;
-    let control = bed.control.clone();
+    cluster.control.pause(&pause).await.unwrap();
+    let stubborn = cluster.launch("NODE_2", &[], "stubborn").await;
+    let control = cluster.control.clone();
     let stopping = tokio::spawn(async move {
         let stop = permit("NODE_2", Operation::Stop);
         control.stop(&stop, Duration::from_hours(1)).await
     });
     let begun = Instant::now();
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
     assert!(begun.elapsed() < SOON);
     for node in [paused, stubborn] {
         assert!(!node.answers_within(MOMENT).await);
     }
     let _ = stopping.await.unwrap();
-    bed.control.teardown().await.unwrap();
-    let Bed {
+    cluster.control.teardown().await.unwrap();
+    let TestCluster {
         ledger, control, ..
-    } = bed;
+    } = cluster;
     drop(control);
     let ledger = Arc::into_inner(ledger).expect("the cluster was dropped");
     assert_eq!(ledger.close().unwrap(), []);
@@ -322,7 +324,7 @@ pub async fn a_reap_removes_all_resources_of_a_killed_harness(backend: Backend) 
         .take_while(|line| line != "ready")
         .collect();
     assert_eq!(addresses.len(), 3);
-    let other = Bed::new(backend.clone()).await;
+    let other = TestCluster::new(backend.clone()).await;
     let neighbour = other.launch("NODE_1", &[], OBEDIENT).await;
 
     let known = known_runs(home.path()).unwrap();

@@ -2,15 +2,15 @@
 //!
 //! Each backend has a file in `tests` that calls [`contract_tests!`] and contains tests for this backend only.
 //!
-//! Suggested order of reading: [`contract`], [`Bed`] (a cluster for tests), [`program`] (the program of nodes and of a harness that is killed).
+//! Suggested order of reading: [`contract`], [`TestCluster`] (a cluster for tests), [`program`] (the program of nodes and of a harness that is killed).
 
-mod bed;
+mod cluster;
 pub mod contract;
 mod program;
 
-pub use bed::{
-    Backend, Bed, Running, SOON, ask, ask_until_answered, command, http, node, owned, permit,
-    serve, unique, until,
+pub use cluster::{
+    Backend, SOON, TestCluster, TestNode, ask, ask_until_answered, command, http, node, owned,
+    permit, serve, unique, until,
 };
 pub use program::program;
 
@@ -39,7 +39,7 @@ macro_rules! contract_tests {
             #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
             async fn $test() {
                 let backend = $backend();
-                if backend.is_there().await {
+                if backend.is_available().await {
                     $crate::contract::$test(backend).await;
                 }
             }

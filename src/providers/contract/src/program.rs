@@ -12,7 +12,7 @@ use trellis_bootstrap::{
 };
 use trellis_domain::Operation;
 
-use crate::bed::{RUN, Running, ask, http, node, permit, request, serve, unique};
+use crate::cluster::{RUN, TestNode, ask, http, node, permit, request, serve, unique};
 
 /// Runs as a node, or as a harness with nodes on one of `deployers`, depending on the arguments.
 ///
@@ -158,7 +158,11 @@ async fn open(deployer: &dyn Deployer, run: &str, state: &Path) -> Arc<dyn NodeC
 }
 
 /// Starts a node that runs this program.
-async fn start(control: &dyn NodeControl, name: &str, run: &str) -> Result<Running, ProviderError> {
+async fn start(
+    control: &dyn NodeControl,
+    name: &str,
+    run: &str,
+) -> Result<TestNode, ProviderError> {
     let name = node(name);
     let placement = control.place(&name, &[http()]).await?;
     let files = [ArtifactFile::new(RUN, run)];
@@ -166,5 +170,5 @@ async fn start(control: &dyn NodeControl, name: &str, run: &str) -> Result<Runni
     let program = env::current_exe().expect("the program has a path");
     let command = serve(&program, &placement, "obedient");
     let instance = control.launch(&name, &command).await?;
-    Ok(Running::new(run, &placement, &instance))
+    Ok(TestNode::new(run, &placement, &instance))
 }

@@ -2,7 +2,9 @@
 
 use std::{env, process::Command, sync::Arc};
 
-use deployer_contract::{Backend, Bed, ask_until_answered, contract_tests, node, owned, unique};
+use deployer_contract::{
+    Backend, TestCluster, ask_until_answered, contract_tests, node, owned, unique,
+};
 use trellis_bootstrap::{ArtifactFile, NodeCommand};
 use trellis_docker::{DockerConfig, DockerDeployer};
 
@@ -36,12 +38,12 @@ async fn limits_apply_and_out_of_memory_is_reported() {
         ..DockerConfig::default()
     };
     let backend = limited(config);
-    if !backend.is_there().await {
+    if !backend.is_available().await {
         return;
     }
-    let bed = Bed::new(backend).await;
-    let running = bed.launch("NODE_1", &[], "obedient").await;
-    let container = format!("{}-net-node-1-1", bed.ledger.run());
+    let cluster = TestCluster::new(backend).await;
+    let running = cluster.launch("NODE_1", &[], "obedient").await;
+    let container = format!("{}-net-node-1-1", cluster.ledger.run());
     let cpus = command(&[
         "inspect",
         "--format",
@@ -50,40 +52,40 @@ async fn limits_apply_and_out_of_memory_is_reported() {
     ]);
     assert_eq!(cpus, "500000000\n");
     let _ = running.try_ask("fill 1000000000").await;
-    let report = bed.control.exited(&node("NODE_1")).await;
+    let report = cluster.control.exited(&node("NODE_1")).await;
     assert!(report.status.contains("out of memory"), "{report}");
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 #[tokio::test]
 async fn docker_compose_shows_the_nodes_of_a_cluster() {
-    if !docker().is_there().await {
+    if !docker().is_available().await {
         return;
     }
-    let bed = Bed::new(docker()).await;
-    bed.launch("NODE_1", &[], "obedient").await;
-    let project = format!("{}-net", bed.ledger.run());
+    let cluster = TestCluster::new(docker()).await;
+    cluster.launch("NODE_1", &[], "obedient").await;
+    let project = format!("{}-net", cluster.ledger.run());
     let shown = command(&["compose", "-p", &project, "ps"]);
     assert!(shown.contains("node-1"), "{shown}");
     let shown = command(&["compose", "-p", &project, "logs"]);
     assert!(shown.contains("up"), "{shown}");
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
     let shown = command(&["compose", "ls", "--all", "--quiet"]);
     assert!(!shown.contains(&project), "{shown}");
 }
 
 #[tokio::test]
 async fn a_missing_image_is_an_error_with_advice() {
-    if !docker().is_there().await {
+    if !docker().is_available().await {
         return;
     }
-    let bed = Bed::new(docker()).await;
+    let cluster = TestCluster::new(docker()).await;
     let no_image = NodeCommand {
         image: Some("trellis.invalid/nothing:1".to_owned()),
         // The program may be another version, so it must not replace the image.
         ..NodeCommand::program(PROGRAM)
     };
-    let script = bed.home.path().join("script");
+    let script = cluster.home.path().join("script");
     std::fs::write(&script, "#!/bin/sh\n").unwrap();
     let program = NodeCommand::program;
     for (command, part) in [
@@ -95,8 +97,8 @@ async fn a_missing_image_is_an_error_with_advice() {
         ),
     ] {
         let name = node(&unique("N"));
-        bed.control.place(&name, &[]).await.unwrap();
-        let error = bed
+        cluster.control.place(&name, &[]).await.unwrap();
+        let error = cluster
             .control
             .launch(&name, &command)
             .await
@@ -104,23 +106,23 @@ async fn a_missing_image_is_an_error_with_advice() {
             .to_string();
         assert!(error.contains(part), "{error}");
     }
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 #[tokio::test]
 async fn a_collected_cluster_can_be_started_by_hand() {
-    if !docker().is_there().await {
+    if !docker().is_available().await {
         return;
     }
-    let bed = Bed::new(docker()).await;
-    let folder = bed.home.path().join("kept");
+    let cluster = TestCluster::new(docker()).await;
+    let folder = cluster.home.path().join("kept");
     for name in ["NODE_1", "NODE_2"] {
         let files = [ArtifactFile::new("name", name)];
-        bed.launch(name, &files, "obedient").await;
+        cluster.launch(name, &files, "obedient").await;
         let (node, target) = (owned(name), folder.join(name));
-        bed.control.collect(&node, &target).await.unwrap();
+        cluster.control.collect(&node, &target).await.unwrap();
     }
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
     let (project, file) = (unique("by-hand"), folder.join("compose.yaml"));
     let compose = ["compose", "-p", &project, "-f", file.to_str().unwrap()];
     let compose = |args: &[&str]| command(&[&compose, args].concat());

@@ -2,7 +2,7 @@
 
 use std::{process::Command, sync::Arc};
 
-use deployer_contract::{Backend, Bed};
+use deployer_contract::{Backend, TestCluster};
 use trellis_docker::DockerDeployer;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_contract-program");
@@ -15,11 +15,11 @@ async fn built_images_can_be_removed() {
         deployer: Arc::new(DockerDeployer::default()),
         program: PROGRAM.into(),
     };
-    if !backend.is_there().await {
+    if !backend.is_available().await {
         return;
     }
-    let bed = Bed::new(backend.clone()).await;
-    bed.launch("NODE_1", &[], "obedient").await;
+    let cluster = TestCluster::new(backend.clone()).await;
+    cluster.launch("NODE_1", &[], "obedient").await;
     let made = || {
         let mut images = Command::new("docker");
         images.args(["images", "--quiet", "--filter", FILTER]);
@@ -27,7 +27,7 @@ async fn built_images_can_be_removed() {
     };
     backend.deployer.remove_images().await.unwrap();
     assert!(!made().is_empty(), "it is in use");
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
     backend.deployer.remove_images().await.unwrap();
     assert_eq!(made(), "");
 }

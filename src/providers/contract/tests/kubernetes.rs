@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use deployer_contract::{Backend, Bed, contract_tests, node, unique, until};
+use deployer_contract::{Backend, TestCluster, contract_tests, node, unique, until};
 use trellis_bootstrap::{NodeCommand, known_runs};
 use trellis_kubernetes::{KubernetesConfig, KubernetesDeployer};
 
@@ -36,35 +36,35 @@ async fn out_of_memory_is_reported() {
         pod: Some(pod),
         ..KubernetesConfig::default()
     });
-    if !backend.is_there().await {
+    if !backend.is_available().await {
         return;
     }
-    let bed = Bed::new(backend).await;
-    let running = bed.launch("NODE_1", &[], "obedient").await;
+    let cluster = TestCluster::new(backend).await;
+    let running = cluster.launch("NODE_1", &[], "obedient").await;
     let _ = running.try_ask("fill 1000000000").await;
-    let report = bed.control.exited(&node("NODE_1")).await;
+    let report = cluster.control.exited(&node("NODE_1")).await;
     assert!(report.status.contains("out of memory"), "{report}");
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 #[tokio::test]
 async fn a_pod_that_cannot_start_is_reported_with_the_reason() {
-    if !kubernetes().is_there().await {
+    if !kubernetes().is_available().await {
         return;
     }
-    let bed = Bed::new(kubernetes()).await;
+    let cluster = TestCluster::new(kubernetes()).await;
     let name = node("NODE_1");
-    bed.control.place(&name, &[]).await.unwrap();
+    cluster.control.place(&name, &[]).await.unwrap();
     let command = NodeCommand {
         image: Some("trellis.invalid/nothing:1".to_owned()),
         ..NodeCommand::default()
     };
-    bed.control.launch(&name, &command).await.unwrap();
-    let report = bed.control.exited(&name).await;
+    cluster.control.launch(&name, &command).await.unwrap();
+    let report = cluster.control.exited(&name).await;
     let expected = "its pod cannot start: ";
     assert!(report.status.starts_with(expected), "{report}");
     assert!(report.status.contains("trellis.invalid"), "{report}");
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 /// `TRELLIS_TEST_KILLS=20` sets the number of kills.
@@ -74,10 +74,10 @@ async fn no_namespace_is_left_after_kills_at_random_moments() {
     /// About the time until the harness is ready.
     const LONGEST: Duration = Duration::from_secs(10);
     let backend = kubernetes();
-    if !backend.is_there().await {
+    if !backend.is_available().await {
         return;
     }
-    let other = Bed::new(backend.clone()).await;
+    let other = TestCluster::new(backend.clone()).await;
     let neighbour = other.launch("NODE_1", &[], "obedient").await;
     let rounds = env::var("TRELLIS_TEST_KILLS").ok();
     for _ in 0..rounds.map_or(ROUNDS, |rounds| rounds.parse().unwrap()) {
@@ -119,11 +119,11 @@ async fn no_namespace_is_left_after_kills_at_random_moments() {
 #[tokio::test]
 async fn only_runs_without_a_heartbeat_are_stale() {
     let backend = kubernetes();
-    if !backend.is_there().await {
+    if !backend.is_available().await {
         return;
     }
-    let bed = Bed::new(backend.clone()).await;
-    let namespace = format!("trellis-{}-net", bed.ledger.run());
+    let cluster = TestCluster::new(backend.clone()).await;
+    let namespace = format!("trellis-{}-net", cluster.ledger.run());
     let (hour, deployer) = (Duration::from_hours(1), &backend.deployer);
     let is_stale = async || {
         let stale = deployer.reap_stale(hour, true).await.unwrap();
@@ -144,7 +144,7 @@ async fn only_runs_without_a_heartbeat_are_stale() {
     assert!(is_stale().await);
     let short = deployer.reap_stale(Duration::ZERO, true).await;
     assert!(short.is_err());
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 #[test]

@@ -50,7 +50,7 @@ struct Original {
 impl Original {
     /// None without an engine.
     fn up() -> Option<Self> {
-        if !is_there() {
+        if !is_available() {
             return None;
         }
         let base_image = "../../../fixtures/shop/base-image";
@@ -94,7 +94,7 @@ impl Drop for Original {
 }
 
 /// Whether there is an engine, which CI must have.
-fn is_there() -> bool {
+fn is_available() -> bool {
     env::var_os("CI").is_some() || docker(&["info"]).0
 }
 
@@ -179,7 +179,7 @@ async fn running_services_are_found_and_stopped_ones_are_missing() {
 
 #[test]
 fn nodes_depend_on_all_files_profiles_and_variables() {
-    if !is_there() {
+    if !is_available() {
         return;
     }
     let folder = tempfile::tempdir().unwrap();

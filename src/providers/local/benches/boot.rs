@@ -225,7 +225,7 @@ impl Application for Server {
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
         let endpoint = node.endpoint("http").expect("the port was asked for");
-        if ask(&endpoint.place().to_string()).await? {
+        if ask(&endpoint.address().to_string()).await? {
             Ok(Probe::Ready)
         } else {
             Ok(Probe::NotYet("another answer than 200".to_owned()))

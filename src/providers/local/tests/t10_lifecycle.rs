@@ -6,7 +6,7 @@ use std::{path::Path, time::Duration};
 
 use deployer_contract::{SOON, command, http, node, permit, until};
 use rustix::process::{Resource, getrlimit, setrlimit};
-use support::{Bed, is_alive, sh, state};
+use support::{TestCluster, is_alive, sh, state};
 use trellis_bootstrap::raise_open_files;
 use trellis_domain::Operation;
 
@@ -14,12 +14,12 @@ use trellis_domain::Operation;
 const FAMILY: &str = "sleep 611 & echo $! > data/child; setsid sh -c 'echo $$ > data/stray; exec sleep 612' & \
      echo $$ > data/leader; wait";
 
-async fn family(bed: &Bed, name: &str) -> [String; 3] {
-    bed.sh(name, FAMILY).await;
+async fn family(cluster: &TestCluster, name: &str) -> [String; 3] {
+    cluster.sh(name, FAMILY).await;
     [
-        bed.file(name, "leader").await,
-        bed.file(name, "child").await,
-        bed.file(name, "stray").await,
+        cluster.file(name, "leader").await,
+        cluster.file(name, "child").await,
+        cluster.file(name, "stray").await,
     ]
 }
 
@@ -32,18 +32,18 @@ fn assert_gone(pids: &[String]) {
 
 #[tokio::test]
 async fn a_node_runs_in_its_own_folder_with_a_clean_environment() {
-    let bed = Bed::new().await;
-    let placement = bed
+    let cluster = TestCluster::new().await;
+    let placement = cluster
         .sh(
             "NODE_1",
             "pwd; env | sort; cat; echo error >&2; echo done > data/up; sleep 600",
         )
         .await;
-    bed.file("NODE_1", "up").await;
-    let home = bed.folder.join("nodes/NODE_1");
+    cluster.file("NODE_1", "up").await;
+    let home = cluster.folder.join("nodes/NODE_1");
     assert_eq!(placement.data_dir, home.join("data"));
     // From the file, because a log tail shortens long lines such as search paths.
-    let log = bed
+    let log = cluster
         .control
         .log_tail(&"NODE_1".parse().unwrap(), 1)
         .await
@@ -67,16 +67,16 @@ async fn a_node_runs_in_its_own_folder_with_a_clean_environment() {
         format!("PATH={path}"),
         format!("PWD={home}"),
         "RUST_BACKTRACE=1".to_owned(),
-        format!("TRELLIS_CLUSTER={}-net", bed.ledger.run()),
+        format!("TRELLIS_CLUSTER={}-net", cluster.ledger.run()),
         "TRELLIS_NODE=NODE_1".to_owned(),
-        format!("TRELLIS_RUN={}", bed.ledger.run()),
+        format!("TRELLIS_RUN={}", cluster.ledger.run()),
     ];
     expected.extend(libraries.map(|path| format!("LD_LIBRARY_PATH={path}")));
     expected.sort();
     expected.insert(0, home.to_string());
     expected.push("error".to_owned());
     assert_eq!(log, expected);
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 #[tokio::test]
@@ -87,16 +87,18 @@ async fn nodes_get_the_original_limit_of_open_files() {
     setrlimit(Resource::Nofile, limit).unwrap();
     raise_open_files();
     assert_eq!(getrlimit(Resource::Nofile).current, limit.maximum);
-    let bed = Bed::new().await;
-    bed.sh("NODE_1", "ulimit -n > data/limit; sleep 600").await;
-    assert_eq!(bed.file("NODE_1", "limit").await, SOFT.to_string());
-    bed.control.teardown().await.unwrap();
+    let cluster = TestCluster::new().await;
+    cluster
+        .sh("NODE_1", "ulimit -n > data/limit; sleep 600")
+        .await;
+    assert_eq!(cluster.file("NODE_1", "limit").await, SOFT.to_string());
+    cluster.control.teardown().await.unwrap();
 }
 
 #[tokio::test]
 async fn a_missing_program_is_named_with_advice() {
-    let bed = Bed::new().await;
-    let plain = bed.home.path().join("plain");
+    let cluster = TestCluster::new().await;
+    let plain = cluster.home.path().join("plain");
     std::fs::write(&plain, "").unwrap();
     let plain = plain.to_str().unwrap();
     for (program, hint) in [
@@ -105,8 +107,8 @@ async fn a_missing_program_is_named_with_advice() {
         (plain, "make it executable: chmod +x"),
     ] {
         let name = deployer_contract::unique("N").parse().unwrap();
-        bed.control.place(&name, &[http()]).await.unwrap();
-        let error = bed
+        cluster.control.place(&name, &[http()]).await.unwrap();
+        let error = cluster
             .control
             .launch(&name, &command(program, &[]))
             .await
@@ -114,99 +116,105 @@ async fn a_missing_program_is_named_with_advice() {
         let text = error.to_string();
         assert!(text.contains(program) && text.contains(hint), "{text}");
     }
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 #[tokio::test]
 async fn a_stop_ends_the_node_and_its_children() {
-    let bed = Bed::new().await;
-    let pids = family(&bed, "NODE_1").await;
-    let report = bed.stop("NODE_1", SOON).await;
+    let cluster = TestCluster::new().await;
+    let pids = family(&cluster, "NODE_1").await;
+    let report = cluster.stop("NODE_1", SOON).await;
     assert!(!report.forced, "{report:?}");
     assert_gone(&pids);
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 #[tokio::test]
 async fn a_kill_ends_the_node_and_its_children() {
-    let bed = Bed::new().await;
-    let pids = family(&bed, "NODE_1").await;
-    bed.control
+    let cluster = TestCluster::new().await;
+    let pids = family(&cluster, "NODE_1").await;
+    cluster
+        .control
         .kill(&permit("NODE_1", Operation::Kill))
         .await
         .unwrap();
     assert_gone(&pids);
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 #[tokio::test]
 async fn a_pause_includes_the_children_of_the_node() {
-    let bed = Bed::new().await;
-    let [leader, child, _] = family(&bed, "NODE_1").await;
+    let cluster = TestCluster::new().await;
+    let [leader, child, _] = family(&cluster, "NODE_1").await;
     let states = || [state(&leader), state(&child)];
-    bed.control
+    cluster
+        .control
         .pause(&permit("NODE_1", Operation::Pause))
         .await
         .unwrap();
     assert_eq!(states(), [Some('T'); 2]);
-    bed.control
+    cluster
+        .control
         .resume(&permit("NODE_1", Operation::Resume))
         .await
         .unwrap();
     assert!(!states().contains(&Some('T')) && is_alive(&leader));
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 #[tokio::test]
 async fn a_paused_node_can_be_killed() {
-    let bed = Bed::new().await;
-    let pids = family(&bed, "NODE_1").await;
-    bed.control
+    let cluster = TestCluster::new().await;
+    let pids = family(&cluster, "NODE_1").await;
+    cluster
+        .control
         .pause(&permit("NODE_1", Operation::Pause))
         .await
         .unwrap();
-    bed.control
+    cluster
+        .control
         .kill(&permit("NODE_1", Operation::Kill))
         .await
         .unwrap();
     assert_gone(&pids);
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 #[tokio::test]
 async fn a_teardown_ends_all_processes_and_can_be_repeated() {
-    let bed = Bed::new().await;
+    let cluster = TestCluster::new().await;
     let mut pids = Vec::new();
     for name in ["NODE_1", "NODE_2", "NODE_3"] {
-        pids.extend(family(&bed, name).await);
+        pids.extend(family(&cluster, name).await);
     }
-    bed.control
+    cluster
+        .control
         .pause(&permit("NODE_2", Operation::Pause))
         .await
         .unwrap();
     // A running operation does not delay the teardown.
     let (control, stubborn) = (
-        bed.control.clone(),
+        cluster.control.clone(),
         sh("trap '' TERM; echo up > data/up; sleep 600 & wait; wait"),
     );
     control.place(&node("NODE_4"), &[]).await.unwrap();
     control.launch(&node("NODE_4"), &stubborn).await.unwrap();
-    bed.file("NODE_4", "up").await;
+    cluster.file("NODE_4", "up").await;
     let stopping = tokio::spawn(async move {
         control
             .stop(&permit("NODE_4", Operation::Stop), Duration::from_hours(1))
             .await
     });
     let begun = std::time::Instant::now();
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
     assert!(begun.elapsed() < SOON);
     assert_gone(&pids);
-    assert!(!bed.folder.exists());
+    assert!(!cluster.folder.exists());
     let _ = stopping.await.unwrap();
-    bed.control.teardown().await.unwrap();
-    let Bed {
+    cluster.control.teardown().await.unwrap();
+    let TestCluster {
         ledger, control, ..
-    } = bed;
+    } = cluster;
     drop(control);
     let ledger = std::sync::Arc::into_inner(ledger).unwrap();
     assert_eq!(ledger.close().unwrap(), []);
@@ -214,14 +222,14 @@ async fn a_teardown_ends_all_processes_and_can_be_repeated() {
 
 #[tokio::test]
 async fn a_dropped_control_kills_the_processes_and_keeps_the_files() {
-    let bed = Bed::new().await;
-    let [leader, child, stray] = family(&bed, "NODE_1").await;
-    let Bed {
+    let cluster = TestCluster::new().await;
+    let [leader, child, stray] = family(&cluster, "NODE_1").await;
+    let TestCluster {
         control,
         folder,
         home,
         ledger,
-    } = bed;
+    } = cluster;
     drop(control);
     until("the processes to end", || {
         (!is_alive(&leader) && !is_alive(&child)).then_some(())

@@ -5,49 +5,57 @@ mod support;
 use std::net::TcpListener;
 
 use deployer_contract::{command, http, node, permit};
-use support::{Bed, TESTBED, is_alive};
+use support::{TESTBED, TestCluster, is_alive};
 use trellis_bootstrap::Transport;
 use trellis_domain::Operation;
 
 #[tokio::test]
 async fn children_of_a_crashed_node_are_ended_before_the_report() {
-    let bed = Bed::new().await;
-    bed.sh(
+    let cluster = TestCluster::new().await;
+    cluster.sh(
         "NODE_1",
         "sleep 621 & echo $! > data/child; setsid sh -c 'echo $$ > data/stray; exec sleep 622' & \
          while [ ! -s data/stray ]; do sleep 0.01; done; exit 1",
     )
     .await;
-    bed.control.exited(&node("NODE_1")).await;
+    cluster.control.exited(&node("NODE_1")).await;
     for file in ["child", "stray"] {
-        let pid = bed.file("NODE_1", file).await;
+        let pid = cluster.file("NODE_1", file).await;
         assert!(!is_alive(&pid), "the {file} is still there");
     }
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 #[tokio::test]
 async fn a_port_conflict_is_detected_and_resolved() {
-    let bed = Bed::new().await;
+    let cluster = TestCluster::new().await;
     let name = node("NODE_1");
     let address = |placement: &trellis_bootstrap::Placement| {
         placement.ports[&http().endpoint].address.clone()
     };
-    let first = address(&bed.control.place(&name, &[http()]).await.unwrap());
+    let first = address(&cluster.control.place(&name, &[http()]).await.unwrap());
     let thief = TcpListener::bind(first.to_string()).unwrap();
     let serve = |address: String| command(TESTBED, &["serve", &address]);
-    bed.control
+    cluster
+        .control
         .launch(&name, &serve(first.to_string()))
         .await
         .unwrap();
-    let report = bed.control.exited(&name).await;
+    let report = cluster.control.exited(&name).await;
     assert_eq!(
         (report.status.as_str(), report.taken_port),
         ("exit code 1", Some(first.port))
     );
-    let second = address(&bed.control.replace_ports(&name, &[http()]).await.unwrap());
+    let second = address(
+        &cluster
+            .control
+            .replace_ports(&name, &[http()])
+            .await
+            .unwrap(),
+    );
     assert_ne!(first, second);
-    bed.control
+    cluster
+        .control
         .launch(&name, &serve(second.to_string()))
         .await
         .unwrap();
@@ -56,18 +64,18 @@ async fn a_port_conflict_is_detected_and_resolved() {
     })
     .await;
     drop(thief);
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_port_survives_many_restarts_while_other_processes_use_ports() {
-    let bed = Bed::new().await;
+    let cluster = TestCluster::new().await;
     let name = node("NODE_1");
     let udp = trellis_bootstrap::PortSpec {
         transport: Transport::Udp,
         ..trellis_bootstrap::PortSpec::tcp("p2p", "udp")
     };
-    let placement = bed.control.place(&name, &[http(), udp]).await.unwrap();
+    let placement = cluster.control.place(&name, &[http(), udp]).await.unwrap();
     let address = placement.ports[&http().endpoint].address.to_string();
     let is_over = std::sync::atomic::AtomicBool::new(false);
     let (order, port) = (
@@ -83,7 +91,8 @@ async fn a_port_survives_many_restarts_while_other_processes_use_ports() {
         });
         let runtime = tokio::runtime::Handle::current();
         let restarts = async {
-            bed.control
+            cluster
+                .control
                 .launch(&name, &command(TESTBED, &["serve", &address]))
                 .await
                 .unwrap();
@@ -92,11 +101,13 @@ async fn a_port_survives_many_restarts_while_other_processes_use_ports() {
                     std::net::TcpStream::connect(&address).ok()
                 })
                 .await;
-                bed.control
+                cluster
+                    .control
                     .kill(&permit("NODE_1", Operation::Kill))
                     .await
                     .unwrap();
-                bed.control
+                cluster
+                    .control
                     .start(&permit("NODE_1", Operation::Start))
                     .await
                     .unwrap();
@@ -105,5 +116,5 @@ async fn a_port_survives_many_restarts_while_other_processes_use_ports() {
         tokio::task::block_in_place(|| runtime.block_on(restarts));
         is_over.store(true, order);
     });
-    bed.control.teardown().await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }

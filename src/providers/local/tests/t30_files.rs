@@ -5,7 +5,7 @@ mod support;
 use std::{fs, os::unix::fs::PermissionsExt as _, sync::Arc};
 
 use deployer_contract::{node, unique};
-use support::Bed;
+use support::TestCluster;
 use trellis_bootstrap::{
     ArtifactFile, ClusterRequest, Deployer as _, Doing, FileMode, ProviderError, RunLedger,
 };
@@ -13,9 +13,13 @@ use trellis_local::{LocalConfig, LocalDeployer};
 
 #[tokio::test]
 async fn a_blocking_file_is_named() {
-    let bed = Bed::new().await;
-    fs::write(bed.folder.join("nodes"), "").unwrap();
-    let error = bed.control.place(&node("NODE_1"), &[]).await.unwrap_err();
+    let cluster = TestCluster::new().await;
+    fs::write(cluster.folder.join("nodes"), "").unwrap();
+    let error = cluster
+        .control
+        .place(&node("NODE_1"), &[])
+        .await
+        .unwrap_err();
     let ProviderError::File {
         doing: Doing::Placing,
         path,
@@ -24,10 +28,13 @@ async fn a_blocking_file_is_named() {
     else {
         panic!("{error}");
     };
-    assert!(path.starts_with(bed.folder.join("nodes/NODE_1")), "{error}");
-    fs::remove_file(bed.folder.join("nodes")).unwrap();
-    bed.control.place(&node("NODE_1"), &[]).await.unwrap();
-    bed.control.teardown().await.unwrap();
+    assert!(
+        path.starts_with(cluster.folder.join("nodes/NODE_1")),
+        "{error}"
+    );
+    fs::remove_file(cluster.folder.join("nodes")).unwrap();
+    cluster.control.place(&node("NODE_1"), &[]).await.unwrap();
+    cluster.control.teardown().await.unwrap();
 }
 
 #[tokio::test]
@@ -62,39 +69,40 @@ async fn a_folder_with_files_is_rejected_and_kept() {
 
 #[tokio::test]
 async fn a_teardown_removes_read_only_folders_and_reports_failures() {
-    let bed = Bed::new().await;
-    bed.sh(
-        "NODE_1",
-        "mkdir data/ro; touch data/ro/file; chmod 500 data/ro; exit 0",
-    )
-    .await;
-    bed.control.exited(&node("NODE_1")).await;
-    let marker = bed.folder.join(".trellis-run");
+    let cluster = TestCluster::new().await;
+    cluster
+        .sh(
+            "NODE_1",
+            "mkdir data/ro; touch data/ro/file; chmod 500 data/ro; exit 0",
+        )
+        .await;
+    cluster.control.exited(&node("NODE_1")).await;
+    let marker = cluster.folder.join(".trellis-run");
     let ours = fs::read_to_string(&marker).unwrap();
     fs::write(&marker, "another-run").unwrap();
-    let error = bed.control.teardown().await.unwrap_err().to_string();
+    let error = cluster.control.teardown().await.unwrap_err().to_string();
     assert!(
         error.contains("no .trellis-run file of run") && error.contains("trellis clean"),
         "{error}"
     );
     fs::write(&marker, ours).unwrap();
-    bed.control.teardown().await.unwrap();
-    assert!(!bed.folder.exists());
+    cluster.control.teardown().await.unwrap();
+    assert!(!cluster.folder.exists());
 }
 
 #[tokio::test]
 async fn a_node_can_run_a_script_from_its_artifacts() {
-    let bed = Bed::new().await;
+    let cluster = TestCluster::new().await;
     let name = node("NODE_1");
-    let placement = bed.control.place(&name, &[]).await.unwrap();
+    let placement = cluster.control.place(&name, &[]).await.unwrap();
     let script =
         ArtifactFile::new("run.sh", "#!/bin/sh\necho ran\nexit 5\n").with_mode(FileMode::PROGRAM);
-    bed.control.configure(&name, &[script]).await.unwrap();
+    cluster.control.configure(&name, &[script]).await.unwrap();
     let program = placement.config_dir.join("run.sh");
     let mode = fs::metadata(&program).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o755);
     let command = deployer_contract::command(program.to_str().unwrap(), &[]);
-    bed.control.launch(&name, &command).await.unwrap();
-    assert_eq!(bed.control.exited(&name).await.status, "exit code 5");
-    bed.control.teardown().await.unwrap();
+    cluster.control.launch(&name, &command).await.unwrap();
+    assert_eq!(cluster.control.exited(&name).await.status, "exit code 5");
+    cluster.control.teardown().await.unwrap();
 }

@@ -9,7 +9,7 @@ use std::{
 };
 
 use deployer_contract::{unique, until};
-use support::{Bed, TESTBED, is_alive, reap, state};
+use support::{TESTBED, TestCluster, is_alive, reap, state};
 use trellis_bootstrap::known_runs;
 
 /// A harness with five nodes, two of them paused, and the pids of the nodes.
@@ -121,7 +121,7 @@ async fn no_process_survives_a_killed_harness_and_a_reap() {
         .env("TRELLIS_RUN", format!("{}0", harness.run))
         .spawn()
         .unwrap();
-    let other_run = Bed::new().await;
+    let other_run = TestCluster::new().await;
     other_run
         .sh("NODE_1", "echo $$ > data/pid; sleep 604 & wait")
         .await;

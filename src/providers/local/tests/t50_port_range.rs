@@ -5,7 +5,7 @@
 mod support;
 
 use deployer_contract::{http, node};
-use support::Bed;
+use support::TestCluster;
 use trellis_bootstrap::PortSpec;
 use trellis_local::LocalConfig;
 
@@ -15,7 +15,7 @@ async fn an_exhausted_range_is_an_error_and_the_node_can_be_placed_later() {
         ports: Some(23_230..=23_231),
         ..LocalConfig::default()
     };
-    let bed = Bed::with(config).await;
+    let cluster = TestCluster::with(config).await;
     let ports = |count: usize| -> Vec<PortSpec> {
         let named = |index| PortSpec {
             endpoint: format!("port-{index}").parse().unwrap(),
@@ -23,7 +23,7 @@ async fn an_exhausted_range_is_an_error_and_the_node_can_be_placed_later() {
         };
         (0..count).map(named).collect()
     };
-    let error = bed
+    let error = cluster
         .control
         .place(&node("NODE_1"), &ports(3))
         .await
@@ -33,8 +33,12 @@ async fn an_exhausted_range_is_an_error_and_the_node_can_be_placed_later() {
         text.starts_with("cannot reserve a port-2 port for NODE_1: none of 23230-23231 is free"),
         "{text}"
     );
-    bed.control.place(&node("NODE_1"), &ports(2)).await.unwrap();
-    bed.control.teardown().await.unwrap();
+    cluster
+        .control
+        .place(&node("NODE_1"), &ports(2))
+        .await
+        .unwrap();
+    cluster.control.teardown().await.unwrap();
     assert!(
         std::net::TcpListener::bind("127.0.0.1:23230").is_ok(),
         "the port was given up"

@@ -52,13 +52,13 @@ impl ClusterFiles for ComposeFiles {
                 "docker compose",
                 "install Docker with its plugin Compose, version 2".to_owned(),
             ),
-            error => ClusterFileError::Wrong(error.into()),
+            error => ClusterFileError::Invalid(error.into()),
         })?;
         let engine = self.engine.get_or_init(command::find_engine);
         if let Err(said) = engine {
             return Err(unavailable("a running Docker engine", said.clone()));
         }
-        let project = ComposeProject::parse(&config).map_err(ClusterFileError::Wrong)?;
+        let project = ComposeProject::parse(&config).map_err(ClusterFileError::Invalid)?;
         let nodes = project.containers.iter().filter(|it| it.is_node);
         let described = DescribedCluster {
             app: self.application().name().clone(),

@@ -14,14 +14,14 @@ use trellis_local::{LocalConfig, LocalDeployer};
 
 pub(crate) const TESTBED: &str = env!("CARGO_BIN_EXE_trellis-local-testbed");
 
-pub(crate) struct Bed {
+pub(crate) struct TestCluster {
     pub(crate) home: tempfile::TempDir,
     pub(crate) folder: PathBuf,
     pub(crate) ledger: Arc<RunLedger>,
     pub(crate) control: Arc<dyn NodeControl>,
 }
 
-impl Bed {
+impl TestCluster {
     pub(crate) async fn new() -> Self {
         Self::with(LocalConfig::default()).await
     }

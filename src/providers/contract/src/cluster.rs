@@ -42,7 +42,7 @@ impl Backend {
     ///
     /// # Panics
     /// In CI, where all backends are required.
-    pub async fn is_there(&self) -> bool {
+    pub async fn is_available(&self) -> bool {
         let checked = self.deployer.check().await;
         if let Err(error) = &checked {
             assert!(std::env::var_os("CI").is_none(), "{error}");
@@ -52,7 +52,7 @@ impl Backend {
 }
 
 /// A cluster.
-pub struct Bed {
+pub struct TestCluster {
     /// Its backend.
     pub backend: Backend,
     /// The folder of all its files.
@@ -67,7 +67,7 @@ pub struct Bed {
 
 /// A node that runs [`program`](crate::program).
 #[derive(Debug, Clone)]
-pub struct Running {
+pub struct TestNode {
     /// The address for the harness.
     pub address: Address,
     /// The address for other nodes.
@@ -75,7 +75,7 @@ pub struct Running {
     run: String,
 }
 
-impl Bed {
+impl TestCluster {
     /// Opens an empty cluster in a new run.
     ///
     /// # Panics
@@ -100,7 +100,7 @@ impl Bed {
     ///
     /// # Panics
     /// When any of it fails.
-    pub async fn launch(&self, name: &str, files: &[ArtifactFile], mode: &str) -> Running {
+    pub async fn launch(&self, name: &str, files: &[ArtifactFile], mode: &str) -> TestNode {
         let name = node(name);
         let placement = self.control.place(&name, &[http()]).await.unwrap();
         let run = self.ledger.run().as_str();
@@ -108,7 +108,7 @@ impl Bed {
         self.control.configure(&name, &files).await.unwrap();
         let command = serve(&self.backend.program, &placement, mode);
         let instance = self.control.launch(&name, &command).await.unwrap();
-        let running = Running::new(run, &placement, &instance);
+        let running = TestNode::new(run, &placement, &instance);
         running.ask("ping").await;
         running
     }
@@ -117,11 +117,11 @@ impl Bed {
     ///
     /// # Panics
     /// When it does not start.
-    pub async fn start(&self, name: &str, before: &Running) -> Running {
+    pub async fn start(&self, name: &str, before: &TestNode) -> TestNode {
         let permit = permit(name, Operation::Start);
         let instance = self.control.start(&permit).await.unwrap();
         let address = instance.addresses.into_values().next();
-        let running = Running {
+        let running = TestNode {
             address: address.unwrap_or_else(|| before.address.clone()),
             ..before.clone()
         };
@@ -152,7 +152,7 @@ impl Bed {
     }
 }
 
-impl Running {
+impl TestNode {
     /// A launched node of `run`.
     pub(crate) fn new(run: &str, placement: &Placement, instance: &Instance) -> Self {
         let peer_address = placement.ports[&http().endpoint].address.clone();
