@@ -87,7 +87,7 @@ async fn a_node_that_is_never_ready_fails_at_the_deadline() {
         "{text}"
     );
     assert!(
-        text.contains("A: ready") && text.contains("B: not ready; last seen: still dreaming"),
+        text.contains("A: ready") && text.contains("B: not ready; last seen: not initialised"),
         "{text}"
     );
     let BootstrapError::NotReady { nodes, .. } = &error else {
@@ -178,16 +178,16 @@ async fn under_a_quorum_other_nodes_stay_starting() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_artifact_error_names_the_node_and_the_reason() {
-    let test_folder = TestFolder::new("unmakeable");
+    let test_folder = TestFolder::new("failing-artifacts");
     let app = Sleeper::default();
-    app.unmakeable("B");
+    app.failing_artifacts("B");
     let error = failure(test_folder.request(app, vec![node("A", &[]), node("B", &[])])).await;
     let BootstrapError::Artifacts { node, source, .. } = &error else {
         panic!("{error}")
     };
     assert_eq!(
         (node.as_str(), source.to_string().as_str()),
-        ("B", "its key ceremony failed")
+        ("B", "key generation failed")
     );
     test_folder.assert_clean();
 }

@@ -221,7 +221,7 @@ async fn a_joining_node_gets_its_peers() {
     assert!(
         error
             .to_string()
-            .contains("C: not ready; last seen: still dreaming"),
+            .contains("C: not ready; last seen: not initialised"),
         "{error}"
     );
     cluster.release().await.unwrap();

@@ -72,7 +72,7 @@ impl SuiteApp {
     pub(crate) fn file(&self) -> Arc<AppFile> {
         match self.port::<FilePort>() {
             Some(port) => Arc::clone(port.0.file()),
-            None => Arc::new(AppFile::undescribed(self.name().clone())),
+            None => Arc::new(AppFile::without_file(self.name().clone())),
         }
     }
 

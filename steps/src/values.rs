@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use serde_json::Value;
-use trellis_apps::{Answer, Claim, FileApp, LogMarks, Look};
+use trellis_apps::{Answer, Claim, FileApp, LogMarks, ValuesView};
 use trellis_bootstrap::Application;
 use trellis_domain::NodeName;
 use trellis_runtime::Cluster;
@@ -69,7 +69,7 @@ impl Port for FilePort {
             let handle = handle.map_err(failed)?;
             needed.push((name.clone(), handle));
         }
-        Ok(Some(Arc::new(self.0.beside(needed))))
+        Ok(Some(Arc::new(self.0.with_needs(needed))))
     }
 
     fn connect(&self, world: &mut TrellisWorld, cluster: &Cluster) {
@@ -123,7 +123,7 @@ impl TrellisWorld {
             return Ok(values.clone());
         }
         let cluster = self.cluster()?.clone();
-        let app = FileApp::undescribed(cluster.app().name().clone());
+        let app = FileApp::without_file(cluster.app().name().clone());
         let values = NodeValues::new(app, &cluster);
         self.add_session(values.clone());
         Ok(values)
@@ -152,10 +152,10 @@ impl TrellisWorld {
         values: &NodeValues,
         mut claim: Claim,
         within: Duration,
-    ) -> StepResult<(Claim, Arc<Look>)> {
+    ) -> StepResult<(Claim, Arc<ValuesView>)> {
         let goal = self.masked(&claim.to_string());
         let readings = claim.readings().to_vec();
-        let is_true_without_nodes = claim.judge(&Look::default()) == Some(true);
+        let is_true_without_nodes = claim.evaluate(&ValuesView::default()) == Some(true);
         let needs = match claim.node() {
             Some(node) => Needs::node(node),
             None if is_true_without_nodes => Needs::Nothing,

@@ -35,7 +35,7 @@ const DEVCHAIN: &str = include_str!("../../fixtures/devchain/devchain.toml");
 pub fn logos(file: Option<&Path>) -> StepResult<LogosApp> {
     let name = "logos".parse()?;
     let Some(file) = file else {
-        return Ok(LogosApp::new(AppFile::undescribed(name)));
+        return Ok(LogosApp::new(AppFile::without_file(name)));
     };
     let mut file = AppFile::load(file).map_err(|error| StepError::new(error.render(false)))?;
     file.name = name;

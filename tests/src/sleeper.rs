@@ -28,7 +28,7 @@ struct State {
     silent: BTreeSet<String>,
     hanging: BTreeSet<String>,
     slow: BTreeMap<String, (Duration, Option<Instant>)>,
-    unmakeable: BTreeSet<String>,
+    failing_artifacts: BTreeSet<String>,
     networks: BTreeMap<String, String>,
 }
 
@@ -46,7 +46,7 @@ impl Sleeper {
     pub fn called(name: &str) -> Self {
         let file = AppFile::parse(name.as_ref(), include_str!("sleeper.toml"));
         Self {
-            file: FileApp::of(file.expect("tests use valid names")),
+            file: FileApp::new(file.expect("tests use valid names")),
             state: Arc::default(),
         }
     }
@@ -72,8 +72,8 @@ impl Sleeper {
     }
 
     /// The files of the node `node` cannot be made.
-    pub fn unmakeable(&self, node: &str) {
-        self.state().unmakeable.insert(node.to_owned());
+    pub fn failing_artifacts(&self, node: &str) {
+        self.state().failing_artifacts.insert(node.to_owned());
     }
 
     /// The node `node` reports this network.
@@ -117,8 +117,8 @@ impl Application for Sleeper {
         node: &NodePlan,
         peers: &[PeerPlan],
     ) -> Result<Vec<ArtifactFile>, DynError> {
-        if self.state().unmakeable.contains(node.name.as_str()) {
-            return Err("its key ceremony failed".into());
+        if self.state().failing_artifacts.contains(node.name.as_str()) {
+            return Err("key generation failed".into());
         }
         let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
         self.file
@@ -138,12 +138,12 @@ impl Application for Sleeper {
         }
         let mut state = self.state();
         if state.never_ready.contains(node.name().as_str()) {
-            return Ok(Probe::NotYet("still dreaming".to_owned()));
+            return Ok(Probe::NotYet("not initialised".to_owned()));
         }
         if let Some((after, first)) = state.slow.get_mut(node.name().as_str())
             && first.get_or_insert_with(Instant::now).elapsed() < *after
         {
-            return Ok(Probe::NotYet("still yawning".to_owned()));
+            return Ok(Probe::NotYet("still starting".to_owned()));
         }
         state.events.push(format!("ready {}", node.name()));
         Ok(Probe::Ready)

@@ -28,7 +28,7 @@ use crate::{
     AppFile,
     client::NodeClient,
     file::Content,
-    template::{self, Names},
+    template::{self, Variables},
     value::ValueRef,
 };
 
@@ -43,11 +43,11 @@ pub struct FileApp {
     /// The folder with the logs of the nodes, once there is a cluster.
     logs: Option<PathBuf>,
     /// The value of `needs` in templates.
-    needs: Names,
+    needs: Variables,
     /// Values that replace those of the file.
-    values: Names,
+    values: Variables,
     /// The names that the files of each node were last rendered with, for its command.
-    last_names: Arc<Mutex<BTreeMap<NodeName, Names>>>,
+    last_names: Arc<Mutex<BTreeMap<NodeName, Variables>>>,
 }
 
 impl FileApp {
@@ -56,22 +56,22 @@ impl FileApp {
     /// # Errors
     /// Its first mistake, with the line.
     pub fn load(file: &Path) -> Result<Self, TomlError> {
-        Ok(Self::of(AppFile::load(file)?))
+        Ok(Self::new(AppFile::load(file)?))
     }
 
     /// An application that is not described by a file, for requests to its port `http`.
-    pub fn undescribed(name: AppName) -> Self {
-        Self::of(AppFile::undescribed(name))
+    pub fn without_file(name: AppName) -> Self {
+        Self::new(AppFile::without_file(name))
     }
 
     /// The application of a checked file.
-    pub fn of(file: AppFile) -> Self {
+    pub fn new(file: AppFile) -> Self {
         Self {
             file: Arc::new(file),
             http: node_http::client(),
             logs: None,
-            needs: Names::new(),
-            values: Names::new(),
+            needs: Variables::new(),
+            values: Variables::new(),
             last_names: Arc::default(),
         }
     }
@@ -83,7 +83,7 @@ impl FileApp {
 
     /// The same application beside nodes of others, by the names under which the file needs them.
     #[must_use]
-    pub fn beside(&self, needed: impl IntoIterator<Item = (String, NodeHandle)>) -> Self {
+    pub fn with_needs(&self, needed: impl IntoIterator<Item = (String, NodeHandle)>) -> Self {
         let needed = needed.into_iter();
         Self {
             needs: needed
@@ -131,7 +131,7 @@ impl FileApp {
     }
 
     /// The template names for `node` among `peers`.
-    fn names(&self, node: &NodePlan, peers: &[PeerPlan]) -> Names {
+    fn names(&self, node: &NodePlan, peers: &[PeerPlan]) -> Variables {
         let mut names = self.file.names_with(Some(&node.name), &self.values);
         // A borrowed node may be known by one of its ports only.
         let peers = peers
@@ -147,16 +147,16 @@ impl FileApp {
         names
     }
 
-    fn last_names(&self) -> MutexGuard<'_, BTreeMap<NodeName, Names>> {
+    fn last_names(&self) -> MutexGuard<'_, BTreeMap<NodeName, Variables>> {
         self.last_names
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn value_of(&self, node: &NodeHandle, value: &ValueRef) -> Result<String, DynError> {
-        let question = self.file.question_for(value)?;
+        let question = self.file.request_for(value)?;
         let client = self.client(node);
-        let answer = client.ask(&question, &Names::new(), ANSWER_WITHIN).await?;
+        let answer = client.send(&question, &Variables::new(), ANSWER_WITHIN).await?;
         match value.find(&answer.value) {
             Some(serde_json::Value::String(text)) => Ok(text),
             Some(other) => Ok(other.to_string()),
@@ -166,12 +166,12 @@ impl FileApp {
 }
 
 /// `nodes` for the templates of a question: where we reach each node.
-pub fn names_of_nodes<'a>(nodes: impl IntoIterator<Item = &'a NodeHandle>) -> Names {
+pub fn nodes_variable<'a>(nodes: impl IntoIterator<Item = &'a NodeHandle>) -> Variables {
     let nodes: Vec<Value> = nodes.into_iter().map(template::of_handle).collect();
-    Names::from([("nodes".to_owned(), Value::from(nodes))])
+    Variables::from([("nodes".to_owned(), Value::from(nodes))])
 }
 
-fn rendered(text: &str, names: &Names) -> Result<String, DynError> {
+fn rendered(text: &str, names: &Variables) -> Result<String, DynError> {
     template::render(text, names).map_err(|error| template::explain(&error).into())
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A node that did not answer could say anything. A claim is true or false only if that makes no difference.
 
-mod judge;
+mod evaluate;
 #[cfg(test)]
 mod tests;
 
@@ -15,10 +15,10 @@ use trellis_domain::NodeName;
 use crate::{
     AppFile,
     condition::Condition,
-    look::{Look, NodeLook, Reading},
+    view::{ValuesView, NodeLook, Reading},
     quantifier::Quantifier,
-    question::Question,
-    template::{self, Names},
+    request::Request,
+    template::{self, Variables},
     value::ValueRef,
 };
 
@@ -106,8 +106,8 @@ impl Claim {
     /// `nodes` answer `question` with `status`, or with any success.
     pub fn answers(
         nodes: Quantifier,
-        question: Question,
-        names: Names,
+        question: Request,
+        names: Variables,
         status: Option<i32>,
         cluster: usize,
     ) -> Self {
@@ -186,7 +186,7 @@ impl Claim {
     }
 
     /// The node that leads in `look`.
-    pub fn leader_in(&self, look: &Look) -> Option<NodeName> {
+    pub fn leader_in(&self, look: &ValuesView) -> Option<NodeName> {
         let Kind::Leads(template) = &self.kind else {
             return None;
         };
@@ -202,7 +202,7 @@ impl Claim {
     }
 
     /// The value that `node` has in `look`.
-    pub fn value_of(&self, node: &NodeName, look: &Look) -> Option<Value> {
+    pub fn value_of(&self, node: &NodeName, look: &ValuesView) -> Option<Value> {
         look.nodes.get(node)?.read(&self.readings[0]).ok()?
     }
 }
@@ -216,15 +216,15 @@ impl fmt::Display for Claim {
 
 fn reading(file: &AppFile, value: &ValueRef) -> Result<Reading, String> {
     Ok(Reading {
-        question: file.question_for(value)?,
-        names: Names::new(),
+        question: file.request_for(value)?,
+        names: Variables::new(),
         value: Some(value.clone()),
     })
 }
 
 /// The condition of a template that can use `node.name`.
 fn condition_for(name: &str, template: &str) -> Option<Condition> {
-    let node = Names::from([("name".to_owned(), name.into())]);
-    let names = Names::from([("node".to_owned(), node.into())]);
+    let node = Variables::from([("name".to_owned(), name.into())]);
+    let names = Variables::from([("node".to_owned(), node.into())]);
     template::render(template, &names).ok()?.parse().ok()
 }

@@ -17,8 +17,8 @@ use url::Url;
 
 use crate::{
     AppFile,
-    question::{Ask, Question},
-    template::{self, Names},
+    request::{RequestKind, Request},
+    template::{self, Variables},
     value::shaped,
 };
 
@@ -43,7 +43,7 @@ pub struct Answer {
 /// Why there is no answer.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum AskError {
+pub enum RequestError {
     /// The question has a template that cannot be rendered.
     #[error("cannot render {question:?}: {problem}")]
     Template {
@@ -114,17 +114,17 @@ impl NodeClient {
     ///
     /// # Errors
     /// Whatever keeps an answer from coming `within` the time; a status that is an error is an answer.
-    pub async fn ask(
+    pub async fn send(
         &self,
-        question: &Question,
-        names: &Names,
+        question: &Request,
+        names: &Variables,
         within: Duration,
-    ) -> Result<Answer, AskError> {
+    ) -> Result<Answer, RequestError> {
         let answer = timeout(within, self.ask_unbounded(question, names));
-        let mut answer = answer.await.map_err(|_| AskError::TooLate(within))??;
+        let mut answer = answer.await.map_err(|_| RequestError::TooLate(within))??;
         if let Some(filter) = &question.filter {
             let shaped = filter.apply(&answer.value);
-            answer.value = shaped.map_err(|problem| AskError::Filter {
+            answer.value = shaped.map_err(|problem| RequestError::Filter {
                 question: question.text().to_owned(),
                 problem,
             })?;
@@ -132,21 +132,21 @@ impl NodeClient {
         Ok(answer)
     }
 
-    async fn ask_unbounded(&self, question: &Question, names: &Names) -> Result<Answer, AskError> {
+    async fn ask_unbounded(&self, question: &Request, names: &Variables) -> Result<Answer, RequestError> {
         // Most requests have no template, and a workload sends thousands a second.
         let names = LazyLock::new(|| self.names(names));
         let render = |text: &str| {
             if !text.contains('{') {
                 return Ok(text.to_owned());
             }
-            template::render(text, &names).map_err(|error| AskError::Template {
+            template::render(text, &names).map_err(|error| RequestError::Template {
                 question: question.text().to_owned(),
                 problem: template::explain(&error),
             })
         };
         match &question.ask {
-            Ask::Command(command) => run(&render(command)?, &self.file.folder).await,
-            Ask::Request {
+            RequestKind::Command(command) => run(&render(command)?, &self.file.folder).await,
+            RequestKind::Http {
                 method,
                 port,
                 path,
@@ -175,7 +175,7 @@ impl NodeClient {
                     request = request.body(render(body)?);
                 }
                 let response = request.send().await;
-                let response = response.map_err(|error| AskError::Http(error.into()))?;
+                let response = response.map_err(|error| RequestError::Http(error.into()))?;
                 let is_success = response.status().is_success();
                 let status = i32::from(response.status().as_u16());
                 let body = node_http::body(response, BYTES_MAX).await?;
@@ -192,18 +192,18 @@ impl NodeClient {
         }
     }
 
-    fn names(&self, more: &Names) -> Names {
+    fn names(&self, more: &Variables) -> Variables {
         let mut names = self.file.names_of(self.node.name());
         names.insert("node".to_owned(), template::of_handle(&self.node));
         names.extend(more.clone());
         names
     }
 
-    fn url(&self, port: &str, path: &str) -> Result<Url, AskError> {
+    fn url(&self, port: &str, path: &str) -> Result<Url, RequestError> {
         let Some(endpoint) = self.node.endpoint(port) else {
             let known = self.node.endpoints.iter();
             let known: Vec<&str> = known.map(|endpoint| endpoint.name().as_str()).collect();
-            return Err(AskError::NoPort {
+            return Err(RequestError::NoPort {
                 port: port.to_owned(),
                 known: known.join(", "),
             });
@@ -214,15 +214,15 @@ impl NodeClient {
         }
         // Which ports speak HTTP is the feature's to know.
         let url = Url::parse(&format!("http://{}{path}", endpoint.address()));
-        url.map_err(|_| AskError::NoUrl(path.to_owned()))
+        url.map_err(|_| RequestError::NoUrl(path.to_owned()))
     }
 }
 
 /// Runs a command. A path to a program begins at `folder`.
-async fn run(command: &str, folder: &Path) -> Result<Answer, AskError> {
+async fn run(command: &str, folder: &Path) -> Result<Answer, RequestError> {
     let mut words = shlex::split(command).unwrap_or_default().into_iter();
     let program = words.next().unwrap_or_default();
-    let failed = |source| AskError::Program {
+    let failed = |source| RequestError::Program {
         program: program.clone(),
         source,
     };

@@ -18,9 +18,9 @@ use trellis_domain::{AppName, NodeName};
 use trellis_settings::{TomlError, parse_toml, process_variable, read_text, suggest};
 
 use crate::{
-    question::Question,
+    request::Request,
     ready::Ready,
-    template::{self, Names},
+    template::{self, Variables},
     value::ValueRef,
 };
 
@@ -47,15 +47,15 @@ pub struct AppFile {
     pub(crate) files: BTreeMap<String, Content>,
     pub(crate) ready: Vec<Ready>,
     /// In the order of the file.
-    watch: Vec<(String, Question)>,
-    requests: BTreeMap<String, Question>,
+    watch: Vec<(String, Request)>,
+    requests: BTreeMap<String, Request>,
     /// The condition for the leader, a template.
     pub(crate) leader: Option<String>,
     pub(crate) node_identity: Option<ValueRef>,
     pub(crate) network_identity: Option<ValueRef>,
     pub(crate) alarms: LogAlarms,
-    values: Names,
-    node_values: BTreeMap<NodeName, Names>,
+    values: Variables,
+    node_values: BTreeMap<NodeName, Variables>,
     /// The variable of each secret.
     secrets: BTreeMap<String, String>,
     /// The files of other applications, of each of which a node runs beside.
@@ -90,14 +90,14 @@ impl AppFile {
     }
 
     /// Whether `file` describes an application, and nothing else.
-    pub fn is_one(file: &Path) -> bool {
+    pub fn is_app_file(file: &Path) -> bool {
         let text = read_text(file).unwrap_or_default();
         let table = text.parse::<toml::Table>().unwrap_or_default();
         table.contains_key("program") || table.contains_key("image")
     }
 
     /// An application of which no file says anything: requests and metrics go to the port `http`.
-    pub fn undescribed(name: AppName) -> Self {
+    pub fn without_file(name: AppName) -> Self {
         Self {
             name,
             folder: PathBuf::new(),
@@ -115,7 +115,7 @@ impl AppFile {
             node_identity: None,
             network_identity: None,
             alarms: LogAlarms::default(),
-            values: Names::new(),
+            values: Variables::new(),
             node_values: BTreeMap::new(),
             secrets: BTreeMap::new(),
             needs: BTreeMap::new(),
@@ -124,12 +124,12 @@ impl AppFile {
     }
 
     /// The names that every template for `node` can use: `values` and `secrets`.
-    pub(crate) fn names_of(&self, node: &NodeName) -> Names {
-        self.names_with(Some(node), &Names::new())
+    pub(crate) fn names_of(&self, node: &NodeName) -> Variables {
+        self.names_with(Some(node), &Variables::new())
     }
 
     /// The same with `replaced` values. Those of the node itself take precedence.
-    pub(crate) fn names_with(&self, node: Option<&NodeName>, replaced: &Names) -> Names {
+    pub(crate) fn names_with(&self, node: Option<&NodeName>, replaced: &Variables) -> Variables {
         let mut values = self.values.clone();
         values.extend(replaced.clone());
         let own = node.and_then(|node| self.node_values.get(node));
@@ -137,8 +137,8 @@ impl AppFile {
         let secrets = self.secrets.iter().filter_map(|(name, variable)| {
             Some((name.clone(), Value::from(process_variable(variable)?)))
         });
-        let secrets: Names = secrets.collect();
-        Names::from([
+        let secrets: Variables = secrets.collect();
+        Variables::from([
             ("values".to_owned(), Value::from(values)),
             ("secrets".to_owned(), Value::from(secrets)),
         ])
@@ -160,13 +160,13 @@ impl AppFile {
     ///
     /// # Errors
     /// An unknown watch, with the nearest known one.
-    pub fn question_for(&self, value: &ValueRef) -> Result<Question, String> {
+    pub fn request_for(&self, value: &ValueRef) -> Result<Request, String> {
         let named = |name: &str| self.watch.iter().find(|(known, _)| known == name);
         let name = match value {
             ValueRef::Metric { .. } => {
                 return Ok(match named("metrics") {
                     Some((_, question)) => question.clone(),
-                    None => Question::parse("GET /metrics").expect("it is a request"),
+                    None => Request::parse("GET /metrics").expect("it is a request"),
                 });
             }
             ValueRef::Watched { watch, .. } => watch.as_deref(),
@@ -190,9 +190,9 @@ impl AppFile {
     ///
     /// # Errors
     /// An unknown name, with the nearest known one.
-    pub fn request(&self, text: &str) -> Result<Question, String> {
+    pub fn request(&self, text: &str) -> Result<Request, String> {
         if text.contains(' ') {
-            return Question::parse(text);
+            return Request::parse(text);
         }
         self.requests.get(text).cloned().ok_or_else(|| {
             let help = suggest(text, self.requests.keys().map(String::as_str));
@@ -207,7 +207,7 @@ impl AppFile {
     ///
     /// # Errors
     /// Any request but GET and HEAD, too.
-    pub fn repeatable_request(&self, text: &str) -> Result<Question, String> {
+    pub fn repeatable_request(&self, text: &str) -> Result<Request, String> {
         let question = self.request(text)?;
         if question.is_repeatable() {
             return Ok(question);
@@ -224,7 +224,7 @@ impl AppFile {
     /// The first unknown one, with the nearest known one.
     pub fn check_command(&self, text: &str) -> Result<(), String> {
         let names = template::names_in(text).map_err(|error| template::explain(&error))?;
-        // Names without a dot are recorded values. A file without ports leaves them to the application.
+        // Variables without a dot are recorded values. A file without ports leaves them to the application.
         let names = names.iter().filter(|name| name.contains('.'));
         let mut unknown = names.filter_map(|name| self.known.unknown(name, Place::Step));
         match unknown.next() {

@@ -69,7 +69,7 @@ impl LogSearch {
     }
 
     /// Reads on, and says whether the claim is true of `nodes` so far. Stopped nodes count: what they logged is there.
-    pub fn look(&mut self, nodes: &[NodeName]) -> bool {
+    pub fn check(&mut self, nodes: &[NodeName]) -> bool {
         let mut tally = Tally {
             cluster: nodes.len(),
             ..Tally::default()
@@ -86,14 +86,14 @@ impl LogSearch {
                 tally.no += 1;
             }
         }
-        self.nodes.judge(tally) == Some(true)
+        self.nodes.evaluate(tally) == Some(true)
     }
 
     /// Waits until the claim is true. Bounded by the caller.
     pub async fn until_true(&mut self, nodes: impl Fn() -> Vec<NodeName>) {
         let mut ticks = interval(READ_EVERY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        while !self.look(&nodes()) {
+        while !self.check(&nodes()) {
             ticks.tick().await;
         }
     }
@@ -109,7 +109,7 @@ impl LogSearch {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let is_last = Instant::now() >= end;
-            if !self.look(&nodes()) {
+            if !self.check(&nodes()) {
                 return false;
             }
             if is_last {
@@ -196,13 +196,13 @@ mod tests {
                 since,
             )
         };
-        assert!(search(LogMarks::default(), "every node").look(&nodes));
+        assert!(search(LogMarks::default(), "every node").check(&nodes));
         let mut later = search(since, "exactly 1 node");
-        assert!(!later.look(&nodes));
+        assert!(!later.check(&nodes));
         write(&folder, "A", "rea");
-        assert!(!later.look(&nodes));
+        assert!(!later.check(&nodes));
         write(&folder, "A", "dy");
-        assert!(later.look(&nodes));
+        assert!(later.check(&nodes));
         assert_eq!(later.shown(), "A logged \"ready\"");
     }
 }

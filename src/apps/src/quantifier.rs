@@ -38,7 +38,7 @@ pub struct Tally {
 
 impl Quantifier {
     /// Whether the claim is true, whatever the nodes that did not answer would say; `None` if it depends on them.
-    pub fn judge(&self, tally: Tally) -> Option<bool> {
+    pub fn evaluate(&self, tally: Tally) -> Option<bool> {
         let asked = tally.yes + tally.no + tally.unknown;
         let mut possible = (tally.yes..=tally.yes + tally.unknown)
             .map(|count| self.holds(count, asked, tally.cluster));
@@ -155,13 +155,13 @@ mod tests {
                 let count = |wanted| answers.iter().filter(|answer| **answer == wanted).count();
                 Tally { yes: count(Some(true)), no: count(Some(false)), unknown: count(None), cluster }
             };
-            let verdict = quantifier.judge(tally(&seen));
+            let verdict = quantifier.evaluate(tally(&seen));
             let silent = seen.iter().filter(|answer| answer.is_none()).count();
             let mut verdicts = Vec::new();
             for said in 0..1_u32 << silent {
                 let mut bits = (0..silent).map(|bit| said >> bit & 1 == 1);
                 let complete: Vec<_> = seen.iter().map(|answer| answer.or_else(|| bits.next())).collect();
-                verdicts.push(quantifier.judge(tally(&complete)).expect("all have answered"));
+                verdicts.push(quantifier.evaluate(tally(&complete)).expect("all have answered"));
             }
             let agreed = verdicts.iter().all(|other| *other == verdicts[0]).then_some(verdicts[0]);
             prop_assert_eq!(verdict, agreed);
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn nothing_is_true_of_every_node_without_a_node() {
-        assert_eq!(Quantifier::Every.judge(Tally::default()), Some(false));
+        assert_eq!(Quantifier::Every.evaluate(Tally::default()), Some(false));
     }
 
     #[test]
@@ -185,7 +185,7 @@ mod tests {
             cluster: 5,
             ..Tally::default()
         };
-        assert_eq!(Quantifier::Majority.judge(two_of_five), Some(false));
+        assert_eq!(Quantifier::Majority.evaluate(two_of_five), Some(false));
     }
 
     #[test]

@@ -10,8 +10,8 @@ use crate::{
     client::NodeClient,
     condition::Condition,
     logs,
-    question::Question,
-    template::{self, Names},
+    request::Request,
+    template::{self, Variables},
 };
 
 /// How long a probe may take.
@@ -27,7 +27,7 @@ const LISTENING: &str = "0A";
 #[derive(Debug, Clone)]
 pub(crate) enum Ready {
     /// `GET /health has /ok = true`, `run check --now`: it succeeds, and the answer is as it must be.
-    Answers(Question, Option<String>),
+    Answers(Request, Option<String>),
     /// `tcp peer`: the port accepts connections.
     Connects(String),
     /// `port peer`: a process has bound the port.
@@ -53,7 +53,7 @@ impl Ready {
                     Some((question, condition)) => (question, Some(condition.to_owned())),
                     None => (text, None),
                 };
-                let question = Question::parse(question).map_err(|error| {
+                let question = Request::parse(question).map_err(|error| {
                     format!("{error}; other kinds: `tcp PORT`, `port PORT`, `log TEXT`")
                 })?;
                 Ok(Self::Answers(question, condition))
@@ -74,7 +74,7 @@ impl Ready {
     pub(crate) async fn probe(
         &self,
         client: &NodeClient,
-        names: &Names,
+        names: &Variables,
         logs: Option<&Path>,
     ) -> Result<Probe, DynError> {
         let node = client.node();
@@ -84,7 +84,7 @@ impl Ready {
         };
         let (is_ready, seen) = match self {
             Self::Answers(question, condition) => {
-                let answer = client.ask(question, names, ANSWER_WITHIN).await?;
+                let answer = client.send(question, names, ANSWER_WITHIN).await?;
                 let holds = match condition {
                     Some(condition) => {
                         let condition = template::render(condition, names);

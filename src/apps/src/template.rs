@@ -9,7 +9,7 @@ use trellis_bootstrap::{Address, NodePlan, PeerPlan};
 use trellis_domain::NodeHandle;
 
 /// The names that a template can use.
-pub type Names = BTreeMap<String, Value>;
+pub type Variables = BTreeMap<String, Value>;
 
 static ENGINE: LazyLock<Environment<'static>> = LazyLock::new(|| {
     let mut engine = Environment::new();
@@ -28,7 +28,7 @@ pub(crate) const OF_PORT: [&str; 6] = ["listen", "listen_ip", "address", "url", 
 pub(crate) const OF_NODE: [&str; 4] = ["name", "index", "data", "files"];
 
 /// Renders `text` with `names`.
-pub(crate) fn render(text: &str, names: &Names) -> Result<String, minijinja::Error> {
+pub(crate) fn render(text: &str, names: &Variables) -> Result<String, minijinja::Error> {
     // Most texts are no templates.
     if !text.contains('{') {
         return Ok(text.to_owned());
@@ -64,7 +64,7 @@ pub(crate) fn explain(error: &minijinja::Error) -> String {
 
 fn table(entries: impl IntoIterator<Item = (impl Into<String>, Value)>) -> Value {
     let entries = entries.into_iter().map(|(key, value)| (key.into(), value));
-    Value::from(entries.collect::<Names>())
+    Value::from(entries.collect::<Variables>())
 }
 
 fn of_address(address: &Address) -> [(&'static str, Value); 4] {
@@ -138,7 +138,7 @@ mod tests {
 
     #[test]
     fn unknown_names_are_errors_and_nothing_is_escaped() {
-        let names = Names::from([
+        let names = Variables::from([
             ("a".to_owned(), Value::from("<&>\"")),
             ("b".to_owned(), table([("c", 1.into())])),
         ]);

@@ -11,8 +11,8 @@ use trellis_observation::ObservationHandle;
 
 use crate::{
     Claim,
-    look::{Look, Reading},
-    node_watch::{GuardState, Interest, NodeWatch},
+    view::{ValuesView, Reading},
+    observer::{GuardState, Interest, ValuesObserver},
 };
 
 /// A claim that did not come true, or did not stay true.
@@ -29,13 +29,13 @@ pub struct Unmet {
 /// The phrases' side of the observation. Cheap to clone.
 #[derive(Clone)]
 pub struct Watcher {
-    watch: NodeWatch,
-    handle: ObservationHandle<NodeWatch>,
+    watch: ValuesObserver,
+    handle: ObservationHandle<ValuesObserver>,
 }
 
 impl Watcher {
     /// Joins a watch and its running observation.
-    pub fn new(watch: NodeWatch, handle: ObservationHandle<NodeWatch>) -> Self {
+    pub fn new(watch: ValuesObserver, handle: ObservationHandle<ValuesObserver>) -> Self {
         Self { watch, handle }
     }
 
@@ -51,7 +51,7 @@ impl Watcher {
     ///
     /// # Errors
     /// A claim that is not true, or not known to be.
-    pub async fn check(&self, claim: &mut Claim) -> Result<Arc<Look>, Unmet> {
+    pub async fn check(&self, claim: &mut Claim) -> Result<Arc<ValuesView>, Unmet> {
         let _interest = self.watch.add(claim.readings());
         let look = self.handle.refresh().await;
         let unmet = |problem: &str, claim: &Claim| Unmet {
@@ -60,7 +60,7 @@ impl Watcher {
             seen: self.describe(claim.readings()),
         };
         let look = look.map_err(|_| unmet("the nodes could not be asked for", claim))?;
-        match claim.judge(&look.snapshot) {
+        match claim.evaluate(&look.snapshot) {
             Some(true) => Ok(Arc::clone(&look.snapshot)),
             Some(false) => Err(unmet("expected", claim)),
             None => Err(unmet("not every node answers; expected", claim)),
@@ -78,10 +78,10 @@ impl Watcher {
         &self,
         claim: &mut Claim,
         within: Duration,
-    ) -> Result<Arc<Look>, Unmet> {
+    ) -> Result<Arc<ValuesView>, Unmet> {
         let _interest = self.watch.add(claim.readings());
         let goal = claim.to_string();
-        let is_true = |look: &Arc<Look>| claim.judge(look) == Some(true);
+        let is_true = |look: &Arc<ValuesView>| claim.evaluate(look) == Some(true);
         let waited = self.handle.wait_from_now(goal, within, is_true).await;
         match waited {
             Ok(look) => Ok(Arc::clone(&look.snapshot)),

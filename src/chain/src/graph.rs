@@ -11,14 +11,14 @@ use crate::{id::BlockId, model::Block};
 
 /// A block and its height.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Place {
+pub struct BlockRef {
     /// The height.
     pub height: u64,
     /// The block.
     pub id: BlockId,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for BlockRef {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { height, id } = self;
         write!(f, "{} (height {height})", id.short())
@@ -36,8 +36,8 @@ pub struct Entry {
 
 impl Entry {
     /// The id and the height.
-    pub fn place(&self) -> Place {
-        Place {
+    pub fn block_ref(&self) -> BlockRef {
+        BlockRef {
             height: self.height,
             id: self.block.id,
         }
@@ -102,8 +102,8 @@ impl Graph {
     }
 
     /// The height of this block.
-    pub fn place(&self, id: &BlockId) -> Option<Place> {
-        self.entry(id).map(|entry| entry.place())
+    pub fn block_ref(&self, id: &BlockId) -> Option<BlockRef> {
+        self.entry(id).map(|entry| entry.block_ref())
     }
 
     /// How many blocks there are.
@@ -140,7 +140,7 @@ impl Graph {
     }
 
     /// The last common block; `None` if the graph does not reach low enough.
-    pub fn common_ancestor(&self, one: &BlockId, other: &BlockId) -> Option<Place> {
+    pub fn common_ancestor(&self, one: &BlockId, other: &BlockId) -> Option<BlockRef> {
         let (mut one, mut other) = (self.entry(one)?, self.entry(other)?);
         while one.block.id != other.block.id {
             if one.height >= other.height {
@@ -149,11 +149,11 @@ impl Graph {
                 other = self.entry(&other.block.parent?)?;
             }
         }
-        Some(one.place())
+        Some(one.block_ref())
     }
 
     /// The blocks above `ancestor` up to `tip`, oldest first.
-    pub(crate) fn path(&self, ancestor: &Place, tip: &BlockId) -> Vec<BlockId> {
+    pub(crate) fn path(&self, ancestor: &BlockRef, tip: &BlockId) -> Vec<BlockId> {
         let above = self
             .chain(tip)
             .take_while(|entry| entry.height > ancestor.height);

@@ -8,7 +8,7 @@ use std::fmt;
 use rpds::HashTrieMapSync;
 
 use crate::{
-    graph::{Entry, Graph, Place},
+    graph::{Entry, Graph, BlockRef},
     id::TxId,
 };
 
@@ -26,17 +26,17 @@ pub enum Inclusion {
     /// In a block of the chain.
     Included {
         /// The block.
-        block: Place,
+        block: BlockRef,
     },
     /// In a block that is final for all running nodes.
     Finalised {
         /// The block.
-        block: Place,
+        block: BlockRef,
     },
     /// Only in blocks of other branches.
     OtherBranch {
         /// These blocks.
-        blocks: Vec<Place>,
+        blocks: Vec<BlockRef>,
     },
 }
 
@@ -55,7 +55,7 @@ impl fmt::Display for Inclusion {
             Self::Included { block } => write!(f, "in block {block}"),
             Self::Finalised { block } => write!(f, "final in block {block}"),
             Self::OtherBranch { blocks } => {
-                let blocks: Vec<String> = blocks.iter().map(Place::to_string).collect();
+                let blocks: Vec<String> = blocks.iter().map(BlockRef::to_string).collect();
                 write!(f, "only on other branches, in block {}", blocks.join(", "))
             }
         }
@@ -65,16 +65,16 @@ impl fmt::Display for Inclusion {
 /// The blocks of each transaction.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Inclusions {
-    blocks: HashTrieMapSync<TxId, Vec<Place>>,
+    blocks: HashTrieMapSync<TxId, Vec<BlockRef>>,
     /// Transactions whose block was final when it was pruned.
-    settled: HashTrieMapSync<TxId, Place>,
+    settled: HashTrieMapSync<TxId, BlockRef>,
 }
 
 impl Inclusions {
     pub(crate) fn add(&mut self, entry: &Entry) {
         for transaction in entry.block.transactions.iter().flatten() {
             let mut blocks = self.blocks_with(&transaction.id).to_vec();
-            blocks.push(entry.place());
+            blocks.push(entry.block_ref());
             self.blocks.insert_mut(transaction.id, blocks);
         }
     }
@@ -83,7 +83,7 @@ impl Inclusions {
     pub(crate) fn prune(&mut self, entry: &Entry, is_final: bool) {
         for transaction in entry.block.transactions.iter().flatten() {
             let mut blocks = self.blocks_with(&transaction.id).to_vec();
-            blocks.retain(|block| *block != entry.place());
+            blocks.retain(|block| *block != entry.block_ref());
             if blocks.is_empty() {
                 self.blocks.remove_mut(&transaction.id);
             } else {
@@ -93,13 +93,13 @@ impl Inclusions {
                 if self.settled.size() >= SETTLED_MAX {
                     self.settled = HashTrieMapSync::default();
                 }
-                self.settled.insert_mut(transaction.id, entry.place());
+                self.settled.insert_mut(transaction.id, entry.block_ref());
             }
         }
     }
 
     /// The blocks of the graph that have the transaction, on all branches.
-    pub(crate) fn blocks_with(&self, transaction: &TxId) -> &[Place] {
+    pub(crate) fn blocks_with(&self, transaction: &TxId) -> &[BlockRef] {
         self.blocks.get(transaction).map_or(&[], Vec::as_slice)
     }
 
@@ -108,9 +108,9 @@ impl Inclusions {
         &self,
         transaction: &TxId,
         graph: &Graph,
-        head: &Place,
-    ) -> Option<Place> {
-        let is_on_chain = |block: &&Place| graph.is_on_chain_of(&block.id, &head.id) == Some(true);
+        head: &BlockRef,
+    ) -> Option<BlockRef> {
+        let is_on_chain = |block: &&BlockRef| graph.is_on_chain_of(&block.id, &head.id) == Some(true);
         let found = self.blocks_with(transaction).iter().find(is_on_chain);
         // Every chain that reaches the height of a settled block contains it.
         let settled = self.settled.get(transaction);

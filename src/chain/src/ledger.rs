@@ -9,7 +9,7 @@ use rpds::HashTrieMapSync;
 use thiserror::Error;
 
 use crate::{
-    graph::{Entry, Place},
+    graph::{Entry, BlockRef},
     id::{BlockId, OutputId, Owner},
     model::{Block, Output, Transaction},
 };
@@ -31,7 +31,7 @@ pub(crate) type Outputs = HashTrieMapSync<OutputId, u64>;
 #[error("unknown since block {since}: {reason}")]
 pub struct Gap {
     /// The first block after which they are unknown.
-    pub since: Place,
+    pub since: BlockRef,
     /// The reason.
     pub reason: GapReason,
 }
@@ -82,7 +82,7 @@ impl Ledger {
 
     /// Adds the state after a block that was added to the graph.
     pub(crate) fn add(&mut self, entry: &Entry) {
-        let (block, place) = (&entry.block, entry.place());
+        let (block, place) = (&entry.block, entry.block_ref());
         let parent = block.parent.and_then(|parent| self.states.get(&parent));
         let mut state = parent.cloned().unwrap_or_default();
         if place.height == 0 {
@@ -102,7 +102,7 @@ impl Ledger {
     }
 
     /// The outputs of `owner` after the block `at`.
-    pub(crate) fn outputs(&self, owner: &Owner, at: &Place) -> Result<Outputs, Gap> {
+    pub(crate) fn outputs(&self, owner: &Owner, at: &BlockRef) -> Result<Outputs, Gap> {
         let state = self.states.get(&at.id);
         let state = state.ok_or_else(|| gap(*at, GapReason::BlockUnavailable))?;
         match state.gap.or(state.gaps.get(owner).copied()) {
@@ -112,12 +112,12 @@ impl Ledger {
     }
 }
 
-fn gap(since: Place, reason: GapReason) -> Gap {
+fn gap(since: BlockRef, reason: GapReason) -> Gap {
     Gap { since, reason }
 }
 
 impl State {
-    fn apply(&mut self, block: &Block, place: Place, config: &LedgerConfig) {
+    fn apply(&mut self, block: &Block, place: BlockRef, config: &LedgerConfig) {
         let Some(transactions) = &block.transactions else {
             self.gap
                 .get_or_insert(gap(place, GapReason::BlockUnavailable));
@@ -137,7 +137,7 @@ impl State {
         }
     }
 
-    fn create(&mut self, output: &Output, id: Option<OutputId>, place: Place) {
+    fn create(&mut self, output: &Output, id: Option<OutputId>, place: BlockRef) {
         let Some(id) = id else {
             self.lose(&output.owner, gap(place, GapReason::OutputWithoutId));
             return;

@@ -57,7 +57,7 @@ mod testing;
 
 pub use crate::{
     error::{SourceError, SourceErrorKind},
-    graph::{Entry, Graph, Place},
+    graph::{Entry, Graph, BlockRef},
     id::{BlockId, IdError, OutputId, Owner, TxId},
     inclusion::Inclusion,
     ledger::{Gap, GapReason, LedgerConfig},

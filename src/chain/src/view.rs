@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use crate::{
     agreement::{agreed, majority_of},
-    graph::{Graph, Place},
+    graph::{Graph, BlockRef},
     id::{BlockId, Owner, TxId},
     inclusion::{Inclusion, Inclusions},
     ledger::{Gap, Ledger},
@@ -25,7 +25,7 @@ pub struct ChainView {
     /// All nodes that have been observed, by name.
     pub nodes: Arc<BTreeMap<Arc<str>, NodeView>>,
     /// The highest block that is final for all running nodes.
-    pub common_final: Option<Place>,
+    pub common_final: Option<BlockRef>,
     pub(crate) ledger: Option<Ledger>,
     pub(crate) inclusions: Inclusions,
 }
@@ -42,9 +42,9 @@ pub struct NodeView {
     /// Its last answer.
     pub reported: Option<Head>,
     /// Its last head that is in the graph.
-    pub head: Option<Place>,
+    pub head: Option<BlockRef>,
     /// Its last final block that is in the graph.
-    pub finalised: Option<Place>,
+    pub finalised: Option<BlockRef>,
     /// Its pending transactions, if mempools are observed.
     pub mempool: Option<Arc<BTreeSet<TxId>>>,
 }
@@ -119,7 +119,7 @@ impl ChainView {
     }
 
     /// The highest head of a running node.
-    pub fn best_head(&self) -> Option<Place> {
+    pub fn best_head(&self) -> Option<BlockRef> {
         self.running().filter_map(|node| node.head).max()
     }
 
@@ -138,14 +138,14 @@ impl ChainView {
     }
 
     /// The last final block of all running nodes; `None` if they differ.
-    pub fn shared_final(&self) -> Option<Place> {
+    pub fn shared_final(&self) -> Option<BlockRef> {
         let mut finals = self.running().map(|node| node.finalised);
         let first = finals.next()??;
         finals.all(|other| other == Some(first)).then_some(first)
     }
 
     /// The highest block that a majority of these nodes has. Nodes that are not running have none.
-    pub fn majority_head(&self, nodes: &[&str]) -> Option<Place> {
+    pub fn majority_head(&self, nodes: &[&str]) -> Option<BlockRef> {
         let running = nodes.iter().filter_map(|name| self.node(name));
         let running = running.filter(|node| node.is_running());
         let heads: Vec<_> = running.filter_map(|node| Some(node.head?.id)).collect();

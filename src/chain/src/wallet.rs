@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
-    graph::Place,
+    graph::BlockRef,
     id::{OutputId, TxId},
     ledger::Outputs,
     model::Transaction,
@@ -36,7 +36,7 @@ impl Submitted {
 #[derive(Clone, Debug)]
 pub struct Wallet {
     /// The block.
-    pub at: Place,
+    pub at: BlockRef,
     outputs: Outputs,
     /// The outputs that a pending transaction spends.
     pub encumbered: BTreeSet<OutputId>,
@@ -45,7 +45,7 @@ pub struct Wallet {
 impl Wallet {
     /// `pending` are the submitted transactions that are not on the chain yet.
     pub(crate) fn new<'a>(
-        at: Place,
+        at: BlockRef,
         outputs: Outputs,
         pending: impl Iterator<Item = &'a Transaction>,
     ) -> Self {

@@ -3,8 +3,8 @@
 use std::str::FromStr;
 
 use trellis_apps::{
-    AppFile, Claim, Condition, FileApp, Names, NodeClient, NodeWatch, Quantifier, Watcher,
-    names_of_nodes,
+    AppFile, Claim, Condition, FileApp, Variables, NodeClient, ValuesObserver, Quantifier, Watcher,
+    nodes_variable,
 };
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_runtime::Cluster;
@@ -22,10 +22,10 @@ pub struct NodeValues {
 impl NodeValues {
     /// Begins to observe `cluster`, whose nodes run `app`. Nodes are only asked while something waits for their values.
     pub fn new(app: FileApp, cluster: &Cluster) -> Self {
-        let watch = NodeWatch::default();
+        let watch = ValuesObserver::default();
         let asked = app.clone();
         let client = move |node: &NodeHandle| Some(asked.client(node));
-        let handle = cluster.observe(watch.clone(), client, NodeWatch::config());
+        let handle = cluster.observe(watch.clone(), client, ValuesObserver::config());
         Self {
             app,
             cluster: cluster.clone(),
@@ -57,8 +57,8 @@ impl NodeValues {
     }
 
     /// Template names for commands, in addition to those of their node.
-    pub fn names(&self) -> Names {
-        names_of_nodes(self.cluster.inventory().snapshot().nodes())
+    pub fn names(&self) -> Variables {
+        nodes_variable(self.cluster.inventory().snapshot().nodes())
     }
 
     /// The clients of all running nodes.

@@ -90,7 +90,7 @@ impl Plan {
         Self {
             nodes,
             chain,
-            file: Arc::clone(undescribed().file()),
+            file: Arc::clone(without_file().file()),
             run_for: Duration::ZERO,
             queries_metrics: false,
             has_kv,
@@ -184,7 +184,7 @@ impl Context {
             kv,
             chain,
             seed,
-            file: undescribed(),
+            file: without_file(),
             values: OnceLock::new(),
             latencies: OnceLock::new(),
         }
@@ -253,9 +253,9 @@ impl Context {
 }
 
 /// An application without a file is asked at its port `http`.
-fn undescribed() -> FileApp {
+fn without_file() -> FileApp {
     let name = "application".parse();
-    FileApp::undescribed(name.expect("it is a valid name"))
+    FileApp::without_file(name.expect("it is a valid name"))
 }
 
 /// A random duration of `range`.

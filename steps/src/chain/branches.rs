@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cucumber::{then, when};
-use trellis_chain::{ChainView, Place};
+use trellis_chain::{ChainView, BlockRef};
 use trellis_domain::NodeName;
 use trellis_scenario::chain::{describe_chain, describe_reorg};
 
@@ -66,7 +66,7 @@ async fn record(
     world: &mut TrellisWorld,
     name: &NodeName,
     label: String,
-    block: impl Fn(&ChainView) -> Option<Place>,
+    block: impl Fn(&ChainView) -> Option<BlockRef>,
 ) -> StepResult {
     let goal = format!("{name} to have a block for the name {label:?}");
     let mut found = None;
@@ -120,7 +120,7 @@ async fn has_not_recorded(world: &mut TrellisWorld, node: NodeRef, label: String
 }
 
 /// Whether `block` is on the chain of the node; `None` while its chain is unknown.
-fn is_on_chain(view: &ChainView, name: &NodeName, block: &Place) -> Option<bool> {
+fn is_on_chain(view: &ChainView, name: &NodeName, block: &BlockRef) -> Option<bool> {
     let node = view.node(name.as_str()).filter(|node| node.is_running())?;
     view.graph.is_on_chain_of(&block.id, &node.current_tip()?)
 }

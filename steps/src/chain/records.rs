@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use trellis_chain::Place;
+use trellis_chain::BlockRef;
 use trellis_scenario::chain::BuiltTransaction;
 
 use super::SUBJECT;
@@ -12,7 +12,7 @@ use crate::{Extension, StepError, StepResult, TrellisWorld};
 #[derive(Default)]
 pub(super) struct ChainRecords {
     pub(super) heights: BTreeMap<String, u64>,
-    pub(super) blocks: BTreeMap<String, Place>,
+    pub(super) blocks: BTreeMap<String, BlockRef>,
     pub(super) transactions: BTreeMap<String, NamedTransaction>,
 }
 
@@ -38,7 +38,7 @@ impl TrellisWorld {
     }
 
     /// The block that was recorded as `label`.
-    pub(super) fn recorded_block(&self, label: &str) -> StepResult<Place> {
+    pub(super) fn recorded_block(&self, label: &str) -> StepResult<BlockRef> {
         let records: &ChainRecords = self.session(SUBJECT.name)?;
         recorded(&records.blocks, "block", label)
     }

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use cucumber::{then, when};
-use trellis_apps::{Claim, Question};
+use trellis_apps::{Claim, Request};
 
 use super::{
     Memory,
@@ -53,8 +53,8 @@ async fn run_command(
     let values = world.values()?;
     let (client, names) = (values.client(&name)?, values.names());
     let command = world.extension_mut::<Memory>().fill(command)?;
-    let question = Question::command(&command);
-    let answer = client.ask(&question, &names, DONE_WITHIN);
+    let question = Request::command(&command);
+    let answer = client.send(&question, &names, DONE_WITHIN);
     let answer = world.interruptible(answer).await?;
     let failed = |error| StepError::from(error).within(format!("{command:?} on {name}"));
     let answer = world.hiding(answer.map_err(failed))?;
@@ -82,7 +82,7 @@ async fn succeeds(
     let nodes = nodes.resolve(world).await?;
     let values = world.values()?;
     let command = world.extension_mut::<Memory>().fill(&command)?;
-    let question = Question::command(&command);
+    let question = Request::command(&command);
     let claim = Claim::answers(nodes, question, values.names(), None, values.size());
     world.await_claim(&values, claim, *within).await?;
     Ok(())

@@ -25,7 +25,7 @@ impl Reads {
     /// Why `file` does not have it.
     pub(crate) fn missing_in(&self, file: &AppFile) -> Option<String> {
         match self {
-            Self::Value(value) => file.question_for(value).err(),
+            Self::Value(value) => file.request_for(value).err(),
             Self::Request(request) => file.request(request).err(),
             Self::Repeated(request) => file.repeatable_request(request).err(),
             Self::Command(command) => file.check_command(command).err(),

@@ -89,7 +89,7 @@ async fn logs_within(
 async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: String) -> StepResult {
     let nodes = nodes.resolve(world).await?;
     let mut search = world.log_search(&text, nodes, LogMarks::default())?;
-    if search.look(&world.logging_nodes()) {
+    if search.check(&world.logging_nodes()) {
         return Ok(());
     }
     Err(failure(world, &search, "expected"))

@@ -1,4 +1,4 @@
-//! Names: recorded values in steps, tables and bodies, written `{{ name }}`.
+//! Variables: recorded values in steps, tables and bodies, written `{{ name }}`.
 
 use std::sync::LazyLock;
 

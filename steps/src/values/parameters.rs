@@ -1,6 +1,6 @@
 //! Parameter types of the phrases about requests and values.
 //!
-//! Names in double braces are filled in when the step runs, so the texts are read then, and by the check before.
+//! Variables in double braces are filled in when the step runs, so the texts are read then, and by the check before.
 
 use std::{fmt, str::FromStr};
 

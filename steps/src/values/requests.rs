@@ -5,7 +5,7 @@ use std::time::Duration;
 use cucumber::{gherkin::Step, given, then, when};
 use serde_json::Value;
 use trellis_apps::{
-    Answer, Claim, Condition, Names, Question, ValueRef, is_same, is_same_in_any_order,
+    Answer, Claim, Condition, Variables, Request, ValueRef, is_same, is_same_in_any_order,
 };
 use trellis_settings::Cell;
 
@@ -91,8 +91,8 @@ async fn send_request(
     let memory = world.extension_mut::<Memory>();
     let question = memory.question(values.file(), &request.to_string(), body)?;
     let client = values.client(&name)?;
-    let names = Names::new();
-    let answer = client.ask(&question, &names, ANSWER_WITHIN);
+    let names = Variables::new();
+    let answer = client.send(&question, &names, ANSWER_WITHIN);
     let answer = world.interruptible(answer).await?;
     let text = question.text();
     let failed = |error| StepError::from(error).within(format!("{name} did not answer {text}"));
@@ -117,7 +117,7 @@ impl Memory {
         file: &trellis_apps::AppFile,
         request: &str,
         body: Option<&str>,
-    ) -> StepResult<Question> {
+    ) -> StepResult<Request> {
         let question = file.request(&self.fill(request)?).map_err(StepError::new)?;
         let question = question.with_headers(self.headers.clone());
         Ok(match body {
@@ -206,7 +206,7 @@ async fn answer_within(
     let values = world.values()?;
     let memory = world.extension_mut::<Memory>();
     let question = memory.question(values.file(), &request.to_string(), None)?;
-    let claim = Claim::answers(nodes, question, Names::new(), Some(status), values.size());
+    let claim = Claim::answers(nodes, question, Variables::new(), Some(status), values.size());
     world.await_claim(&values, claim, *within).await?;
     Ok(())
 }

@@ -6,14 +6,14 @@ use proptest::prelude::*;
 use serde_json::json;
 
 use super::*;
-use crate::{client::Answer, look::Seen};
+use crate::{client::Answer, view::Seen};
 
 /// A look at nodes whose first watch shows `{"x": ..}`, `{}` for `Null`, or nothing for `None`.
-fn look(values: &[Option<Value>]) -> Look {
+fn look(values: &[Option<Value>]) -> ValuesView {
     look_at_start(1, values)
 }
 
-fn look_at_start(incarnation: u32, values: &[Option<Value>]) -> Look {
+fn look_at_start(incarnation: u32, values: &[Option<Value>]) -> ValuesView {
     let nodes = values.iter().enumerate().map(|(place, value)| {
         let answer = value.as_ref().map(|value| {
             let value = if value.is_null() {
@@ -41,15 +41,15 @@ fn look_at_start(incarnation: u32, values: &[Option<Value>]) -> Look {
             },
         )
     });
-    Look {
+    ValuesView {
         nodes: nodes.collect(),
     }
 }
 
 fn reading() -> Reading {
     Reading {
-        question: Question::parse("GET /x").unwrap(),
-        names: Names::new(),
+        question: Request::parse("GET /x").unwrap(),
+        names: Variables::new(),
         value: Some("/x".parse().unwrap()),
     }
 }
@@ -86,14 +86,14 @@ fn silent_nodes_decide_nothing() {
         ("NODE_4", "/x = 1", None),
     ] {
         assert_eq!(
-            has(nodes, condition).judge(&some),
+            has(nodes, condition).evaluate(&some),
             expected,
             "{nodes} {condition}"
         );
     }
-    assert_eq!(has("every node", "/x").judge(&Look::default()), None);
+    assert_eq!(has("every node", "/x").evaluate(&ValuesView::default()), None);
     assert_eq!(
-        has("exactly 0 nodes", "/x").judge(&Look::default()),
+        has("exactly 0 nodes", "/x").evaluate(&ValuesView::default()),
         Some(true)
     );
 }
@@ -102,27 +102,27 @@ fn silent_nodes_decide_nothing() {
 fn a_number_is_compared_with_those_of_earlier_looks() {
     let mut rises = of(Kind::Rises(Quantifier::Every, 2.into(), BTreeMap::new()));
     assert_eq!(
-        rises.judge(&look(&[Some(json!("9")), Some(json!(1))])),
+        rises.evaluate(&look(&[Some(json!("9")), Some(json!(1))])),
         Some(false)
     );
     assert_eq!(
-        rises.judge(&look(&[Some(json!("11")), Some(json!(2))])),
+        rises.evaluate(&look(&[Some(json!("11")), Some(json!(2))])),
         Some(false)
     );
     assert_eq!(
-        rises.judge(&look(&[Some(json!("11")), Some(json!(3))])),
+        rises.evaluate(&look(&[Some(json!("11")), Some(json!(3))])),
         Some(true)
     );
 
     let mut falls = of(Kind::NeverFalls(BTreeMap::new()));
-    assert_eq!(falls.judge(&look(&[Some(json!(5)), None])), None);
+    assert_eq!(falls.evaluate(&look(&[Some(json!(5)), None])), None);
     assert_eq!(
-        falls.judge(&look(&[Some(json!(5)), Some(json!(1))])),
+        falls.evaluate(&look(&[Some(json!(5)), Some(json!(1))])),
         Some(true)
     );
-    assert_eq!(falls.judge(&look(&[None, Some(json!(1))])), None);
+    assert_eq!(falls.evaluate(&look(&[None, Some(json!(1))])), None);
     assert_eq!(
-        falls.judge(&look_at_start(2, &[Some(json!(4)), Some(json!(1))])),
+        falls.evaluate(&look_at_start(2, &[Some(json!(4)), Some(json!(1))])),
         Some(false)
     );
 }
@@ -143,9 +143,9 @@ proptest! {
             || Kind::Sum(4.into()),
         ];
         for kind in kinds {
-            let early = of(kind()).judge(&look(&partial));
+            let early = of(kind()).evaluate(&look(&partial));
             if early.is_some() {
-                prop_assert_eq!(early, of(kind()).judge(&look(&complete)), "{:?}", kind());
+                prop_assert_eq!(early, of(kind()).evaluate(&look(&complete)), "{:?}", kind());
             }
         }
     }

@@ -20,9 +20,9 @@ use super::{
 };
 use crate::{
     condition::Condition,
-    question::Question,
+    request::Request,
     ready::Ready,
-    template::{self, Names, OF_NODE},
+    template::{self, Variables, OF_NODE},
     value::ValueRef,
 };
 
@@ -31,7 +31,7 @@ pub(super) struct Checker<'a> {
     file: &'a Path,
     text: &'a str,
     /// The names that templates can use in any place, with sample values.
-    names: Names,
+    names: Variables,
     /// The members of tables such as `values`.
     known: Vocabulary,
 }
@@ -43,7 +43,7 @@ impl<'a> Checker<'a> {
         Self {
             file,
             text,
-            names: Names::new(),
+            names: Variables::new(),
             known: Vocabulary::of(raw),
         }
     }
@@ -248,7 +248,7 @@ impl<'a> Checker<'a> {
     }
 
     /// Checks the templates of a question and the port that it asks.
-    fn question(&self, question: &Question, span: &Range<usize>) -> Checked {
+    fn question(&self, question: &Request, span: &Range<usize>) -> Checked {
         let place = if question.port().is_some() {
             Place::Request
         } else {
@@ -300,9 +300,9 @@ impl<'a> Checker<'a> {
         condition.map_err(|error| self.at(span.clone(), error))
     }
 
-    fn request(&self, request: &toml::Spanned<RawRequest>) -> Checked<Question> {
+    fn request(&self, request: &toml::Spanned<RawRequest>) -> Checked<Request> {
         let parse =
-            |text: &str| Question::parse(text).map_err(|error| self.at(request.span(), error));
+            |text: &str| Request::parse(text).map_err(|error| self.at(request.span(), error));
         let question = match request.get_ref() {
             RawRequest::Short(text) => parse(text)?,
             RawRequest::Long {
@@ -321,7 +321,7 @@ impl<'a> Checker<'a> {
         Ok(question)
     }
 
-    fn watch(&self, raw: &RawFile) -> Checked<Vec<(String, Question)>> {
+    fn watch(&self, raw: &RawFile) -> Checked<Vec<(String, Request)>> {
         let mut in_order: Vec<_> = raw.watch.iter().collect();
         in_order.sort_by_key(|(_, request)| request.span().start);
         let watch = in_order.into_iter();
@@ -330,7 +330,7 @@ impl<'a> Checker<'a> {
             .collect()
     }
 
-    fn requests(&self, raw: &RawFile) -> Checked<BTreeMap<String, Question>> {
+    fn requests(&self, raw: &RawFile) -> Checked<BTreeMap<String, Request>> {
         let requests = raw.requests.iter();
         requests
             .map(|(name, request)| Ok((name.clone(), self.request(request)?)))
@@ -373,7 +373,7 @@ impl<'a> Checker<'a> {
     fn references(&self, app: &AppFile, raw: &RawFile) -> Checked {
         let known = |value: &ValueRef, span: Range<usize>| {
             let question = app
-                .question_for(value)
+                .request_for(value)
                 .map_err(|error| self.at(span.clone(), error))?;
             question
                 .port()

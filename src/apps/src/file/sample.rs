@@ -10,24 +10,24 @@ use toml::Table;
 use trellis_bootstrap::{Address, NodePlan, NodePort, PortSpec};
 
 use super::raw::RawFile;
-use crate::template::{self, Names};
+use crate::template::{self, Variables};
 
 /// The names for an application with these `ports`, beside others with the ports in `needed`.
 pub(super) fn names(
     raw: &RawFile,
     ports: &[PortSpec],
     needed: &BTreeMap<String, Vec<PortSpec>>,
-) -> Names {
+) -> Variables {
     let nodes: Vec<NodePlan> = (1..=3).map(|index| node(index, ports)).collect();
     let peers = nodes.iter().map(|node| template::of_peer(&node.as_peer()));
     let mut values = raw.values.clone();
     values.extend(raw.nodes.values().flat_map(|node| node.values.clone()));
     let secrets = raw.secrets.keys();
-    let secrets: Names = secrets
+    let secrets: Variables = secrets
         .map(|name| (name.clone(), Value::from("secret")))
         .collect();
     let needs = needed.iter();
-    let needs: Names = needs
+    let needs: Variables = needs
         .map(|(name, ports)| (name.clone(), template::of_peer(&node(1, ports).as_peer())))
         .collect();
     let names = [
@@ -42,7 +42,7 @@ pub(super) fn names(
 }
 
 /// The values of a TOML table, for templates.
-pub(super) fn table(table: &Table) -> Names {
+pub(super) fn table(table: &Table) -> Variables {
     let values = table.iter();
     values
         .map(|(name, value)| (name.clone(), Value::from(Serde(value))))

@@ -124,7 +124,7 @@ fn the_first_watch_needs_no_name() {
     let text = "image = \"i\"\nports = { http = 80 }\nwatch = { z = \"GET /z\", a = \"GET /a\" }\n";
     fs::write(&file, text).unwrap();
     let app = AppFile::load(&file).unwrap();
-    let question = |value: &str| app.question_for(&value.parse().unwrap());
+    let question = |value: &str| app.request_for(&value.parse().unwrap());
     assert_eq!(question("/x").unwrap().text(), "GET /z");
     assert_eq!(question("a/x").unwrap().text(), "GET /a");
     assert_eq!(question("metric up").unwrap().text(), "GET /metrics");

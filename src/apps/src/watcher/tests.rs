@@ -12,7 +12,7 @@ use trellis_domain::{Endpoint, NodeInventory, NodeSighting, Origin};
 use trellis_observation::{ObservationRuntime, ObservedSource, StaticSources};
 
 use super::*;
-use crate::{FileApp, Question, client::NodeClient};
+use crate::{FileApp, Request, client::NodeClient};
 
 /// A node whose status is what `status` makes of the number of the request, and how often it was asked.
 fn serve(status: fn(usize) -> u16) -> (NodeClient, Arc<AtomicUsize>) {
@@ -40,25 +40,25 @@ fn serve(status: fn(usize) -> u16) -> (NodeClient, Arc<AtomicUsize>) {
     sighting.endpoints.insert(endpoint);
     let mut inventory = NodeInventory::default();
     inventory.merge([sighting]).unwrap();
-    let app = FileApp::undescribed("app".parse().unwrap());
+    let app = FileApp::without_file("app".parse().unwrap());
     let node = inventory.nodes().next().unwrap();
     (app.client(node), requests)
 }
 
-fn watch(client: NodeClient) -> (Watcher, ObservationRuntime<NodeWatch>) {
-    let watch = NodeWatch::default();
+fn watch(client: NodeClient) -> (Watcher, ObservationRuntime<ValuesObserver>) {
+    let watch = ValuesObserver::default();
     let sources = StaticSources::new([ObservedSource::new("A", client)]);
-    let config = NodeWatch::config().with_interval(Duration::from_millis(5));
+    let config = ValuesObserver::config().with_interval(Duration::from_millis(5));
     let runtime = ObservationRuntime::start(watch.clone(), sources, config);
     (Watcher::new(watch, runtime.handle()), runtime)
 }
 
 fn answers(status: i32) -> Claim {
-    let question = Question::parse("GET /").unwrap();
+    let question = Request::parse("GET /").unwrap();
     Claim::answers(
         "every node".parse().unwrap(),
         question,
-        crate::Names::new(),
+        crate::Variables::new(),
         Some(status),
         1,
     )

@@ -19,7 +19,7 @@ proptest! {
         let chains: Vec<_> = tips.iter().map(|tip| tree.chain(*tip)).collect();
         let support = |block: &usize| chains.iter().filter(|it| it.contains(block)).count();
         let highest = (0..tree.len()).filter(|block| support(block) >= quorum);
-        let highest = highest.map(|block| tree.place(block)).max();
+        let highest = highest.map(|block| tree.block_ref(block)).max();
 
         let ids: Vec<BlockId> = tips.into_iter().map(id).collect();
         prop_assert_eq!(agreed(&tree.graph(), &ids, quorum), highest);

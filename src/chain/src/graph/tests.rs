@@ -15,7 +15,7 @@ fn check_pair(tree: &Tree, graph: &Graph, one: usize, other: usize, floor: u64) 
         .into_iter()
         .find(|block| chain.contains(block))
         .unwrap();
-    let place = Some(tree.place(common)).filter(|place| place.height >= floor);
+    let place = Some(tree.block_ref(common)).filter(|place| place.height >= floor);
     assert_eq!(graph.common_ancestor(&id(one), &id(other)), place);
     let on_chain = graph.is_on_chain_of(&id(one), &id(other));
     assert_eq!(on_chain, Some(common == one));
@@ -40,10 +40,10 @@ proptest! {
             graph.prune_below(floor).iter().map(|entry| entry.block.id).collect();
         prop_assert_eq!(before.len(), tree.len(), "a clone keeps its blocks");
         let (low, high): (Vec<_>, Vec<_>) =
-            (0..tree.len()).partition(|block| tree.place(*block).height < floor);
+            (0..tree.len()).partition(|block| tree.block_ref(*block).height < floor);
         prop_assert_eq!(pruned, low.into_iter().map(id).collect());
         for one in high.iter().step_by(3) {
-            prop_assert_eq!(graph.place(&id(*one)), Some(tree.place(*one)));
+            prop_assert_eq!(graph.block_ref(&id(*one)), Some(tree.block_ref(*one)));
             for other in high.iter().step_by(5) {
                 check_pair(&tree, &graph, *one, *other, floor);
             }

@@ -30,12 +30,12 @@ proptest! {
         let (mut graph, mut inclusions) = (tree.graph(), Inclusions::default());
         for block in 0..tree.len() {
             let entry = Entry {
-                height: tree.place(block).height,
+                height: tree.block_ref(block).height,
                 block: tree.block(block, vec![transaction(block % 7)]),
             };
             inclusions.add(&entry);
         }
-        let (chain, head) = (tree.chain(head), tree.place(head));
+        let (chain, head) = (tree.chain(head), tree.block_ref(head));
         let has = |number: usize| chain.iter().any(|block| block % 7 == number);
         let is_included = |inclusions: &Inclusions, graph: &Graph, number: usize| {
             inclusions.on_chain(&transaction(number).id, graph, &head).is_some()

@@ -22,12 +22,12 @@ proptest! {
             output_id: None,
         });
         for (number, block) in economy.blocks.iter().enumerate() {
-            let (height, block) = (economy.tree.place(number).height, block.clone());
+            let (height, block) = (economy.tree.block_ref(number).height, block.clone());
             ledger.add(&Entry { height, block });
         }
         for number in 0..economy.tree.len() {
             for owner in (0..4).map(owner) {
-                let place = economy.tree.place(number);
+                let place = economy.tree.block_ref(number);
                 let outputs = ledger.outputs(&owner, &place).unwrap();
                 let outputs: BTreeMap<_, _> = outputs.iter().map(|(id, it)| (id, *it)).collect();
                 let own = economy.unspent[number].iter().filter(|(_, (whose, _))| *whose == owner);
@@ -51,17 +51,17 @@ fn pays(output: Option<&str>, whose: usize, value: u64) -> Transaction {
 }
 
 /// The ledger after an empty first block at `height` and `block` on top of it.
-fn after(config: LedgerConfig, height: u64, block: Block) -> (Ledger, Place) {
+fn after(config: LedgerConfig, height: u64, block: Block) -> (Ledger, BlockRef) {
     let tree = Tree::of_parents(&[0]);
     let mut graph = Graph::beginning_with(tree.block(0, Vec::new()), height);
     let mut ledger = Ledger::new(config);
     ledger.add(graph.entry(&id(0)).unwrap());
     let entry = graph.insert(block).unwrap();
     ledger.add(&entry);
-    (ledger, entry.place())
+    (ledger, entry.block_ref())
 }
 
-fn balance(ledger: &Ledger, whose: usize, at: Place) -> Result<u64, GapReason> {
+fn balance(ledger: &Ledger, whose: usize, at: BlockRef) -> Result<u64, GapReason> {
     let outputs = ledger.outputs(&owner(whose), &at);
     outputs
         .map(|it| it.values().sum())

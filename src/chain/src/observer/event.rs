@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
-use crate::{graph::Place, id::BlockId, model::Mode};
+use crate::{graph::BlockRef, id::BlockId, model::Mode};
 
 /// A change at one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,9 +13,9 @@ pub enum ChainEvent {
         /// The node.
         node: Arc<str>,
         /// The head before; `None` the first time.
-        from: Option<Place>,
+        from: Option<BlockRef>,
         /// The head now.
-        to: Place,
+        to: BlockRef,
     },
     /// The node switched to another branch. Follows its `HeadMoved`.
     Reorg(Reorg),
@@ -24,9 +24,9 @@ pub enum ChainEvent {
         /// The node.
         node: Arc<str>,
         /// The last final block before.
-        from: Option<Place>,
+        from: Option<BlockRef>,
         /// The last final block now.
-        to: Place,
+        to: BlockRef,
     },
     /// The node reports another mode.
     ModeChanged {
@@ -57,11 +57,11 @@ pub struct Reorg {
     /// The node.
     pub node: Arc<str>,
     /// Its head before.
-    pub from: Place,
+    pub from: BlockRef,
     /// Its head now.
-    pub to: Place,
+    pub to: BlockRef,
     /// The last common block.
-    pub common_ancestor: Place,
+    pub common_ancestor: BlockRef,
     /// The removed blocks, oldest first.
     pub blocks_out: Vec<BlockId>,
     /// The new blocks, oldest first.

@@ -11,7 +11,7 @@ use std::{
 use super::event::{ChainEvent, Reorg};
 use crate::{
     agreement::agreed,
-    graph::{Entry, Graph, Place},
+    graph::{Entry, Graph, BlockRef},
     id::{BlockId, TxId},
     inclusion::Inclusions,
     ledger::{Ledger, LedgerConfig},
@@ -34,7 +34,7 @@ pub struct ChainState {
     pub(super) slow: BTreeSet<Arc<str>>,
     /// The newest block that was fetched in a batch.
     pub(super) last_batch: Option<BlockId>,
-    common_final: Option<Place>,
+    common_final: Option<BlockRef>,
     ledger: Option<Ledger>,
     inclusions: Inclusions,
 }
@@ -147,8 +147,8 @@ impl ChainState {
             let Some(reported) = &node.reported else {
                 continue;
             };
-            let head = self.graph.place(&reported.tip);
-            let finalised = self.graph.place(&reported.finalised);
+            let head = self.graph.block_ref(&reported.tip);
+            let finalised = self.graph.block_ref(&reported.finalised);
             if let Some(to) = head.filter(|to| node.head != Some(*to)) {
                 let (from, node) = (node.head.replace(to), Arc::clone(&node.name));
                 let reorg = from.and_then(|from| reorg(&self.graph, &node, from, to));
@@ -201,17 +201,17 @@ impl ChainState {
     }
 
     /// The head with the median height; before any is known, the newest block of the last batch.
-    fn usual_head(&self) -> Option<Place> {
+    fn usual_head(&self) -> Option<BlockRef> {
         let running = self.nodes.values().filter(|node| node.is_running());
-        let mut heads: Vec<Place> = running.filter_map(|node| node.head).collect();
+        let mut heads: Vec<BlockRef> = running.filter_map(|node| node.head).collect();
         heads.sort_unstable();
         let median = heads.get(heads.len() / 2).copied();
-        median.or_else(|| self.graph.place(&self.last_batch?))
+        median.or_else(|| self.graph.block_ref(&self.last_batch?))
     }
 }
 
 /// The blocks that a node removed when its head moved; `None` if it removed none.
-fn reorg(graph: &Graph, node: &Arc<str>, from: Place, to: Place) -> Option<Reorg> {
+fn reorg(graph: &Graph, node: &Arc<str>, from: BlockRef, to: BlockRef) -> Option<Reorg> {
     let common_ancestor = graph.common_ancestor(&from.id, &to.id)?;
     (common_ancestor != from).then(|| Reorg {
         node: Arc::clone(node),

@@ -8,7 +8,7 @@ use trellis_observation::{
 
 use super::*;
 use crate::{
-    graph::Place,
+    graph::BlockRef,
     id::{BlockId, TxId},
     inclusion::Inclusion,
     ledger::LedgerConfig,
@@ -124,7 +124,7 @@ async fn a_reorg_event_has_the_blocks_of_both_branches() {
     assert_eq!((reorg.from.id, reorg.to.id), (lost, won));
     assert_eq!(
         reorg.common_ancestor,
-        Place {
+        BlockRef {
             height: 3,
             id: fork
         }
@@ -277,7 +277,7 @@ async fn a_transaction_of_a_lost_branch_is_pending_until_it_is_included_again() 
     let with = |parent, salt| child_of(parent, salt, vec![transaction.clone()]);
     let watched = Watched::start(from_genesis(), &[&one, &two]);
     one.take(with(one.tip(), 1));
-    let block = Place {
+    let block = BlockRef {
         height: 1,
         id: one.tip(),
     };
@@ -293,7 +293,7 @@ async fn a_transaction_of_a_lost_branch_is_pending_until_it_is_included_again() 
     assert_eq!(state(&watched.look().await, "NODE_1"), Inclusion::Pending);
 
     one.take(with(one.tip(), 3));
-    let block = Place {
+    let block = BlockRef {
         height: 3,
         id: one.tip(),
     };

@@ -10,7 +10,7 @@ use super::{
     node::{Answer, Seen},
     verdict::{LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncVerdict, Verdict},
 };
-use crate::{agreement::majority_of, graph::Place, id::BlockId};
+use crate::{agreement::majority_of, graph::BlockRef, id::BlockId};
 
 /// Computes the verdict from the answers of local nodes and peers.
 pub(super) fn judge(
@@ -60,7 +60,7 @@ pub(super) fn judge(
     }
 }
 
-fn conclude(at: Place, stalled: Option<Duration>, locals: &[LocalStatus]) -> Verdict {
+fn conclude(at: BlockRef, stalled: Option<Duration>, locals: &[LocalStatus]) -> Verdict {
     let forked = |local: &LocalStatus| matches!(local.state, LocalState::Forked { .. });
     if !locals.is_empty() && locals.iter().all(|local| local.state.is_synced()) {
         Verdict::Synced
@@ -167,15 +167,15 @@ fn votes<'a>(peers: impl Iterator<Item = &'a Answer>) -> HashMap<BlockId, BTreeM
 fn shared<'a>(
     peers: impl Iterator<Item = &'a Answer>,
     quorum: usize,
-) -> impl Iterator<Item = Place> {
+) -> impl Iterator<Item = BlockRef> {
     let votes = votes(peers).into_iter();
     votes.filter_map(move |(id, heights)| {
         let agreed = heights.into_iter().find(|(_, count)| *count >= quorum);
-        agreed.map(|(height, _)| Place { height, id })
+        agreed.map(|(height, _)| BlockRef { height, id })
     })
 }
 
-fn find_target(believed: &[&Answer], peers: usize, lag_max: u64) -> Result<Place, NoTarget> {
+fn find_target(believed: &[&Answer], peers: usize, lag_max: u64) -> Result<BlockRef, NoTarget> {
     let (usable, needed) = (believed.len(), majority_of(peers));
     if peers == 0 {
         return Err(NoTarget::NoPeers);
@@ -197,7 +197,7 @@ fn find_target(believed: &[&Answer], peers: usize, lag_max: u64) -> Result<Place
 }
 
 /// The head of each branch, and the number of peers on it.
-fn branches<'a>(peers: impl Iterator<Item = &'a Answer>) -> Vec<(Place, usize)> {
+fn branches<'a>(peers: impl Iterator<Item = &'a Answer>) -> Vec<(BlockRef, usize)> {
     let mut peers: Vec<&Answer> = peers.filter(|peer| !peer.chain.is_empty()).collect();
     peers.sort_by_key(|peer| std::cmp::Reverse(peer.height));
     let mut branches: Vec<(&Answer, usize)> = Vec::new();
@@ -210,7 +210,7 @@ fn branches<'a>(peers: impl Iterator<Item = &'a Answer>) -> Vec<(Place, usize)> 
     }
     let place = |(top, count): (&Answer, usize)| {
         let (height, id) = (top.height, top.chain[0]);
-        (Place { height, id }, count)
+        (BlockRef { height, id }, count)
     };
     branches.into_iter().map(place).collect()
 }
@@ -242,13 +242,13 @@ fn other_network(locals: &[Seen], network: Option<BlockId>) -> Option<Verdict> {
 
 /// The target, and the chain below it.
 struct Target {
-    place: Place,
+    place: BlockRef,
     /// The blocks below the target that a majority of the peers has, and their heights.
     chain: HashMap<BlockId, u64>,
 }
 
 impl Target {
-    fn new(place: Place, believed: &[&Answer], quorum: usize) -> Self {
+    fn new(place: BlockRef, believed: &[&Answer], quorum: usize) -> Self {
         let with_target = believed.iter().copied();
         let with_target = with_target.filter(|peer| peer.above(&place.id).is_some());
         let chain = shared(with_target, quorum).map(|place| (place.id, place.height));
@@ -282,7 +282,7 @@ impl Target {
         }
         let common = (0..).zip(&local.chain).find_map(|(depth, id)| {
             let height = *self.chain.get(id)?;
-            Some((depth, Place { height, id: *id }))
+            Some((depth, BlockRef { height, id: *id }))
         });
         let behind = |height| self.place.height.saturating_sub(height);
         match common {

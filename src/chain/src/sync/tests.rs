@@ -41,7 +41,7 @@ fn any_head(tree: &Tree) -> impl Strategy<Value = usize> + use<> {
 
 fn answer(tree: &Tree, head: usize) -> Answer {
     Answer {
-        height: tree.place(head).height,
+        height: tree.block_ref(head).height,
         chain: tree.chain(head).into_iter().map(id).collect(),
         identity: ChainIdentity {
             genesis: Some(id(0)),
@@ -100,7 +100,7 @@ proptest! {
         prop_assume!(others < needed);
         let support = |block: &usize| chains.iter().filter(|it| it.contains(block)).count();
         let agreed = (0..tree.len()).filter(|block| support(block) >= needed);
-        let agreed = agreed.max_by_key(|block| tree.place(*block).height);
+        let agreed = agreed.max_by_key(|block| tree.block_ref(*block).height);
 
         let peers = peers.iter().enumerate();
         let peers: Vec<Seen> = peers.map(|(n, (head, kind))| peer(&tree, n, *head, *kind)).collect();
@@ -114,8 +114,8 @@ proptest! {
             }
             (Verdict::NoTarget(_), _) => prop_assert!(chains.len() < needed),
             (verdict, Some(target)) => {
-                prop_assert_eq!(found.target, Some(tree.place(target)));
-                let behind = tree.place(target).height.saturating_sub(tree.place(local).height);
+                prop_assert_eq!(found.target, Some(tree.block_ref(target)));
+                let behind = tree.block_ref(target).height.saturating_sub(tree.block_ref(local).height);
                 let is_below = tree.chain(target).contains(&local) && behind <= lag_max;
                 let is_synced = is_below || tree.chain(local).contains(&target);
                 prop_assert_eq!(*verdict == Verdict::Synced, is_synced);

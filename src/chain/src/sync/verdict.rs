@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use crate::{graph::Place, id::BlockId};
+use crate::{graph::BlockRef, id::BlockId};
 
 /// The result of one round, with its time.
 #[derive(Clone, Debug, PartialEq)]
@@ -19,7 +19,7 @@ pub struct SyncVerdict {
     /// The conclusion.
     pub verdict: Verdict,
     /// The highest block that a majority of the peers has.
-    pub target: Option<Place>,
+    pub target: Option<BlockRef>,
     /// Each peer.
     pub peers: Vec<PeerStatus>,
     /// Each local node.
@@ -63,14 +63,14 @@ pub enum NoTarget {
     /// No majority is on one chain.
     Split {
         /// The head of each branch, and the number of peers on it.
-        branches: Vec<(Place, usize)>,
+        branches: Vec<(BlockRef, usize)>,
         /// The last block that a majority has.
-        common: Option<Place>,
+        common: Option<BlockRef>,
     },
     /// A majority of the peers has had no new block for a long time.
     Stalled {
         /// The highest block that a majority has.
-        at: Place,
+        at: BlockRef,
         /// The time without a new block.
         since: Duration,
     },
@@ -156,7 +156,7 @@ pub enum LocalState {
     /// On another branch.
     Forked {
         /// The last common block.
-        common: Place,
+        common: BlockRef,
         /// The number of blocks that the node has above it.
         depth: u64,
     },

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use crate::{
-    graph::{Graph, Place},
+    graph::{Graph, BlockRef},
     id::{BlockId, OutputId, Owner, TxId},
     model::{Block, Output, Transaction},
 };
@@ -46,8 +46,8 @@ impl Tree {
         std::iter::successors(Some(block), |block| self.parent(*block)).collect()
     }
 
-    pub(crate) fn place(&self, block: usize) -> Place {
-        Place {
+    pub(crate) fn block_ref(&self, block: usize) -> BlockRef {
+        BlockRef {
             height: self.chain(block).len() as u64 - 1,
             id: id(block),
         }

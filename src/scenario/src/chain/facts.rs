@@ -1,6 +1,6 @@
 //! Facts about the observed chain, for the record of the run.
 
-use trellis_chain::{ChainEvent, ChainView, NodeView, Place, Reorg};
+use trellis_chain::{ChainEvent, ChainView, NodeView, BlockRef, Reorg};
 use trellis_observation::Backlog;
 use trellis_report::{ChainFact, Fact, ReorgFact};
 
@@ -27,7 +27,7 @@ fn chain(view: &ChainView, node: &NodeView) -> Fact {
 }
 
 fn reorg(reorg: &Reorg) -> Fact {
-    let block = |block: Place| (block.height, block.id.to_string());
+    let block = |block: BlockRef| (block.height, block.id.to_string());
     let fact = ReorgFact {
         depth: reorg.depth(),
         from: block(reorg.from),

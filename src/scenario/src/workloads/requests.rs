@@ -8,7 +8,7 @@ use tokio::{
     time::{Instant, interval},
 };
 use tokio_util::sync::CancellationToken;
-use trellis_apps::{AppFile, Names, NodeClient, Question};
+use trellis_apps::{AppFile, Variables, NodeClient, Request};
 use trellis_report::Fact;
 
 use crate::{Context, Latencies, Plan, StepError, StepResult, Workload};
@@ -62,7 +62,7 @@ impl Requests {
         self.answered.cancelled().await;
     }
 
-    fn question(&self, file: &AppFile) -> Result<Question, String> {
+    fn question(&self, file: &AppFile) -> Result<Request, String> {
         let question = file.request(&self.request)?;
         let question = question.with_headers(self.headers.clone());
         Ok(match &self.body {
@@ -147,11 +147,11 @@ fn record(context: &Context) {
 /// Returns whether the answer was a success.
 async fn send(
     node: NodeClient,
-    question: Arc<Question>,
+    question: Arc<Request>,
     due: Instant,
     latencies: Latencies,
 ) -> bool {
-    let answer = node.ask(&question, &Names::new(), ANSWER_WITHIN).await;
+    let answer = node.send(&question, &Variables::new(), ANSWER_WITHIN).await;
     let result = match answer {
         Ok(answer) if answer.is_success => Ok(due.elapsed()),
         Ok(answer) => Err(format!("{} answered {answer}", node.node())),

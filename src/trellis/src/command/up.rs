@@ -46,7 +46,7 @@ pub(crate) fn run(
     arguments: &Arguments,
 ) -> Result<(), Failure> {
     let mut settings = state.settings()?;
-    let spec = if AppFile::is_one(&arguments.spec) {
+    let spec = if AppFile::is_app_file(&arguments.spec) {
         let app = FileApp::load(&arguments.spec)?;
         if let Some(needed) = app.file().needs.keys().next() {
             return Err(Failure::wrong(format!(

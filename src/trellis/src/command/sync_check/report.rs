@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use trellis_chain::{
-    Place,
+    BlockRef,
     sync::{LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncProgress, Verdict},
 };
 
@@ -34,7 +34,7 @@ pub(super) fn look(progress: &SyncProgress) -> Value {
     line
 }
 
-fn place(place: &Place) -> Value {
+fn place(place: &BlockRef) -> Value {
     json!({"height": place.height, "id": place.id.to_string()})
 }
 

@@ -6,17 +6,17 @@ use trellis_domain::NodeName;
 
 use super::{Claim, Kind};
 use crate::{
-    look::{Look, NodeLook, Silent},
+    view::{ValuesView, NodeLook, Silent},
     quantifier::{Quantifier, Tally},
     value::{ValueRef, decimal, is_same},
 };
 
 impl Claim {
     /// Whether it is true of `look`, whatever silent nodes would say; `None` if it depends on them.
-    pub fn judge(&mut self, look: &Look) -> Option<bool> {
+    pub fn evaluate(&mut self, look: &ValuesView) -> Option<bool> {
         if let Kind::Leads(template) = &self.kind {
-            let judge = |name: &NodeName, node: &NodeLook| self.leads_as(template, name, node);
-            return tally(&Quantifier::Exactly(1), look, self.cluster, judge);
+            let evaluate = |name: &NodeName, node: &NodeLook| self.leads_as(template, name, node);
+            return tally(&Quantifier::Exactly(1), look, self.cluster, evaluate);
         }
         let readings = &self.readings;
         let cluster = self.cluster;
@@ -92,16 +92,16 @@ fn all(results: impl Iterator<Item = Option<bool>>) -> Option<bool> {
 
 fn tally(
     nodes: &Quantifier,
-    look: &Look,
+    look: &ValuesView,
     cluster: usize,
-    mut judge: impl FnMut(&NodeName, &NodeLook) -> Option<bool>,
+    mut evaluate: impl FnMut(&NodeName, &NodeLook) -> Option<bool>,
 ) -> Option<bool> {
     let mut tally = Tally {
         cluster,
         ..Tally::default()
     };
     for (name, node) in look.nodes.iter().filter(|(name, _)| nodes.concerns(name)) {
-        match judge(name, node) {
+        match evaluate(name, node) {
             Some(true) => tally.yes += 1,
             Some(false) => tally.no += 1,
             None => tally.unknown += 1,
@@ -112,7 +112,7 @@ fn tally(
     if is_empty && matches!(nodes, Quantifier::Every | Quantifier::Node(_)) {
         return None;
     }
-    nodes.judge(tally)
+    nodes.evaluate(tally)
 }
 
 /// Whether `holds` is true of every two values. A missing one makes it false.

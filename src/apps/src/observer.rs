@@ -18,8 +18,8 @@ use trellis_observation::{
 
 use crate::{
     Claim,
-    client::{Answer, AskError, NodeClient},
-    look::{Look, NodeLook, Reading, Seen},
+    client::{Answer, RequestError, NodeClient},
+    view::{ValuesView, NodeLook, Reading, Seen},
 };
 
 /// How often nodes are asked.
@@ -31,7 +31,7 @@ const ASKED_AT_ONCE_MAX: usize = 64;
 
 /// Asks all running nodes, and judges what must always be true.
 #[derive(Clone, Default)]
-pub struct NodeWatch(Arc<Mutex<State>>);
+pub struct ValuesObserver(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
@@ -57,7 +57,7 @@ pub(crate) struct GuardState {
 
 /// Keeps questions being asked until it is dropped.
 pub(crate) struct Interest {
-    watch: NodeWatch,
+    watch: ValuesObserver,
     id: u64,
 }
 
@@ -69,7 +69,7 @@ impl Drop for Interest {
     }
 }
 
-impl NodeWatch {
+impl ValuesObserver {
     /// How the observation of it is to be run.
     pub fn config() -> ObservationConfig {
         ObservationConfig::default()
@@ -110,9 +110,9 @@ impl NodeWatch {
     }
 
     /// Judges every guarded claim by this look.
-    fn judge_guards(&self, look: &Look) {
+    fn judge_guards(&self, look: &ValuesView) {
         for guarded in self.state().guards.values_mut() {
-            let verdict = guarded.claim.judge(look);
+            let verdict = guarded.claim.evaluate(look);
             guarded.state.send_if_modified(|state| {
                 let is_first = verdict == Some(false) && state.breach.is_none();
                 if is_first {
@@ -126,20 +126,20 @@ impl NodeWatch {
 }
 
 #[async_trait]
-impl Observer for NodeWatch {
+impl Observer for ValuesObserver {
     type Source = NodeClient;
-    type State = Arc<Look>;
-    type Snapshot = Arc<Look>;
+    type State = Arc<ValuesView>;
+    type Snapshot = Arc<ValuesView>;
     type Event = ();
 
-    async fn init(&self, _: &[ObservedSource<NodeClient>]) -> Result<Arc<Look>, DynError> {
+    async fn init(&self, _: &[ObservedSource<NodeClient>]) -> Result<Arc<ValuesView>, DynError> {
         Ok(Arc::default())
     }
 
     async fn poll(
         &self,
         sources: &[ObservedSource<NodeClient>],
-        last: &mut Arc<Look>,
+        last: &mut Arc<ValuesView>,
     ) -> Result<Vec<()>, PollFailure<()>> {
         let questions = &self.questions();
         let ask = |client: NodeClient| async move {
@@ -147,7 +147,7 @@ impl Observer for NodeWatch {
                 let client = &client;
                 async move {
                     client
-                        .ask(&reading.question, &reading.names, ANSWER_WITHIN)
+                        .send(&reading.question, &reading.names, ANSWER_WITHIN)
                         .await
                 }
             });
@@ -156,7 +156,7 @@ impl Observer for NodeWatch {
         };
         // Each answer has its own time.
         let within = 2 * ANSWER_WITHIN;
-        let mut look = Look::default();
+        let mut look = ValuesView::default();
         for poll in poll_sources(sources, ASKED_AT_ONCE_MAX, within, ask).await {
             let Ok((node, answers)) = poll.result else {
                 continue;
@@ -177,12 +177,12 @@ impl Observer for NodeWatch {
         Ok(Vec::new())
     }
 
-    fn snapshot(&self, look: &Arc<Look>) -> Arc<Look> {
+    fn snapshot(&self, look: &Arc<ValuesView>) -> Arc<ValuesView> {
         Arc::clone(look)
     }
 }
 
-fn seen(answer: Result<Answer, AskError>, before: Option<&Seen>) -> Seen {
+fn seen(answer: Result<Answer, RequestError>, before: Option<&Seen>) -> Seen {
     match answer {
         Ok(answer) => Seen {
             answer: Some((Arc::new(answer), Instant::now())),

@@ -5,14 +5,14 @@ use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Instant};
 use serde_json::Value;
 use trellis_domain::NodeName;
 
-use crate::{client::Answer, question::Question, template::Names, value::ValueRef};
+use crate::{client::Answer, request::Request, template::Variables, value::ValueRef};
 
 /// How much of a value is shown.
 const SHOWN_CHARS_MAX: usize = 300;
 
 /// The answers of all running nodes.
 #[derive(Debug, Clone, Default)]
-pub struct Look {
+pub struct ValuesView {
     pub(crate) nodes: BTreeMap<NodeName, NodeLook>,
 }
 
@@ -41,9 +41,9 @@ pub(crate) struct Silent;
 /// A value that a claim reads from each node.
 #[derive(Debug, Clone)]
 pub struct Reading {
-    pub(crate) question: Question,
+    pub(crate) question: Request,
     /// The names for its templates.
-    pub(crate) names: Names,
+    pub(crate) names: Variables,
     /// The value; the status of the answer if there is none.
     pub(crate) value: Option<ValueRef>,
 }
@@ -102,7 +102,7 @@ impl NodeLook {
     }
 }
 
-impl Look {
+impl ValuesView {
     /// A line for each node, with what `readings` give.
     pub fn describe(&self, readings: &[Reading]) -> String {
         if self.nodes.is_empty() {

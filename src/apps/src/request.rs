@@ -13,8 +13,8 @@ const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OP
 
 /// An HTTP request to a node, or a command that is run against it. Its texts may be templates.
 #[derive(Debug, Clone)]
-pub struct Question {
-    pub(crate) ask: Ask,
+pub struct Request {
+    pub(crate) ask: RequestKind,
     pub(crate) filter: Option<Arc<Filter>>,
     text: String,
     /// Its identity: text, headers and body.
@@ -22,8 +22,8 @@ pub struct Question {
 }
 
 #[derive(Debug, Clone)]
-pub(crate) enum Ask {
-    Request {
+pub(crate) enum RequestKind {
+    Http {
         method: String,
         /// The name of the port.
         port: String,
@@ -35,7 +35,7 @@ pub(crate) enum Ask {
     Command(String),
 }
 
-impl Question {
+impl Request {
     /// Reads a question.
     ///
     /// # Errors
@@ -53,7 +53,7 @@ impl Question {
             )
         };
         let ask = if first == "run" && !rest.is_empty() {
-            Ask::Command(rest.to_owned())
+            RequestKind::Command(rest.to_owned())
         } else if METHODS.contains(&first) {
             let slash = rest.find('/').ok_or_else(wrong)?;
             let (port, path) = rest.split_at(slash);
@@ -62,7 +62,7 @@ impl Question {
                 None if port.is_empty() => HTTP,
                 _ => return Err(wrong()),
             };
-            Ask::Request {
+            RequestKind::Http {
                 method: first.to_owned(),
                 port: port.to_owned(),
                 path: path.to_owned(),
@@ -75,7 +75,7 @@ impl Question {
         Ok(Self::new(ask, filter, text.trim()))
     }
 
-    fn new(ask: Ask, filter: Option<Arc<Filter>>, text: &str) -> Self {
+    fn new(ask: RequestKind, filter: Option<Arc<Filter>>, text: &str) -> Self {
         Self {
             ask,
             filter,
@@ -86,13 +86,13 @@ impl Question {
 
     /// A command, with its arguments.
     pub fn command(text: &str) -> Self {
-        Self::new(Ask::Command(text.to_owned()), None, &format!("run {text}"))
+        Self::new(RequestKind::Command(text.to_owned()), None, &format!("run {text}"))
     }
 
     /// The same request with a body.
     #[must_use]
     pub fn with_body(mut self, text: impl Into<String>) -> Self {
-        if let Ask::Request { body, .. } = &mut self.ask {
+        if let RequestKind::Http { body, .. } = &mut self.ask {
             let text = text.into();
             self.key = format!("{}\n{text}", self.key);
             *body = Some(text);
@@ -103,7 +103,7 @@ impl Question {
     /// The same request with more headers.
     #[must_use]
     pub fn with_headers(mut self, more: BTreeMap<String, String>) -> Self {
-        if let Ask::Request { headers, .. } = &mut self.ask {
+        if let RequestKind::Http { headers, .. } = &mut self.ask {
             self.key = format!("{}\n{more:?}", self.key);
             headers.extend(more);
         }
@@ -113,23 +113,23 @@ impl Question {
     /// Whether asking it again and again changes nothing.
     pub(crate) fn is_repeatable(&self) -> bool {
         match &self.ask {
-            Ask::Request { method, .. } => method == "GET" || method == "HEAD",
-            Ask::Command(_) => true,
+            RequestKind::Http { method, .. } => method == "GET" || method == "HEAD",
+            RequestKind::Command(_) => true,
         }
     }
 
     /// The name of the port that it asks, for a request.
     pub fn port(&self) -> Option<&str> {
         match &self.ask {
-            Ask::Request { port, .. } => Some(port),
-            Ask::Command(_) => None,
+            RequestKind::Http { port, .. } => Some(port),
+            RequestKind::Command(_) => None,
         }
     }
 
     /// Every text that may be a template.
     pub(crate) fn templates(&self) -> Vec<&str> {
         match &self.ask {
-            Ask::Request {
+            RequestKind::Http {
                 path,
                 headers,
                 body,
@@ -141,7 +141,7 @@ impl Question {
                     .map(String::as_str)
                     .collect()
             }
-            Ask::Command(command) => vec![command],
+            RequestKind::Command(command) => vec![command],
         }
     }
 
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn requests_and_commands_are_told_apart() {
-        let port = |text| Question::parse(text).unwrap().port().map(str::to_owned);
+        let port = |text| Request::parse(text).unwrap().port().map(str::to_owned);
         assert_eq!(port("GET /health").as_deref(), Some("http"));
         assert_eq!(port("POST admin:/a/{{ b }} | .c").as_deref(), Some("admin"));
         assert_eq!(port("run check --now"), None);
@@ -174,12 +174,12 @@ mod tests {
             "GET :/x",
             "",
         ] {
-            assert!(Question::parse(wrong).is_err(), "{wrong:?}");
+            assert!(Request::parse(wrong).is_err(), "{wrong:?}");
         }
     }
     #[test]
     fn questions_with_different_bodies_are_not_the_same() {
-        let question = |body: &str| Question::parse("POST /").unwrap().with_body(body);
+        let question = |body: &str| Request::parse("POST /").unwrap().with_body(body);
         assert_ne!(question("getinfo").key(), question("getpeers").key());
         assert_eq!(question("getinfo").text(), "POST /");
     }
