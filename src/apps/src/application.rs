@@ -15,7 +15,7 @@ use futures::future::join_all;
 use minijinja::{Value, value::Serde};
 use reqwest::Client;
 use serde::Serialize;
-use trellis_bootstrap::{
+use trellis_bootstrap::{PortAccess, 
     Application, ArtifactFile, DynError, FileMode, LogAlarms, NodeCommand, NodePlan, PeerPlan,
     PortSpec, Probe, SelfDescription,
 };
@@ -42,6 +42,8 @@ pub struct FileApp {
     http: Client,
     /// The folder with the logs of the nodes, once there is a cluster.
     logs: Option<PathBuf>,
+/// The access to the ports of managed nodes.
+access: PortAccess,
     /// The value of `needs` in templates.
     needs: Variables,
     /// Values that replace those of the file.
@@ -69,7 +71,7 @@ impl FileApp {
         Self {
             file: Arc::new(file),
             http: node_http::client(),
-            logs: None,
+            logs: None, access: PortAccess::Proxy,
             needs: Variables::new(),
             values: Variables::new(),
             last_names: Arc::default(),
@@ -103,8 +105,7 @@ impl FileApp {
 
     /// The application for one cluster, whose nodes write their logs below `logs`.
     #[must_use]
-    pub fn for_cluster(&self, logs: &Path) -> Self {
-        Self {
+    pub fn in_cluster(&self, logs: &Path, access: PortAccess) -> Self { Self { access,
             logs: Some(logs.to_owned()),
             last_names: Arc::default(),
             ..self.clone()
@@ -260,19 +261,20 @@ impl Application for FileApp {
         self.file.alarms.clone()
     }
 
-    fn reading_logs(&self, logs: &Path) -> Option<Arc<dyn Application>> {
-        Some(Arc::new(self.for_cluster(logs)))
+    fn for_cluster(&self, logs: &Path, access: PortAccess) -> Option<Arc<dyn Application>> {
+        Some(Arc::new(self.in_cluster(logs, access)))
     }
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
         let client = self.client(node);
         let mut names = self.file.names_of(node.name());
         names.insert("node".to_owned(), template::of_handle(node));
-        let probes = self
+        let access = if node.is_managed() { self.access } else { PortAccess::Proxy };
+let probes = self
             .file
             .ready
             .iter()
-            .map(|ready| ready.probe(&client, &names, self.logs.as_deref()));
+            .map(|ready| ready.probe(&client, &names, self.logs.as_deref(), access));
         let mut probes = join_all(probes).await.into_iter();
         probes
             .find(|probe| !matches!(probe, Ok(Probe::Ready)))

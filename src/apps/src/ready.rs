@@ -3,8 +3,8 @@
 use std::{fs, path::Path, time::Duration};
 
 use tokio::{io::AsyncReadExt as _, net::TcpStream, time::timeout};
-use trellis_bootstrap::{DynError, Probe, log_file};
-use trellis_domain::{Endpoint, NodeHandle};
+use trellis_bootstrap::{DynError, PortAccess, Probe, log_file};
+use trellis_domain::Endpoint;
 
 use crate::{
     client::NodeClient,
@@ -75,7 +75,7 @@ impl Ready {
         &self,
         client: &NodeClient,
         names: &Variables,
-        logs: Option<&Path>,
+        logs: Option<&Path>, access: PortAccess,
     ) -> Result<Probe, DynError> {
         let node = client.node();
         let endpoint = |port: &str| {
@@ -98,11 +98,11 @@ impl Ready {
                 (is_ready, format!("{} gives {answer}", question.text()))
             }
             Self::Connects(port) => {
-                let connects = connects(endpoint(port)?, open_for(node)).await;
+                let connects = connects(endpoint(port)?, access).await;
                 (connects, format!("port {port} does not accept connections"))
             }
             Self::Bound(port) => {
-                let is_bound = is_bound(node, endpoint(port)?).await;
+                let is_bound = is_bound(endpoint(port)?, access).await;
                 (is_bound, format!("no process listens on port {port}"))
             }
             Self::Logged(text) => {
@@ -124,16 +124,9 @@ impl Ready {
     }
 }
 
-fn open_for(node: &NodeHandle) -> Duration {
-    let is_pod = node
-        .instance
-        .as_ref()
-        .is_some_and(|it| it.starts_with("pod "));
-    if is_pod { FORWARD_OPEN_FOR } else { OPEN_FOR }
-}
-
 /// Whether the port accepts a connection and keeps it.
-async fn connects(endpoint: &Endpoint, open_for: Duration) -> bool {
+async fn connects(endpoint: &Endpoint, access: PortAccess) -> bool {
+let open_for = match access { PortAccess::PortForward => FORWARD_OPEN_FOR, PortAccess::Local | PortAccess::Proxy => OPEN_FOR, };
     let place = endpoint.address();
     let address = (place.host(), place.port());
     let Ok(Ok(mut stream)) = timeout(ANSWER_WITHIN, TcpStream::connect(address)).await else {
@@ -147,13 +140,9 @@ async fn connects(endpoint: &Endpoint, open_for: Duration) -> bool {
 }
 
 /// Whether a process has bound the port: by the sockets of this machine for our processes, else by a connection. A UDP port elsewhere cannot be looked at, and counts as bound.
-async fn is_bound(node: &NodeHandle, endpoint: &Endpoint) -> bool {
+async fn is_bound(endpoint: &Endpoint, access: PortAccess) -> bool {
     let is_udp = endpoint.url().expose().scheme() == "udp";
-    let is_process = node
-        .instance
-        .as_ref()
-        .is_some_and(|label| label.starts_with("pid "));
-    if is_process {
+    if access == PortAccess::Local {
         let kinds = if is_udp {
             ["udp", "udp6"]
         } else {
@@ -165,7 +154,7 @@ async fn is_bound(node: &NodeHandle, endpoint: &Endpoint) -> bool {
             has_socket(&sockets.unwrap_or_default(), &port, is_udp)
         });
     }
-    is_udp || connects(endpoint, open_for(node)).await
+    is_udp || connects(endpoint, access).await
 }
 
 fn has_socket(sockets: &str, port: &str, is_udp: bool) -> bool {
@@ -210,15 +199,15 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("tcp://{}", listener.local_addr().unwrap());
         let endpoint = Endpoint::new("peer".parse().unwrap(), &url).unwrap();
-        let (connects_at_all, ()) = tokio::join!(connects(&endpoint, OPEN_FOR), async {
+        let (connects_at_all, ()) = tokio::join!(connects(&endpoint, PortAccess::Proxy), async {
             drop(listener.accept().await.unwrap());
         });
         assert!(!connects_at_all);
         assert!(
-            connects(&endpoint, OPEN_FOR).await,
+            connects(&endpoint, PortAccess::Proxy).await,
             "the backlog keeps it open"
         );
         drop(listener);
-        assert!(!connects(&endpoint, OPEN_FOR).await);
+        assert!(!connects(&endpoint, PortAccess::Proxy).await);
     }
 }

@@ -19,7 +19,7 @@ use trellis_domain::{
     NodeHandle, NodeName, PeerId,
 };
 
-use crate::DynError;
+use crate::{DynError, PortAccess};
 
 /// One kind of node.
 ///
@@ -55,9 +55,9 @@ pub trait Application: Send + Sync + 'static {
         LogAlarms::default()
     }
 
-    /// The application for a cluster whose nodes write their logs below `logs` (see [`log_file`](crate::log_file)), if it reads them. Called once for each cluster.
-    fn reading_logs(&self, logs: &Path) -> Option<Arc<dyn Application>> {
-        let _ = logs;
+    /// The application for one cluster, if its probes need the folder of the logs (see [`log_file`](crate::log_file)) or the access to the ports. Called once for each cluster.
+    fn for_cluster(&self, logs: &Path, access: PortAccess) -> Option<Arc<dyn Application>> {
+        let _ = (logs, access);
         None
     }
 

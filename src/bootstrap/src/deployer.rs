@@ -31,6 +31,11 @@ pub trait Deployer: Send + Sync + 'static {
         true
     }
 
+    /// How the harness reaches the ports of its nodes.
+    fn port_access(&self) -> PortAccess {
+        PortAccess::Proxy
+    }
+
     /// Checks that the backend can be used, before the first scenario starts.
     ///
     /// # Errors
@@ -191,6 +196,17 @@ pub trait NodeControl: NodeOperations {
     /// # Errors
     /// Resources that could not be removed.
     async fn teardown(&self) -> Result<(), ProviderError>;
+}
+
+/// How the harness reaches the ports of a node. Readiness probes of a port depend on it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PortAccess {
+    /// The node binds its ports on this machine.
+    Local,
+    /// A proxy may accept a connection before the node listens, and then closes it at once.
+    Proxy,
+    /// Like a proxy, but it closes the connection only after a round trip to a remote cluster.
+    PortForward,
 }
 
 /// The process, container or pod that runs a node.

@@ -42,7 +42,7 @@ pub use barrier::{NodeReadiness, ReadinessBarrier};
 pub use cleanup::Cleanup;
 pub use cluster_files::{ClusterFileError, ClusterFiles, DescribedCluster};
 pub use compatibility::{Incompatibility, UnknownField};
-pub use deployer::{
+pub use deployer::{PortAccess, 
     ClusterRequest, Deployer, Doing, ExitReport, Instance, LogTail, NodeControl, Placement,
     StopReport, is_disk_full, log_file,
 };

@@ -63,7 +63,8 @@ impl Cluster {
         mut request: BootstrapRequest,
         journal: Journal,
     ) -> Result<Self, BootstrapError> {
-        if let Some(app) = request.app.reading_logs(&request.cluster.logs) {
+        let access = request.deployer.port_access();
+        if let Some(app) = request.app.for_cluster(&request.cluster.logs, access) {
             request.app = app;
         }
         let id = request.cluster.network.clone();

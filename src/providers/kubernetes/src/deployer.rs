@@ -3,7 +3,7 @@
 use std::{env, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use trellis_bootstrap::{
+use trellis_bootstrap::{PortAccess, 
     AbandonedRun, ClusterRequest, Deployer, NodeControl, ProviderError, ReapError, ReapReport,
 };
 use trellis_docker::Images;
@@ -40,6 +40,10 @@ impl KubernetesDeployer {
 impl Deployer for KubernetesDeployer {
     fn name(&self) -> &'static str {
         BACKEND
+    }
+
+    fn port_access(&self) -> PortAccess {
+        PortAccess::PortForward
     }
 
     fn capabilities(&self) -> CapabilitySet {

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
-use trellis_bootstrap::{
+use trellis_bootstrap::{PortAccess, 
     AbandonedRun, ClusterRequest, Deployer, NodeControl, ProviderError, ReapError, ReapReport,
 };
 use trellis_domain::{Capability, CapabilitySet};
@@ -55,6 +55,10 @@ pub(crate) fn unusable(detail: String) -> ProviderError {
 impl Deployer for LocalDeployer {
     fn name(&self) -> &'static str {
         BACKEND
+    }
+
+    fn port_access(&self) -> PortAccess {
+        PortAccess::Local
     }
 
     fn capabilities(&self) -> CapabilitySet {
