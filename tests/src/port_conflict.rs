@@ -9,11 +9,11 @@ use std::{
 
 use async_trait::async_trait;
 use openraft_kv::OpenRaftKv;
-use trellis_bootstrap::{
-    Application, ArtifactFile, DynError, NodeCommand, NodePlan, PeerPlan, PortSpec, Probe,
+use trellis_bootstrap::{delegate_application, 
+    Application, ArtifactFile, DynError,  NodePlan, PeerPlan,  Probe,
     SelfDescription,
 };
-use trellis_domain::{AppName, CapabilitySet, NodeHandle};
+use trellis_domain::{AppName,  NodeHandle};
 
 /// openraft-kv with a conflict on the first port.
 pub struct PortConflict {
@@ -48,20 +48,10 @@ impl PortConflict {
 
 #[async_trait]
 impl Application for PortConflict {
+    delegate_application!(app: capabilities, ports, command, config_artifact);
+
     fn name(&self) -> &AppName {
         &self.name
-    }
-
-    fn capabilities(&self) -> CapabilitySet {
-        self.app.capabilities()
-    }
-
-    fn ports(&self) -> Vec<PortSpec> {
-        self.app.ports()
-    }
-
-    fn command(&self, node: &NodePlan) -> NodeCommand {
-        self.app.command(node)
     }
 
     fn artifacts(
@@ -71,10 +61,6 @@ impl Application for PortConflict {
     ) -> Result<Vec<ArtifactFile>, DynError> {
         self.take_port(node)?;
         self.app.artifacts(node, peers)
-    }
-
-    fn config_artifact(&self) -> Option<&str> {
-        self.app.config_artifact()
     }
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {

@@ -8,11 +8,11 @@ use std::{
 
 use async_trait::async_trait;
 use trellis::{AppFile, FileApp};
-use trellis_bootstrap::{
-    Application, ArtifactFile, DynError, NodeCommand, NodePlan, PeerPlan, PortSpec, Probe,
+use trellis_bootstrap::{delegate_application, 
+    Application, ArtifactFile, DynError, NodeCommand, NodePlan, PeerPlan,  Probe,
     SelfDescription,
 };
-use trellis_domain::{AppName, CapabilitySet, NetworkIdentity, NodeHandle, PeerId};
+use trellis_domain::{  NetworkIdentity, NodeHandle, PeerId};
 
 /// An application whose nodes sleep. Clones share their records.
 #[derive(Clone)]
@@ -95,17 +95,7 @@ impl Sleeper {
 
 #[async_trait]
 impl Application for Sleeper {
-    fn name(&self) -> &AppName {
-        self.file.name()
-    }
-
-    fn capabilities(&self) -> CapabilitySet {
-        self.file.capabilities()
-    }
-
-    fn ports(&self) -> Vec<PortSpec> {
-        self.file.ports()
-    }
+    delegate_application!(file: name, capabilities, ports, config_artifact);
 
     fn command(&self, node: &NodePlan) -> NodeCommand {
         self.state().events.push(format!("command {}", node.name));
@@ -125,10 +115,6 @@ impl Application for Sleeper {
             .clone()
             .with_value("peers", names)
             .artifacts(node, peers)
-    }
-
-    fn config_artifact(&self) -> Option<&str> {
-        self.file.config_artifact()
     }
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {

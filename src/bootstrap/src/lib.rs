@@ -8,6 +8,7 @@ mod barrier;
 mod cleanup;
 mod cluster_files;
 mod compatibility;
+mod delegate;
 mod deployer;
 mod discovery;
 mod error;

@@ -1,0 +1,41 @@
+//! Delegation for applications that wrap another one.
+
+/// Implements the listed methods of [`Application`](crate::Application) by calling those of a field: `delegate_application!(inner: name, ports);`.
+///
+/// The calling crate must depend on `trellis-domain`.
+#[macro_export]
+macro_rules! delegate_application {
+    ($field:ident: $($method:ident),+) => {
+        $($crate::delegate_application!(@$method $field);)+
+    };
+    (@name $field:ident) => {
+        fn name(&self) -> &::trellis_domain::AppName {
+            self.$field.name()
+        }
+    };
+    (@capabilities $field:ident) => {
+        fn capabilities(&self) -> ::trellis_domain::CapabilitySet {
+            self.$field.capabilities()
+        }
+    };
+    (@ports $field:ident) => {
+        fn ports(&self) -> Vec<$crate::PortSpec> {
+            self.$field.ports()
+        }
+    };
+    (@command $field:ident) => {
+        fn command(&self, node: &$crate::NodePlan) -> $crate::NodeCommand {
+            self.$field.command(node)
+        }
+    };
+    (@config_artifact $field:ident) => {
+        fn config_artifact(&self) -> Option<&str> {
+            self.$field.config_artifact()
+        }
+    };
+    (@log_alarms $field:ident) => {
+        fn log_alarms(&self) -> $crate::LogAlarms {
+            self.$field.log_alarms()
+        }
+    };
+}
