@@ -9,11 +9,11 @@ use std::{
 
 use async_trait::async_trait;
 use openraft_kv::OpenRaftKv;
-use trellis_bootstrap::{delegate_application, 
-    Application, ArtifactFile, DynError,  NodePlan, PeerPlan,  Probe,
-    SelfDescription,
+use trellis_bootstrap::{
+    Application, ArtifactFile, DynError, NodePlan, PeerPlan, Probe, SelfDescription,
+    delegate_application,
 };
-use trellis_domain::{AppName,  NodeHandle};
+use trellis_domain::{AppName, NodeHandle};
 
 /// openraft-kv with a conflict on the first port.
 pub struct PortConflict {

@@ -8,11 +8,11 @@ use std::{
 
 use async_trait::async_trait;
 use trellis::{AppFile, FileApp};
-use trellis_bootstrap::{delegate_application, 
-    Application, ArtifactFile, DynError, NodeCommand, NodePlan, PeerPlan,  Probe,
-    SelfDescription,
+use trellis_bootstrap::{
+    Application, ArtifactFile, DynError, NodeCommand, NodePlan, PeerPlan, Probe, SelfDescription,
+    delegate_application,
 };
-use trellis_domain::{  NetworkIdentity, NodeHandle, PeerId};
+use trellis_domain::{NetworkIdentity, NodeHandle, PeerId};
 
 /// An application whose nodes sleep. Clones share their records.
 #[derive(Clone)]

@@ -15,9 +15,9 @@ use futures::future::join_all;
 use minijinja::{Value, value::Serde};
 use reqwest::Client;
 use serde::Serialize;
-use trellis_bootstrap::{PortAccess, 
+use trellis_bootstrap::{
     Application, ArtifactFile, DynError, FileMode, LogAlarms, NodeCommand, NodePlan, PeerPlan,
-    PortSpec, Probe, SelfDescription,
+    PortAccess, PortSpec, Probe, SelfDescription,
 };
 use trellis_domain::{
     AppName, Capability, CapabilitySet, NetworkIdentity, NodeHandle, NodeName, PeerId,
@@ -42,8 +42,8 @@ pub struct FileApp {
     http: Client,
     /// The folder with the logs of the nodes, once there is a cluster.
     logs: Option<PathBuf>,
-/// The access to the ports of managed nodes.
-access: PortAccess,
+    /// The access to the ports of managed nodes.
+    access: PortAccess,
     /// The value of `needs` in templates.
     needs: Variables,
     /// Values that replace those of the file.
@@ -71,7 +71,8 @@ impl FileApp {
         Self {
             file: Arc::new(file),
             http: node_http::client(),
-            logs: None, access: PortAccess::Proxy,
+            logs: None,
+            access: PortAccess::Proxy,
             needs: Variables::new(),
             values: Variables::new(),
             last_names: Arc::default(),
@@ -105,7 +106,9 @@ impl FileApp {
 
     /// The application for one cluster, whose nodes write their logs below `logs`.
     #[must_use]
-    pub fn in_cluster(&self, logs: &Path, access: PortAccess) -> Self { Self { access,
+    pub fn in_cluster(&self, logs: &Path, access: PortAccess) -> Self {
+        Self {
+            access,
             logs: Some(logs.to_owned()),
             last_names: Arc::default(),
             ..self.clone()
@@ -157,7 +160,9 @@ impl FileApp {
     async fn value_of(&self, node: &NodeHandle, value: &ValueRef) -> Result<String, DynError> {
         let question = self.file.request_for(value)?;
         let client = self.client(node);
-        let answer = client.send(&question, &Variables::new(), ANSWER_WITHIN).await?;
+        let answer = client
+            .send(&question, &Variables::new(), ANSWER_WITHIN)
+            .await?;
         match value.find(&answer.value) {
             Some(serde_json::Value::String(text)) => Ok(text),
             Some(other) => Ok(other.to_string()),
@@ -269,8 +274,12 @@ impl Application for FileApp {
         let client = self.client(node);
         let mut names = self.file.names_of(node.name());
         names.insert("node".to_owned(), template::of_handle(node));
-        let access = if node.is_managed() { self.access } else { PortAccess::Proxy };
-let probes = self
+        let access = if node.is_managed() {
+            self.access
+        } else {
+            PortAccess::Proxy
+        };
+        let probes = self
             .file
             .ready
             .iter()

@@ -15,11 +15,11 @@ use trellis_domain::NodeName;
 use crate::{
     AppFile,
     condition::Condition,
-    view::{ValuesView, NodeLook, Reading},
     quantifier::Quantifier,
     request::Request,
     template::{self, Variables},
     value::ValueRef,
+    view::{NodeLook, Reading, ValuesView},
 };
 
 /// A statement about the values of nodes. It remembers earlier looks where it refers to changes.

@@ -17,7 +17,7 @@ use url::Url;
 
 use crate::{
     AppFile,
-    request::{RequestKind, Request},
+    request::{Request, RequestKind},
     template::{self, Variables},
     value::shaped,
 };
@@ -132,7 +132,11 @@ impl NodeClient {
         Ok(answer)
     }
 
-    async fn ask_unbounded(&self, question: &Request, names: &Variables) -> Result<Answer, RequestError> {
+    async fn ask_unbounded(
+        &self,
+        question: &Request,
+        names: &Variables,
+    ) -> Result<Answer, RequestError> {
         // Most requests have no template, and a workload sends thousands a second.
         let names = LazyLock::new(|| self.names(names));
         let render = |text: &str| {

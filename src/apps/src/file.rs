@@ -18,8 +18,8 @@ use trellis_domain::{AppName, NodeName};
 use trellis_settings::{TomlError, parse_toml, process_variable, read_text, suggest};
 
 use crate::{
-    request::Request,
     ready::Ready,
+    request::Request,
     template::{self, Variables},
     value::ValueRef,
 };

@@ -18,8 +18,8 @@ use trellis_observation::{
 
 use crate::{
     Claim,
-    client::{Answer, RequestError, NodeClient},
-    view::{ValuesView, NodeLook, Reading, Seen},
+    client::{Answer, NodeClient, RequestError},
+    view::{NodeLook, Reading, Seen, ValuesView},
 };
 
 /// How often nodes are asked.

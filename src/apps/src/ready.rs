@@ -75,7 +75,8 @@ impl Ready {
         &self,
         client: &NodeClient,
         names: &Variables,
-        logs: Option<&Path>, access: PortAccess,
+        logs: Option<&Path>,
+        access: PortAccess,
     ) -> Result<Probe, DynError> {
         let node = client.node();
         let endpoint = |port: &str| {
@@ -126,7 +127,10 @@ impl Ready {
 
 /// Whether the port accepts a connection and keeps it.
 async fn connects(endpoint: &Endpoint, access: PortAccess) -> bool {
-let open_for = match access { PortAccess::PortForward => FORWARD_OPEN_FOR, PortAccess::Local | PortAccess::Proxy => OPEN_FOR, };
+    let open_for = match access {
+        PortAccess::PortForward => FORWARD_OPEN_FOR,
+        PortAccess::Local | PortAccess::Proxy => OPEN_FOR,
+    };
     let place = endpoint.address();
     let address = (place.host(), place.port());
     let Ok(Ok(mut stream)) = timeout(ANSWER_WITHIN, TcpStream::connect(address)).await else {

@@ -86,7 +86,11 @@ impl Request {
 
     /// A command, with its arguments.
     pub fn command(text: &str) -> Self {
-        Self::new(RequestKind::Command(text.to_owned()), None, &format!("run {text}"))
+        Self::new(
+            RequestKind::Command(text.to_owned()),
+            None,
+            &format!("run {text}"),
+        )
     }
 
     /// The same request with a body.

@@ -11,8 +11,8 @@ use trellis_observation::ObservationHandle;
 
 use crate::{
     Claim,
-    view::{ValuesView, Reading},
     observer::{GuardState, Interest, ValuesObserver},
+    view::{Reading, ValuesView},
 };
 
 /// A claim that did not come true, or did not stay true.

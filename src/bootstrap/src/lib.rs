@@ -43,9 +43,9 @@ pub use barrier::{NodeReadiness, ReadinessBarrier};
 pub use cleanup::Cleanup;
 pub use cluster_files::{ClusterFileError, ClusterFiles, DescribedCluster};
 pub use compatibility::{Incompatibility, UnknownField};
-pub use deployer::{PortAccess, 
+pub use deployer::{
     ClusterRequest, Deployer, Doing, ExitReport, Instance, LogTail, NodeControl, Placement,
-    StopReport, is_disk_full, log_file,
+    PortAccess, StopReport, is_disk_full, log_file,
 };
 pub use discovery::Missing;
 pub use error::BootstrapError;

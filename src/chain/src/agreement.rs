@@ -1,7 +1,7 @@
 //! Finds the highest block that several chains share.
 
 use crate::{
-    graph::{Graph, BlockRef},
+    graph::{BlockRef, Graph},
     id::BlockId,
 };
 
@@ -14,7 +14,8 @@ pub(crate) fn agreed(graph: &Graph, tips: &[BlockId], quorum: usize) -> Option<B
         others.filter_map(|other| graph.common_ancestor(&one.id, &other.id))
     });
     let candidates = known.iter().copied().chain(forks);
-    let has = |tip: &BlockRef, block: &BlockRef| graph.is_on_chain_of(&block.id, &tip.id) == Some(true);
+    let has =
+        |tip: &BlockRef, block: &BlockRef| graph.is_on_chain_of(&block.id, &tip.id) == Some(true);
     let support = |block: &BlockRef| known.iter().filter(|tip| has(tip, block)).count();
     candidates.filter(|block| support(block) >= quorum).max()
 }

@@ -8,7 +8,7 @@ use std::fmt;
 use rpds::HashTrieMapSync;
 
 use crate::{
-    graph::{Entry, Graph, BlockRef},
+    graph::{BlockRef, Entry, Graph},
     id::TxId,
 };
 
@@ -110,7 +110,8 @@ impl Inclusions {
         graph: &Graph,
         head: &BlockRef,
     ) -> Option<BlockRef> {
-        let is_on_chain = |block: &&BlockRef| graph.is_on_chain_of(&block.id, &head.id) == Some(true);
+        let is_on_chain =
+            |block: &&BlockRef| graph.is_on_chain_of(&block.id, &head.id) == Some(true);
         let found = self.blocks_with(transaction).iter().find(is_on_chain);
         // Every chain that reaches the height of a settled block contains it.
         let settled = self.settled.get(transaction);

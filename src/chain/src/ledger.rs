@@ -9,7 +9,7 @@ use rpds::HashTrieMapSync;
 use thiserror::Error;
 
 use crate::{
-    graph::{Entry, BlockRef},
+    graph::{BlockRef, Entry},
     id::{BlockId, OutputId, Owner},
     model::{Block, Output, Transaction},
 };

@@ -57,7 +57,7 @@ mod testing;
 
 pub use crate::{
     error::{SourceError, SourceErrorKind},
-    graph::{Entry, Graph, BlockRef},
+    graph::{BlockRef, Entry, Graph},
     id::{BlockId, IdError, OutputId, Owner, TxId},
     inclusion::Inclusion,
     ledger::{Gap, GapReason, LedgerConfig},

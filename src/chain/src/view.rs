@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use crate::{
     agreement::{agreed, majority_of},
-    graph::{Graph, BlockRef},
+    graph::{BlockRef, Graph},
     id::{BlockId, Owner, TxId},
     inclusion::{Inclusion, Inclusions},
     ledger::{Gap, Ledger},

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use trellis_apps::{
-    AppFile, Claim, Condition, FileApp, Variables, NodeClient, ValuesObserver, Quantifier, Watcher,
+    AppFile, Claim, Condition, FileApp, NodeClient, Quantifier, ValuesObserver, Variables, Watcher,
     nodes_variable,
 };
 use trellis_domain::{NodeHandle, NodeName};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cucumber::{gherkin::Step, given, then, when};
 use serde_json::Value;
 use trellis_apps::{
-    Answer, Claim, Condition, Variables, Request, ValueRef, is_same, is_same_in_any_order,
+    Answer, Claim, Condition, Request, ValueRef, Variables, is_same, is_same_in_any_order,
 };
 use trellis_settings::Cell;
 
@@ -206,7 +206,13 @@ async fn answer_within(
     let values = world.values()?;
     let memory = world.extension_mut::<Memory>();
     let question = memory.question(values.file(), &request.to_string(), None)?;
-    let claim = Claim::answers(nodes, question, Variables::new(), Some(status), values.size());
+    let claim = Claim::answers(
+        nodes,
+        question,
+        Variables::new(),
+        Some(status),
+        values.size(),
+    );
     world.await_claim(&values, claim, *within).await?;
     Ok(())
 }

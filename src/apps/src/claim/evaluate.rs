@@ -6,9 +6,9 @@ use trellis_domain::NodeName;
 
 use super::{Claim, Kind};
 use crate::{
-    view::{ValuesView, NodeLook, Silent},
     quantifier::{Quantifier, Tally},
     value::{ValueRef, decimal, is_same},
+    view::{NodeLook, Silent, ValuesView},
 };
 
 impl Claim {

@@ -91,7 +91,10 @@ fn silent_nodes_decide_nothing() {
             "{nodes} {condition}"
         );
     }
-    assert_eq!(has("every node", "/x").evaluate(&ValuesView::default()), None);
+    assert_eq!(
+        has("every node", "/x").evaluate(&ValuesView::default()),
+        None
+    );
     assert_eq!(
         has("exactly 0 nodes", "/x").evaluate(&ValuesView::default()),
         Some(true)

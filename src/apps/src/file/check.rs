@@ -20,9 +20,9 @@ use super::{
 };
 use crate::{
     condition::Condition,
-    request::Request,
     ready::Ready,
-    template::{self, Variables, OF_NODE},
+    request::Request,
+    template::{self, OF_NODE, Variables},
     value::ValueRef,
 };
 

@@ -11,7 +11,7 @@ use std::{
 use super::event::{ChainEvent, Reorg};
 use crate::{
     agreement::agreed,
-    graph::{Entry, Graph, BlockRef},
+    graph::{BlockRef, Entry, Graph},
     id::{BlockId, TxId},
     inclusion::Inclusions,
     ledger::{Ledger, LedgerConfig},

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use crate::{
-    graph::{Graph, BlockRef},
+    graph::{BlockRef, Graph},
     id::{BlockId, OutputId, Owner, TxId},
     model::{Block, Output, Transaction},
 };

@@ -3,8 +3,9 @@
 use std::{env, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use trellis_bootstrap::{PortAccess, 
-    AbandonedRun, ClusterRequest, Deployer, NodeControl, ProviderError, ReapError, ReapReport,
+use trellis_bootstrap::{
+    AbandonedRun, ClusterRequest, Deployer, NodeControl, PortAccess, ProviderError, ReapError,
+    ReapReport,
 };
 use trellis_docker::Images;
 use trellis_domain::{Capability, CapabilitySet};

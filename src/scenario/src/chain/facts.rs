@@ -1,6 +1,6 @@
 //! Facts about the observed chain, for the record of the run.
 
-use trellis_chain::{ChainEvent, ChainView, NodeView, BlockRef, Reorg};
+use trellis_chain::{BlockRef, ChainEvent, ChainView, NodeView, Reorg};
 use trellis_observation::Backlog;
 use trellis_report::{ChainFact, Fact, ReorgFact};
 

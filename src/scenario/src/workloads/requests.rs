@@ -8,7 +8,7 @@ use tokio::{
     time::{Instant, interval},
 };
 use tokio_util::sync::CancellationToken;
-use trellis_apps::{AppFile, Variables, NodeClient, Request};
+use trellis_apps::{AppFile, NodeClient, Request, Variables};
 use trellis_report::Fact;
 
 use crate::{Context, Latencies, Plan, StepError, StepResult, Workload};
