@@ -62,7 +62,7 @@ impl Port for ChainPort {
         world.draft.chain.nodes = nodes;
         if world.draft.chain.joins_existing {
             let peers = world.extension::<PublicPeers>();
-            let peers = peers.map_or(&[][..], PublicPeers::nodes).iter();
+            let peers = peers.into_iter().flat_map(|peers| &peers.nodes);
             let known: Vec<ExternalNode> = peers.chain(&world.draft.external).cloned().collect();
             let existing = self.0.existing_deployment(&known);
             let existing = world.interruptible(existing).await??;

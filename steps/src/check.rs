@@ -10,6 +10,7 @@ mod files;
 mod lines;
 mod load;
 mod names;
+mod nodes;
 mod overrides;
 mod plan;
 mod problem;
@@ -31,15 +32,14 @@ use trellis_settings::Settings;
 
 pub(crate) use convert::converted;
 pub(crate) use definitions::collection_of;
-pub(crate) use load::full_name;
 pub use problem::Problem;
 pub use selection::{Selection, SelectionError, TagFilter};
 
-use load::{all_scenarios, load};
-use plan::{Lookup, Place, plan};
+use load::load;
+use plan::{Lookup, plan};
 use problem::Problems;
 
-use crate::{Program, ScenarioKey, ScenarioPlan, SuiteApp};
+use crate::{Program, ScenarioKey, ScenarioPlan, ScenarioRef, SuiteApp};
 
 /// The properties of the suite that the check needs.
 #[derive(Debug, Clone)]
@@ -81,7 +81,7 @@ pub struct SuiteCheck {
     /// The features that can be read, with the scenarios that are meant, outlines expanded.
     pub features: Vec<Feature>,
     /// The plan of each scenario.
-    pub plans: HashMap<ScenarioKey, ScenarioPlan>,
+    pub(crate) plans: HashMap<ScenarioKey, ScenarioPlan>,
     /// The problems, by file and line.
     pub problems: Vec<Problem>,
     /// How many steps the scenarios have, backgrounds not counted.
@@ -96,9 +96,8 @@ impl SuiteCheck {
 
     /// The full names of the scenarios, in the order of the features.
     pub fn names(&self) -> impl Iterator<Item = String> {
-        let named =
-            |feature| all_scenarios(feature).map(move |scenario| full_name(feature, scenario));
-        self.features.iter().flat_map(named)
+        let scenarios = self.features.iter().flat_map(ScenarioRef::all);
+        scenarios.map(ScenarioRef::full_name)
     }
 }
 
@@ -122,26 +121,10 @@ pub fn check(
         let Some(loaded) = load(&file, selection, &mut problems) else {
             continue;
         };
-        let feature = &loaded.feature;
-        let plain = feature.scenarios.iter().map(|scenario| (None, scenario));
-        let ruled = feature.rules.iter().flat_map(|rule| {
-            rule.scenarios
-                .iter()
-                .map(move |scenario| (Some(rule), scenario))
-        });
-        for (rule, scenario) in plain.chain(ruled) {
-            let place = Place {
-                loaded: &loaded,
-                rule,
-                scenario,
-            };
-            let plan = plan(&place, facts, &mut lookup, &mut problems);
-            let key = ScenarioKey {
-                feature: file.name.clone(),
-                line: scenario.position.line,
-            };
-            result.plans.insert(key, plan);
-            result.steps += scenario.steps.len();
+        for target in ScenarioRef::all(&loaded.feature) {
+            let plan = plan(&loaded, target, facts, &mut lookup, &mut problems);
+            result.plans.insert(target.key(), plan);
+            result.steps += target.scenario.steps.len();
         }
         result.features.push(loaded.feature);
     }

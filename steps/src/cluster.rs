@@ -5,7 +5,7 @@ use trellis_domain::{NodeName, ReadinessPolicy};
 
 use crate::{
     Count, Draft, NodeRef, StepError, StepResult, TrellisWorld, Within, effect::Effect, effects,
-    world::shown_nodes,
+    world::describe_nodes,
 };
 
 effects! {
@@ -29,11 +29,11 @@ effects! {
 }
 
 /// The error for a second cluster while one runs.
-pub(crate) const RUNS_ALREADY: &str =
+pub(crate) const ALREADY_RUNNING: &str =
     "the cluster runs already; stop all its nodes before another one is declared";
 
 /// The error for configuring a node that is already in the cluster.
-pub(crate) fn in_cluster_already(name: &NodeName) -> String {
+pub(crate) fn already_in_cluster(name: &NodeName) -> String {
     format!(
         "{name} is in the cluster already, with its configuration; say this before it starts, or restart it with the override"
     )
@@ -83,7 +83,7 @@ fn override_one(
         .as_ref()
         .is_some_and(|cluster| cluster.node(&name).is_ok())
     {
-        return Err(StepError::new(in_cluster_already(&name)));
+        return Err(StepError::new(already_in_cluster(&name)));
     }
     world
         .draft
@@ -139,6 +139,6 @@ fn running(world: &mut TrellisWorld, count: Count) -> StepResult {
     }
     Err(StepError::new(format!(
         "{running} nodes are running, not {count}\n{}",
-        shown_nodes(cluster)
+        describe_nodes(cluster)
     )))
 }

@@ -117,10 +117,10 @@ impl Draft {
     ///
     /// # Errors
     /// Managed nodes beside an attached cluster.
-    pub fn spec(
+    pub(crate) fn spec(
         &self,
         app: AppName,
-        names: impl IntoIterator<Item = NodeName>,
+        names: Vec<NodeName>,
     ) -> Result<ScenarioSpec, StepError> {
         let nodes: Vec<ManagedNode> = names.into_iter().map(|name| self.node(name)).collect();
         let external = self.external.clone();
@@ -149,14 +149,18 @@ impl Draft {
             ..defaults
         })
     }
+}
 
-    /// Checks that there is room for `more` nodes beside the `present` ones.
-    pub(crate) fn check_capacity(&self, present: usize, more: &NodeName) -> Result<(), StepError> {
-        match self.capacity {
-            Some(capacity) if present >= capacity => Err(StepError::new(format!(
-                "cannot start {more}: the cluster has a capacity of {capacity} nodes and {present} are in it already"
-            ))),
-            _ => Ok(()),
-        }
+/// Checks that `capacity` has room for the node `new` in addition to `present` managed nodes.
+pub(crate) fn check_capacity(
+    capacity: Option<usize>,
+    present: usize,
+    new: &NodeName,
+) -> Result<(), StepError> {
+    match capacity {
+        Some(capacity) if present >= capacity => Err(StepError::new(format!(
+            "cannot start {new}: the cluster has a capacity of {capacity} nodes and {present} are in it already"
+        ))),
+        _ => Ok(()),
     }
 }

@@ -2,22 +2,18 @@
 //!
 //! A phrase without registered effects mentions the nodes that it names. Register more beside the step with [`effects!`](crate::effects).
 
-use std::fmt;
+use std::{fmt, ops::Deref};
 
+use cucumber::gherkin::Step;
 use trellis_domain::{AppName, Capability, ManagedNode, NodeName, Operation};
 
 use crate::{NodeRef, Program, external::ExternalRow, values::Reads};
 
-/// The effects of one phrase. Register them with [`effects!`](crate::effects).
-pub struct StepEffects {
-    /// The exact expression of the step.
-    pub expression: &'static str,
-    /// Its effects with these arguments.
-    ///
-    /// # Errors
-    /// A malformed argument, in words.
-    pub of: fn(&StepArguments) -> Result<Vec<Effect>, String>,
-}
+/// Step expressions with their effects. Register them with [`effects!`](crate::effects).
+pub struct StepEffects(pub &'static [(&'static str, EffectsFn)]);
+
+/// Returns the effects of a step, or the message for a malformed argument.
+pub(crate) type EffectsFn = fn(&StepArguments) -> Result<Vec<Effect>, String>;
 
 cucumber::codegen::collect!(StepEffects);
 
@@ -31,21 +27,24 @@ cucumber::codegen::collect!(StepEffects);
 #[macro_export]
 macro_rules! effects {
     ($($expression:literal => $of:expr),+ $(,)?) => {
-        $(::cucumber::codegen::submit! {
-            $crate::StepEffects { expression: $expression, of: $of }
-        })+
+        ::cucumber::codegen::submit! { $crate::StepEffects(&[$(($expression, $of)),+]) }
     };
 }
 
-/// The arguments of a step in a feature.
-#[derive(Debug, Clone, Default)]
-pub struct StepArguments {
-    /// The parameters' texts, in order; quotes of `{string}` are taken off.
-    pub values: Vec<String>,
-    /// The rows of its table, the heading included.
-    pub table: Option<Vec<Vec<String>>>,
-    /// Its doc string.
-    pub doc_string: Option<String>,
+/// A step of a feature with its parameters. Dereferences to the step, for its table and doc string.
+#[derive(Debug)]
+pub struct StepArguments<'a> {
+    pub(crate) step: &'a Step,
+    /// The parameters in order, without the quotes of `{string}`.
+    pub(crate) values: &'a [String],
+}
+
+impl Deref for StepArguments<'_> {
+    type Target = Step;
+
+    fn deref(&self) -> &Step {
+        self.step
+    }
 }
 
 /// Something that a step will do.
@@ -72,7 +71,7 @@ pub enum Effect {
     /// The scenario borrows the foreign nodes: it lists them, or attaches to them through the provider of this name.
     BorrowsForeign(Option<String>),
     /// The cluster is one of nodes that are not ours, and is complete now.
-    Gathers,
+    BootsBorrowed,
     /// This node is ours, although something else says that it is not.
     Adopts(NodeName),
     /// This may be done to this node, although it is borrowed.
@@ -140,7 +139,7 @@ impl fmt::Display for Recorded {
     }
 }
 
-impl StepArguments {
+impl StepArguments<'_> {
     /// The parameter at `position` as a `T`.
     pub fn get<T: std::str::FromStr<Err: std::fmt::Display>>(
         &self,
@@ -171,8 +170,8 @@ impl StepArguments {
     }
 
     /// The wallets that the parameters at `positions` name.
-    pub fn wallets<const N: usize>(&self, positions: [usize; N]) -> Result<Vec<Effect>, String> {
-        let names = positions.into_iter().map(|position| self.get(position));
+    pub fn wallets(&self, positions: &[usize]) -> Result<Vec<Effect>, String> {
+        let names = positions.iter().map(|position| self.get(*position));
         names.map(|name| Ok(Effect::UsesWallet(name?))).collect()
     }
 }

@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 use trellis_domain::{Credential, Endpoint, ExternalNode, NodeName};
 use trellis_settings::{Cell, Settings};
 
-use crate::{StepError, effect::StepArguments};
+use crate::StepError;
 
 /// The column without which no node is listed.
 const NODE: &str = "node";
 /// The other columns, in the order in which they are shown.
-const OTHERS: [&str; 5] = ["url", "endpoint", "user", "password", "token"];
+const OPTIONAL_COLUMNS: [&str; 5] = ["url", "endpoint", "user", "password", "token"];
 /// The endpoint that a row gives, unless it says which.
-const USUAL_ENDPOINT: &str = "http";
+const DEFAULT_ENDPOINT: &str = "http";
 
 /// One row of a table of external nodes, as it is written.
 #[derive(Clone, PartialEq, Eq)]
@@ -34,17 +34,16 @@ impl std::fmt::Debug for ExternalRow {
 ///
 /// # Errors
 /// Columns that such a table does not have, no rows, or a name that is none; in words.
-pub(crate) fn external_rows(step: &StepArguments) -> Result<Vec<ExternalRow>, String> {
+pub(crate) fn external_rows(table: &[Vec<String>]) -> Result<Vec<ExternalRow>, String> {
     let wanted = format!(
         "a table with the columns node, url and, where wanted, {}",
-        OTHERS[1..].join(", ")
+        OPTIONAL_COLUMNS[1..].join(", ")
     );
-    let table = step.table.as_deref().unwrap_or_default();
     let Some((heading, rows)) = table.split_first() else {
         return Err(format!("the step needs {wanted}"));
     };
     let known = |column: &String| {
-        let mut columns = OTHERS.into_iter().chain([NODE]);
+        let mut columns = OPTIONAL_COLUMNS.into_iter().chain([NODE]);
         columns.find(|known| known == column)
     };
     let columns: Option<Vec<&'static str>> = heading.iter().map(known).collect();
@@ -89,7 +88,7 @@ pub(crate) fn external_nodes(
     for row in rows {
         let node = row
             .resolve(settings, listed_in)
-            .map_err(|wrong| format!("{}: {wrong}", row.name))?;
+            .map_err(|error| format!("{}: {error}", row.name))?;
         let Some(known) = nodes.iter_mut().find(|known| known.name == node.name) else {
             nodes.push(node);
             continue;
@@ -135,7 +134,7 @@ impl ExternalRow {
 
     fn endpoint(&self, settings: &Settings) -> Result<Endpoint, String> {
         let name = self.cells.get("endpoint").map(String::as_str);
-        let name = name.unwrap_or(USUAL_ENDPOINT).parse();
+        let name = name.unwrap_or(DEFAULT_ENDPOINT).parse();
         let name = name.map_err(|error| format!("{error}"))?;
         let url = self.cell("url", settings)?;
         let url =
@@ -201,10 +200,7 @@ mod tests {
         let rows = table
             .iter()
             .map(|row| row.iter().map(|cell| (*cell).to_owned()).collect());
-        let rows = external_rows(&StepArguments {
-            table: Some(rows.collect()),
-            ..StepArguments::default()
-        })?;
+        let rows = external_rows(&rows.collect::<Vec<_>>())?;
         external_nodes(&rows, &settings(), "here")
     }
 
@@ -223,21 +219,21 @@ mod tests {
         assert_eq!(nodes[0].credential.as_ref().unwrap().class(), "bearer");
         assert_eq!(nodes[1].credential.as_ref().unwrap().class(), "basic");
         for column in ["token", "password"] {
-            let wrong = read(&[
+            let error = read(&[
                 &["node", "url", "user", column],
                 &["A", "env(URL)", "", "pass123"],
             ]);
-            let wrong = wrong.unwrap_err();
-            assert!(wrong.contains("write env(NAME) instead"), "{wrong}");
-            assert!(!wrong.contains("pass123"), "{wrong}");
+            let error = error.unwrap_err();
+            assert!(error.contains("write env(NAME) instead"), "{error}");
+            assert!(!error.contains("pass123"), "{error}");
         }
     }
 
     #[test]
     fn what_a_variable_holds_is_never_repeated() {
-        let wrong = read(&[&["node", "url"], &["A", "env(WORD)"]]).unwrap_err();
-        assert!(wrong.contains("the variable WORD holds no URL"), "{wrong}");
-        assert!(!wrong.contains("hunter2"), "{wrong}");
+        let error = read(&[&["node", "url"], &["A", "env(WORD)"]]).unwrap_err();
+        assert!(error.contains("the variable WORD holds no URL"), "{error}");
+        assert!(!error.contains("hunter2"), "{error}");
     }
 
     #[test]
@@ -259,7 +255,7 @@ mod tests {
 
     #[test]
     fn a_name_alone_is_one_of_the_settings() {
-        let wrong = read(&[&["node"], &["A"]]).unwrap_err();
-        assert!(wrong.contains(r#"trellis.toml has no node "A""#), "{wrong}");
+        let error = read(&[&["node"], &["A"]]).unwrap_err();
+        assert!(error.contains(r#"trellis.toml has no node "A""#), "{error}");
     }
 }

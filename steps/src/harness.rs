@@ -3,11 +3,11 @@
 //! It goes from the command line to the exit code: options, check before the run, run, summary. What it needs before the run is in `prepare`.
 
 mod empty;
+mod hooks;
 mod missing;
 mod options;
 mod prepare;
 mod recording;
-mod results;
 mod run;
 mod screen;
 mod signals;
@@ -17,8 +17,8 @@ mod tracker;
 use std::{
     env,
     ffi::OsString,
-    fs, io,
-    path::{Path, PathBuf},
+    io,
+    path::PathBuf,
     process::ExitCode,
     sync::Arc,
     time::{Duration, Instant},
@@ -26,11 +26,10 @@ use std::{
 
 use futures::future::BoxFuture;
 use thiserror::Error;
-use trellis_apps::{AppFile, FileApp};
+use trellis_apps::AppFile;
 use trellis_bootstrap::{
     AttachProvider, ClusterFiles, Deployer, LedgerError, ProviderError, raise_open_files,
 };
-use trellis_domain::AppName;
 use trellis_report::RunFolderError;
 use trellis_scenario::Publishing;
 use trellis_settings::{RunSettings, Settings, TomlError};
@@ -99,8 +98,8 @@ enum HarnessError {
     },
     #[error(transparent)]
     Backend(#[from] ProviderError),
-    #[error("there is no application {wanted:?}; known applications: {}", known.join(", "))]
-    UnknownApp { wanted: String, known: Vec<String> },
+    #[error("{0}")]
+    UnknownApp(StepError),
     #[error("there are no features in {}", .0.display())]
     NoFeatures(PathBuf),
     #[error("{0}\nnothing was started; with --allow-empty this is no error")]
@@ -227,29 +226,17 @@ impl Harness {
             }
         };
         let screen = Screen::of_process();
+        let refuse = |error: TomlError, kind: &str, run: &RunSettings| {
+            screen.error_line(error.render(run.is_colored()));
+            screen.error_line(format_args!("invalid {kind}; nothing was started"));
+            ExitCode::from(EXIT_REFUSED)
+        };
         let settings = match options.complete(&self.features) {
             Ok(settings) => settings,
-            Err(error) => {
-                screen.error_line(error.render(options.run.is_colored()));
-                screen.error_line("invalid settings; nothing was started");
-                return EXIT_REFUSED.into();
-            }
+            Err(error) => return refuse(error, "settings", &options.run),
         };
-        if let Some(folder) = options.run.apps.as_ref().or(self.app_files.as_ref()) {
-            match described_apps(folder) {
-                // One that is registered already may do more than its file says.
-                Ok(apps) => {
-                    let known: Vec<AppName> =
-                        self.apps.iter().map(|app| app.name().clone()).collect();
-                    let new = apps.into_iter().filter(|app| !known.contains(app.name()));
-                    self.apps.extend(new);
-                }
-                Err(error) => {
-                    screen.error_line(error.render(options.run.is_colored()));
-                    screen.error_line("invalid application; nothing was started");
-                    return EXIT_REFUSED.into();
-                }
-            }
+        if let Err(error) = self.load_app_files(&options) {
+            return refuse(error, "application", &options.run);
         }
         self.execute(&options, settings, &screen)
             .unwrap_or_else(|error| {
@@ -297,7 +284,7 @@ impl Harness {
             summary::problems(&checked, options, screen);
             return Ok(EXIT_REFUSED.into());
         }
-        if is_empty || options.wants_nothing() {
+        if is_empty || options.only_ignored() {
             screen.line("no scenario was selected\n0 passed, 0 failed, 0 skipped");
             return Ok(ExitCode::SUCCESS);
         }
@@ -366,8 +353,8 @@ impl Harness {
         let cancel = context.suite.cancel.clone();
         let (outcome, ended) = {
             let _inside = runtime.enter();
-            let signals = Signals::take().map_err(HarnessError::Runtime)?;
-            runtime.spawn(signals.answer(cancel.clone(), screen.clone()));
+            let signals = Signals::install().map_err(HarnessError::Runtime)?;
+            runtime.spawn(signals.handle(cancel.clone(), screen.clone()));
             let publishing = publisher.filter(|_| options.run.publishes());
             let publishing = publishing.map(|publisher| {
                 let folder = context.folder.path().to_owned();
@@ -391,18 +378,6 @@ impl Harness {
         ended.map_err(HarnessError::Broken)?;
         Ok(exit_code(&outcome, cancel.is_cancelled()))
     }
-}
-
-/// The applications that the TOML files in `folder` describe, by name. A folder that is not there has none.
-fn described_apps(folder: &Path) -> Result<Vec<SuiteApp>, TomlError> {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-    let files = entries.map(|entry| entry.path());
-    let mut files: Vec<PathBuf> = files
-        .filter(|file| file.extension().is_some_and(|end| end == "toml"))
-        .collect();
-    files.sort();
-    let apps = files.iter().map(|file| FileApp::load(file));
-    apps.map(|app| app.map(SuiteApp::described)).collect()
 }
 
 fn exit_code(outcome: &Outcome, interrupted: bool) -> ExitCode {

@@ -1,6 +1,6 @@
 //! Lifecycle: phrases that start, stop, kill, pause and restart nodes, and that say in what state a node is.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, slice};
 
 use cucumber::{given, then, when};
 use trellis_domain::{ManagedNode, NodeName, NodeState, Operation, start_waves};
@@ -9,6 +9,7 @@ use trellis_runtime::{Cluster, OperationError};
 use crate::{
     Draft, Needs, NodeRef, StepError, StepResult, TrellisWorld, Within,
     chain::await_online,
+    draft::check_capacity,
     effect::{Effect, StepArguments},
     effects,
 };
@@ -54,33 +55,12 @@ effects! {
 /// Starts a node and waits until it is ready: one that is down, on its data and with the peers that it had, or one that is new, which begins the cluster if there is none and joins it otherwise. Fails when the node ends, is not ready in time (30 seconds unless another time was set), or runs already.
 #[when(expr = "I start {node}")]
 async fn start(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    let NodeRef::Named(name) = &node else {
-        return start_node(world, node).await;
+    let name = match node {
+        NodeRef::Named(name) => name,
+        role => world.resolve(&role).await?,
     };
-    let name = name.clone();
-    start_node(world, node).await?;
+    start_nodes(world, slice::from_ref(&name)).await?;
     await_online(world, &name).await
-}
-
-/// Starts a node that is down, or one that the cluster does not have yet; the first one begins the cluster.
-pub(crate) async fn start_node(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    let NodeRef::Named(name) = node else {
-        let name = world.resolve(&node).await?;
-        let cluster = world.cluster()?;
-        world.interruptible(cluster.start(&name)).await??;
-        return Ok(());
-    };
-    let Some(cluster) = world.cluster.clone() else {
-        world.draft.check_capacity(0, &name)?;
-        return world.boot([name]).await;
-    };
-    if cluster.node(&name).is_err() {
-        let present = cluster.inventory().snapshot().len();
-        world.draft.check_capacity(present, &name)?;
-    }
-    let node = world.draft.node(name);
-    let start = start_or_join(&cluster, &world.draft, &node);
-    world.interruptible(start).await?
 }
 
 /// Starts a node that is down, or adds one that the cluster does not have yet.
@@ -98,18 +78,12 @@ async fn start_or_join(cluster: &Cluster, draft: &Draft, node: &ManagedNode) -> 
 
 /// Starts several nodes, new ones or ones that are down, each after those that it is connected to, and waits for all: as one cluster where there is none yet.
 pub async fn start_nodes(world: &mut TrellisWorld, names: &[NodeName]) -> StepResult {
+    check_room(world, names)?;
     let Some(cluster) = world.cluster.clone() else {
-        if let Some((place, name)) = names.iter().enumerate().next_back() {
-            world.draft.check_capacity(place, name)?;
-        }
         return world.boot(names.to_vec()).await;
     };
     let present = cluster.inventory().snapshot();
     let known: Vec<NodeName> = present.nodes().map(|node| node.name().clone()).collect();
-    let new = names.iter().filter(|name| !known.contains(name));
-    if let Some((place, name)) = new.enumerate().last() {
-        world.draft.check_capacity(known.len() + place, name)?;
-    }
     let nodes = names.iter().map(|name| world.draft.node(name.clone()));
     let nodes: Vec<ManagedNode> = nodes.collect();
     for wave in start_waves(&nodes, &known)? {
@@ -122,16 +96,37 @@ pub async fn start_nodes(world: &mut TrellisWorld, names: &[NodeName]) -> StepRe
     Ok(())
 }
 
-/// Copies the data of all our nodes under `label`, with all of them down at one time.
-pub(crate) async fn save_all(world: &mut TrellisWorld, label: &str) -> StepResult {
+/// Checks that the capacity of the cluster has room for the new nodes among `names`.
+pub(crate) fn check_room(world: &TrellisWorld, names: &[NodeName]) -> StepResult {
+    let cluster = world.cluster.as_ref();
+    let present = cluster.map_or(0, |cluster| managed_nodes(cluster, |_| true).len());
+    let is_new = |name: &&NodeName| cluster.is_none_or(|cluster| cluster.node(name).is_err());
+    for (earlier, name) in names.iter().filter(is_new).enumerate() {
+        check_capacity(world.draft.capacity, present + earlier, name)?;
+    }
+    Ok(())
+}
+
+/// Saves the data of all managed nodes under `label`, while all of them are down.
+pub(crate) async fn save_all(world: &TrellisWorld, label: &str) -> StepResult {
     let cluster = world.cluster()?;
-    let nodes = ours(cluster, |_| true);
-    let running = ours(cluster, |state| !state.is_down());
+    let running = managed_nodes(cluster, |state| !state.is_down());
     cluster.on_all(&running, stop_one).await?;
+    save_data(cluster, &managed_nodes(cluster, |_| true), label).await?;
+    start_again(world, &running).await
+}
+
+async fn save_data(cluster: &Cluster, nodes: &[NodeName], label: &str) -> StepResult {
     let save = async |cluster: Cluster, node: NodeName| cluster.save_data(&node, label).await;
-    cluster.on_all(&nodes, save).await?;
-    let start = cluster.on_all(&running, start_one);
-    world.interruptible(start).await??;
+    cluster.on_all(nodes, save).await?;
+    Ok(())
+}
+
+/// Starts nodes that are down, concurrently.
+async fn start_again(world: &TrellisWorld, nodes: &[NodeName]) -> StepResult {
+    let start = async |cluster: Cluster, node: NodeName| cluster.start(&node).await;
+    let starts = world.cluster()?.on_all(nodes, start);
+    world.interruptible(starts).await??;
     Ok(())
 }
 
@@ -140,8 +135,7 @@ async fn stop_nodes(world: &TrellisWorld, nodes: &[NodeName]) -> StepResult {
     let cluster = world.cluster()?;
     cluster.on_all(nodes, stop_one).await?;
     if let Some(label) = &world.draft.save_when_stopping {
-        let save = async |cluster: Cluster, node: NodeName| cluster.save_data(&node, label).await;
-        cluster.on_all(nodes, save).await?;
+        save_data(cluster, nodes, label).await?;
     }
     Ok(())
 }
@@ -204,7 +198,7 @@ async fn restart_with(
 #[when(expr = "I stop all nodes")]
 async fn stop_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
-    let nodes = ours(cluster, |state| !state.is_down());
+    let nodes = managed_nodes(cluster, |state| !state.is_down());
     stop_nodes(world, &nodes).await
 }
 
@@ -212,7 +206,7 @@ async fn stop_all(world: &mut TrellisWorld) -> StepResult {
 #[when(expr = "I stop a majority of the nodes")]
 async fn stop_majority(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
-    let mut nodes = ours(cluster, |state| !state.is_down());
+    let mut nodes = managed_nodes(cluster, |state| !state.is_down());
     nodes.truncate(nodes.len() / 2 + 1);
     stop_nodes(world, &nodes).await
 }
@@ -221,31 +215,25 @@ async fn stop_majority(world: &mut TrellisWorld) -> StepResult {
 #[when(expr = "I start the stopped nodes")]
 async fn start_stopped(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
-    let nodes = ours(cluster, NodeState::is_down);
-    world
-        .interruptible(cluster.on_all(&nodes, start_one))
-        .await??;
-    Ok(())
+    let nodes = managed_nodes(cluster, NodeState::is_down);
+    start_again(world, &nodes).await
 }
 
 /// Stops all managed nodes that are not down, then starts all managed nodes at the same time, and waits until each is ready. In between no node runs.
 #[when(expr = "I restart all nodes")]
 async fn restart_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
-    let nodes = ours(cluster, |_| true);
-    let running = ours(cluster, |state| !state.is_down());
+    let nodes = managed_nodes(cluster, |_| true);
+    let running = managed_nodes(cluster, |state| !state.is_down());
     cluster.on_all(&running, stop_one).await?;
-    world
-        .interruptible(cluster.on_all(&nodes, start_one))
-        .await??;
-    Ok(())
+    start_again(world, &nodes).await
 }
 
 /// Restarts the managed nodes in the order of their names; each must be ready before the next one is stopped. A node that is down is only started.
 #[when(expr = "I restart all nodes one after the other")]
 async fn rolling_restart(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
-    for node in ours(cluster, |_| true) {
+    for node in managed_nodes(cluster, |_| true) {
         world.interruptible(cluster.restart(&node)).await??;
     }
     Ok(())
@@ -329,7 +317,11 @@ fn allow_alarm(world: &mut TrellisWorld, text: String) {
     world.journal.allow_alarm(&text);
 }
 
-async fn expect_state(world: &TrellisWorld, node: &NodeRef, expected: &NodeState) -> StepResult {
+pub(crate) async fn expect_state(
+    world: &TrellisWorld,
+    node: &NodeRef,
+    expected: &NodeState,
+) -> StepResult {
     let name = world.resolve(node).await?;
     let state = world.cluster()?.node(&name)?.state.clone();
     if state == *expected {
@@ -339,18 +331,14 @@ async fn expect_state(world: &TrellisWorld, node: &NodeRef, expected: &NodeState
 }
 
 /// The nodes that we started and whose state is as wanted, in order.
-fn ours(cluster: &Cluster, wanted: impl Fn(&NodeState) -> bool) -> Vec<NodeName> {
+pub(crate) fn managed_nodes(cluster: &Cluster, wanted: fn(&NodeState) -> bool) -> Vec<NodeName> {
     let inventory = cluster.inventory().snapshot();
-    let ours = inventory
+    let managed = inventory
         .nodes()
         .filter(|node| node.is_managed() && wanted(&node.state));
-    ours.map(|node| node.name().clone()).collect()
+    managed.map(|node| node.name().clone()).collect()
 }
 
 async fn stop_one(cluster: Cluster, node: NodeName) -> Result<(), OperationError> {
     cluster.stop(&node).await.map(drop)
-}
-
-async fn start_one(cluster: Cluster, node: NodeName) -> Result<(), OperationError> {
-    cluster.start(&node).await.map(drop)
 }

@@ -5,12 +5,11 @@
 use std::{
     env,
     ffi::OsStr,
-    fmt,
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
 };
 
-/// An external program. Displayed with its installation command.
+/// An external program, with its installation command.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Program {
     name: PathBuf,
@@ -27,7 +26,7 @@ impl Program {
     }
 
     /// Whether it is an executable file, at its path or on `search_path`.
-    pub fn is_on(&self, search_path: Option<&OsStr>) -> bool {
+    pub(crate) fn is_on(&self, search_path: Option<&OsStr>) -> bool {
         if self.name.components().count() > 1 {
             return is_program(&self.name);
         }
@@ -38,19 +37,13 @@ impl Program {
     }
 
     /// The message if it is missing.
-    pub(crate) fn is_missing(&self) -> String {
+    pub(crate) fn missing_message(&self) -> String {
         format!("{} is not on this machine", self.name.display())
     }
 
     /// The command that installs it.
     pub(crate) fn install(&self) -> &str {
         &self.install
-    }
-}
-
-impl fmt::Display for Program {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({})", self.name.display(), self.install)
     }
 }
 

@@ -47,9 +47,7 @@ impl TrellisWorld {
             }),
         }
     }
-}
 
-impl TrellisWorld {
     /// The leader that a quorum agrees on, or the one that the file of the application describes.
     async fn leader(&self) -> StepResult<NodeName> {
         match self.described_leader(LEADER_WITHIN).await {

@@ -11,7 +11,7 @@ pub(crate) const SERIAL: &str = "serial";
 
 /// The lock of all scenarios of a run: shared, or exclusive for a serial one.
 #[derive(Debug, Clone, Default)]
-pub struct SerialLock(Arc<RwLock<()>>);
+pub(crate) struct SerialLock(Arc<RwLock<()>>);
 
 /// Held by a scenario while it runs.
 #[derive(Debug)]

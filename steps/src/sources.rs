@@ -1,32 +1,34 @@
 //! Sources: phrases about nodes that are not ours - where they are, what may be done to them, and whose a node is.
 
-use std::{fmt, str::FromStr};
+use std::str::FromStr;
 
 use cucumber::{Parameter, gherkin::Step, given, then};
 use trellis_domain::{Capability, NodeState, Ownership, ReadinessPolicy, UnknownIdentity};
 
 use crate::{
     Count, NodeRef, StepError, StepResult, TrellisWorld, Within,
-    effect::{Effect, StepArguments},
+    effect::Effect,
     effects,
     external::{external_nodes, external_rows},
-    world::shown_nodes,
+    lifecycle::expect_state,
+    table::table_of,
+    world::describe_nodes,
 };
 
 effects! {
-    "external nodes:" => |step| Ok(vec![Effect::Borrows(external_rows(step)?)]),
+    "external nodes:" => |step| Ok(vec![Effect::Borrows(external_rows(table_of(step))?)]),
     "the attached cluster {string}" => |step| Ok(vec![Effect::Attaches(step.get(0)?)]),
-    "the nodes are ready" => |_| Ok(vec![Effect::Gathers]),
+    "the nodes are ready" => |_| Ok(vec![Effect::BootsBorrowed]),
     "{node} is adopted" => |step| Ok(vec![Effect::Adopts(step.node_name(0)?)]),
     "{node} may be {touched} although it is borrowed" => |step| {
-        let Touched(capability) = step.get(1)?;
+        let OptIn(capability) = step.get(1)?;
         Ok(vec![Effect::OptsIn(step.node_name(0)?, capability)])
     },
     // The node is not in the cluster, so the check cannot know it.
     "{node} is missing from the attached cluster" => |step| step.node_name(0).map(|_| Vec::new()),
 }
 
-crate::parameter!(Touched);
+crate::parameter!(OptIn);
 
 /// An allowed operation on a borrowed node: `stopped and started`, `paused and resumed`, `reconfigured`, `saved and restored`, `asked for its log`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Parameter)]
@@ -34,9 +36,9 @@ crate::parameter!(Touched);
     name = "touched",
     regex = "stopped and started|paused and resumed|reconfigured|saved and restored|asked for its log"
 )]
-pub(crate) struct Touched(Capability);
+pub(crate) struct OptIn(Capability);
 
-impl FromStr for Touched {
+impl FromStr for OptIn {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -51,20 +53,10 @@ impl FromStr for Touched {
     }
 }
 
-impl fmt::Display for Touched {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
 /// Lists nodes that run already, in a table with the columns `node` and `url`; where wanted `endpoint` (it is `http` otherwise; a node with several endpoints has a row for each), and `user` and `password`, or `token`. `env(NAME)` in a cell stands for a variable; a password or token must be given so, since a feature never holds one. A row with nothing but the name is a node of `trellis.toml`. The nodes are borrowed: they are queried and submitted to, and a step that would stop or change one is refused before anything starts. Must come before the cluster.
 #[given(expr = "external nodes:")]
 fn external(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let arguments = StepArguments {
-        table: step.table.as_ref().map(|table| table.rows.clone()),
-        ..StepArguments::default()
-    };
-    let rows = external_rows(&arguments).map_err(StepError::new)?;
+    let rows = external_rows(table_of(step)).map_err(StepError::new)?;
     let listed_in = format!("{}, line {}", world.title, step.position.line);
     let nodes = external_nodes(&rows, &world.suite.settings, &listed_in).map_err(StepError::new)?;
     world.draft()?.external.extend(nodes);
@@ -80,7 +72,7 @@ fn attached(world: &mut TrellisWorld, cluster: String) -> StepResult {
 
 /// Brings up a cluster of nodes that are not ours, external or attached, and waits until all of them are ready, or so many as another phrase said. Fails when a cluster to attach to has no nodes, or too few ever to be enough; with the names of those that are missing. Such a cluster takes no nodes of ours.
 #[then(expr = "the nodes are ready")]
-async fn gather(world: &mut TrellisWorld) -> StepResult {
+async fn boot_borrowed(world: &mut TrellisWorld) -> StepResult {
     world.boot([]).await
 }
 
@@ -121,10 +113,9 @@ fn adopt(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 
 /// Allows one borrowed node to be `stopped and started`, `paused and resumed`, `reconfigured`, `saved and restored` or `asked for its log`. Its provider must support that; external nodes have no provider. Each use is recorded. Must come before the cluster.
 #[then(expr = "{node} may be {touched} although it is borrowed")]
-fn opt_in(world: &mut TrellisWorld, node: NodeRef, touched: Touched) -> StepResult {
+fn opt_in(world: &mut TrellisWorld, node: NodeRef, allowed: OptIn) -> StepResult {
     let name = node.named()?;
-    let Touched(capability) = touched;
-    world.draft()?.opt_ins.allow(name, capability);
+    world.draft()?.opt_ins.allow(name, allowed.0);
     Ok(())
 }
 
@@ -163,14 +154,7 @@ async fn expect_ownership(world: &TrellisWorld, node: &NodeRef, expected: Owners
 /// Fails unless the node is borrowed and has not answered since the cluster started.
 #[then(expr = "{node} is unreachable")]
 async fn is_unreachable(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    let name = world.resolve(&node).await?;
-    let state = world.cluster()?.node(&name)?.state.clone();
-    if state == NodeState::Unreachable {
-        return Ok(());
-    }
-    Err(StepError::new(format!(
-        "{name} is {state}, not unreachable"
-    )))
+    expect_state(world, &node, &NodeState::Unreachable).await
 }
 
 /// Fails unless an entry of the scenario's journal has this text in it; what was done to a borrowed node with leave is there.
@@ -197,7 +181,7 @@ async fn one_node(world: &mut TrellisWorld, left: NodeRef, right: NodeRef) -> St
     let cluster = world.cluster()?;
     Err(StepError::new(format!(
         "{left} and {right} are two nodes\n{}",
-        shown_nodes(cluster)
+        describe_nodes(cluster)
     )))
 }
 
@@ -211,6 +195,6 @@ fn is_missing(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     }
     Err(StepError::new(format!(
         "{name} is not missing\n{}",
-        shown_nodes(cluster)
+        describe_nodes(cluster)
     )))
 }

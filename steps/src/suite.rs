@@ -22,7 +22,8 @@ use trellis_scenario::{chain::ChainApp, kv::ReplicatedKv};
 use trellis_settings::Settings;
 
 use crate::{
-    Port, Program, StepError, chain::ChainPort, kv::KvPort, serial::SerialLock, values::FilePort,
+    Port, Program, ScenarioKey, StepError, chain::ChainPort, kv::KvPort, serial::SerialLock,
+    values::FilePort,
 };
 
 /// An application that scenarios may use.
@@ -136,58 +137,49 @@ impl SuiteApp {
     }
 }
 
-/// Where a scenario stands: what tells it from any other of the suite.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ScenarioKey {
-    /// Its feature file.
-    pub feature: PathBuf,
-    /// The line of its `Scenario:`, or of its row in `Examples:`.
-    pub line: usize,
-}
-
 /// The requirements of a scenario, found by the check before the run.
 #[derive(Debug, Clone, Default)]
-pub struct ScenarioPlan {
+pub(crate) struct ScenarioPlan {
     /// The most nodes that it has at one time.
-    pub nodes_max: usize,
+    pub(crate) nodes_max: usize,
     /// The managed nodes that its steps name.
-    pub nodes: BTreeSet<NodeName>,
+    pub(crate) nodes: BTreeSet<NodeName>,
     /// The operations of its steps on named nodes.
-    pub operations: Vec<PlannedOperation>,
+    pub(crate) operations: Vec<PlannedOperation>,
     /// The clusters that files describe, by the text that names the files.
-    pub described: BTreeMap<String, DescribedCluster>,
+    pub(crate) described: BTreeMap<String, DescribedCluster>,
     /// The programs that it would run and this machine does not have.
-    pub missing: Vec<Program>,
+    pub(crate) missing: Vec<Program>,
 }
 
 /// The shared state of all scenarios. There is one in each process.
-pub struct Suite {
+pub(crate) struct Suite {
     /// The applications; the first is the default.
-    pub apps: Vec<SuiteApp>,
+    pub(crate) apps: Vec<SuiteApp>,
     /// The backend for managed nodes.
-    pub deployer: Arc<dyn Deployer>,
+    pub(crate) deployer: Arc<dyn Deployer>,
     /// The attach providers.
-    pub attach: Vec<Arc<dyn AttachProvider>>,
+    pub(crate) attach: Vec<Arc<dyn AttachProvider>>,
     /// Where what we own is written down.
-    pub ledger: Arc<RunLedger>,
+    pub(crate) ledger: Arc<RunLedger>,
     /// The folder that this run leaves.
-    pub folder: PathBuf,
+    pub(crate) folder: PathBuf,
     /// How many nodes may run at one time.
-    pub budget: usize,
+    pub(crate) budget: usize,
     /// Free places within the budget.
-    pub places: Arc<Semaphore>,
+    pub(crate) permits: Arc<Semaphore>,
     /// Lets serial scenarios run alone.
-    pub serial: SerialLock,
+    pub(crate) serial: SerialLock,
     /// Ends the run.
-    pub cancel: CancellationToken,
+    pub(crate) cancel: CancellationToken,
     /// Shows the progress of waits.
-    pub progress: Arc<dyn Progress>,
+    pub(crate) progress: Arc<dyn Progress>,
     /// The plan of each scenario.
-    pub plans: HashMap<ScenarioKey, ScenarioPlan>,
+    pub(crate) plans: HashMap<ScenarioKey, ScenarioPlan>,
     /// The settings of the run, with named clusters and external nodes.
-    pub settings: Arc<Settings>,
+    pub(crate) settings: Arc<Settings>,
     /// Counts clusters, so that each has its own network.
-    pub clusters: AtomicU64,
+    pub(crate) clusters: AtomicU64,
 }
 
 static SUITE: OnceLock<Arc<Suite>> = OnceLock::new();
@@ -197,7 +189,7 @@ impl Suite {
     ///
     /// # Panics
     /// When there is one already: scenarios could not tell which they belong to.
-    pub fn install(self) -> Arc<Self> {
+    pub(crate) fn install(self) -> Arc<Self> {
         let suite = Arc::new(self);
         assert!(
             SUITE.set(Arc::clone(&suite)).is_ok(),
@@ -207,10 +199,8 @@ impl Suite {
     }
 
     /// The suite of this process.
-    pub(crate) fn current() -> Result<Arc<Self>, StepError> {
-        SUITE.get().cloned().ok_or_else(|| {
-            StepError::new("no suite is set up; run features through a composition root's Harness")
-        })
+    pub(crate) fn current() -> Option<Arc<Self>> {
+        SUITE.get().cloned()
     }
 
     /// The application called `name`, or the default one.
@@ -219,18 +209,7 @@ impl Suite {
             Some(name) => self.apps.iter().find(|app| app.application.name() == name),
             None => self.apps.first(),
         };
-        found.ok_or_else(|| {
-            let known: Vec<&str> = self
-                .apps
-                .iter()
-                .map(|app| app.application.name().as_str())
-                .collect();
-            let wanted = name.map_or_else(|| "any".to_owned(), |name| format!("{name:?}"));
-            StepError::new(format!(
-                "no application {wanted} is registered; known applications: {}",
-                known.join(", ")
-            ))
-        })
+        found.ok_or_else(|| unknown_app(name.map_or("", AppName::as_str), &self.apps))
     }
 
     /// The cluster that a phrase calls `name`, with the credential that the settings have for its nodes.
@@ -280,5 +259,14 @@ pub(crate) fn attach_spec(
     Err(format!(
         "there is no attach provider {:?}; {known}",
         attach.provider
+    ))
+}
+
+/// The error for an application that is not one of `apps`.
+pub(crate) fn unknown_app(name: &str, apps: &[SuiteApp]) -> StepError {
+    let known: Vec<&str> = apps.iter().map(|app| app.name().as_str()).collect();
+    let known = known.join(", ");
+    StepError::new(format!(
+        "there is no application {name:?}; known applications: {known}"
     ))
 }

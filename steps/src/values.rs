@@ -56,16 +56,16 @@ impl Port for FilePort {
             let failed = |error: StepError| error.within(format!("{} needs {name}", file.name));
             let node: NodeName = name.to_uppercase().parse()?;
             let folder = world.folder().join("needs").join(name);
-            let mut beside = world.foreign(folder)?;
+            let mut dependency = world.foreign(folder)?;
             // Its crashes and alarms fail the scenario, too.
-            beside.journal = world.journal.clone();
-            beside.title = format!("{name} for {}", world.title);
+            dependency.journal = world.journal.clone();
+            dependency.title = format!("{name} for {}", world.title);
             let app = path.file_stem().unwrap_or_default().to_string_lossy();
-            beside.draft.app = Some(app.parse()?);
+            dependency.draft.app = Some(app.parse()?);
             // Boxed, since a needed application could need others.
-            let booted = Box::pin(beside.boot([node.clone()])).await;
-            let handle = booted.and_then(|()| Ok(beside.cluster()?.node(&node)?));
-            world.needed.push(beside);
+            let booted = Box::pin(dependency.boot([node.clone()])).await;
+            let handle = booted.and_then(|()| Ok(dependency.cluster()?.node(&node)?));
+            world.needed.push(dependency);
             let handle = handle.map_err(failed)?;
             needed.push((name.clone(), handle));
         }
@@ -74,7 +74,7 @@ impl Port for FilePort {
 
     fn connect(&self, world: &mut TrellisWorld, cluster: &Cluster) {
         let secrets = self.0.file().secrets();
-        world.extension_mut::<Memory>().secrets.extend(secrets);
+        world.extension_mut::<ValueState>().secrets.extend(secrets);
         world.add_session(NodeValues::new(self.0.clone(), cluster));
         world.add_session(FormerLeader::default());
     }
@@ -84,7 +84,7 @@ impl Extension for NodeValues {}
 
 /// The state of these phrases for the whole scenario.
 #[derive(Default)]
-pub(crate) struct Memory {
+pub(crate) struct ValueState {
     /// The last response, or output of a command.
     answer: Option<Answer>,
     /// The headers of requests from now on.
@@ -94,10 +94,10 @@ pub(crate) struct Memory {
     /// Texts that no message shows.
     secrets: Vec<String>,
     /// Where the logs ended when the last `When` step began.
-    acted: LogMarks,
+    last_action: LogMarks,
 }
 
-impl Extension for Memory {}
+impl Extension for ValueState {}
 
 /// `text` with stars for each of `secrets`.
 fn masked(text: &str, secrets: &[String]) -> String {
@@ -108,12 +108,12 @@ fn masked(text: &str, secrets: &[String]) -> String {
 impl TrellisWorld {
     /// `text` without the secrets of the scenario.
     fn masked(&self, text: &str) -> String {
-        let memory = self.extension::<Memory>();
-        masked(text, memory.map_or(&[], |memory| &memory.secrets))
+        let state = self.extension::<ValueState>();
+        masked(text, state.map_or(&[], |state| &state.secrets))
     }
 
     /// `result`, with no secrets in its error.
-    fn hiding<T>(&self, result: Result<T, impl Into<StepError>>) -> StepResult<T> {
+    fn mask_error<T>(&self, result: Result<T, impl Into<StepError>>) -> StepResult<T> {
         result.map_err(|error| StepError::new(self.masked(&error.into().to_string())))
     }
 
@@ -140,8 +140,8 @@ impl TrellisWorld {
         let values = self.session::<NodeValues>(LEADER).ok()?.clone();
         let claim = Claim::leads(values.file())?;
         let found = self.await_claim(&values, claim, within).await;
-        Some(found.and_then(|(claim, look)| {
-            let leader = claim.leader_in(&look);
+        Some(found.and_then(|(claim, view)| {
+            let leader = claim.leader_in(&view);
             leader.ok_or_else(|| StepError::new("no node leads"))
         }))
     }
@@ -163,7 +163,7 @@ impl TrellisWorld {
         };
         let seen = || self.masked(&values.watcher().describe(&readings));
         let wait = values.watcher().wait_until(&mut claim, within);
-        let look = self.watched(needs, &goal, within, seen, wait).await?;
-        Ok((claim, self.hiding(look)?))
+        let view = self.watched(needs, &goal, within, seen, wait).await?;
+        Ok((claim, self.mask_error(view)?))
     }
 }

@@ -6,7 +6,7 @@ mod boot;
 mod release;
 
 use std::{
-    fmt,
+    fmt, io,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -28,7 +28,7 @@ use crate::{
     extension::Extensions, kv, serial::SerialGuard, subject::unsupported,
 };
 
-pub(crate) use boot::shown_nodes;
+pub(crate) use boot::describe_nodes;
 
 /// One scenario's state.
 #[derive(World)]
@@ -37,6 +37,8 @@ pub struct TrellisWorld {
     pub(crate) suite: Arc<Suite>,
     /// The name of the scenario in paths, reports and messages.
     pub(crate) title: String,
+    /// The number of this attempt, from 1.
+    pub(crate) attempt: usize,
     /// The result of the check before the run.
     pub(crate) plan: ScenarioPlan,
     /// The folder for everything that this attempt of the scenario leaves.
@@ -63,11 +65,6 @@ pub struct TrellisWorld {
     serial: Option<SerialGuard>,
 }
 
-/// Why a scenario could not begin.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct OpenError(StepError);
-
 impl fmt::Debug for TrellisWorld {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("TrellisWorld")
@@ -77,14 +74,11 @@ impl fmt::Debug for TrellisWorld {
 }
 
 impl TrellisWorld {
-    #[expect(
-        clippy::unused_async,
-        reason = "cucumber creates a World by an async function"
-    )]
-    async fn open() -> Result<Self, OpenError> {
-        let suite = Suite::current().map_err(OpenError)?;
+    fn open() -> io::Result<Self> {
+        let suite = Suite::current();
+        let suite = suite.ok_or_else(|| io::Error::other("features must be run by a `Harness`"))?;
         if suite.cancel.is_cancelled() {
-            return Err(OpenError(StepError::interrupted()));
+            return Err(io::ErrorKind::Interrupted.into());
         }
         let ledger = Arc::clone(&suite.ledger);
         let folder = suite.folder.join("unnamed");
@@ -95,6 +89,7 @@ impl TrellisWorld {
         Self {
             suite,
             title: String::new(),
+            attempt: 1,
             plan: ScenarioPlan::default(),
             folder,
             draft: Draft::default(),
@@ -126,13 +121,6 @@ impl TrellisWorld {
         world.draft.app.clone_from(&self.draft.app);
         world.is_foreign = true;
         Ok(world)
-    }
-
-    /// Tells the World which scenario it is for; called by the `before` hook.
-    pub(crate) fn begin(&mut self, title: String, folder: PathBuf, plan: ScenarioPlan) {
-        self.title = title;
-        self.folder = folder;
-        self.plan = plan;
     }
 
     /// Waits until the scenario may run: alone if it is serial, beside others otherwise.
@@ -199,6 +187,12 @@ impl TrellisWorld {
     /// The events of the cluster.
     pub fn journal(&self) -> &Journal {
         &self.journal
+    }
+
+    /// Shows `text` on the screen and records it in the journal.
+    pub(crate) fn report(&self, text: &str) {
+        self.suite.progress.note(text);
+        self.journal.note(text);
     }
 
     /// A number that nothing else of this run has.
@@ -287,7 +281,7 @@ impl TrellisWorld {
     ) -> StepResult<T> {
         let waiter = match &self.cluster {
             Some(cluster) => Waiter::of(cluster),
-            None => self.waiter(),
+            None => Waiter::new(Arc::clone(&self.suite.progress), self.suite.cancel.clone()),
         };
         waiter.watched(needs, goal, within, seen, work).await
     }
@@ -297,10 +291,7 @@ impl TrellisWorld {
     /// # Errors
     /// An interruption; the result of `work` is the caller's.
     pub async fn interruptible<T>(&self, work: impl Future<Output = T>) -> StepResult<T> {
-        self.waiter().interruptible(work).await
-    }
-
-    fn waiter(&self) -> Waiter {
-        Waiter::new(Arc::clone(&self.suite.progress), self.suite.cancel.clone())
+        let done = self.suite.cancel.run_until_cancelled(work).await;
+        done.ok_or_else(StepError::interrupted)
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cucumber::{then, when};
-use trellis_chain::{BlockRef, ChainView};
+use trellis_chain::{ChainView, NodeView, BlockRef};
 use trellis_domain::NodeName;
 use trellis_scenario::chain::{describe_chain, describe_reorg};
 
@@ -43,9 +43,7 @@ effects! {
 /// Records the head of the node under this name, for later steps. Waits for at most 30 seconds while the head is the genesis block, which every node has.
 #[when(expr = "I record the tip of {node} as {string}")]
 async fn record_tip(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
-    let name = world.resolve(&node).await?;
-    record(world, &name, label, |view| {
-        let node = view.node(name.as_str()).filter(|node| node.is_running())?;
+    record(world, &node, label, |node| {
         node.current_tip().and(node.head)
     })
     .await
@@ -54,25 +52,22 @@ async fn record_tip(world: &mut TrellisWorld, node: NodeRef, label: String) -> S
 /// Records the last irreversible block (LIB) of the node under this name, for later steps. Waits for at most 30 seconds while that is the genesis block, which every node has.
 #[when(expr = "I record the LIB of {node} as {string}")]
 async fn record_lib(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
-    let name = world.resolve(&node).await?;
-    record(world, &name, label, |view| {
-        let node = view.node(name.as_str()).filter(|node| node.is_running())?;
-        node.finalised
-    })
-    .await
+    record(world, &node, label, |node| node.finalised).await
 }
 
 async fn record(
     world: &mut TrellisWorld,
-    name: &NodeName,
+    node: &NodeRef,
     label: String,
-    block: impl Fn(&ChainView) -> Option<BlockRef>,
+    block: fn(&NodeView) -> Option<BlockRef>,
 ) -> StepResult {
+    let name = &world.resolve(node).await?;
     let goal = format!("{name} to have a block for the name {label:?}");
     let mut found = None;
     let chain = world.chain()?;
     let wait = chain.wait_for(Needs::node(name), &goal, RECORDED_WITHIN, |view| {
-        found = block(view).filter(|block| block.height > 0);
+        let node = view.node(name.as_str()).filter(|node| node.is_running());
+        found = node.and_then(block).filter(|block| block.height > 0);
         found.is_some()
     });
     wait.await?;
@@ -95,10 +90,10 @@ async fn has_recorded(
     let name = world.resolve(&node).await?;
     let block = world.recorded_block(&label)?;
     let goal = format!("{name} to have {label:?}, block {block}, on its chain");
-    let is_there = |view: &ChainView| is_on_chain(view, &name, &block) == Some(true);
+    let has_block = |view: &ChainView| is_on_chain(view, &name, &block) == Some(true);
     let chain = world.chain()?;
     chain
-        .wait_for(Needs::node(&name), &goal, *within, is_there)
+        .wait_for(Needs::node(&name), &goal, *within, has_block)
         .await
 }
 

@@ -4,15 +4,16 @@ use std::time::Duration;
 
 use cucumber::{codegen::submit, given, when};
 use trellis_domain::{Credential, Endpoint, Secret};
-use trellis_scenario::chain::{ChainApp, WalletView};
+use trellis_scenario::chain::ChainApp;
 
+use super::wallets::Wallets;
 use crate::{Extension, StepError, StepResult, Subject, TrellisWorld, effects};
 
 /// How long a request may take.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
 effects! {
-    "I request {int} rounds of faucet funds for wallet {string}" => |step| step.wallets([1]),
+    "I request {int} rounds of faucet funds for wallet {string}" => |step| step.wallets(&[1]),
 }
 
 pub(super) const SUBJECT: Subject = Subject {
@@ -73,43 +74,29 @@ fn endpoint(url: &str) -> StepResult<Endpoint> {
 /// Requests funds for the wallet so many times, one after the other. Each request has 30 seconds; a refusal fails the step with the message of the faucet.
 #[when(expr = "I request {int} rounds of faucet funds for wallet {string}")]
 async fn fund(world: &mut TrellisWorld, rounds: usize, name: String) -> StepResult {
-    let wallet = world.interruptible(world.chain()?.wallet(&name)).await??;
-    request(world, rounds, &[wallet]).await
+    request(world, rounds, Wallets::Named(name)).await
 }
 
 /// Requests funds so many times for each wallet, including those of nodes.
 #[when(expr = "I request {int} rounds of faucet funds for all wallets")]
 async fn fund_all(world: &mut TrellisWorld, rounds: usize) -> StepResult {
-    fund_wallets(world, rounds, true, true).await
+    request(world, rounds, Wallets::All).await
 }
 
 /// Requests funds so many times for each named wallet.
 #[when(expr = "I request {int} rounds of faucet funds for all user wallets")]
 async fn fund_users(world: &mut TrellisWorld, rounds: usize) -> StepResult {
-    fund_wallets(world, rounds, true, false).await
+    request(world, rounds, Wallets::User).await
 }
 
 /// Requests funds so many times for the funding wallet of each node.
 #[when(expr = "I request {int} rounds of faucet funds for all funding wallets")]
 async fn fund_nodes(world: &mut TrellisWorld, rounds: usize) -> StepResult {
-    fund_wallets(world, rounds, false, true).await
+    request(world, rounds, Wallets::Funding).await
 }
 
-async fn fund_wallets(
-    world: &TrellisWorld,
-    rounds: usize,
-    named: bool,
-    funding: bool,
-) -> StepResult {
-    let wallets = world.chain()?.wallets(named, funding);
-    let wallets = world.interruptible(wallets).await??;
-    if wallets.is_empty() {
-        return Err(StepError::new("there is no wallet to fund"));
-    }
-    request(world, rounds, &wallets).await
-}
-
-async fn request(world: &TrellisWorld, rounds: usize, wallets: &[WalletView]) -> StepResult {
+async fn request(world: &TrellisWorld, rounds: usize, wallets: Wallets) -> StepResult {
+    let wallets = wallets.open(world).await?;
     let Some(endpoint) = world.extension::<FaucetEndpoint>() else {
         return Err(StepError::new(
             "there is no faucet; say `I have a faucet with URL ..` first",
@@ -121,19 +108,18 @@ async fn request(world: &TrellisWorld, rounds: usize, wallets: &[WalletView]) ->
     };
     let url = endpoint.endpoint.url();
     for round in 1..=rounds {
-        for wallet in wallets {
+        for wallet in &wallets {
             let name = &wallet.wallet.name;
             let request = faucet.request(url, endpoint.credential.as_ref(), &wallet.owner);
             let request = tokio::time::timeout(ANSWER_WITHIN, request);
-            let within = format!("round {round} of {rounds}, the faucet at {url} for {name}");
-            match world.interruptible(request).await? {
-                Ok(funded) => funded.map_err(|error| error.within(within))?,
-                Err(_) => {
-                    return Err(StepError::new(format!(
-                        "{within}: no answer within {ANSWER_WITHIN:?}"
-                    )));
-                }
-            }
+            let context = format!("round {round} of {rounds}, the faucet at {url} for {name}");
+            let late = |_| {
+                Err(StepError::new(format!(
+                    "no answer within {ANSWER_WITHIN:?}"
+                )))
+            };
+            let funded = world.interruptible(request).await?.unwrap_or_else(late);
+            funded.map_err(|error| error.within(context))?;
         }
     }
     Ok(())

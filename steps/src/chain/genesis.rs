@@ -10,7 +10,7 @@ use crate::{
     StepError, StepResult, TrellisWorld, Within,
     effect::Effect,
     effects,
-    table::{cell, rows_in, rows_of},
+    table::{cell, rows_of},
 };
 
 const RESOURCES: [&str; 3] = ["account_index", "token_count", "token_amount"];
@@ -18,20 +18,16 @@ const GROUPS: [&str; 2] = ["group_name", "node_name"];
 
 effects! {
     "I have a devnet cluster with capacity of {int} nodes" => |step| Ok(vec![Effect::Capacity(step.get(0)?)]),
-    "the genesis block has the following wallet resources:" => |step| {
-        resources(&rows_in(step, RESOURCES)?).map(|_| Vec::new())
-    },
-    "I have IBD peers:" => |step| ibd_peers(&rows_in(step, ["ibd_peer"])?).map(|_| Vec::new()),
-    "I have initial peers:" => |step| rows_in(step, ["initial_peer"]).map(|_| Vec::new()),
+    "the genesis block has the following wallet resources:" => |step| resources(step).map(|_| Vec::new()),
+    "I have IBD peers:" => |step| ibd_peers(step).map(|_| Vec::new()),
+    "I have initial peers:" => |step| rows_of(step, ["initial_peer"]).map(|_| Vec::new()),
     "I have deployment config override {string} as {string}" => |step| {
         Ok(vec![Effect::OverridesDeployment(step.get(0)?, step.get(1)?)])
     },
-    "we will have distinct node groups to query wallet balances:" => |step| {
-        groups(&rows_in(step, GROUPS)?).map(|_| Vec::new())
-    },
+    "we will have distinct node groups to query wallet balances:" => |step| groups(step).map(|_| Vec::new()),
 }
 
-fn resources(rows: &[[String; 3]]) -> Result<Vec<WalletResource>, String> {
+fn resources(step: &Step) -> Result<Vec<WalletResource>, String> {
     let resource = |[account, count, amount]: &[String; 3]| {
         Ok(WalletResource {
             account_index: cell(RESOURCES[0], account)?,
@@ -39,16 +35,17 @@ fn resources(rows: &[[String; 3]]) -> Result<Vec<WalletResource>, String> {
             token_amount: cell(RESOURCES[2], amount)?,
         })
     };
-    rows.iter().map(resource).collect()
+    rows_of(step, RESOURCES)?.iter().map(resource).collect()
 }
 
-fn ibd_peers(rows: &[[String; 1]]) -> Result<Vec<NodeName>, String> {
+fn ibd_peers(step: &Step) -> Result<Vec<NodeName>, String> {
+    let rows = rows_of(step, ["ibd_peer"])?;
     rows.iter().map(|[peer]| cell("ibd_peer", peer)).collect()
 }
 
-fn groups(rows: &[[String; 2]]) -> Result<Vec<(String, NodeName)>, String> {
+fn groups(step: &Step) -> Result<Vec<(String, NodeName)>, String> {
     let row = |[group, node]: &[String; 2]| Ok((group.clone(), cell(GROUPS[1], node)?));
-    rows.iter().map(row).collect()
+    rows_of(step, GROUPS)?.iter().map(row).collect()
 }
 
 /// Sets how many nodes there may be, and starts none, as `I have a cluster with capacity of {int} nodes` does. The nodes join an existing chain, for which no genesis is made. Peers outside the cluster are those of `I have initial peers:`.
@@ -72,8 +69,7 @@ fn join_external(world: &mut TrellisWorld) -> StepResult {
 /// Adds outputs to the genesis block, in a table with the columns `account_index`, `token_count` and `token_amount`: the number of the account, the number of outputs, and the value of each. An account may have several rows. Must come before the first node.
 #[given(expr = "the genesis block has the following wallet resources:")]
 fn genesis_resources(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let resources = rows_of(step, RESOURCES).and_then(|rows| resources(&rows));
-    let resources = resources.map_err(StepError::new)?;
+    let resources = resources(step).map_err(StepError::new)?;
     world.draft()?.chain.resources.extend(resources);
     Ok(())
 }
@@ -126,8 +122,7 @@ fn use_ibd_peers(world: &mut TrellisWorld) -> StepResult {
 /// Has every node download the chain from these nodes before it takes part, in a table with the column `ibd_peer`. Only nodes that are its peers count. There may be several tables. Must come before the first node.
 #[given(expr = "I have IBD peers:")]
 fn have_ibd_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let peers = rows_of(step, ["ibd_peer"]).and_then(|rows| ibd_peers(&rows));
-    let peers = peers.map_err(StepError::new)?;
+    let peers = ibd_peers(step).map_err(StepError::new)?;
     let options = &mut world.draft()?.chain;
     options.uses_ibd = true;
     options.ibd_peers.extend(peers);
@@ -177,8 +172,7 @@ fn prolonged_bootstrap(world: &mut TrellisWorld, seconds: u64) -> StepResult {
 /// Defines groups of nodes, in a table with the columns `group_name` and `node_name`. A wallet is read from the chain that a majority of its node's group has.
 #[given(expr = "we will have distinct node groups to query wallet balances:")]
 fn node_groups(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let groups = rows_of(step, GROUPS).and_then(|rows| groups(&rows));
-    let groups = groups.map_err(StepError::new)?;
+    let groups = groups(step).map_err(StepError::new)?;
     world.with_wallets(|wallets| {
         for (group, node) in groups {
             wallets.add_to_group(group, node);

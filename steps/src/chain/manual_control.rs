@@ -6,7 +6,8 @@ use std::{env, path::PathBuf, time::Duration};
 
 use cucumber::when;
 use tokio::time::{Instant, timeout};
-use trellis_scenario::{CommandFile, chain::WalletView};
+use trellis_chain::Wallet;
+use trellis_scenario::CommandFile;
 
 use super::{
     wallets::{await_wallet, log_wallets},
@@ -14,7 +15,7 @@ use super::{
 };
 use crate::{Effect, Program, StepError, StepResult, TrellisWorld, Within, effects};
 
-use command::{Command, Wallets};
+use command::Command;
 
 /// The variable with the path of the file.
 const VARIABLE: &str = "CUCUMBER_MANUAL_COMMAND_FILE";
@@ -50,22 +51,24 @@ async fn control_until_stopped(world: &mut TrellisWorld) -> StepResult {
 async fn control(world: &mut TrellisWorld, duration: Duration) -> StepResult {
     let path = path().ok_or_else(|| StepError::new(format!("set {VARIABLE}")))?;
     let (mut file, path) = (CommandFile::new(path.clone()), path.display());
-    report(world, &format!("waiting for commands in {path}"));
+    world.report(&format!("waiting for commands in {path}"));
     let (begun, mut failures) = (Instant::now(), Vec::new());
     while let Some(left) = duration.checked_sub(begun.elapsed())
         && let Ok(next) = world.interruptible(timeout(left, file.next())).await?
     {
         let (number, line) =
             next.map_err(|error| StepError::from(error).within(format!("cannot read {path}")))?;
-        let place = format!("{path}:{number}: {line}");
+        let command_line = format!("{path}:{number}: {line}");
         let result = match line.parse() {
             Ok(Command::Stop) => break,
             Ok(command) => run(world, command).await.map(|()| "done".to_owned()),
             Err(problem) => Ok(format!("skipped: {problem}")),
         };
-        let (Ok(text) | Err(text)) = result.clone().map_err(|error| format!("failed: {error}"));
-        report(world, &format!("{place}: {text}"));
-        failures.extend(result.err().map(|error| error.within(place).to_string()));
+        let text = result.unwrap_or_else(|error| {
+            failures.push(format!("{command_line}: {error}"));
+            format!("failed: {error}")
+        });
+        world.report(&format!("{command_line}: {text}"));
     }
     if failures.is_empty() {
         return Ok(());
@@ -73,18 +76,13 @@ async fn control(world: &mut TrellisWorld, duration: Duration) -> StepResult {
     Err(StepError::new(failures.join("\n")))
 }
 
-fn report(world: &TrellisWorld, text: &str) {
-    world.suite.progress.note(text);
-    world.journal.note(text);
-}
-
 async fn run(world: &mut TrellisWorld, command: Command) -> StepResult {
     match command {
         Command::Stop => Ok(()),
         Command::Step(text) => world.run(&format!("When {text}")).await,
-        Command::Balance(wallets) => log_wallets(world, &open(world, wallets).await?).await,
+        Command::Balance(wallets) => log_wallets(world, &wallets.open(world).await?).await,
         Command::ClearEncumbrances(wallets) => {
-            for wallet in open(world, wallets).await? {
+            for wallet in wallets.open(world).await? {
                 world.chain()?.clear_encumbrances(&wallet).await?;
             }
             Ok(())
@@ -97,44 +95,14 @@ async fn run(world: &mut TrellisWorld, command: Command) -> StepResult {
             within,
         } => {
             let goal = format!("{outputs} {state} outputs and {value} LGO");
-            await_wallet(world, &wallet, &goal, within, |wallet| {
+            let holds = |wallet: &Wallet| {
                 let (count, sum) = state.of(wallet);
                 outputs.holds(count) && value.holds(sum)
-            })
-            .await
+            };
+            await_wallet(world, &wallet, &goal, within, &holds).await
         }
-        Command::Continuous {
-            wallets,
-            split,
-            transactions,
-            value,
-            cycles,
-        } => {
-            let wallets = open(world, wallets).await?;
-            perform(
-                world,
-                &wallets,
-                Some(split),
-                transactions,
-                value,
-                cycles,
-                DONE_WITHIN,
-            )
-            .await
+        Command::Continuous(wallets, cycle, cycles) => {
+            perform(world, wallets, cycle, cycles, DONE_WITHIN).await
         }
     }
-}
-
-async fn open(world: &TrellisWorld, wallets: Wallets) -> StepResult<Vec<WalletView>> {
-    let chain = world.chain()?;
-    let found = match wallets {
-        Wallets::Named(name) => vec![chain.wallet(&name).await?],
-        Wallets::All => chain.wallets(true, true).await?,
-        Wallets::User => chain.wallets(true, false).await?,
-        Wallets::Funding => chain.wallets(false, true).await?,
-    };
-    if found.is_empty() {
-        return Err(StepError::new("the scenario has no such wallets"));
-    }
-    Ok(found)
 }

@@ -119,22 +119,23 @@ async fn exactly_at_height(world: &mut TrellisWorld, node: NodeRef, height: u64)
 /// Waits until the node takes part in the chain: it has downloaded the chain, and makes and finalises blocks.
 #[then(expr = "{node} is online in {duration}")]
 async fn is_online(world: &mut TrellisWorld, node: NodeRef, within: Within) -> StepResult {
-    await_mode(world, &node, &Mode::Online, within).await
+    let name = world.resolve(&node).await?;
+    await_mode(world, &name, &Mode::Online, *within).await
 }
 
 /// Waits until the node reports that it does not take part in the chain yet: it downloads the chain, or waits after the download.
 #[then(expr = "{node} is bootstrapping in {duration}")]
 async fn is_bootstrapping(world: &mut TrellisWorld, node: NodeRef, within: Within) -> StepResult {
-    await_mode(world, &node, &Mode::Bootstrapping, within).await
+    let name = world.resolve(&node).await?;
+    await_mode(world, &name, &Mode::Bootstrapping, *within).await
 }
 
-async fn await_mode(
+pub(super) async fn await_mode(
     world: &TrellisWorld,
-    node: &NodeRef,
+    name: &NodeName,
     mode: &Mode,
-    within: Within,
+    within: Duration,
 ) -> StepResult {
-    let name = world.resolve(node).await?;
     let goal = format!("{name} to be {mode}");
     let has_mode = |view: &ChainView| {
         let node = view.node(name.as_str()).filter(|node| node.is_running());
@@ -142,7 +143,7 @@ async fn await_mode(
     };
     let chain = world.chain()?;
     chain
-        .wait_for(Needs::node(&name), &goal, *within, has_mode)
+        .wait_for(Needs::node(name), &goal, within, has_mode)
         .await
 }
 
@@ -238,8 +239,7 @@ async fn query_info(world: &mut TrellisWorld) -> StepResult {
         let info = world.interruptible(info).await??;
         write!(text, "\n  {} reports {info}", node.name())?;
     }
-    world.suite.progress.note(&text);
-    world.journal.note(text);
+    world.report(&text);
     Ok(())
 }
 

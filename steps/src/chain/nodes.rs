@@ -7,15 +7,15 @@ use trellis_domain::{ManagedNode, NodeHandle, NodeName, Operation};
 use trellis_scenario::chain::{AccountRef, NamedWallet};
 
 use super::{
-    starting::{await_online, start_connected, start_timed, start_unawaited},
-    transactions::{NODES, node_names},
+    starting::{await_online, start_connected, start_in_background, start_timed},
+    transactions::node_names,
 };
 use crate::{
     NodeRef, StepError, StepResult, TrellisWorld,
     effect::{Effect, StepArguments},
     effects,
     lifecycle::start_nodes,
-    table::{cell, rows_in, rows_of},
+    table::{cell, rows_of},
 };
 
 const WALLETS: [&str; 4] = ["node_name", "account_index", "wallet_name", "connected_to"];
@@ -30,7 +30,7 @@ fn starts(step: &StepArguments) -> Result<Vec<Effect>, String> {
 }
 
 /// The effects of a phrase that starts a node and then names its peers.
-fn starts_beside<const PEERS: usize>(step: &StepArguments) -> Result<Vec<Effect>, String> {
+fn starts_with_peers<const PEERS: usize>(step: &StepArguments) -> Result<Vec<Effect>, String> {
     let mut effects: Vec<Effect> = (1..=PEERS)
         .map(|peer| step.get(peer).map(Effect::Mentions))
         .collect::<Result<_, _>>()?;
@@ -39,7 +39,7 @@ fn starts_beside<const PEERS: usize>(step: &StepArguments) -> Result<Vec<Effect>
 }
 
 fn starts_with_wallets(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    let rows = wallet_nodes(&rows_in(step, WALLETS)?)?;
+    let rows = wallet_nodes(step)?;
     let nodes = connections(&rows).into_iter().map(|(name, peers)| {
         let connected_to = Some(peers.into_iter().collect());
         ManagedNode {
@@ -69,15 +69,15 @@ fn connections(rows: &[WalletNode]) -> BTreeMap<NodeName, BTreeSet<NodeName>> {
 effects! {
     "I immediate start {node}" => starts,
     "I start {node} to be ready between {int} and {int} seconds" => starts,
-    "I start peer {node} connected to {node}" => starts_beside::<1>,
-    "I start peer {node} connected to {node} and {node}" => starts_beside::<2>,
-    "I immediate start peer {node} connected to {node}" => starts_beside::<1>,
-    "I immediate start peer {node} connected to {node} and {node}" => starts_beside::<2>,
-    "I start peer {node} connected to {node} to be ready between {int} and {int} seconds" => starts_beside::<1>,
-    "I start peer {node} connected to {node} and {node} to be ready between {int} and {int} seconds" => starts_beside::<2>,
+    "I start peer {node} connected to {node}" => starts_with_peers::<1>,
+    "I start peer {node} connected to {node} and {node}" => starts_with_peers::<2>,
+    "I immediate start peer {node} connected to {node}" => starts_with_peers::<1>,
+    "I immediate start peer {node} connected to {node} and {node}" => starts_with_peers::<2>,
+    "I start peer {node} connected to {node} to be ready between {int} and {int} seconds" => starts_with_peers::<1>,
+    "I start peer {node} connected to {node} and {node} to be ready between {int} and {int} seconds" => starts_with_peers::<2>,
     "I start nodes with wallet resources:" => starts_with_wallets,
     "these nodes and the others refuse each other as peers:" => |step| {
-        let nodes = node_names(&rows_in(step, NODES)?)?;
+        let nodes = node_names(step)?;
         let submits = |node| Effect::Does(Operation::Submit, NodeRef::Named(node));
         Ok(nodes.into_iter().map(submits).collect())
     },
@@ -103,7 +103,7 @@ struct WalletNode {
 }
 
 /// The nodes of a table, of which one may have several rows, a wallet each.
-fn wallet_nodes(rows: &[[String; 4]]) -> Result<Vec<WalletNode>, String> {
+fn wallet_nodes(step: &Step) -> Result<Vec<WalletNode>, String> {
     let row = |[name, account, wallet, connected]: &[String; 4]| {
         let peers = connected
             .split(',')
@@ -120,13 +120,13 @@ fn wallet_nodes(rows: &[[String; 4]]) -> Result<Vec<WalletNode>, String> {
             connected_to: peers.collect::<Result<_, String>>()?,
         })
     };
-    rows.iter().map(row).collect()
+    rows_of(step, WALLETS)?.iter().map(row).collect()
 }
 
 /// Starts a node in the background. The first node of a cluster is awaited until it answers. A node that does not come up fails the next step that waits for all nodes, and the scenario.
 #[when(expr = "I immediate start {node}")]
 async fn start_at_once(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    start_unawaited(world, &node, &[]).await
+    start_in_background(world, &node, &[]).await
 }
 
 /// Starts a node and waits until it is ready. Fails when that takes less than the first number of seconds or more than the second.
@@ -160,7 +160,7 @@ async fn start_peer_of_two(
 /// Starts a node with one peer in the background.
 #[when(expr = "I immediate start peer {node} connected to {node}")]
 async fn start_peer_at_once(world: &mut TrellisWorld, node: NodeRef, peer: NodeRef) -> StepResult {
-    start_unawaited(world, &node, &[peer]).await
+    start_in_background(world, &node, &[peer]).await
 }
 
 /// Starts a node with two peers in the background.
@@ -171,7 +171,7 @@ async fn start_peer_of_two_at_once(
     one: NodeRef,
     other: NodeRef,
 ) -> StepResult {
-    start_unawaited(world, &node, &[one, other]).await
+    start_in_background(world, &node, &[one, other]).await
 }
 
 /// Starts a node with one peer, and waits until it is ready. Fails if that takes less or more than these seconds.
@@ -206,8 +206,7 @@ async fn start_peer_of_two_between(
 /// Starts the nodes in a table with the columns `node_name`, `account_index`, `wallet_name` and `connected_to`, each after those that it is connected to (a name, several with commas, or none), at the same time where that allows, and waits until all are ready. A node that is down is started again, on its data; one that runs fails the step. Each row is a wallet of its node, too: that of the account with this number; a node may have several rows. A node without a wallet has neither number nor name.
 #[when(expr = "I start nodes with wallet resources:")]
 async fn start_with_wallets(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let nodes = rows_of(step, WALLETS).and_then(|rows| wallet_nodes(&rows));
-    let nodes = nodes.map_err(StepError::new)?;
+    let nodes = wallet_nodes(step).map_err(StepError::new)?;
     let connected = connections(&nodes);
     for node in &nodes {
         if let Some(account) = node.account {
@@ -231,8 +230,7 @@ async fn start_with_wallets(world: &mut TrellisWorld, step: &Step) -> StepResult
 /// Splits the running nodes into two groups: those in the table with the column `node_name`, and all others. The nodes of one group drop and refuse those of the other as peers, until `all nodes accept each other as peers again`.
 #[given(expr = "these nodes and the others refuse each other as peers:")]
 async fn split(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let names = rows_of(step, NODES).and_then(|rows| node_names(&rows));
-    let names = names.map_err(StepError::new)?;
+    let names = node_names(step).map_err(StepError::new)?;
     let chain = world.chain()?;
     let running = chain.cluster().running();
     let (ones, others): (Vec<NodeHandle>, Vec<NodeHandle>) = running

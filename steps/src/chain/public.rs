@@ -8,8 +8,7 @@ use trellis_chain::{ChainSource, sync::SyncCheck};
 use trellis_domain::{Credential, Endpoint, ExternalNode};
 
 use crate::{
-    Extension, Needs, StepError, StepResult, TrellisWorld, Within, effects,
-    table::{rows_in, rows_of},
+    Extension, Needs, StepError, StepResult, TrellisWorld, Within, effects, table::rows_of,
 };
 
 const PEERS: [&str; 3] = ["public_cryptarchia_endpoint", "username", "password"];
@@ -17,24 +16,17 @@ const PEERS: [&str; 3] = ["public_cryptarchia_endpoint", "username", "password"]
 const SYNCED_WITHIN: Duration = Duration::from_mins(5);
 
 effects! {
-    "I have public cryptarchia endpoint peers:" => |step| rows_in(step, PEERS).map(|_| Vec::new()),
+    "I have public cryptarchia endpoint peers:" => |step| rows_of(step, PEERS).map(|_| Vec::new()),
 }
 
 /// The nodes of a public chain that the scenario listed.
 #[derive(Debug, Default)]
 pub(crate) struct PublicPeers {
-    nodes: Vec<ExternalNode>,
+    pub(super) nodes: Vec<ExternalNode>,
     stall_after: Option<Duration>,
 }
 
 impl Extension for PublicPeers {}
-
-impl PublicPeers {
-    /// The nodes, as far as they are listed by now.
-    pub(crate) fn nodes(&self) -> &[ExternalNode] {
-        &self.nodes
-    }
-}
 
 /// Lists nodes of the public chain, in a table with the columns `public_cryptarchia_endpoint`, `username` and `password`; no user and no password stand for an open endpoint. `env(NAME)` stands for a variable, and a password must be given so.
 #[given(expr = "I have public cryptarchia endpoint peers:")]
@@ -44,7 +36,7 @@ fn public_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
         let number = world.extension_mut::<PublicPeers>().nodes.len() + 1;
         let peer = public_peer(world, number, &row)?;
         let listed = &mut world.extension_mut::<PublicPeers>().nodes;
-        check_other_place(listed, &peer)?;
+        reject_duplicate(listed, &peer)?;
         listed.push(peer);
     }
     Ok(())
@@ -81,7 +73,7 @@ fn public_peer(
 }
 
 /// Refuses a peer that is listed already: it would count twice in the majority.
-fn check_other_place(listed: &[ExternalNode], peer: &ExternalNode) -> StepResult {
+fn reject_duplicate(listed: &[ExternalNode], peer: &ExternalNode) -> StepResult {
     // Two nodes may be behind one gateway, at paths or with keys of their own.
     let place = |endpoint: &Endpoint| {
         let url = endpoint.url().expose();
@@ -142,16 +134,16 @@ async fn await_synced(world: &TrellisWorld, within: Duration) -> StepResult {
         .iter()
         .map(|peer| app.public_source(peer))
         .collect::<StepResult<_>>()?;
-    let (tell, told) = watch::channel(String::from("no node was asked yet"));
+    let (sender, latest) = watch::channel(String::from("no node was asked yet"));
     let mut check = SyncCheck::new(locals, publics, within);
     if let Some(after) = stall_after {
         check.stall_after = Some(*after);
     }
     let check = check.run(|progress| {
-        tell.send_replace(progress.to_string());
+        sender.send_replace(progress.to_string());
     });
     let goal = "all nodes to be synced to the public chain";
-    let seen = || told.borrow().clone();
+    let seen = || latest.borrow().clone();
     let report = world
         .watched(Needs::AnyNode, goal, within, seen, check)
         .await?;

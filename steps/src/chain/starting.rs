@@ -2,13 +2,18 @@
 
 use std::{
     collections::BTreeSet,
+    slice,
     time::{Duration, Instant},
 };
 
-use trellis_chain::{ChainView, Mode};
+use trellis_chain::Mode;
 use trellis_domain::NodeName;
 
-use crate::{Needs, NodeRef, StepError, StepResult, TrellisWorld, lifecycle::start_node};
+use super::network::await_mode;
+use crate::{
+    Needs, NodeRef, StepError, StepResult, TrellisWorld,
+    lifecycle::{check_room, start_nodes},
+};
 
 /// Starts a node and waits until it is ready, and until it is online if the scenario wants that.
 pub(super) async fn start_connected(
@@ -17,7 +22,7 @@ pub(super) async fn start_connected(
     peers: &[NodeRef],
 ) -> StepResult {
     let name = set_peers(world, node, peers)?;
-    start_node(world, NodeRef::Named(name.clone())).await?;
+    start_nodes(world, slice::from_ref(&name)).await?;
     await_online(world, &name).await
 }
 
@@ -32,11 +37,11 @@ pub(super) async fn start_timed(
     let name = set_peers(world, node, peers)?;
     let begun = Instant::now();
     world.draft.start_within = Some(most);
-    let started = start_node(world, NodeRef::Named(name.clone())).await;
+    let started = start_nodes(world, slice::from_ref(&name)).await;
     world.draft.start_within = None;
     started?;
     let left = most.saturating_sub(begun.elapsed());
-    wait_until_online(world, &name, left).await?;
+    await_mode(world, &name, &Mode::Online, left).await?;
     let took = begun.elapsed();
     if took < least {
         return Err(StepError::new(format!(
@@ -46,19 +51,16 @@ pub(super) async fn start_timed(
     Ok(())
 }
 
-pub(super) async fn start_unawaited(
+pub(super) async fn start_in_background(
     world: &mut TrellisWorld,
     node: &NodeRef,
     peers: &[NodeRef],
 ) -> StepResult {
     let name = set_peers(world, node, peers)?;
     let Some(cluster) = world.cluster.clone() else {
-        return start_node(world, NodeRef::Named(name)).await;
+        return start_nodes(world, slice::from_ref(&name)).await;
     };
-    let present = cluster.inventory().snapshot().len();
-    if cluster.node(&name).is_err() {
-        world.draft.check_capacity(present, &name)?;
-    }
+    check_room(world, slice::from_ref(&name))?;
     let ready_within = cluster.spec().ready_within;
     let node = world.draft.node(name.clone());
     let begun = cluster.begin_start(&node, ready_within);
@@ -75,17 +77,10 @@ pub(super) async fn await_starting(world: &mut TrellisWorld, within: Duration) -
         let goal = format!("{name} to come up");
         let seen = || format!("{name} is starting");
         let wait = tokio::time::timeout(left, start);
-        match world
-            .watched(Needs::Nothing, &goal, within, seen, wait)
-            .await?
-        {
-            Ok(started) => started.map_err(StepError::from)??,
-            Err(_) => {
-                return Err(StepError::new(format!(
-                    "{name} did not come up within {within:?}"
-                )));
-            }
-        };
+        let wait = world.watched(Needs::Nothing, &goal, within, seen, wait);
+        let late = |_| StepError::new(format!("{name} did not come up within {within:?}"));
+        let started = wait.await?.map_err(late)?;
+        started??;
     }
     Ok(())
 }
@@ -108,17 +103,5 @@ pub(crate) async fn await_online(world: &TrellisWorld, name: &NodeName) -> StepR
     let Some(within) = world.draft.online_within else {
         return Ok(());
     };
-    wait_until_online(world, name, within).await
-}
-
-async fn wait_until_online(world: &TrellisWorld, name: &NodeName, within: Duration) -> StepResult {
-    let goal = format!("{name} to be online");
-    let is_online = |view: &ChainView| {
-        let node = view.node(name.as_str()).filter(|node| node.is_running());
-        node.and_then(|node| node.mode()) == Some(&Mode::Online)
-    };
-    let chain = world.chain()?;
-    chain
-        .wait_for(Needs::node(name), &goal, within, is_online)
-        .await
+    await_mode(world, name, &Mode::Online, within).await
 }

@@ -11,19 +11,20 @@ use trellis_scenario::chain::{
     BuiltTransaction, ChainSession, Defect, Payload, WalletView, funding_wallet,
 };
 
-use super::{records::NamedTransaction, wallets::named_wallets};
+use super::{
+    records::NamedTransaction,
+    wallets::{Wallets, wallet},
+};
 use crate::{
     Needs, NodeRef, StepError, StepResult, TrellisWorld,
     effect::{Effect, Recorded, StepArguments},
     effects,
-    table::{cell, rows_in, rows_of},
+    table::{cell, rows_of},
 };
 
 /// How long a transaction waits for coins, such as the change of an earlier one.
 pub(super) const PAID_WITHIN: Duration = Duration::from_mins(1);
 
-/// The column of a table of nodes.
-pub(super) const NODES: [&str; 1] = ["node_name"];
 /// How many bytes a KiB has.
 const KIB: usize = 1024;
 
@@ -33,10 +34,7 @@ fn recalls(step: &StepArguments) -> Result<Vec<Effect>, String> {
 }
 
 /// The effects of a phrase that builds the transaction which it names first, with these wallets.
-fn builds<const N: usize>(
-    step: &StepArguments,
-    wallets: [usize; N],
-) -> Result<Vec<Effect>, String> {
+fn builds(step: &StepArguments, wallets: &[usize]) -> Result<Vec<Effect>, String> {
     let mut effects = step.wallets(wallets)?;
     effects.push(Effect::Records(Recorded::Transaction, step.get(0)?));
     Ok(effects)
@@ -45,26 +43,26 @@ fn builds<const N: usize>(
 /// The effects of a phrase that submits an invalid transaction to the node that it names next.
 fn submits_invalid(step: &StepArguments) -> Result<Vec<Effect>, String> {
     let submits = Effect::Does(Operation::Submit, step.get(1)?);
-    Ok([builds(step, [])?, vec![submits]].concat())
+    Ok([builds(step, &[])?, vec![submits]].concat())
 }
 
 effects! {
     "I send {int} transactions of {int} LGO each from wallet {string} to wallet {string}" => |step| {
-        step.wallets([2, 3])
+        step.wallets(&[2, 3])
     },
     "I send one transaction with {int} outputs of {int} LGO each from wallet {string} to wallet {string}" => |step| {
-        step.wallets([2, 3])
+        step.wallets(&[2, 3])
     },
-    "I do a coin split for {string} of {int} UTXOs valued at {int} LGO tokens each" => |step| step.wallets([0]),
-    "I submit inscription transaction {string} of {int} KiB from wallet {string}" => |step| builds(step, [2]),
+    "I do a coin split for {string} of {int} UTXOs valued at {int} LGO tokens each" => |step| step.wallets(&[0]),
+    "I submit inscription transaction {string} of {int} KiB from wallet {string}" => |step| builds(step, &[2]),
     "I submit funded transfer transaction {string} of {int} LGO from wallet {string} to wallet {string}" => |step| {
-        builds(step, [2, 3])
+        builds(step, &[2, 3])
     },
     "I prepare transfer transaction {string} of {int} LGO from wallet {string} to wallet {string}" => |step| {
-        builds(step, [2, 3])
+        builds(step, &[2, 3])
     },
     "I submit prepared transaction {string} to nodes:" => |step| {
-        let nodes = node_names(&rows_in(step, NODES)?)?;
+        let nodes = node_names(step)?;
         let submits = |node| Effect::Does(Operation::Submit, NodeRef::Named(node));
         Ok([recalls(step)?, nodes.into_iter().map(submits).collect()].concat())
     },
@@ -76,7 +74,7 @@ effects! {
     "transaction {string} is not included in {duration}" => recalls,
     "transaction {string} is not included for {int} blocks in {duration}" => recalls,
     "transaction {string} is pending in mempool of nodes in {duration}:" => |step| {
-        let nodes = node_names(&rows_in(step, NODES)?)?;
+        let nodes = node_names(step)?;
         let mentions = |node| Effect::Mentions(NodeRef::Named(node));
         Ok([recalls(step)?, nodes.into_iter().map(mentions).collect()].concat())
     },
@@ -85,8 +83,9 @@ effects! {
 }
 
 /// The nodes of a table of nodes.
-pub(super) fn node_names(rows: &[[String; 1]]) -> Result<Vec<NodeName>, String> {
-    rows.iter().map(|[node]| cell(NODES[0], node)).collect()
+pub(super) fn node_names(step: &Step) -> Result<Vec<NodeName>, String> {
+    let rows = rows_of(step, ["node_name"])?;
+    rows.iter().map(|[node]| cell("node_name", node)).collect()
 }
 
 /// Submits so many payments of so much each, one after the other. A payment waits for change of earlier ones, for at most 60 seconds.
@@ -127,12 +126,7 @@ async fn send_outputs(
 #[when(expr = "I do a coin split for {string} of {int} UTXOs valued at {int} LGO tokens each")]
 async fn split(world: &mut TrellisWorld, name: String, outputs: usize, value: u64) -> StepResult {
     let wallet = wallet(world, &name).await?;
-    pay(
-        world,
-        &wallet,
-        &vec![(wallet.owner.clone(), value); outputs],
-    )
-    .await
+    split_coins(world, &wallet, outputs, value).await
 }
 
 /// Submits so many coin splits for every named wallet, each of so many outputs of so much each.
@@ -145,10 +139,10 @@ async fn split_all(
     outputs: usize,
     value: u64,
 ) -> StepResult {
-    let wallets = named_wallets(world).await?;
+    let wallets = Wallets::User.open(world).await?;
     for _ in 0..count {
         for wallet in &wallets {
-            pay(world, wallet, &vec![(wallet.owner.clone(), value); outputs]).await?;
+            split_coins(world, wallet, outputs, value).await?;
         }
     }
     Ok(())
@@ -196,8 +190,7 @@ async fn prepare(
 /// Submits the same signed bytes to each node in a table with the column `node_name`. Fails if a node does not accept them.
 #[when(expr = "I submit prepared transaction {string} to nodes:")]
 async fn submit_prepared(world: &mut TrellisWorld, alias: String, step: &Step) -> StepResult {
-    let nodes = rows_of(step, NODES).and_then(|rows| node_names(&rows));
-    let nodes = nodes.map_err(StepError::new)?;
+    let nodes = node_names(step).map_err(StepError::new)?;
     let named = world.recorded_transaction(&alias)?;
     let chain = world.chain()?;
     for (position, node) in nodes.iter().enumerate() {
@@ -282,8 +275,13 @@ async fn submit_to(
     world.interruptible(source.submit(&built.signed)).await
 }
 
-async fn wallet(world: &TrellisWorld, name: &str) -> StepResult<WalletView> {
-    world.interruptible(world.chain()?.wallet(name)).await?
+pub(super) async fn split_coins(
+    world: &TrellisWorld,
+    wallet: &WalletView,
+    outputs: usize,
+    value: u64,
+) -> StepResult {
+    pay(world, wallet, &vec![(wallet.owner.clone(), value); outputs]).await
 }
 
 pub(super) async fn pay(

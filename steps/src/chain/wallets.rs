@@ -16,7 +16,7 @@ use crate::{
 crate::parameter!(Amount);
 
 fn reads_wallet(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    step.wallets([0])
+    step.wallets(&[0])
 }
 
 effects! {
@@ -135,10 +135,8 @@ async fn has_outputs(
     within: Within,
 ) -> StepResult {
     let goal = format!("{outputs} outputs");
-    await_wallet(world, &name, &goal, *within, |wallet| {
-        outputs.holds(wallet.outputs_count() as u128)
-    })
-    .await
+    let holds = |wallet: &Wallet| outputs.holds(wallet.outputs_count() as u128);
+    await_wallet(world, &name, &goal, *within, &holds).await
 }
 
 /// Waits until the outputs of the wallet are worth so much, on the chain that a majority of its node's group has.
@@ -150,10 +148,8 @@ async fn has_value(
     within: Within,
 ) -> StepResult {
     let goal = format!("{value} LGO");
-    await_wallet(world, &name, &goal, *within, |wallet| {
-        value.holds(wallet.balance())
-    })
-    .await
+    let holds = |wallet: &Wallet| value.holds(wallet.balance());
+    await_wallet(world, &name, &goal, *within, &holds).await
 }
 
 /// Waits until both hold at the same block: so many outputs, and so much value of all of them.
@@ -166,10 +162,10 @@ async fn has_both(
     within: Within,
 ) -> StepResult {
     let goal = format!("{outputs} outputs and {value} LGO");
-    await_wallet(world, &name, &goal, *within, |wallet| {
+    let holds = |wallet: &Wallet| {
         outputs.holds(wallet.outputs_count() as u128) && value.holds(wallet.balance())
-    })
-    .await
+    };
+    await_wallet(world, &name, &goal, *within, &holds).await
 }
 
 /// Waits until both hold at the same block: exactly so many outputs, and exactly so much value of all of them.
@@ -194,10 +190,8 @@ async fn has_encumbered(
     within: Within,
 ) -> StepResult {
     let goal = format!("{outputs} encumbered outputs");
-    await_wallet(world, &name, &goal, *within, |wallet| {
-        outputs.holds(wallet.encumbered.len() as u128)
-    })
-    .await
+    let holds = |wallet: &Wallet| outputs.holds(wallet.encumbered.len() as u128);
+    await_wallet(world, &name, &goal, *within, &holds).await
 }
 
 /// Waits until every submitted transaction of the wallet is in a block that is final for all running nodes.
@@ -223,7 +217,7 @@ async fn await_transactions(
     predicate: fn(&Inclusion) -> bool,
 ) -> StepResult {
     let chain = world.chain()?;
-    let wallet = world.interruptible(chain.wallet(name)).await??;
+    let wallet = wallet(world, name).await?;
     chain
         .wait_for_transactions(Some(&wallet), state, *within, predicate)
         .await
@@ -237,28 +231,23 @@ async fn each_has(
     state: OutputState,
     within: Within,
 ) -> StepResult {
-    let wallets = named_wallets(world).await?;
+    let wallets = Wallets::User.open(world).await?;
     let goal = format!("each wallet to have {least} {state} outputs or more");
-    await_wallets(world, &goal, *within, &wallets, |wallet| {
-        state.of(wallet).0 >= least as u128
-    })
-    .await
+    let holds = |wallet: &Wallet| state.of(wallet).0 >= least as u128;
+    await_wallets(world, &goal, *within, &wallets, &holds).await
 }
 
 /// Notes in the journal and on the screen what every wallet holds, including those of nodes.
 #[when(expr = "I log wallet balances for all wallets")]
 async fn log_balances(world: &mut TrellisWorld) -> StepResult {
-    let chain = world.chain()?;
-    let wallets = world.interruptible(chain.wallets(true, true)).await??;
-    log_wallets(world, &wallets).await
+    log_wallets(world, &Wallets::All.open(world).await?).await
 }
 
 pub(super) async fn log_wallets(world: &TrellisWorld, wallets: &[WalletView]) -> StepResult {
     let chain = world.chain()?;
     chain.now().await?;
     let text = chain.describe_wallets(wallets);
-    world.suite.progress.note(&text);
-    world.journal.note(text);
+    world.report(&text);
     Ok(())
 }
 
@@ -271,11 +260,8 @@ async fn fees_equal(world: &mut TrellisWorld) -> StepResult {
             "no account pays fees for others; say `we have a sponsored genesis fee account ..` first",
         ));
     };
-    let wallets = world.interruptible(chain.wallets(true, true)).await??;
-    let Some(beside) = wallets.first() else {
-        return Err(StepError::new("the scenario has no wallet"));
-    };
-    let account = world.interruptible(chain.sponsor(beside)).await??;
+    let wallets = Wallets::All.open(world).await?;
+    let account = world.interruptible(chain.sponsor(&wallets[0])).await??;
     let fees: u128 = chain.sent().iter().map(|sent| u128::from(sent.fee)).sum();
     let had = u128::from(sponsor.tokens) * u128::from(sponsor.value);
     let none = Submitted::default();
@@ -291,14 +277,37 @@ async fn fees_equal(world: &mut TrellisWorld) -> StepResult {
     })
 }
 
-/// The wallets that the scenario named, of which there must be one.
-pub(super) async fn named_wallets(world: &TrellisWorld) -> StepResult<Vec<WalletView>> {
-    let wallets = world.chain()?.wallets(true, false);
-    let wallets = world.interruptible(wallets).await??;
-    if wallets.is_empty() {
-        return Err(StepError::new("the scenario has no named wallet"));
+/// A selection of the scenario's wallets.
+#[derive(Debug)]
+pub(super) enum Wallets {
+    Named(String),
+    All,
+    /// Those that the scenario named.
+    User,
+    /// Those of the nodes.
+    Funding,
+}
+
+impl Wallets {
+    /// The selected wallets; an empty selection is an error.
+    pub(super) async fn open(&self, world: &TrellisWorld) -> StepResult<Vec<WalletView>> {
+        let (user, funding, kind) = match self {
+            Self::Named(name) => return Ok(vec![wallet(world, name).await?]),
+            Self::All => (true, true, "wallet"),
+            Self::User => (true, false, "named wallet"),
+            Self::Funding => (false, true, "funding wallet"),
+        };
+        let wallets = world.chain()?.wallets(user, funding);
+        let wallets = world.interruptible(wallets).await??;
+        if wallets.is_empty() {
+            return Err(StepError::new(format!("the scenario has no {kind}")));
+        }
+        Ok(wallets)
     }
-    Ok(wallets)
+}
+
+pub(super) async fn wallet(world: &TrellisWorld, name: &str) -> StepResult<WalletView> {
+    world.interruptible(world.chain()?.wallet(name)).await?
 }
 
 pub(super) async fn await_wallet(
@@ -306,9 +315,9 @@ pub(super) async fn await_wallet(
     name: &str,
     what: &str,
     within: Duration,
-    predicate: impl Fn(&Wallet) -> bool,
+    predicate: &(dyn Fn(&Wallet) -> bool + Sync),
 ) -> StepResult {
-    let wallet = world.interruptible(world.chain()?.wallet(name)).await??;
+    let wallet = wallet(world, name).await?;
     let goal = format!("wallet {name} to have {what}");
     await_wallets(world, &goal, within, &[wallet], predicate).await
 }
@@ -318,7 +327,7 @@ async fn await_wallets(
     goal: &str,
     within: Duration,
     wallets: &[WalletView],
-    predicate: impl Fn(&Wallet) -> bool,
+    predicate: &(dyn Fn(&Wallet) -> bool + Sync),
 ) -> StepResult {
     let chain = world.chain()?;
     // A faucet may still pay.

@@ -6,12 +6,11 @@ use cucumber::{given, then, when};
 use trellis_domain::NodeName;
 use trellis_scenario::{Context, Convergence, Liveness, Load, Plan, Transfers, chain::WalletView};
 
-use super::{transactions::pay, wallets::named_wallets};
-use crate::{
-    Draft, Extension, StepError, StepResult, TrellisWorld,
-    effect::{Effect, StepArguments},
-    effects,
+use super::{
+    transactions::{pay, split_coins},
+    wallets::Wallets,
 };
+use crate::{Draft, Extension, StepError, StepResult, TrellisWorld, effect::Effect, effects};
 
 /// How long a phrase without a time may take.
 pub(super) const DONE_WITHIN: Duration = Duration::from_mins(10);
@@ -32,8 +31,8 @@ fn founds(nodes: usize) -> Result<Vec<Effect>, String> {
 }
 
 effects! {
-    "topology has {int} validators" => |step: &StepArguments| founds(step.get(0)?),
-    "topology has {int} validators and {int} executors" => |step: &StepArguments| {
+    "topology has {int} validators" => |step| founds(step.get(0)?),
+    "topology has {int} validators and {int} executors" => |step| {
         founds(step.get::<usize>(0)? + step.get::<usize>(1)?)
     },
 }
@@ -65,18 +64,9 @@ async fn continuous(
     value: u64,
     cycles: usize,
 ) -> StepResult {
-    let split = Some((outputs, output_value));
-    let wallets = named_wallets(world).await?;
-    perform(
-        world,
-        &wallets,
-        split,
-        transactions,
-        value,
-        cycles,
-        DONE_WITHIN,
-    )
-    .await
+    let (split, payments) = (Some((outputs, output_value)), (transactions, value));
+    let cycle = Cycle { split, payments };
+    perform(world, Wallets::User, cycle, cycles, DONE_WITHIN).await
 }
 
 /// As the phrase without a timeout, within so many seconds.
@@ -92,9 +82,9 @@ async fn continuous_within(
     cycles: usize,
     seconds: u64,
 ) -> StepResult {
-    let (split, within) = (Some((outputs, output_value)), Duration::from_secs(seconds));
-    let wallets = named_wallets(world).await?;
-    perform(world, &wallets, split, transactions, value, cycles, within).await
+    let (split, payments) = (Some((outputs, output_value)), (transactions, value));
+    let (cycle, within) = (Cycle { split, payments }, Duration::from_secs(seconds));
+    perform(world, Wallets::User, cycle, cycles, within).await
 }
 
 /// Every cycle, each named wallet sends so many transactions of so much each to the next wallet. Waits until all submitted transactions are final. All of it has 10 minutes.
@@ -107,32 +97,34 @@ async fn stress(
     transactions: usize,
     value: u64,
 ) -> StepResult {
-    let wallets = named_wallets(world).await?;
-    perform(
-        world,
-        &wallets,
-        None,
-        transactions,
-        value,
-        cycles,
-        DONE_WITHIN,
-    )
-    .await
+    let cycle = Cycle {
+        split: None,
+        payments: (transactions, value),
+    };
+    perform(world, Wallets::User, cycle, cycles, DONE_WITHIN).await
+}
+
+/// The transactions of each wallet in one cycle.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Cycle {
+    /// The number of outputs of a coin split, and the value of each.
+    pub(super) split: Option<(usize, u64)>,
+    /// The number of payments to the next wallet, and the value of each.
+    pub(super) payments: (usize, u64),
 }
 
 pub(super) async fn perform(
     world: &TrellisWorld,
-    wallets: &[WalletView],
-    split: Option<(usize, u64)>,
-    transactions: usize,
-    value: u64,
+    wallets: Wallets,
+    cycle: Cycle,
     cycles: usize,
     within: Duration,
 ) -> StepResult {
+    let wallets = &wallets.open(world).await?;
     let work = async {
-        for cycle in 1..=cycles {
-            let done = perform_cycle(world, wallets, split, transactions, value).await;
-            done.map_err(|error| error.within(format!("cycle {cycle} of {cycles}")))?;
+        for number in 1..=cycles {
+            let done = perform_cycle(world, wallets, cycle).await;
+            done.map_err(|error| error.within(format!("cycle {number} of {cycles}")))?;
         }
         let chain = world.chain()?;
         let is_final =
@@ -149,18 +141,13 @@ pub(super) async fn perform(
     })
 }
 
-async fn perform_cycle(
-    world: &TrellisWorld,
-    wallets: &[WalletView],
-    split: Option<(usize, u64)>,
-    transactions: usize,
-    value: u64,
-) -> StepResult {
+async fn perform_cycle(world: &TrellisWorld, wallets: &[WalletView], cycle: Cycle) -> StepResult {
     for wallet in wallets {
-        if let Some((outputs, value)) = split {
-            pay(world, wallet, &vec![(wallet.owner.clone(), value); outputs]).await?;
+        if let Some((outputs, value)) = cycle.split {
+            split_coins(world, wallet, outputs, value).await?;
         }
     }
+    let (transactions, value) = cycle.payments;
     let next = wallets.iter().cycle().skip(1);
     for (from, to) in wallets.iter().zip(next) {
         for _ in 0..transactions {

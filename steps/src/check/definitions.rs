@@ -7,7 +7,6 @@ use std::{
 
 use cucumber::{
     codegen::{StepConstructor, WorldInventory, inventory},
-    gherkin::Step,
     step::{Collection, Location},
 };
 use cucumber_expressions::Expression;
@@ -15,7 +14,7 @@ use regex::{Regex, RegexSet};
 
 use crate::{
     ParameterType, TrellisWorld,
-    effect::{Effect, StepArguments, StepEffects},
+    effect::{Effect, EffectsFn, StepArguments, StepEffects},
 };
 
 /// How many known phrases are offered in place of an unknown one.
@@ -34,7 +33,7 @@ pub(crate) struct Definition {
     /// Its expression as it stands in the source, as far as it can be told.
     pub(crate) expression: String,
     /// Its effects, if it does more than mention nodes.
-    effects: Option<&'static StepEffects>,
+    effects: Option<EffectsFn>,
 }
 
 /// The definitions that match a step.
@@ -98,26 +97,26 @@ pub(crate) fn collection_of(
 
 impl Definitions {
     /// Those of [`TrellisWorld`].
-    pub(crate) fn ours() -> &'static Self {
-        static OURS: LazyLock<Definitions> = LazyLock::new(Definitions::collect);
-        &OURS
+    pub(crate) fn get() -> &'static Self {
+        static DEFINITIONS: LazyLock<Definitions> = LazyLock::new(Definitions::collect);
+        &DEFINITIONS
     }
 
     fn collect() -> Self {
-        let humanizer = Humanizer::new();
-        let effects = inventory::iter::<StepEffects>.into_iter();
-        let effects = effects.map(|effects| {
-            let regex = compile(effects.expression);
-            let regex = regex.unwrap_or_else(|| panic!("no expression: {:?}", effects.expression));
-            (regex.as_str().to_owned(), effects)
-        });
-        let mut effects: HashMap<String, &'static StepEffects> = effects.collect();
+        let decompiler = Decompiler::new();
+        let mut registered = HashMap::new();
+        for effects in inventory::iter::<StepEffects> {
+            for &(expression, effects) in effects.0 {
+                let regex = compile(expression);
+                let regex = regex.unwrap_or_else(|| panic!("invalid expression {expression:?}"));
+                registered.insert(regex.as_str().to_owned(), (expression, effects));
+            }
+        }
         let definition = |(location, regex, _): (Location, Regex, StepFunction)| {
-            let effects = effects.remove(regex.as_str());
-            let expression = effects.map_or_else(
-                || humanizer.expression(regex.as_str()),
-                |e| e.expression.to_owned(),
-            );
+            let (expression, effects) = match registered.remove(regex.as_str()) {
+                Some((expression, effects)) => (expression.to_owned(), Some(effects)),
+                None => (decompiler.expression(regex.as_str()), None),
+            };
             Definition {
                 location,
                 regex,
@@ -126,8 +125,8 @@ impl Definitions {
             }
         };
         let definitions: Vec<Definition> = phrases().into_iter().map(definition).collect();
-        let unknown: Vec<&str> = effects.values().map(|effects| effects.expression).collect();
-        assert!(unknown.is_empty(), "effects of no step: {unknown:?}");
+        let unknown: Vec<&str> = registered.values().map(|(text, _)| *text).collect();
+        assert!(unknown.is_empty(), "effects without a step: {unknown:?}");
         let expressions = definitions.iter().map(|found| found.regex.as_str());
         let set = RegexSet::new(expressions).expect("each expression was compiled before");
         Self {
@@ -269,7 +268,7 @@ impl Definition {
     /// A malformed argument, in words.
     pub(crate) fn effects_of(&self, step: &StepArguments) -> Result<Vec<Effect>, String> {
         if let Some(effects) = self.effects {
-            return (effects.of)(step);
+            return effects(step);
         }
         let parameters = self.expression.split('{').skip(1).enumerate();
         let nodes = parameters.filter(|(_, parameter)| parameter.starts_with("node}"));
@@ -305,19 +304,11 @@ impl Definition {
     }
 }
 
-/// The arguments of `step`, as the tables of effects want them.
-pub(crate) fn step_arguments(step: &Step, values: &[String]) -> StepArguments {
-    StepArguments {
-        values: values.to_vec(),
-        table: step.table.as_ref().map(|table| table.rows.clone()),
-        doc_string: step.docstring.clone(),
-    }
-}
-
 /// The regular expressions of all registered parameter types, by name.
 fn parameters() -> HashMap<&'static str, &'static str> {
-    let ours = inventory::iter::<ParameterType>.into_iter();
-    ours.map(|parameter| (parameter.name, parameter.regex))
+    let custom = inventory::iter::<ParameterType>.into_iter();
+    custom
+        .map(|parameter| (parameter.name, parameter.regex))
         .collect()
 }
 
@@ -327,18 +318,18 @@ pub(crate) fn compile(expression: &str) -> Option<Regex> {
 }
 
 /// Turns regular expressions back into the expressions that they were made of, for people.
-struct Humanizer(Vec<(String, String)>);
+struct Decompiler(Vec<(String, String)>);
 
-impl Humanizer {
+impl Decompiler {
     fn new() -> Self {
-        let ours = parameters();
-        let names = ours
+        let custom = parameters();
+        let names = custom
             .keys()
             .copied()
             .chain(["string", "int", "float", "word"]);
         let parts = names.filter_map(|name| {
             let expression = format!("{{{name}}}");
-            let regex = numberless(compile(&expression)?.as_str());
+            let regex = without_group_numbers(compile(&expression)?.as_str());
             Some((
                 regex
                     .trim_start_matches('^')
@@ -358,7 +349,7 @@ impl Humanizer {
             LazyLock::new(|| Regex::new(r"\(\?:([a-z]+)\)\?").expect("the expression is valid"));
         static CHOICE: LazyLock<Regex> =
             LazyLock::new(|| Regex::new(r"\(\?:([a-z|]+)\)").expect("the expression is valid"));
-        let mut text = numberless(regex);
+        let mut text = without_group_numbers(regex);
         for (part, expression) in &self.0 {
             text = text.replace(part, expression);
         }
@@ -373,7 +364,7 @@ impl Humanizer {
 }
 
 /// Takes the numbers out of group names, which differ by where in an expression a parameter stands.
-fn numberless(regex: &str) -> String {
+fn without_group_numbers(regex: &str) -> String {
     static NUMBER: LazyLock<Regex> =
         LazyLock::new(|| Regex::new(r"__\d+_").expect("the expression is valid"));
     NUMBER.replace_all(regex, "__").into_owned()

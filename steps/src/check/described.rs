@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use cucumber::gherkin::Step;
 use trellis_bootstrap::{ClusterFileError, DescribedCluster, in_one_line};
 
-use super::plan::Walk;
+use super::plan::Planner;
 use crate::Program;
 
-impl Walk<'_> {
+impl Planner<'_> {
     /// Takes in the nodes that `files` describe: one file, or several with `:` between them.
     pub(super) fn describe(&mut self, files: &str, step: &Step) {
         self.replace_cluster(step);
@@ -38,7 +38,7 @@ impl Walk<'_> {
         let Some(reader) = &self.facts.cluster_files else {
             return Err(wrong("this suite reads no Compose files".to_owned()));
         };
-        let feature = &self.place.loaded.file;
+        let feature = &self.loaded.file;
         let folder = feature.parent().unwrap_or(Path::new(""));
         let found = files.split(':').map(|file| {
             find(folder, file).ok_or_else(|| {

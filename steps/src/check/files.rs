@@ -10,7 +10,7 @@ use globwalk::{GlobWalkerBuilder, WalkError};
 use super::{Selection, SelectionError, problem::Problem};
 
 /// The ending of a feature file.
-const ENDING: &str = ".feature";
+const EXTENSION: &str = ".feature";
 
 /// One feature file to be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,7 +34,7 @@ impl Selection {
     /// Whether `text` of the command line means features rather than a part of a name.
     pub fn is_input(text: &str, root: &Path) -> bool {
         let (path, _) = split_line(text);
-        path.ends_with(ENDING) || path.contains('*') || resolve(path, root).is_some()
+        path.ends_with(EXTENSION) || path.contains('*') || resolve(path, root).is_some()
     }
 
     /// The feature files below `root`, or those of the inputs, in order of their names and each once; and what could not be looked into.
@@ -82,7 +82,7 @@ impl Selection {
 /// `a.feature:12` as path and line.
 fn split_line(input: &str) -> (&str, Option<usize>) {
     match input.rsplit_once(':') {
-        Some((path, line)) if path.ends_with(ENDING) => match line.parse() {
+        Some((path, line)) if path.ends_with(EXTENSION) => match line.parse() {
             Ok(line) => (path, Some(line)),
             Err(_) => (input, None),
         },
@@ -149,17 +149,17 @@ fn walk(folder: &Path, pattern: &str) -> Result<Found, SelectionError> {
     for entry in walker {
         match entry {
             Ok(entry) => found.files.push(entry.into_path()),
-            Err(error) => found.unreadable.extend(passed_over(&error)),
+            Err(error) => found.unreadable.extend(unreadable_path(&error)),
         }
     }
-    let is_feature = |path: &PathBuf| path.to_string_lossy().ends_with(ENDING);
+    let is_feature = |path: &PathBuf| path.to_string_lossy().ends_with(EXTENSION);
     found.files.retain(is_feature);
     found.files.sort();
     Ok(found)
 }
 
 /// The message for an unreadable path; `None` if no feature is missed.
-fn passed_over(error: &WalkError) -> Option<Problem> {
+fn unreadable_path(error: &WalkError) -> Option<Problem> {
     let path = error.path()?;
     let name = path.file_name()?.to_string_lossy();
     // A link back to a folder above shows only what is found anyway, and editors leave hidden links to nothing.

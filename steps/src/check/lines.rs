@@ -4,7 +4,7 @@ use trellis_gherkin::{Document, Location, Pickle, Scenario, Tag};
 
 /// The innermost block around a line, identified by the line of its keyword.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Meant {
+pub(super) enum Block {
     /// The line is past the end of the file.
     Nothing,
     /// The line is above the first scenario.
@@ -16,28 +16,28 @@ pub(super) enum Meant {
     Row(usize),
 }
 
-impl Meant {
+impl Block {
     /// The block at `line` of `document`, which was read from `text`.
-    pub(super) fn by(line: usize, document: &Document, text: &str) -> Self {
+    pub(super) fn at(line: usize, document: &Document, text: &str) -> Self {
         let Some(feature) = &document.feature else {
             return Self::Nothing;
         };
         if line > text.lines().count() {
             return Self::Nothing;
         }
-        let mut meant = Self::Feature;
+        let mut block = Self::Feature;
         for scenario in &feature.scenarios {
-            meant = meant.or_in(scenario, line);
+            block = block.or_in(scenario, line);
         }
         for rule in &feature.rules {
             if start(rule.location, &rule.tags) <= line {
-                meant = Self::Rule(rule.location.line);
+                block = Self::Rule(rule.location.line);
             }
             for scenario in &rule.scenarios {
-                meant = meant.or_in(scenario, line);
+                block = block.or_in(scenario, line);
             }
         }
-        meant
+        block
     }
 
     /// The block at `line` in `scenario`, unless the line is above it.

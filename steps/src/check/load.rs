@@ -1,18 +1,15 @@
 //! Loading: from feature files to the scenarios that are meant, outlines expanded.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::PathBuf};
 
-use cucumber::gherkin::{Feature, Scenario};
+use cucumber::gherkin::Feature;
 use trellis_gherkin::{Document, Pickle};
 
 use super::{
     Selection,
     convert::converted,
     files::FeatureFile,
-    lines::Meant,
+    lines::Block,
     problem::{FeatureText, Problem, Problems},
 };
 
@@ -22,19 +19,6 @@ pub(crate) struct LoadedFeature {
     pub(crate) text: FeatureText,
     /// Where it is, without links.
     pub(crate) file: PathBuf,
-}
-
-/// The unique name of a scenario in lists, filters and reports.
-pub(crate) fn full_name(feature: &Feature, scenario: &Scenario) -> String {
-    let path = feature
-        .path
-        .as_deref()
-        .unwrap_or_else(|| feature.name.as_ref());
-    title(path, scenario.position.line, &scenario.name)
-}
-
-fn title(path: &Path, line: usize, name: &str) -> String {
-    format!("{}:{line}: {name}", path.display())
 }
 
 /// Reads a feature and keeps the scenarios that are meant; `None` where it cannot be read or none is.
@@ -63,18 +47,19 @@ pub(crate) fn load(
         }
     };
     let lines = file.lines.iter();
-    let lines: Vec<Meant> = lines
-        .map(|line| Meant::by(*line, &document, text.as_str()))
+    let lines: Vec<Block> = lines
+        .map(|line| Block::at(*line, &document, text.as_str()))
         .collect();
-    let is_meant = |pickle: &Pickle<'_>| {
-        let title = || title(&file.name, pickle.location().line, &pickle.name());
-        (lines.is_empty() || lines.iter().any(|meant| meant.has(pickle)))
-            && selection.wants(pickle, title)
+    let is_selected = |pickle: &Pickle<'_>| {
+        let (path, line) = (file.name.display(), pickle.location().line);
+        let title = || format!("{path}:{line}: {}", pickle.name());
+        (lines.is_empty() || lines.iter().any(|selected| selected.has(pickle)))
+            && selection.matches(pickle, title)
     };
-    refuse_outlines_without_rows(&document, is_meant, &text, problems);
-    let meant: Vec<Pickle<'_>> = document.pickles().filter(is_meant).collect();
-    refuse_dropped_text(&meant, &text, problems);
-    let feature = converted(&file.name, &meant)?;
+    refuse_outlines_without_rows(&document, is_selected, &text, problems);
+    let selected: Vec<Pickle<'_>> = document.pickles().filter(is_selected).collect();
+    refuse_dropped_text(&selected, &text, problems);
+    let feature = converted(&file.name, &selected)?;
     Some(LoadedFeature {
         feature,
         text,
@@ -82,15 +67,10 @@ pub(crate) fn load(
     })
 }
 
-pub(crate) fn all_scenarios(feature: &Feature) -> impl Iterator<Item = &Scenario> {
-    let ruled = feature.rules.iter().flat_map(|rule| &rule.scenarios);
-    feature.scenarios.iter().chain(ruled)
-}
-
 /// An outline without rows gives no scenario, or one with placeholders instead of values.
 fn refuse_outlines_without_rows(
     document: &Document,
-    is_meant: impl Fn(&Pickle<'_>) -> bool,
+    is_selected: impl Fn(&Pickle<'_>) -> bool,
     text: &FeatureText,
     problems: &mut Problems,
 ) {
@@ -102,16 +82,16 @@ fn refuse_outlines_without_rows(
             .any(|examples| !examples.rows.is_empty());
         (scenario.is_outline || !scenario.examples.is_empty()) && !has_rows
     });
-    for outline in outlines.filter(|outline| is_meant(outline)) {
+    for outline in outlines.filter(|outline| is_selected(outline)) {
         let message = "the outline has no example rows, so nothing of it would be run";
         problems.add(Problem::new(text, outline.location().line, message));
     }
 }
 
 /// The reference parser drops what follows the last `|` of a row and the end of a doc string, so less would be tested than the feature says.
-fn refuse_dropped_text(meant: &[Pickle<'_>], text: &FeatureText, problems: &mut Problems) {
+fn refuse_dropped_text(selected: &[Pickle<'_>], text: &FeatureText, problems: &mut Problems) {
     let mut last = None;
-    for pickle in meant {
+    for pickle in selected {
         let scenario = pickle.scenario;
         // The rows of an outline have their steps and tables in common.
         if last.is_some_and(|last| std::ptr::eq(last, scenario)) {
@@ -134,7 +114,7 @@ fn refuse_dropped_text(meant: &[Pickle<'_>], text: &FeatureText, problems: &mut 
             );
             let help = "end the row with |, and write | in a cell as \\|";
             let problem = Problem::new(text, row.location.line, message);
-            problems.add(problem.helped(help.to_owned()));
+            problems.add(problem.with_help(help.to_owned()));
         }
         for doc_string in doc_strings {
             if !doc_string.ignored.is_empty() {

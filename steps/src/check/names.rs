@@ -6,7 +6,7 @@ use cucumber::gherkin::Step;
 use trellis_domain::NodeName;
 use trellis_scenario::chain::{AccountRef, NamedWallet, WalletRegistry};
 
-use super::plan::Walk;
+use super::plan::Planner;
 use crate::effect::Recorded;
 
 /// The names that the steps of a scenario have given so far.
@@ -16,7 +16,7 @@ pub(super) struct Names {
     recorded: BTreeMap<Recorded, BTreeSet<String>>,
 }
 
-impl Walk<'_> {
+impl Planner<'_> {
     /// Adds a wallet of the node `home`.
     pub(super) fn open_wallet(&mut self, name: String, account: u64, home: NodeName, step: &Step) {
         let wallet = NamedWallet {
@@ -34,9 +34,7 @@ impl Walk<'_> {
         if self.uncertain || self.borrowed.is_attached() {
             return;
         }
-        let nodes = self.managed.iter().chain(self.borrowed.names());
-        let nodes: Vec<NodeName> = nodes.cloned().collect();
-        if let Err(error) = self.names.wallets.get(name, &nodes) {
+        if let Err(error) = self.names.wallets.get(name, &self.known_nodes()) {
             self.problem(step, error.to_string(), None);
         }
     }

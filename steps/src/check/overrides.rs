@@ -5,7 +5,6 @@
 use std::{
     collections::{BTreeMap, HashMap},
     net::{Ipv4Addr, SocketAddr},
-    sync::Arc,
 };
 
 use cucumber::gherkin::Step;
@@ -13,24 +12,22 @@ use trellis_bootstrap::{
     Application, NodePlan, NodePort, PatchError, PeerPlan, PortSpec, apply_overrides,
 };
 use trellis_domain::{AppName, NodeName, Operation};
-
-use super::plan::Walk;
 use trellis_scenario::chain::{ChainApp, ChainOptions};
 
+use super::plan::Planner;
 use crate::Draft;
 
 /// How many nodes the sample cluster has.
 const SAMPLES: usize = 3;
 
 /// A configuration file that an application generates.
-#[derive(Clone)]
 pub(crate) struct Sample {
     file: String,
     text: String,
 }
 
 /// The sample configurations by application, each made once.
-pub(crate) type Samples = HashMap<AppName, Arc<Vec<Sample>>>;
+pub(crate) type Samples = HashMap<AppName, Vec<Sample>>;
 
 /// Overrides that a scenario asks for, with their steps.
 #[derive(Default)]
@@ -49,9 +46,9 @@ impl Overrides {
     }
 }
 
-impl Walk<'_> {
+impl Planner<'_> {
     /// Checks all overrides of the scenario, whose application is known now.
-    pub(super) fn settle_overrides(&mut self, samples: &mut Samples) {
+    pub(super) fn check_overrides(&mut self, samples: &mut Samples) {
         let overrides = std::mem::take(&mut self.overrides);
         // An application whose program is missing may not be able to generate anything.
         let app = self.app_facts().filter(|app| app.missing.is_empty());
@@ -70,14 +67,14 @@ impl Walk<'_> {
             }
             let name = app.application.name().clone();
             let samples = samples.entry(name);
-            let samples = samples.or_insert_with(|| Arc::new(samples_of(&*app.application)));
-            if let Some(wrong) = misfit(samples, &set) {
+            let samples = samples.or_insert_with(|| samples_of(&*app.application));
+            if let Some(wrong) = patch_error(samples, &set) {
                 self.problem(&step, wrong.to_string(), None);
             }
         }
         if let Some(chain) = app.chain() {
             for (set, step) in overrides.of_deployment {
-                if let Some(wrong) = refused(chain, set) {
+                if let Some(wrong) = deployment_error(chain, set) {
                     self.problem(&step, wrong, None);
                 }
             }
@@ -86,7 +83,7 @@ impl Walk<'_> {
 }
 
 /// Why a value cannot be put at a path, if that is so for every sample.
-fn misfit(samples: &[Sample], [path, value]: &[String; 2]) -> Option<PatchError> {
+fn patch_error(samples: &[Sample], [path, value]: &[String; 2]) -> Option<PatchError> {
     let overrides = BTreeMap::from([(path.clone(), value.clone())]);
     let mut wrong = None;
     for Sample { file, text } in samples {
@@ -101,7 +98,7 @@ fn misfit(samples: &[Sample], [path, value]: &[String; 2]) -> Option<PatchError>
 }
 
 /// Why what all nodes share cannot have this value at this path.
-fn refused(chain: &dyn ChainApp, [path, value]: [String; 2]) -> Option<String> {
+fn deployment_error(chain: &dyn ChainApp, [path, value]: [String; 2]) -> Option<String> {
     let plain = ChainOptions::default();
     chain.deploy(&plain).ok()?;
     let options = ChainOptions {

@@ -1,7 +1,7 @@
 //! Problems: what is wrong with a feature, shown with its source, its line, and a mark under the words.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeSet, HashMap},
     fmt,
     path::Path,
     sync::Arc,
@@ -15,7 +15,7 @@ use trellis_settings::render;
 use super::undefined::Undefined;
 
 /// How many other places of a problem are named.
-const PLACES_MAX: usize = 3;
+const LOCATIONS_MAX: usize = 3;
 
 /// Something in a feature that keeps it from being run.
 #[derive(Debug, Clone, Error)]
@@ -25,36 +25,23 @@ pub struct Problem {
     label: String,
     help: Option<String>,
     /// Where it is; a folder that cannot be read has no text.
-    place: Option<Place>,
+    location: Option<Location>,
+    text: Option<FeatureText>,
     /// How many places of the suite have it.
     count: usize,
     is_unreadable: bool,
 }
 
-/// A line of a feature.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct Place {
-    text: FeatureText,
+/// A line of a feature file.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Location {
+    file: String,
     line: usize,
 }
 
 /// A feature file's text under the name that it is shown by. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(crate) struct FeatureText(Arc<NamedSource<Arc<str>>>);
-
-impl PartialEq for FeatureText {
-    fn eq(&self, other: &Self) -> bool {
-        self.0.name() == other.0.name()
-    }
-}
-
-impl Eq for FeatureText {}
-
-impl std::hash::Hash for FeatureText {
-    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
-        self.0.name().hash(state);
-    }
-}
 
 impl FeatureText {
     /// Takes the text of the feature that is shown as `name`.
@@ -65,29 +52,17 @@ impl FeatureText {
         )))
     }
 
-    pub(crate) fn as_str(&self) -> &str {
-        self.0.inner()
-    }
-}
-
-impl fmt::Display for Place {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.text.0.name(), self.line)
-    }
-}
-
-impl Place {
-    pub(crate) fn new(text: &FeatureText, line: usize) -> Self {
-        let text = text.clone();
-        Self { text, line }
+    pub(crate) fn at(&self, line: usize) -> Location {
+        let file = self.0.name().to_owned();
+        Location { file, line }
     }
 
     /// Where the line begins and how long it is, without the blanks around it.
-    fn span(&self) -> SourceSpan {
-        let text = self.text.as_str();
+    fn span(&self, line: usize) -> SourceSpan {
+        let text = self.as_str();
         let mut begin = 0;
         for (number, raw) in text.split_inclusive('\n').enumerate() {
-            if number + 1 == self.line {
+            if number + 1 == line {
                 let indent = raw.len() - raw.trim_start().len();
                 return (begin + indent, raw.trim().len()).into();
             }
@@ -95,13 +70,24 @@ impl Place {
         }
         (text.trim_end().len(), 0).into()
     }
+
+    pub(crate) fn as_str(&self) -> &str {
+        self.0.inner()
+    }
+}
+
+impl fmt::Display for Location {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.file, self.line)
+    }
 }
 
 impl Problem {
     /// A problem of line `line` of a feature.
     pub(crate) fn new(text: &FeatureText, line: usize, message: impl Into<String>) -> Self {
         Self {
-            place: Some(Place::new(text, line)),
+            location: Some(text.at(line)),
+            text: Some(text.clone()),
             ..Self::of_suite(message.into(), 1)
         }
     }
@@ -112,7 +98,8 @@ impl Problem {
             message,
             label: "here".into(),
             help: None,
-            place: None,
+            location: None,
+            text: None,
             count,
             is_unreadable: false,
         }
@@ -142,56 +129,36 @@ impl Problem {
 
     /// This problem with `label` below the marked words.
     #[must_use]
-    pub(crate) fn labelled(mut self, label: impl Into<String>) -> Self {
+    pub(crate) fn with_label(mut self, label: impl Into<String>) -> Self {
         self.label = label.into();
         self
     }
 
     /// This problem with advice.
     #[must_use]
-    pub(crate) fn helped(mut self, help: impl Into<Option<String>>) -> Self {
+    pub(crate) fn with_help(mut self, help: impl Into<Option<String>>) -> Self {
         self.help = help.into();
         self
     }
 
     /// This problem, which `places` have.
     #[must_use]
-    pub(crate) fn at_all(mut self, places: &HashSet<Place>) -> Self {
-        self.count = places.len().max(1);
-        let shown = self.place.as_ref();
-        let mut others: Vec<&Place> = places
-            .iter()
-            .filter(|place| Some(*place) != shown)
-            .collect();
-        others.sort_by_key(|place| (place.text.0.name(), place.line));
-        if others.is_empty() {
-            return self;
-        }
-        let named: Vec<String> = others
-            .iter()
-            .take(PLACES_MAX)
-            .map(ToString::to_string)
-            .collect();
-        let more = match others.len().saturating_sub(PLACES_MAX) {
-            0 => String::new(),
-            more => format!(" and {more} more"),
+    pub(crate) fn with_locations(mut self, locations: &BTreeSet<Location>) -> Self {
+        self.count = locations.len().max(1);
+        let shown = self.location.as_ref();
+        let mut others = locations.iter().filter(|location| Some(*location) != shown);
+        let named = others.by_ref().take(LOCATIONS_MAX);
+        let named: Vec<String> = named.map(ToString::to_string).collect();
+        let also = match others.count() {
+            0 if named.is_empty() => return self,
+            0 => format!("the same at {}", named.join(", ")),
+            more => format!("the same at {} and {more} more", named.join(", ")),
         };
-        let also = format!("the same at {}{more}", named.join(", "));
         self.help = Some(match self.help {
             Some(help) => format!("{help}\n{also}"),
             None => also,
         });
         self
-    }
-
-    /// The feature file, as it is shown; empty where no feature can be shown.
-    pub fn file(&self) -> &str {
-        self.place.as_ref().map_or("", |place| place.text.0.name())
-    }
-
-    /// The line in it, from 1.
-    pub fn line(&self) -> usize {
-        self.place.as_ref().map_or(0, |place| place.line)
     }
 
     /// How many places of the suite have it.
@@ -206,8 +173,8 @@ impl Problem {
 
     /// Says it in one line.
     pub fn brief(&self) -> String {
-        match &self.place {
-            Some(place) => format!("{place}: {}", self.message),
+        match &self.location {
+            Some(location) => format!("{location}: {}", self.message),
             None => self.message.clone(),
         }
     }
@@ -226,12 +193,11 @@ impl Diagnostic for Problem {
     }
 
     fn source_code(&self) -> Option<&dyn SourceCode> {
-        let place = self.place.as_ref()?;
-        Some(&*place.text.0)
+        Some(&*self.text.as_ref()?.0)
     }
 
     fn labels(&self) -> Option<Box<dyn Iterator<Item = LabeledSpan> + '_>> {
-        let span = self.place.as_ref()?.span();
+        let span = self.text.as_ref()?.span(self.location.as_ref()?.line);
         let label = LabeledSpan::new_with_span(Some(self.label.clone()), span);
         Some(Box::new(std::iter::once(label)))
     }
@@ -240,35 +206,33 @@ impl Diagnostic for Problem {
 /// The problems of a suite. One that many places have is shown once, with the others named.
 #[derive(Debug, Default)]
 pub(crate) struct Problems {
-    known: HashMap<String, (Problem, HashSet<Place>)>,
+    known: HashMap<String, (Problem, BTreeSet<Location>)>,
     pub(crate) undefined: Undefined,
 }
 
 impl Problems {
     pub(crate) fn add(&mut self, problem: Problem) {
-        let place = problem.place.clone();
-        let (_, places) = self
+        let location = problem.location.clone();
+        let (_, locations) = self
             .known
             .entry(problem.message.clone())
-            .or_insert_with(|| (problem, HashSet::new()));
-        places.extend(place);
+            .or_insert_with(|| (problem, BTreeSet::new()));
+        locations.extend(location);
     }
 
     /// All of them, by file and line.
     pub(crate) fn into_sorted(self) -> Vec<Problem> {
         let known = self.known.into_values();
         let mut problems: Vec<Problem> = known
-            .map(|(problem, places)| problem.at_all(&places))
+            .map(|(problem, locations)| problem.with_locations(&locations))
             .chain(self.undefined.into_problems())
             .collect();
-        problems.sort_by(|a, b| {
-            let key = |problem: &Problem| (problem.place.is_none(), problem.line());
-            (key(a).0, a.file(), key(a).1, &a.message).cmp(&(
-                key(b).0,
-                b.file(),
-                key(b).1,
-                &b.message,
-            ))
+        problems.sort_by_cached_key(|it| {
+            (
+                it.location.is_none(),
+                it.location.clone(),
+                it.message.clone(),
+            )
         });
         problems
     }

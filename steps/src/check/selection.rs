@@ -59,18 +59,9 @@ pub struct Selection {
 }
 
 impl Selection {
-    /// Whether anything narrows the suite down.
-    pub fn is_everything(&self) -> bool {
-        self.inputs.is_empty()
-            && self.filters.is_empty()
-            && self.skips.is_empty()
-            && self.tags.is_none()
-            && self.name.is_none()
-    }
-
     /// Whether a scenario is meant by its name and tags; `title` makes its full name.
-    pub(crate) fn wants(&self, pickle: &Pickle<'_>, title: impl Fn() -> String) -> bool {
-        self.wants_title(title)
+    pub(crate) fn matches(&self, pickle: &Pickle<'_>, title: impl Fn() -> String) -> bool {
+        self.matches_full_name(title)
             && self
                 .name
                 .as_ref()
@@ -81,7 +72,7 @@ impl Selection {
             })
     }
 
-    fn wants_title(&self, title: impl Fn() -> String) -> bool {
+    fn matches_full_name(&self, title: impl Fn() -> String) -> bool {
         if self.filters.is_empty() && self.skips.is_empty() {
             return true;
         }

@@ -9,7 +9,7 @@ use trellis_domain::{
     Capability, CapabilitySet, NodeName, Operation, Origin, Refusal, SourcesError,
 };
 
-use super::plan::Walk;
+use super::plan::Planner;
 use crate::{
     NodeRef,
     draft::{MANAGED_AND_ATTACHED, TWO_CLUSTERS},
@@ -28,7 +28,7 @@ pub(super) struct Borrowed {
     /// How many foreign nodes run.
     pub(super) foreign: usize,
     /// The cluster is one of nodes that are not ours, and is complete.
-    gathered: bool,
+    is_booted: bool,
     adopted: BTreeSet<NodeName>,
     opt_ins: BTreeMap<NodeName, CapabilitySet>,
     /// Nodes that were adopted or opted in, maybe before they were known, with the step that did.
@@ -37,9 +37,9 @@ pub(super) struct Borrowed {
 
 struct Attached {
     /// Provider and cluster, as far as they are known.
-    shown: String,
+    name: String,
     /// The capabilities of its provider for nodes that are opted in.
-    can: CapabilitySet,
+    capabilities: CapabilitySet,
 }
 
 impl Borrowed {
@@ -57,27 +57,27 @@ impl Borrowed {
     }
 
     /// Whether a cluster with no node of ours is meant.
-    fn is_everything(&self) -> bool {
-        self.gathered || self.is_attached()
+    fn is_whole_cluster(&self) -> bool {
+        self.is_booted || self.is_attached()
     }
 }
 
-impl Walk<'_> {
+impl Planner<'_> {
     /// Takes nodes in that a table lists.
     pub(super) fn borrow(&mut self, rows: &[ExternalRow], step: &Step) {
         let listed_in = self.listed_in(step);
-        if let Err(wrong) = external_nodes(rows, &self.facts.settings, &listed_in) {
-            self.problem(step, format!("malformed step: {wrong}"), None);
+        if let Err(error) = external_nodes(rows, &self.facts.settings, &listed_in) {
+            self.problem(step, format!("malformed step: {error}"), None);
         }
         // Several rows may be endpoints of one node.
         let names: BTreeSet<&NodeName> = rows.iter().map(ExternalRow::name).collect();
         for name in names {
             let listed_in = listed_in.clone();
-            self.take_in(name.clone(), Origin::External { listed_in }, step);
+            self.add_borrowed(name.clone(), Origin::External { listed_in }, step);
         }
     }
 
-    fn take_in(&mut self, name: NodeName, origin: Origin, step: &Step) {
+    fn add_borrowed(&mut self, name: NodeName, origin: Origin, step: &Step) {
         if self.knows(&name) {
             self.problem(step, SourcesError::DuplicateName(name).to_string(), None);
         } else {
@@ -90,17 +90,17 @@ impl Walk<'_> {
         let providers: Vec<&str> = self.facts.attach.iter().map(|(name, _)| *name).collect();
         match attach_spec(cluster, &self.facts.settings, &providers) {
             Ok(attach) => {
-                let shown = format!("{}:{}", attach.provider, attach.cluster);
-                self.attach_through(&attach.provider, shown, step);
+                let name = format!("{}:{}", attach.provider, attach.cluster);
+                self.attach_through(&attach.provider, name, step);
             }
-            Err(wrong) => {
+            Err(error) => {
                 self.uncertain = true;
-                self.problem(step, wrong, None);
+                self.problem(step, error, None);
             }
         }
     }
 
-    fn attach_through(&mut self, provider: &str, shown: String, step: &Step) {
+    fn attach_through(&mut self, provider: &str, name: String, step: &Step) {
         if self.borrowed.is_attached() {
             return self.problem(step, TWO_CLUSTERS.to_owned(), None);
         }
@@ -108,14 +108,17 @@ impl Walk<'_> {
             return self.problem(step, MANAGED_AND_ATTACHED.to_owned(), None);
         }
         let mut providers = self.facts.attach.iter();
-        let can = providers.find(|(name, _)| *name == provider);
-        let Some((_, can)) = can else {
+        let capabilities = providers.find(|(name, _)| *name == provider);
+        let Some((_, capabilities)) = capabilities else {
             let known: Vec<&str> = self.facts.attach.iter().map(|(name, _)| *name).collect();
             let message = format!("there is no attach provider {provider:?}");
             let help = format!("known attach providers: {}", known.join(", "));
             return self.problem(step, message, Some(help));
         };
-        self.borrowed.attached = Some(Attached { shown, can: *can });
+        self.borrowed.attached = Some(Attached {
+            name,
+            capabilities: *capabilities,
+        });
     }
 
     /// Takes the foreign nodes in, as listed ones or through an attach provider.
@@ -131,7 +134,7 @@ impl Walk<'_> {
                 listed_in: self.listed_in(step),
             },
         };
-        names.for_each(|name| self.take_in(name, origin.clone(), step));
+        names.for_each(|name| self.add_borrowed(name, origin.clone(), step));
     }
 
     /// Whether a foreign node has this name, in the scenario or not.
@@ -144,14 +147,14 @@ impl Walk<'_> {
     pub(super) fn begin(&mut self, step: &Step) {
         if self.borrowed.is_attached() {
             self.problem(step, MANAGED_AND_ATTACHED.to_owned(), None);
-        } else if self.borrowed.gathered {
+        } else if self.borrowed.is_booted {
             let message = "the cluster has no nodes of ours and takes none; begin it with one";
             self.problem(step, message.to_owned(), None);
         }
     }
 
     /// The cluster is one of nodes that are not ours.
-    pub(super) fn gather(&mut self, step: &Step) {
+    pub(super) fn boot_borrowed(&mut self, step: &Step) {
         if !self.managed.is_empty() {
             let message = "the cluster runs already, and a scenario has one; wait for its nodes with `all nodes are ready within 10 seconds`";
             self.problem(step, message.to_owned(), None);
@@ -160,7 +163,7 @@ impl Walk<'_> {
             let help = "list them with `external nodes:`, attach with `the attached cluster \"..\"`, or start some with `a cluster of 3 nodes`";
             self.problem(step, message, Some(help.to_owned()));
         }
-        self.borrowed.gathered = true;
+        self.borrowed.is_booted = true;
     }
 
     pub(super) fn adopt(&mut self, name: NodeName, step: &Step) {
@@ -175,7 +178,7 @@ impl Walk<'_> {
     }
 
     /// Finds names that were adopted or opted in and that no node has.
-    pub(super) fn settle_borrowed(&mut self) {
+    pub(super) fn check_opt_in_names(&mut self) {
         for (name, step) in std::mem::take(&mut self.borrowed.named) {
             self.mention(&NodeRef::Named(name), &step);
         }
@@ -184,7 +187,7 @@ impl Walk<'_> {
     /// Whether a node that the scenario names is one of others.
     pub(super) fn is_borrowed(&self, name: &NodeName) -> bool {
         let listed = self.borrowed.has(name);
-        let found = self.borrowed.is_everything() && !self.managed.contains(name);
+        let found = self.borrowed.is_whole_cluster() && !self.managed.contains(name);
         (listed || found) && !self.borrowed.adopted.contains(name)
     }
 
@@ -205,7 +208,7 @@ impl Walk<'_> {
             let origins = match (origin, attached) {
                 (Some(origin), _) => origin.to_string(),
                 (None, Some(attached)) => Origin::Attached {
-                    cluster: attached.shown.clone(),
+                    cluster: attached.name.clone(),
                 }
                 .to_string(),
                 (None, None) => "not ours".to_owned(),
@@ -218,13 +221,15 @@ impl Walk<'_> {
             });
         }
         let external = matches!(origin, Some(Origin::External { .. }));
-        let of_provider = attached.filter(|_| !external).map(|attached| attached.can);
+        let of_provider = attached
+            .filter(|_| !external)
+            .map(|attached| attached.capabilities);
         // What a provider claims beyond this is not taken from it.
-        let can = of_provider
+        let capabilities = of_provider
             .unwrap_or_default()
             .intersection(CapabilitySet::OPT_IN)
             .intersection(self.capabilities_of_app()?);
-        let has = can.union(CapabilitySet::BORROWED);
+        let has = capabilities.union(CapabilitySet::BORROWED);
         (!has.contains(needs)).then_some(Refusal::Incapable {
             node,
             operation,
@@ -236,7 +241,7 @@ impl Walk<'_> {
     /// Why `operation` is refused for the role `node`, if all nodes are borrowed.
     pub(super) fn refused_for_all(&self, operation: Operation, node: &NodeRef) -> Option<String> {
         let needs = operation.capability();
-        let refused = self.borrowed.is_everything()
+        let refused = self.borrowed.is_whole_cluster()
             && self.borrowed.opt_ins.is_empty()
             && !CapabilitySet::BORROWED.contains(needs);
         refused.then(|| {
@@ -247,8 +252,8 @@ impl Walk<'_> {
     }
 
     /// An operation on all managed nodes would pass without effect if there are none.
-    pub(super) fn touch_all(&mut self, operation: Operation, step: &Step) {
-        if self.borrowed.is_everything() && self.managed.is_empty() {
+    pub(super) fn require_managed(&mut self, operation: Operation, step: &Step) {
+        if self.borrowed.is_whole_cluster() && self.managed.is_empty() {
             let message = format!(
                 "cannot {operation} the nodes that we started: the scenario has none, and those of others are left alone"
             );

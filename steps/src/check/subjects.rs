@@ -2,14 +2,14 @@
 
 use cucumber::gherkin::Step;
 
-use super::{AppFacts, definitions::Definition, plan::Walk};
+use super::{AppFacts, definitions::Definition, plan::Planner};
 use crate::{
     kv,
     subject::{Subject, unsupported},
     values::{LEADER, Reads},
 };
 
-impl Walk<'_> {
+impl Planner<'_> {
     /// Refuses a step whose subject the application does not support.
     pub(super) fn check_subjects(&mut self, definition: &Definition, step: &Step) {
         for subject in Subject::of(definition.location.path) {

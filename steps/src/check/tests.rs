@@ -218,7 +218,7 @@ fn what_would_pass_without_doing_anything_is_a_problem() {
 
 #[test]
 fn expressions_are_told_from_their_regular_expressions() {
-    let expressions: Vec<&str> = Definitions::ours()
+    let expressions: Vec<&str> = Definitions::get()
         .all()
         .map(|step| step.expression.as_str())
         .collect();
@@ -237,7 +237,7 @@ fn expressions_are_told_from_their_regular_expressions() {
 #[test]
 fn no_step_means_two_things() {
     let of_these_tests = |path: &str| path.ends_with("check/tests.rs");
-    for step in Definitions::ours()
+    for step in Definitions::get()
         .all()
         .filter(|step| !of_these_tests(step.location.path))
     {
@@ -260,7 +260,7 @@ fn no_step_means_two_things() {
             .replace("{string}", "\"x\"")
             .replace("is/are", "is")
             .replace("has/have", "has");
-        let found = Definitions::ours().find(&text);
+        let found = Definitions::get().find(&text);
         assert!(
             matches!(found, definitions::Found::One(..)),
             "{text:?} is not one step"

@@ -1,7 +1,7 @@
 //! Undefined steps: summed up by phrase, with the nearest phrase that is defined.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeSet, HashMap},
     fmt::Write as _,
     sync::Arc,
 };
@@ -10,7 +10,7 @@ use cucumber::gherkin::Step;
 
 use super::{
     definitions::Definitions,
-    problem::{FeatureText, Place, Problem},
+    problem::{FeatureText, Location, Problem},
 };
 
 /// Up to so many phrases, each is shown in its feature.
@@ -26,7 +26,7 @@ struct Phrase {
     /// The first of them.
     step: Step,
     text: FeatureText,
-    places: HashSet<Place>,
+    locations: BTreeSet<Location>,
 }
 
 impl Undefined {
@@ -35,9 +35,9 @@ impl Undefined {
         let known = self.0.entry(phrase).or_insert_with(|| Phrase {
             step: step.clone(),
             text: text.clone(),
-            places: HashSet::new(),
+            locations: BTreeSet::new(),
         });
-        known.places.insert(Place::new(text, step.position.line));
+        known.locations.insert(text.at(step.position.line));
     }
 
     /// A problem for each phrase, or one for all of them if they are many.
@@ -51,15 +51,18 @@ impl Undefined {
     fn summary(self) -> Problem {
         let mut phrases: Vec<(Arc<str>, Phrase)> = self.0.into_iter().collect();
         phrases.sort_by(|(a, one), (b, other)| {
-            let by_count = other.places.len().cmp(&one.places.len());
+            let by_count = other.locations.len().cmp(&one.locations.len());
             by_count.then_with(|| a.cmp(b))
         });
-        let steps: usize = phrases.iter().map(|(_, phrase)| phrase.places.len()).sum();
+        let steps: usize = phrases
+            .iter()
+            .map(|(_, phrase)| phrase.locations.len())
+            .sum();
         let mut message = format!("{steps} undefined steps with {} phrases:", phrases.len());
         for (text, phrase) in &phrases {
-            let place = Place::new(&phrase.text, phrase.step.position.line);
-            let count = phrase.places.len();
-            write!(message, "\n{count:>5}  {text}  ({place})").expect("a String takes any text");
+            let location = phrase.text.at(phrase.step.position.line);
+            let count = phrase.locations.len();
+            write!(message, "\n{count:>5}  {text}  ({location})").expect("a String takes any text");
             let nearest = || {
                 let nearest = phrase.nearest().into_iter().next()?;
                 Some(format!("did you mean: {nearest}"))
@@ -83,19 +86,19 @@ impl Phrase {
         }
         let help = (!advice.is_empty()).then(|| advice.join("\n"));
         Problem::new(&self.text, self.step.position.line, message)
-            .labelled("in this step")
-            .helped(help)
-            .at_all(&self.places)
+            .with_label("in this step")
+            .with_help(help)
+            .with_locations(&self.locations)
     }
 
     /// Known phrases that are like it, the most alike first.
     fn nearest(&self) -> Vec<&'static str> {
-        Definitions::ours().nearest(&self.step.value)
+        Definitions::get().nearest(&self.step.value)
     }
 
     /// Which rule of writing it may have missed.
     fn advice(&self) -> Vec<String> {
-        let quoted = Definitions::ours().with_quoted_node(&self.step.value);
+        let quoted = Definitions::get().with_quoted_node(&self.step.value);
         let quoted =
             quoted.map(|text| format!("node names in lower case are written in quotes: {text}"));
         let placeholder = placeholder(&self.step.value);

@@ -127,7 +127,7 @@ fn every_phrase_that_qa_knows_is_one_step() {
         let text = phrase
             .replace("{int}", "3")
             .replace("{string}", "\"NODE_1\"");
-        let found = Definitions::ours().find(&text);
+        let found = Definitions::get().find(&text);
         assert!(matches!(found, Found::One(..)), "{text} is not one step");
     }
 }

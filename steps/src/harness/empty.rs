@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use cucumber::gherkin::{Feature, tagexpr::TagOperation};
 
-use crate::check::Selection;
+use crate::{ScenarioRef, check::Selection};
 
 /// How alike two tags must be for one to be a slip of the other.
-const LIKENESS_MIN: f64 = 0.8;
+const SIMILARITY_MIN: f64 = 0.8;
 
 /// Says that no scenario of `features`, which are those that the inputs name, matches the filters of `selection`.
 pub(crate) fn explain(selection: &Selection, features: &[Feature]) -> String {
@@ -24,7 +24,8 @@ pub(crate) fn explain(selection: &Selection, features: &[Feature]) -> String {
     filters.extend(tags.map(|tags| format!("--tags '{}'", shown(tags))));
     let name = selection.name.as_ref();
     filters.extend(name.map(|name| format!("--name '{name}'")));
-    let known = known_tags(features);
+    let scenarios = features.iter().flat_map(ScenarioRef::all);
+    let known: BTreeSet<&str> = scenarios.flat_map(ScenarioRef::tags).collect();
     let unknown = tags.map(tags_of).unwrap_or_default().into_iter();
     let unknown = unknown.filter(|tag| !known.contains(tag));
     let unknown = unknown.map(|tag| match nearest(tag, &known) {
@@ -39,23 +40,11 @@ pub(crate) fn explain(selection: &Selection, features: &[Feature]) -> String {
         .join("; ")
 }
 
-fn known_tags(features: &[Feature]) -> BTreeSet<&str> {
-    let mut known = BTreeSet::new();
-    for feature in features {
-        let in_rules = feature.rules.iter().flat_map(|rule| &rule.scenarios);
-        let scenarios = feature.scenarios.iter().chain(in_rules);
-        let of_rules = feature.rules.iter().flat_map(|rule| &rule.tags);
-        known.extend(feature.tags.iter().chain(of_rules).map(String::as_str));
-        known.extend(scenarios.flat_map(|it| &it.tags).map(String::as_str));
-    }
-    known
-}
-
 fn nearest<'a>(tag: &str, known: &BTreeSet<&'a str>) -> Option<&'a str> {
     let alike = known
         .iter()
         .map(|known| (strsim::jaro_winkler(tag, known), *known));
-    let alike = alike.filter(|(likeness, _)| *likeness >= LIKENESS_MIN);
+    let alike = alike.filter(|(similarity, _)| *similarity >= SIMILARITY_MIN);
     alike
         .max_by(|(a, _), (b, _)| a.total_cmp(b))
         .map(|(_, known)| known)

@@ -173,11 +173,11 @@ impl HarnessOptions {
         let has_filters = !selection.filters.is_empty() || !selection.skips.is_empty();
         let has_others =
             self.tags_are_from_command_line || self.name.is_some() || !selection.inputs.is_empty();
-        self.allow_empty || self.wants_nothing() || (has_filters && !has_others)
+        self.allow_empty || self.only_ignored() || (has_filters && !has_others)
     }
 
     /// Whether only ignored scenarios are selected, of which there are none.
-    pub(crate) fn wants_nothing(&self) -> bool {
+    pub(crate) fn only_ignored(&self) -> bool {
         self.libtest.ignored && !self.libtest.include_ignored
     }
 

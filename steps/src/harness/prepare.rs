@@ -2,20 +2,22 @@
 
 use std::{
     collections::HashMap,
-    path::Path,
+    fs,
+    path::{Path, PathBuf},
     sync::{Arc, atomic::AtomicU64},
 };
 
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
+use trellis_apps::FileApp;
 use trellis_bootstrap::{AttachProvider, Deployer, RunLedger};
 use trellis_report::{EventLog, RunFolder};
-use trellis_settings::Settings;
+use trellis_settings::{Settings, TomlError};
 
 use super::{
     Harness, HarnessError, empty,
+    hooks::Context,
     options::{HarnessOptions, Missing},
-    run::Context,
     screen::{Console, Screen},
     summary,
 };
@@ -23,6 +25,7 @@ use crate::{
     ScenarioKey, ScenarioPlan, Suite, SuiteApp,
     check::{AppFacts, Selection, SuiteCheck, SuiteFacts, check},
     serial::SerialLock,
+    suite::unknown_app,
 };
 
 /// The backend of a run and its attach providers.
@@ -34,27 +37,41 @@ pub(super) struct Backend {
 }
 
 impl Harness {
-    /// Makes the chosen application the default one.
-    pub(super) fn choose_app(&mut self, options: &HarnessOptions) -> Result<(), HarnessError> {
-        let Some(wanted) = &options.run.app else {
+    /// Adds the applications of the TOML files in the application folder, which need not exist.
+    pub(super) fn load_app_files(&mut self, options: &HarnessOptions) -> Result<(), TomlError> {
+        let Some(folder) = options.run.apps.as_ref().or(self.app_files.as_ref()) else {
             return Ok(());
         };
-        let names = self.apps.iter().map(|app| app.application.name().as_str());
-        match names.clone().position(|name| name == wanted) {
-            Some(chosen) => self.apps[..=chosen].rotate_right(1),
-            None => {
-                return Err(HarnessError::UnknownApp {
-                    wanted: wanted.clone(),
-                    known: names.map(str::to_owned).collect(),
-                });
+        let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+        let mut files: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
+        files.retain(|file| file.extension().is_some_and(|end| end == "toml"));
+        files.sort();
+        for file in files {
+            let app = SuiteApp::described(FileApp::load(&file)?);
+            // A registered application may support more steps than its file.
+            if self.apps.iter().all(|known| known.name() != app.name()) {
+                self.apps.push(app);
             }
         }
         Ok(())
     }
 
+    /// Makes the chosen application the default one.
+    pub(super) fn choose_app(&mut self, options: &HarnessOptions) -> Result<(), HarnessError> {
+        let Some(wanted) = &options.run.app else {
+            return Ok(());
+        };
+        let mut apps = self.apps.iter();
+        let Some(chosen) = apps.position(|app| app.name().as_str() == wanted) else {
+            return Err(HarnessError::UnknownApp(unknown_app(wanted, &self.apps)));
+        };
+        self.apps[..=chosen].rotate_right(1);
+        Ok(())
+    }
+
     pub(super) fn choose_backend(&self, options: &HarnessOptions) -> Result<Backend, HarnessError> {
-        let said = options.run.on.as_deref();
-        let found = match said {
+        let chosen = options.run.on.as_deref();
+        let found = match chosen {
             Some(wanted) => self.deployers.iter().find(|(name, _)| *name == wanted),
             None => self.deployers.first(),
         };
@@ -70,7 +87,7 @@ impl Harness {
                 budget: options.budget(),
             }),
             None => Err(HarnessError::UnknownDeployer {
-                wanted: said.unwrap_or("(none)").to_owned(),
+                wanted: chosen.unwrap_or("(none)").to_owned(),
                 known: self.deployers.iter().map(|(name, _)| *name).collect(),
             }),
         }
@@ -159,7 +176,7 @@ impl Harness {
             ledger: Arc::new(RunLedger::open(&state, folder.id().parse()?)?),
             folder: folder.path().to_owned(),
             budget: backend.budget,
-            places: Arc::new(Semaphore::new(backend.budget)),
+            permits: Arc::new(Semaphore::new(backend.budget)),
             serial: SerialLock::default(),
             cancel: CancellationToken::new(),
             progress: Arc::new(Console::new(screen.clone())),
@@ -167,7 +184,7 @@ impl Harness {
             settings,
             clusters: AtomicU64::new(0),
         };
-        let command = again_command(self.command, options);
+        let command = rerun_command(self.command, options);
         let context = Context::new(
             suite.install(),
             folder,
@@ -180,26 +197,21 @@ impl Harness {
 }
 
 /// The command that runs a scenario again with the same options.
-fn again_command(command: &str, options: &HarnessOptions) -> String {
-    let config = options.config.as_ref();
-    let config = config.map(|file| format!(" --config '{}'", file.display()));
-    let app = options.run.app.as_ref();
-    let app = app.map(|name| format!(" --app {name}"));
-    let backend = options.run.on.as_ref();
-    let backend = backend.map(|name| format!(" --on {name}"));
-    let built = (options.run.build_images == Some(true)).then_some(" --build-images");
-    format!(
-        "{command}{}{}{}{}",
-        config.unwrap_or_default(),
-        app.unwrap_or_default(),
-        backend.unwrap_or_default(),
-        built.unwrap_or_default()
-    )
+fn rerun_command(command: &str, options: &HarnessOptions) -> String {
+    let (run, config) = (&options.run, options.config.as_ref());
+    let mut command = command.to_owned();
+    command.extend(config.map(|file| format!(" --config '{}'", file.display())));
+    command.extend(run.app.iter().map(|name| format!(" --app {name}")));
+    command.extend(run.on.iter().map(|name| format!(" --on {name}")));
+    if run.build_images == Some(true) {
+        command.push_str(" --build-images");
+    }
+    command
 }
 
 /// Writes the log of the harness into the folder of the run. A run without a log goes on.
 fn log_to(folder: &Path, filter: &str) {
-    let Ok(file) = std::fs::File::create(folder.join("harness.log")) else {
+    let Ok(file) = fs::File::create(folder.join("harness.log")) else {
         return;
     };
     let filter = tracing_subscriber::EnvFilter::new(filter);

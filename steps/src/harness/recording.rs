@@ -1,19 +1,18 @@
 //! The recording of a run: its events, and the reports that are made from them.
 
 use std::{
-    collections::HashSet,
     path::{Path, PathBuf},
     time::{Instant, SystemTime},
 };
 
-use cucumber::gherkin::{Feature, Rule, Scenario};
+use cucumber::gherkin::Feature;
 use trellis_report::{
-    Attempt, EVENTS_VERSION, Event, EventLog, Reason, Reports, SelectedFeature, SelectedScenario,
-    Status, Totals, write_page,
+    EVENTS_VERSION, Event, EventLog, Reason, Reports, SelectedFeature, SelectedScenario, Status,
+    Totals, write_page,
 };
 
-use super::{run::AttemptKey, screen::Screen};
-use crate::{Program, ScenarioKey, StepError};
+use super::{hooks::AttemptKey, screen::Screen};
+use crate::{Program, ScenarioKey, ScenarioRef, StepError};
 
 /// Writes `events.ndjson` of a run, and the reports that are made from it.
 pub(crate) struct Recording {
@@ -22,7 +21,7 @@ pub(crate) struct Recording {
     reports: Reports,
     screen: Screen,
     /// Whether the screen shows that something could not be written.
-    has_complained: bool,
+    has_reported_error: bool,
 }
 
 impl Recording {
@@ -39,7 +38,7 @@ impl Recording {
             log,
             reports: Reports::new(folder),
             screen,
-            has_complained: false,
+            has_reported_error: false,
         };
         let run = folder.file_name().unwrap_or_default();
         let started = Event::RunStarted {
@@ -61,7 +60,7 @@ impl Recording {
             scenario: scenario.clone(),
             attempt: 1,
         };
-        let reasons: Vec<String> = missing.iter().map(Program::is_missing).collect();
+        let reasons: Vec<String> = missing.iter().map(Program::missing_message).collect();
         let skipped = Event::AttemptFinished {
             status: Status::Skipped,
             duration_us: 0,
@@ -70,15 +69,16 @@ impl Recording {
                 details: String::new(),
             }),
         };
-        self.add(Some(&key.recorded()), skipped);
+        self.add(Some(&key), skipped);
     }
 
     /// Records an event of `attempt`, or of the whole run.
-    pub(crate) fn add(&mut self, attempt: Option<&Attempt>, event: Event) {
-        let recorded = self.log.record(attempt, event);
+    pub(crate) fn add(&mut self, attempt: Option<&AttemptKey>, event: Event) {
+        let attempt = attempt.map(AttemptKey::recorded);
+        let recorded = self.log.record(attempt.as_ref(), event);
         self.reports.apply(recorded);
         if let Err(error) = self.log.check() {
-            self.complain(error);
+            self.report_error(error);
         }
     }
 
@@ -89,7 +89,7 @@ impl Recording {
 
     pub(crate) fn save(&mut self) {
         if let Err(error) = self.reports.save() {
-            self.complain(error);
+            self.report_error(error);
         }
     }
 
@@ -111,8 +111,8 @@ impl Recording {
     }
 
     /// Shows on the screen that something could not be written; once, since a full disk keeps everything from being written.
-    pub(crate) fn complain(&mut self, error: impl Into<StepError>) {
-        if !std::mem::replace(&mut self.has_complained, true) {
+    pub(crate) fn report_error(&mut self, error: impl Into<StepError>) {
+        if !std::mem::replace(&mut self.has_reported_error, true) {
             self.screen
                 .error_line(format_args!("error: {}", error.into()));
         }
@@ -121,34 +121,28 @@ impl Recording {
 
 /// The events that list the selected scenarios.
 fn selected(features: &[Feature]) -> Vec<Event> {
-    let mut known = HashSet::new();
     let mut events = Vec::new();
     for feature in features {
         let file = feature.path.clone().unwrap_or_default();
         let file = file.display().to_string();
-        if known.insert(file.clone()) {
-            events.push(Event::FeatureSelected(SelectedFeature {
-                file: file.clone(),
-                line: feature.position.line,
-                keyword: feature.keyword.clone(),
-                name: feature.name.clone(),
-                description: feature.description.clone().unwrap_or_default(),
-                tags: feature.tags.clone(),
-            }));
-        }
-        let scenario = |rule: Option<&Rule>, scenario: &Scenario| {
-            Event::ScenarioSelected(SelectedScenario {
+
+        events.push(Event::FeatureSelected(SelectedFeature {
+            file: file.clone(),
+            line: feature.position.line,
+            keyword: feature.keyword.clone(),
+            name: feature.name.clone(),
+            description: feature.description.clone().unwrap_or_default(),
+            tags: feature.tags.clone(),
+        }));
+        for ScenarioRef { rule, scenario, .. } in ScenarioRef::all(feature) {
+            events.push(Event::ScenarioSelected(SelectedScenario {
                 file: file.clone(),
                 line: scenario.position.line,
                 keyword: scenario.keyword.clone(),
                 name: scenario.name.clone(),
                 rule: rule.map(|rule| rule.name.clone()),
                 tags: scenario.tags.clone(),
-            })
-        };
-        events.extend(feature.scenarios.iter().map(|it| scenario(None, it)));
-        for rule in &feature.rules {
-            events.extend(rule.scenarios.iter().map(|it| scenario(Some(rule), it)));
+            }));
         }
     }
     events

@@ -17,7 +17,7 @@ const FIRST_LINE_AFTER: Duration = Duration::from_secs(2);
 /// How often a plain line reports the same wait again.
 const NEXT_LINE_AFTER: Duration = Duration::from_secs(5);
 /// A wait that was not reported for this long is over; the next report begins another one.
-const FORGOTTEN_AFTER: Duration = Duration::from_secs(3);
+const EXPIRES_AFTER: Duration = Duration::from_secs(3);
 /// Moves to the beginning of the line and erases it.
 const ERASE_LINE: &[u8] = b"\r\x1b[2K";
 
@@ -160,7 +160,7 @@ impl Console {
     /// Whether it is time for a plain line about `goal`.
     fn is_due(&self, goal: &str, now: Instant) -> bool {
         let mut waits = self.waits.lock().unwrap_or_else(PoisonError::into_inner);
-        waits.retain(|_, wait| now.duration_since(wait.reported_at) < FORGOTTEN_AFTER);
+        waits.retain(|_, wait| now.duration_since(wait.reported_at) < EXPIRES_AFTER);
         let new = Wait {
             next_line_at: now + FIRST_LINE_AFTER,
             reported_at: now,

@@ -20,7 +20,7 @@ impl Signals {
     ///
     /// # Errors
     /// A system that does not let us.
-    pub(crate) fn take() -> io::Result<Self> {
+    pub(crate) fn install() -> io::Result<Self> {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
@@ -33,7 +33,7 @@ impl Signals {
     }
 
     /// Answers signals for as long as the process lives. The second one ends it here and now: nodes die with us, and `trellis clean` removes what else is left.
-    pub(crate) async fn answer(mut self, cancel: CancellationToken, screen: Screen) {
+    pub(crate) async fn handle(mut self, cancel: CancellationToken, screen: Screen) {
         self.next().await;
         screen.line("stopping: nodes are ended and reports written; once more stops at once");
         cancel.cancel();

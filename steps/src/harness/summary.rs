@@ -12,7 +12,7 @@ use crate::{
 
 /// Lists the scenarios as `cargo test` and its tools list tests. Returns whether the list is complete: a file that cannot be read may have more.
 pub(crate) fn list(checked: &SuiteCheck, options: &HarnessOptions, screen: &Screen) -> bool {
-    let ignored = options.wants_nothing();
+    let ignored = options.only_ignored();
     let names: Vec<String> = checked.names().filter(|_| !ignored).collect();
     for name in &names {
         screen.line(format_args!("{name}: test"));
@@ -89,7 +89,7 @@ pub(crate) fn missing(plans: &HashMap<ScenarioKey, ScenarioPlan>, screen: &Scree
         screen.line(format_args!(
             "skipped: {}, because {}; to install it: {}",
             counted(count, "scenario"),
-            program.is_missing(),
+            program.missing_message(),
             program.install()
         ));
     }

@@ -9,16 +9,14 @@ use std::{
 };
 
 use cucumber::event::{self, Cucumber, Hook, HookType, RetryableScenario, Source, StepError};
-use cucumber::gherkin::{Feature, Rule, Scenario, Step};
-use trellis_report::{
-    Attempt, Event, FailedStep, FailureReport, FinishedStep, Reason, Status, Totals,
-};
+use cucumber::gherkin::{Feature, Rule, Step};
+use trellis_report::{Event, FailedStep, FailureReport, FinishedStep, Reason, Status, Totals};
 
 use super::{
+    hooks::{AttemptKey, Context},
     recording::Recording,
-    run::{AttemptKey, Context},
 };
-use crate::{ScenarioKey, StepError as StepErrorText, TrellisWorld, check::full_name};
+use crate::{ScenarioKey, ScenarioRef, StepError as StepErrorText, TrellisWorld};
 
 type ScenarioEvent = event::Scenario<TrellisWorld>;
 
@@ -78,25 +76,6 @@ enum Late {
     Attempt(AttemptKey),
 }
 
-/// A scenario with its rule and feature.
-#[derive(Clone, Copy)]
-struct Place<'a> {
-    feature: &'a Feature,
-    rule: Option<&'a Rule>,
-    scenario: &'a Scenario,
-}
-
-impl Place<'_> {
-    /// All steps in the order in which they are run, each with whether it belongs to a background.
-    fn steps(&self) -> impl Iterator<Item = (bool, &Step)> {
-        let rule = self.rule.and_then(|rule| rule.background.as_ref());
-        let backgrounds = self.feature.background.iter().chain(rule);
-        let background = backgrounds.flat_map(|background| &background.steps);
-        let own = self.scenario.steps.iter().map(|step| (false, step));
-        background.map(|step| (true, step)).chain(own)
-    }
-}
-
 impl Tracker {
     pub(crate) fn new(context: Arc<Context>, recording: Recording) -> Self {
         Self {
@@ -122,23 +101,13 @@ impl Tracker {
             event::Feature::Started => self.begins(Late::Feature(feature.clone())),
             event::Feature::Finished => !self.late.contains(&Late::Feature(feature.clone())),
             event::Feature::Scenario(scenario, event) => {
-                let place = Place {
-                    feature,
-                    rule: None,
-                    scenario,
-                };
-                self.scenario(place, event)
+                self.scenario(ScenarioRef::new(feature, None, scenario), event)
             }
             event::Feature::Rule(rule, event) => match event {
                 event::Rule::Started => self.begins(Late::Rule(rule.clone())),
                 event::Rule::Finished => !self.late.contains(&Late::Rule(rule.clone())),
                 event::Rule::Scenario(scenario, event) => {
-                    let place = Place {
-                        feature,
-                        rule: Some(rule),
-                        scenario,
-                    };
-                    self.scenario(place, event)
+                    self.scenario(ScenarioRef::new(feature, Some(rule), scenario), event)
                 }
             },
         }
@@ -162,23 +131,22 @@ impl Tracker {
         !late
     }
 
-    fn scenario(&mut self, place: Place, event: &RetryableScenario<TrellisWorld>) -> bool {
+    fn scenario(&mut self, target: ScenarioRef, event: &RetryableScenario<TrellisWorld>) -> bool {
         let key = AttemptKey {
-            scenario: scenario_key(place.feature, place.scenario),
+            scenario: target.key(),
             attempt: event.retries.map_or(1, |retries| retries.current + 1),
         };
         match &event.event {
             ScenarioEvent::Started => {
                 let in_time = self.begins(Late::Attempt(key.clone()));
                 if in_time {
-                    self.recording
-                        .add(Some(&key.recorded()), Event::AttemptStarted);
+                    self.recording.add(Some(&key), Event::AttemptStarted);
                     self.running.insert(key, Running::new());
                 }
                 return in_time;
             }
             _ if self.late.contains(&Late::Attempt(key.clone())) => return false,
-            ScenarioEvent::Finished => self.end_attempt(&key, place),
+            ScenarioEvent::Finished => self.end_attempt(&key, target),
             ScenarioEvent::Background(step, event) => self.step(&key, true, step, event),
             ScenarioEvent::Step(step, event) => self.step(&key, false, step, event),
             ScenarioEvent::Hook(hook, Hook::Failed(_, info)) => {
@@ -194,7 +162,7 @@ impl Tracker {
                 // A node that crashed is more likely the cause of a failed step than the other way round.
                 self.running(&key).errors.rotate_right(1);
                 self.recording
-                    .add(Some(&key.recorded()), Event::HookFailed { hook, error });
+                    .add(Some(&key), Event::HookFailed { hook, error });
             }
             ScenarioEvent::Hook(..) | ScenarioEvent::Log(_) => {}
         }
@@ -239,8 +207,7 @@ impl Tracker {
             error,
             ..not_run(background, step)
         };
-        self.recording
-            .add(Some(&key.recorded()), Event::StepFinished(finished));
+        self.recording.add(Some(key), Event::StepFinished(finished));
     }
 
     fn running(&mut self, key: &AttemptKey) -> &mut Running {
@@ -256,20 +223,19 @@ impl Tracker {
         running.errors.push(error);
     }
 
-    fn end_attempt(&mut self, key: &AttemptKey, place: Place) {
+    fn end_attempt(&mut self, key: &AttemptKey, target: ScenarioRef) {
         let running = self.running.remove(key).unwrap_or_else(Running::new);
         let duration_us = micros(running.began.elapsed());
-        let attempt = key.recorded();
         let (status, reason) = if running.errors.is_empty() {
             self.flaky.extend(self.failed.remove(&key.scenario));
             (Status::Passed, None)
         } else {
             // What comes after a failed step is not run.
-            for (background, step) in place.steps().skip(running.steps) {
+            for (background, step) in target.steps().skip(running.steps) {
                 let step = Event::StepFinished(not_run(background, step));
-                self.recording.add(Some(&attempt), step);
+                self.recording.add(Some(key), step);
             }
-            let title = full_name(place.feature, place.scenario);
+            let title = target.full_name();
             let (status, reason) = self.fail(key, title, running);
             (status, Some(reason))
         };
@@ -278,7 +244,7 @@ impl Tracker {
             duration_us,
             reason,
         };
-        self.recording.add(Some(&attempt), finished);
+        self.recording.add(Some(key), finished);
     }
 
     fn fail(&mut self, key: &AttemptKey, title: String, running: Running) -> (Status, Reason) {
@@ -290,7 +256,7 @@ impl Tracker {
             let folder = report.bundle.display();
             let context = format!("cannot write the failure report in {folder}");
             self.recording
-                .complain(StepErrorText::from(error).within(context));
+                .report_error(StepErrorText::from(error).within(context));
         }
         let reason = Reason {
             message: error,
@@ -302,16 +268,6 @@ impl Tracker {
         }
         self.failed.insert(key.scenario.clone(), report);
         (Status::Failed, reason)
-    }
-}
-
-impl AttemptKey {
-    /// The attempt as events name it.
-    pub(crate) fn recorded(&self) -> Attempt {
-        Attempt {
-            scenario: format!("{}:{}", self.scenario.feature.display(), self.scenario.line),
-            attempt: self.attempt,
-        }
     }
 }
 
@@ -333,13 +289,6 @@ fn not_run(background: bool, step: &Step) -> FinishedStep {
 
 fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
-}
-
-pub(crate) fn scenario_key(feature: &Feature, scenario: &Scenario) -> ScenarioKey {
-    ScenarioKey {
-        feature: feature.path.clone().unwrap_or_default(),
-        line: scenario.position.line,
-    }
 }
 
 /// The message of a panic; cucumber reports the error of a step as one.

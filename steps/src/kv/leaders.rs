@@ -14,7 +14,7 @@ async fn all_answer(world: &mut TrellisWorld, within: Within) -> StepResult {
         view.members.len() == nodes.len() && view.members.values().all(|member| member.answers)
     };
     let (needs, goal) = (Needs::All(nodes.clone()), "every running node to answer");
-    wait_for(world, needs, goal, within, answer).await
+    wait_for(world, needs, goal, within, &answer).await
 }
 
 /// Waits until all running nodes answer and follow one leader in one term, and a quorum of the voters agrees on it.
@@ -24,7 +24,7 @@ async fn agree(world: &mut TrellisWorld, within: Within) -> StepResult {
     let goal = format!("all {} running nodes to follow one leader", nodes.len());
     let agree =
         |view: &ReplicaView| view.members.len() == nodes.len() && view.all_follow_the_leader();
-    wait_for(world, Needs::All(nodes.clone()), &goal, within, agree).await
+    wait_for(world, Needs::All(nodes.clone()), &goal, within, &agree).await
 }
 
 /// Waits until a quorum of the voters agrees on another leader than the former one. Fails if no earlier step named the leader.
@@ -33,7 +33,7 @@ async fn another_leader(world: &mut TrellisWorld, within: Within) -> StepResult 
     let former = world.resolve(&NodeRef::FormerLeader).await?;
     let goal = format!("a quorum to agree on another leader than {former}");
     let other = |view: &ReplicaView| view.leader.as_ref().is_some_and(|leader| *leader != former);
-    wait_for(world, Needs::AnyNode, &goal, within, other).await
+    wait_for(world, Needs::AnyNode, &goal, within, &other).await
 }
 
 /// Waits until one poll finds no leader that a quorum of the voters agrees on. There may be one later.
@@ -41,7 +41,7 @@ async fn another_leader(world: &mut TrellisWorld, within: Within) -> StepResult 
 async fn no_leader(world: &mut TrellisWorld, within: Within) -> StepResult {
     let goal = "the nodes to have no leader that a quorum agrees on";
     let none = |view: &ReplicaView| view.leader.is_none();
-    wait_for(world, Needs::Nothing, goal, within, none).await
+    wait_for(world, Needs::Nothing, goal, within, &none).await
 }
 
 /// Waits until the node follows the leader that a quorum agrees on, in the highest term, and is not the leader itself.
@@ -55,7 +55,7 @@ async fn follows(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Ste
             leader.is_some() && member.leader.as_ref() == leader && member.term == view.term
         })
     };
-    wait_for(world, Needs::node(&name), &goal, within, follows).await
+    wait_for(world, Needs::node(&name), &goal, within, &follows).await
 }
 
 /// Waits until the node has the same keys and values as the leader, at the same log entry. The leader itself has always caught up.
@@ -64,7 +64,7 @@ async fn caught_up(world: &mut TrellisWorld, node: NodeRef, within: Within) -> S
     let name = world.resolve(&node).await?;
     let goal = format!("{name} to have the same keys as the leader");
     let same = |view: &ReplicaView| same_as_leader(view, &name);
-    wait_for(world, Needs::node(&name), &goal, within, same).await
+    wait_for(world, Needs::node(&name), &goal, within, &same).await
 }
 
 /// Waits until all running nodes know the same set of so many voters. Voters that are down count.
@@ -79,7 +79,7 @@ async fn voters(world: &mut TrellisWorld, count: Count, within: Within) -> StepR
         let first = sets.next();
         first.is_some_and(|first| first.len() == *count && sets.all(|set| set == first))
     };
-    wait_for(world, Needs::AnyNode, &goal, within, known).await
+    wait_for(world, Needs::AnyNode, &goal, within, &known).await
 }
 
 async fn wait_for(
@@ -87,7 +87,7 @@ async fn wait_for(
     needs: Needs,
     goal: &str,
     within: Within,
-    predicate: impl Fn(&ReplicaView) -> bool,
+    predicate: &(dyn Fn(&ReplicaView) -> bool + Sync),
 ) -> StepResult {
     let kv = world.kv()?;
     kv.wait_for(needs, goal, *within, predicate).await.map(drop)

@@ -8,7 +8,7 @@ use cucumber::{then, when};
 use trellis_apps::{Claim, Request};
 
 use super::{
-    Memory,
+    ValueState,
     effects::{awaitable, runs},
     parameters::NodesRef,
 };
@@ -52,23 +52,23 @@ async fn run_command(
     let name = world.resolve(node).await?;
     let values = world.values()?;
     let (client, names) = (values.client(&name)?, values.names());
-    let command = world.extension_mut::<Memory>().fill(command)?;
-    let question = Request::command(&command);
-    let answer = client.send(&question, &names, DONE_WITHIN);
+    let command = world.extension_mut::<ValueState>().fill(command)?;
+    let request = Request::command(&command);
+    let answer = client.send(&request, &names, DONE_WITHIN);
     let answer = world.interruptible(answer).await?;
     let failed = |error| StepError::from(error).within(format!("{command:?} on {name}"));
-    let answer = world.hiding(answer.map_err(failed))?;
-    let is_fine = answer.status == code;
+    let answer = world.mask_error(answer.map_err(failed))?;
+    let is_expected = answer.status == code;
     // The next step may record a secret of the output, so the record of the run does not have it.
     let ended = format!("{command:?} on {name} ended with exit code");
     let note = world.masked(&format!("{ended} {}", answer.status));
     world.journal().note(note);
     let shown = format!("{ended} {answer}\nexpected exit code {code}");
-    world.extension_mut::<Memory>().answer = Some(answer);
-    if is_fine {
+    world.extension_mut::<ValueState>().answer = Some(answer);
+    if is_expected {
         return Ok(());
     }
-    world.hiding(Err(StepError::new(shown)))
+    world.mask_error(Err(StepError::new(shown)))
 }
 
 /// Repeats a command until its exit code is 0 on so many nodes. For example `"pg_isready -p {{ node.client.port }}" succeeds on every node within 10 seconds`.
@@ -81,9 +81,9 @@ async fn succeeds(
 ) -> StepResult {
     let nodes = nodes.resolve(world).await?;
     let values = world.values()?;
-    let command = world.extension_mut::<Memory>().fill(&command)?;
-    let question = Request::command(&command);
-    let claim = Claim::answers(nodes, question, values.names(), None, values.size());
+    let command = world.extension_mut::<ValueState>().fill(&command)?;
+    let request = Request::command(&command);
+    let claim = Claim::answers(nodes, request, values.names(), None, values.size());
     world.await_claim(&values, claim, *within).await?;
     Ok(())
 }

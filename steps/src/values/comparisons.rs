@@ -5,19 +5,19 @@ use trellis_apps::{Claim, Comparison, ValueRef};
 use trellis_scenario::NodeValues;
 
 use super::{
-    Memory,
+    ValueState,
     effects::{reads, rises},
     parameters::{NodesRef, ValueText},
 };
 use crate::{Count, StepError, StepResult, TrellisWorld, Within, effects};
 
 effects! {
-    "the nodes agree on {value} within {duration}" => |step| reads(step, 0),
-    "every node has a different {value} within {duration}" => |step| reads(step, 0),
-    "{value} differs by at most {count} between nodes within {duration}" => |step| reads(step, 0),
-    "{value} adds up to {count} over all nodes within {duration}" => |step| reads(step, 0),
+    "the nodes agree on {value} within {duration}" => reads,
+    "every node has a different {value} within {duration}" => reads,
+    "{value} differs by at most {count} between nodes within {duration}" => reads,
+    "{value} adds up to {count} over all nodes within {duration}" => reads,
     "{value} rises by {count} on {nodes} within {duration}" => rises,
-    "from now on, {value} never falls on any node" => |step| reads(step, 0),
+    "from now on, {value} never falls on any node" => reads,
 }
 
 fn claim(
@@ -26,7 +26,9 @@ fn claim(
     comparison: Comparison,
 ) -> StepResult<(NodeValues, Claim)> {
     let values = world.values()?;
-    let text = world.extension_mut::<Memory>().fill(&value.to_string())?;
+    let text = world
+        .extension_mut::<ValueState>()
+        .fill(&value.to_string())?;
     let value: ValueRef = text.parse().map_err(StepError::new)?;
     let claim = Claim::compares(values.file(), &value, comparison, values.size());
     Ok((values, claim.map_err(StepError::new)?))

@@ -1,11 +1,12 @@
 //! The effects of the phrases about requests and values.
 
+use cucumber::gherkin::Step;
 use trellis_apps::{AppFile, Condition, Quantifier, ValueRef};
 
 use super::{names, parameters::NodesRef};
 use crate::{
-    NodeRef,
     effect::{Effect, Recorded, StepArguments},
+    table::table_of,
 };
 
 /// A value or request of a phrase, which the check looks up in the application file.
@@ -53,15 +54,9 @@ fn condition(text: &str) -> Effects {
     Ok(recalls(text).chain([reads]).collect())
 }
 
-fn value(text: &str) -> Effects {
-    let value: ValueRef = names::sampled(text).parse()?;
-    let reads = Effect::Reads(Reads::Value(value));
-    Ok(recalls(text).chain([reads]).collect())
-}
-
 /// The conditions in the first column of the table.
-pub(super) fn rows(table: Option<&[Vec<String>]>) -> Result<Vec<String>, String> {
-    let rows = table.unwrap_or_default();
+pub(super) fn rows(step: &Step) -> Result<Vec<String>, String> {
+    let rows = table_of(step);
     if rows.is_empty() || rows.iter().any(|row| row.len() != 1) {
         return Err("the step needs a table with one condition in each row".to_owned());
     }
@@ -84,7 +79,7 @@ pub(super) fn has_within(step: &StepArguments) -> Effects {
 pub(super) fn has_all_within(step: &StepArguments) -> Effects {
     awaitable(step, 0)?;
     let mut effects = mentions(step, 0)?;
-    for row in rows(step.table.as_deref())? {
+    for row in rows(step)? {
         effects.extend(condition(&row)?);
     }
     Ok(effects)
@@ -96,15 +91,17 @@ pub(super) fn always_has(step: &StepArguments) -> Effects {
     Ok([mentions(step, 1)?, condition(&text)?].concat())
 }
 
-/// A value at `position`.
-pub(super) fn reads(step: &StepArguments, position: usize) -> Effects {
-    value(&step.get::<String>(position)?)
+/// A value at 0.
+pub(super) fn reads(step: &StepArguments) -> Effects {
+    let text: String = step.get(0)?;
+    let reads = Effect::Reads(Reads::Value(names::sampled(&text).parse()?));
+    Ok(recalls(&text).chain([reads]).collect())
 }
 
 /// A value at 0 and `{nodes}` at 2.
 pub(super) fn rises(step: &StepArguments) -> Effects {
     awaitable(step, 2)?;
-    Ok([mentions(step, 2)?, reads(step, 0)?].concat())
+    Ok([mentions(step, 2)?, reads(step)?].concat())
 }
 
 /// Refuses a quantifier that would pass at once.
@@ -116,21 +113,18 @@ pub(super) fn awaitable(step: &StepArguments, position: usize) -> Result<(), Str
     }
 }
 
-/// A request at `position`.
-pub(super) fn request(step: &StepArguments, position: usize) -> Effects {
-    let text: String = step.get(position)?;
+/// A request at 0.
+pub(super) fn request(step: &StepArguments) -> Effects {
+    let text: String = step.get(0)?;
     let recalled = recalls(&text).collect::<Vec<_>>();
     Ok([recalled, vec![Effect::Reads(Reads::Request(text))]].concat())
 }
 
-/// A request at `request` and a node at `node`.
-pub(super) fn sends(step: &StepArguments, request: usize, node: usize) -> Effects {
-    let text: String = step.get(request)?;
-    let node: NodeRef = step.get(node)?;
-    let mut effects: Vec<Effect> = recalls(&text).collect();
-    effects.extend(recalls(step.doc_string.as_deref().unwrap_or_default()));
-    effects.push(Effect::Reads(Reads::Request(text)));
-    effects.push(Effect::Mentions(node));
+/// A request at 0, a node at 1, and a body in the doc string.
+pub(super) fn sends(step: &StepArguments) -> Effects {
+    let mut effects = request(step)?;
+    effects.extend(recalls(step.docstring.as_deref().unwrap_or_default()));
+    effects.push(Effect::Mentions(step.get(1)?));
     Ok(effects)
 }
 
@@ -145,7 +139,7 @@ pub(super) fn answers(step: &StepArguments) -> Effects {
 }
 
 /// A text at `text` and `{nodes}` at `nodes`.
-pub(super) fn says(step: &StepArguments, text: usize, nodes: usize) -> Effects {
+pub(super) fn text_and_nodes(step: &StepArguments, text: usize, nodes: usize) -> Effects {
     let text: String = step.get(text)?;
     Ok(recalls(&text).chain(mentions(step, nodes)?).collect())
 }
@@ -153,7 +147,7 @@ pub(super) fn says(step: &StepArguments, text: usize, nodes: usize) -> Effects {
 /// A command at 0 and `{nodes}` at 1.
 pub(super) fn runs(step: &StepArguments) -> Effects {
     let command = Effect::Reads(Reads::Command(step.get(0)?));
-    Ok([says(step, 0, 1)?, vec![command]].concat())
+    Ok([text_and_nodes(step, 0, 1)?, vec![command]].concat())
 }
 
 /// Conditions on the last answer: what is wrong with them, and the recorded values that they use.

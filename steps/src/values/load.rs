@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use cucumber::{then, when};
 use trellis_scenario::{Context, Expectation as _, Latency, Requests, Workload as _};
 
-use super::{LEADER, Memory, effects::request, parameters::RequestText};
+use super::{LEADER, ValueState, effects::request, parameters::RequestText};
 use crate::{Count, Extension, Needs, StepError, StepResult, TrellisWorld, Within, effects};
 
 /// How long the first successful answer may take.
@@ -16,7 +16,7 @@ const SEED: u64 = 0;
 
 effects! {
     "I keep sending {request} {count} times a second" => |step| match *step.get::<Count>(1)? {
-        1..=1_000_000 => request(step, 0),
+        1..=1_000_000 => request(step),
         _ => Err("expected 1 to 1000000 requests a second".to_owned()),
     },
     "the slowest of {int} % of answers took less than {duration}" => |step| step.percent(0).map(|_| Vec::new()),
@@ -49,10 +49,10 @@ impl TrellisWorld {
 #[when(expr = "I keep sending {request} {count} times a second")]
 async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Count) -> StepResult {
     let context = world.load()?;
-    let memory = world.extension_mut::<Memory>();
+    let state = world.extension_mut::<ValueState>();
     let rate = u32::try_from(*rate).unwrap_or(u32::MAX);
-    let requests = Requests::per_second(rate, memory.fill(&request.to_string())?)
-        .with_headers(memory.headers.clone());
+    let requests = Requests::per_second(rate, state.fill(&request.to_string())?)
+        .with_headers(state.headers.clone());
     let goal = format!("a success for {requests}");
     let (tasks, journal) = (context.cluster.tasks(), context.cluster.journal().clone());
     let (work, workload) = (Arc::clone(&context), requests.clone());
@@ -75,7 +75,7 @@ async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Coun
             "waited {ANSWERED_WITHIN:?} for {goal}; last seen: {seen}"
         ))
     });
-    world.hiding(answered)
+    world.mask_error(answered)
 }
 
 /// Waits, while everything that was started in the background goes on. For example `the cluster runs for 30 seconds`.
@@ -96,5 +96,5 @@ async fn runs_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
 async fn slowest(world: &mut TrellisWorld, percent: u8, within: Within) -> StepResult {
     let context = world.load()?;
     let latency = Latency::of(percent.into(), *within);
-    world.hiding(latency.evaluate(&context).await)
+    world.mask_error(latency.evaluate(&context).await)
 }

@@ -6,18 +6,20 @@ use trellis_apps::{LogMarks, LogSearch, Quantifier};
 use trellis_domain::NodeName;
 
 use super::{
-    Memory,
-    effects::{awaitable, says},
+    ValueState,
+    effects::{awaitable, text_and_nodes},
     parameters::NodesRef,
 };
-use crate::{Needs, StepError, StepResult, TrellisWorld, Within, effects};
+use crate::{
+    Needs, StepError, StepResult, TrellisWorld, Within, effects, lifecycle::managed_nodes,
+};
 
 effects! {
     "{nodes} log(s) {string} within {duration}" => |step| {
         awaitable(step, 0)?;
-        says(step, 1, 0)
+        text_and_nodes(step, 1, 0)
     },
-    "{nodes} has/have logged {string}" => |step| says(step, 1, 0),
+    "{nodes} has/have logged {string}" => |step| text_and_nodes(step, 1, 0),
     "for {duration}, no node logs {string}" => |_| Ok(Vec::new()),
 }
 
@@ -25,7 +27,7 @@ impl TrellisWorld {
     /// Notes where the logs end, before a step that acts.
     pub(crate) fn mark_logs(&mut self) {
         let marks = self.log_marks();
-        self.extension_mut::<Memory>().acted = marks;
+        self.extension_mut::<ValueState>().last_action = marks;
     }
 
     fn log_marks(&self) -> LogMarks {
@@ -35,10 +37,7 @@ impl TrellisWorld {
     /// The nodes whose output we have.
     fn logging_nodes(&self) -> Vec<NodeName> {
         let cluster = self.cluster.as_ref();
-        let nodes = cluster.map(|cluster| cluster.inventory().snapshot());
-        let managed = nodes.iter().flat_map(|nodes| nodes.nodes());
-        let managed = managed.filter(|node| node.is_managed());
-        managed.map(|node| node.name().clone()).collect()
+        cluster.map_or_else(Vec::new, |cluster| managed_nodes(cluster, |_| true))
     }
 
     fn log_search(
@@ -48,7 +47,7 @@ impl TrellisWorld {
         since: LogMarks,
     ) -> StepResult<LogSearch> {
         self.cluster()?;
-        let text = self.extension_mut::<Memory>().fill(text)?;
+        let text = self.extension_mut::<ValueState>().fill(text)?;
         Ok(LogSearch::new(text, nodes, self.nodes_folder(), since))
     }
 }
@@ -72,7 +71,7 @@ async fn logs_within(
     within: Within,
 ) -> StepResult {
     let nodes = nodes.resolve(world).await?;
-    let since = world.extension_mut::<Memory>().acted.clone();
+    let since = world.extension_mut::<ValueState>().last_action.clone();
     let mut search = world.log_search(&text, nodes, since)?;
     let goal = world.masked(&format!("{} to log {:?}", search.nodes, search.text));
     let logging = || world.logging_nodes();

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use regex::{Captures, Regex};
 use serde_json::Value;
 
-use super::Memory;
+use super::ValueState;
 use crate::{StepError, StepResult};
 
 static NAME: LazyLock<Regex> =
@@ -28,7 +28,7 @@ pub(super) fn sampled(text: &str) -> String {
     NAME.replace_all(text, "0").into_owned()
 }
 
-impl Memory {
+impl ValueState {
     /// Fills in recorded values. One that is the whole literal of a condition keeps its type.
     ///
     /// # Errors
@@ -70,9 +70,9 @@ mod tests {
         let recorded = recorded
             .map(|(name, value)| (name.to_owned(), value))
             .into();
-        let memory = Memory {
+        let state = ValueState {
             recorded,
-            ..Memory::default()
+            ..ValueState::default()
         };
         for (text, expected) in [
             ("/a = {{ id }}", "/a = \"3\""),
@@ -81,9 +81,9 @@ mod tests {
             ("/{{ id }}/b = 1", "/3/b = 1"),
             ("{{ node.name }}", "{{ node.name }}"),
         ] {
-            assert_eq!(memory.fill(text).unwrap(), expected);
+            assert_eq!(state.fill(text).unwrap(), expected);
         }
-        let error = memory.fill("{{ ip }}").unwrap_err().to_string();
+        let error = state.fill("{{ ip }}").unwrap_err().to_string();
         assert!(error.contains("known: count, id"), "{error}");
     }
 }

@@ -10,7 +10,7 @@ use trellis_apps::{
 use trellis_settings::Cell;
 
 use super::{
-    Memory,
+    ValueState,
     effects::{answers, of_answer, records, rows, sends},
     masked,
     parameters::{ConditionText, NodesRef, RequestText, ValueText},
@@ -21,13 +21,13 @@ use crate::{NodeRef, StepError, StepResult, TrellisWorld, Within, effects, table
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
 effects! {
-    "I send {request} to {node}" => |step| sends(step, 0, 1),
-    "I send {request} to {node}:" => |step| sends(step, 0, 1),
-    "I send {request} to {node}, expecting {int}" => |step| sends(step, 0, 1),
-    "I send {request} to {node}, expecting {int}:" => |step| sends(step, 0, 1),
+    "I send {request} to {node}" => sends,
+    "I send {request} to {node}:" => sends,
+    "I send {request} to {node}, expecting {int}" => sends,
+    "I send {request} to {node}, expecting {int}:" => sends,
     "{nodes} answer(s) {request} with {int} within {duration}" => answers,
     "the answer has {condition}" => |step| of_answer(&[step.get(0)?]),
-    "the answer has:" => |step| of_answer(&rows(step.table.as_deref())?),
+    "the answer has:" => |step| of_answer(&rows(step)?),
     "I record {value} of the answer as {string}" => |step| records(step, 1),
     "I record {value} of the answer as secret {string}" => |step| records(step, 1),
 }
@@ -88,41 +88,41 @@ async fn send_request(
 ) -> StepResult {
     let name = world.resolve(node).await?;
     let values = world.values()?;
-    let memory = world.extension_mut::<Memory>();
-    let question = memory.question(values.file(), &request.to_string(), body)?;
+    let state = world.extension_mut::<ValueState>();
+    let request = state.request(values.file(), &request.to_string(), body)?;
     let client = values.client(&name)?;
     let names = Variables::new();
-    let answer = client.send(&question, &names, ANSWER_WITHIN);
+    let answer = client.send(&request, &names, ANSWER_WITHIN);
     let answer = world.interruptible(answer).await?;
-    let text = question.text();
+    let text = request.text();
     let failed = |error| StepError::from(error).within(format!("{name} did not answer {text}"));
-    let answer = world.hiding(answer.map_err(failed))?;
-    let is_fine = status.map_or(answer.is_success, |status| answer.status == status);
+    let answer = world.mask_error(answer.map_err(failed))?;
+    let is_expected = status.map_or(answer.is_success, |status| answer.status == status);
     // The next step may record a secret of the answer, so the record of the run does not have it.
     let note = format!("{name} answered {text} with {}", answer.status);
     world.journal().note(world.masked(&note));
     let shown = format!("{name} answered {text} with {answer}");
-    world.extension_mut::<Memory>().answer = Some(answer);
-    if is_fine {
+    world.extension_mut::<ValueState>().answer = Some(answer);
+    if is_expected {
         return Ok(());
     }
     let expected = status.map_or("a success".to_owned(), |status| status.to_string());
-    world.hiding(Err(StepError::new(format!("{shown}\nexpected {expected}"))))
+    world.mask_error(Err(StepError::new(format!("{shown}\nexpected {expected}"))))
 }
 
-impl Memory {
+impl ValueState {
     /// The request that a phrase refers to, with recorded values filled in.
-    fn question(
+    fn request(
         &self,
         file: &trellis_apps::AppFile,
         request: &str,
         body: Option<&str>,
     ) -> StepResult<Request> {
-        let question = file.request(&self.fill(request)?).map_err(StepError::new)?;
-        let question = question.with_headers(self.headers.clone());
+        let request = file.request(&self.fill(request)?).map_err(StepError::new)?;
+        let request = request.with_headers(self.headers.clone());
         Ok(match body {
-            Some(body) => question.with_body(self.fill(body)?),
-            None => question,
+            Some(body) => request.with_body(self.fill(body)?),
+            None => request,
         })
     }
 
@@ -183,12 +183,12 @@ fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
         let secret = value.find("env(").unwrap_or_default();
         let (before, rest) = value.split_at(secret);
         let rest = world.suite.settings.cell(rest)?;
-        let memory = world.extension_mut::<Memory>();
+        let state = world.extension_mut::<ValueState>();
         if matches!(rest, Cell::Variable { .. }) {
-            memory.secrets.push(rest.text().to_owned());
+            state.secrets.push(rest.text().to_owned());
         }
-        let value = memory.fill(&format!("{before}{}", rest.text()))?;
-        memory.headers.insert(name, value);
+        let value = state.fill(&format!("{before}{}", rest.text()))?;
+        state.headers.insert(name, value);
     }
     Ok(())
 }
@@ -204,15 +204,9 @@ async fn answer_within(
 ) -> StepResult {
     let nodes = nodes.resolve(world).await?;
     let values = world.values()?;
-    let memory = world.extension_mut::<Memory>();
-    let question = memory.question(values.file(), &request.to_string(), None)?;
-    let claim = Claim::answers(
-        nodes,
-        question,
-        Variables::new(),
-        Some(status),
-        values.size(),
-    );
+    let state = world.extension_mut::<ValueState>();
+    let request = state.request(values.file(), &request.to_string(), None)?;
+    let claim = Claim::answers(nodes, request, Variables::new(), Some(status), values.size());
     world.await_claim(&values, claim, *within).await?;
     Ok(())
 }
@@ -221,50 +215,53 @@ async fn answer_within(
 #[then(expr = "the answer has {condition}")]
 fn answer_has(world: &mut TrellisWorld, condition: ConditionText) -> StepResult {
     let conditions = [condition.to_string()];
-    world.extension_mut::<Memory>().check_answer(&conditions)
+    world
+        .extension_mut::<ValueState>()
+        .check_answer(&conditions)
 }
 
 /// The same for all conditions in the table, one in each row. All that are not met are shown.
 #[then(expr = "the answer has:")]
 fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let table = step.table.as_ref().map(|table| &*table.rows);
-    let conditions = rows(table).map_err(StepError::new)?;
-    world.extension_mut::<Memory>().check_answer(&conditions)
+    let conditions = rows(step).map_err(StepError::new)?;
+    world
+        .extension_mut::<ValueState>()
+        .check_answer(&conditions)
 }
 
 /// Fails unless the last answer is the JSON below the step. The order of keys does not matter.
 #[then(expr = "the answer is:")]
 fn answer_is(world: &mut TrellisWorld, step: &Step) -> StepResult {
     world
-        .extension_mut::<Memory>()
+        .extension_mut::<ValueState>()
         .compare_answer(step, is_same)
 }
 
 /// The same, with lists in any order.
 #[then(expr = "the answer is, in any order:")]
 fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let memory = world.extension_mut::<Memory>();
-    memory.compare_answer(step, is_same_in_any_order)
+    let state = world.extension_mut::<ValueState>();
+    state.compare_answer(step, is_same_in_any_order)
 }
 
 /// Records a value of the last answer. Later steps, tables and bodies have it as `{{ name }}`. For example `I record /id of the answer as "order"`.
 #[when(expr = "I record {value} of the answer as {string}")]
 fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
-    let memory = world.extension_mut::<Memory>();
-    let value = memory.value_in_answer(&value.to_string())?;
-    memory.recorded.insert(name, value);
+    let state = world.extension_mut::<ValueState>();
+    let value = state.value_in_answer(&value.to_string())?;
+    state.recorded.insert(name, value);
     Ok(())
 }
 
 /// The same for a secret, such as a token. No message of these phrases shows it.
 #[when(expr = "I record {value} of the answer as secret {string}")]
 fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
-    let memory = world.extension_mut::<Memory>();
-    let value = memory.value_in_answer(&value.to_string())?;
+    let state = world.extension_mut::<ValueState>();
+    let value = state.value_in_answer(&value.to_string())?;
     let text = value
         .as_str()
         .map_or_else(|| value.to_string(), str::to_owned);
-    memory.secrets.push(text);
-    memory.recorded.insert(name, value);
+    state.secrets.push(text);
+    state.recorded.insert(name, value);
     Ok(())
 }

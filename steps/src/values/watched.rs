@@ -8,7 +8,7 @@ use trellis_apps::{Claim, Condition};
 use trellis_scenario::NodeValues;
 
 use super::{
-    Memory,
+    ValueState,
     effects::{always_has, has, has_all_within, has_within, reads, records, rows},
     masked,
     parameters::{ConditionText, NodesRef, ValueText},
@@ -25,7 +25,7 @@ effects! {
     "from now on, {nodes} has/have {condition}" => has,
     "I record {value} of {node} as {string}" => |step| {
         let mentions = vec![Effect::Mentions(step.get(1)?)];
-        Ok([reads(step, 0)?, mentions, records(step, 2)?].concat())
+        Ok([reads(step)?, mentions, records(step, 2)?].concat())
     },
 }
 
@@ -37,10 +37,10 @@ async fn claim(
 ) -> StepResult<(NodeValues, Claim)> {
     let nodes = nodes.resolve(world).await?;
     let values = world.values()?;
-    let memory = world.extension_mut::<Memory>();
+    let state = world.extension_mut::<ValueState>();
     let mut parsed = Vec::new();
     for text in conditions {
-        let condition = memory.fill(text)?.parse::<Condition>();
+        let condition = state.fill(text)?.parse::<Condition>();
         parsed.push(condition.map_err(StepError::new)?);
     }
     let claim = Claim::has(values.file(), nodes, parsed, values.size());
@@ -55,9 +55,9 @@ async fn has_now(
     condition: ConditionText,
 ) -> StepResult {
     let (values, mut claim) = claim(world, &nodes, &[condition.to_string()]).await?;
-    let look = values.watcher().check(&mut claim);
-    let look = world.interruptible(look).await?;
-    world.hiding(look)?;
+    let view = values.watcher().check(&mut claim);
+    let view = world.interruptible(view).await?;
+    world.mask_error(view)?;
     Ok(())
 }
 
@@ -82,8 +82,7 @@ async fn has_all_in_time(
     within: Within,
     step: &Step,
 ) -> StepResult {
-    let table = step.table.as_ref().map(|table| &*table.rows);
-    let conditions = rows(table).map_err(StepError::new)?;
+    let conditions = rows(step).map_err(StepError::new)?;
     let (values, claim) = claim(world, &nodes, &conditions).await?;
     world.await_claim(&values, claim, *within).await?;
     Ok(())
@@ -100,7 +99,7 @@ async fn has_always(
     let (values, claim) = claim(world, &nodes, &[condition.to_string()]).await?;
     let mut guard = values.watcher().guard(claim);
     let held = world.interruptible(guard.hold(*duration, true)).await?;
-    world.hiding(held)
+    world.mask_error(held)
 }
 
 /// Judges every look from now on until after the last step. It must be seen to be true at least once. When it is false, the scenario fails, with the step that was running and the values of all nodes. For example `from now on, at most 1 node has status/role = leader`.
@@ -137,8 +136,8 @@ impl TrellisWorld {
         let mut guard = values.watcher().guard(claim);
         let first = guard.hold(Duration::ZERO, false);
         let first = self.interruptible(first).await?;
-        self.hiding(first)?;
-        let secrets = self.extension_mut::<Memory>().secrets.clone();
+        self.mask_error(first)?;
+        let secrets = self.extension_mut::<ValueState>().secrets.clone();
         let journal = self.journal().clone();
         let name = self.masked(&format!("watching for {guard}"));
         let Invariants { end, running } = self.extension_mut();
@@ -170,16 +169,21 @@ async fn record(
 ) -> StepResult {
     let node = world.resolve(&node).await?;
     let values = world.values()?;
-    let text = world.extension_mut::<Memory>().fill(&value.to_string())?;
+    let text = world
+        .extension_mut::<ValueState>()
+        .fill(&value.to_string())?;
     let nodes = trellis_apps::Quantifier::Node(node.clone());
     let conditions = vec![text.parse::<Condition>().map_err(StepError::new)?];
     let mut claim =
         Claim::has(values.file(), nodes, conditions, values.size()).map_err(StepError::new)?;
-    let look = values.watcher().check(&mut claim);
-    let look = world.interruptible(look).await?;
-    let look = world.hiding(look)?;
-    let found = claim.value_of(&node, &look);
+    let view = values.watcher().check(&mut claim);
+    let view = world.interruptible(view).await?;
+    let view = world.mask_error(view)?;
+    let found = claim.value_of(&node, &view);
     let found = found.ok_or_else(|| StepError::new(format!("{node} has no {text}")))?;
-    world.extension_mut::<Memory>().recorded.insert(name, found);
+    world
+        .extension_mut::<ValueState>()
+        .recorded
+        .insert(name, found);
     Ok(())
 }

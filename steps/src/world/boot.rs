@@ -8,7 +8,7 @@ use trellis_runtime::Cluster;
 use trellis_scenario::Monitoring;
 
 use super::release::release;
-use crate::{StepError, StepResult, TrellisWorld, cluster::RUNS_ALREADY};
+use crate::{StepError, StepResult, TrellisWorld, cluster::ALREADY_RUNNING};
 
 impl TrellisWorld {
     /// Brings up a cluster that begins with the managed nodes `names`, and shows its inventory.
@@ -16,8 +16,12 @@ impl TrellisWorld {
     /// # Errors
     /// A cluster that runs already, or the reason why this one does not come up.
     pub async fn boot(&mut self, names: impl IntoIterator<Item = NodeName>) -> StepResult {
+        self.boot_nodes(names.into_iter().collect()).await
+    }
+
+    /// Not generic, so that it is compiled once.
+    async fn boot_nodes(&mut self, names: Vec<NodeName>) -> StepResult {
         self.draft()?;
-        let names: Vec<NodeName> = names.into_iter().collect();
         self.plan.nodes.extend(names.iter().cloned());
         let app = self.app()?.clone();
         let mut application = Arc::clone(&app.application);
@@ -58,7 +62,7 @@ impl TrellisWorld {
         }
         self.suite
             .progress
-            .note(&format!("{}\n{}", self.title, shown_nodes(&cluster)));
+            .note(&format!("{}\n{}", self.title, describe_nodes(&cluster)));
         Ok(())
     }
 
@@ -72,7 +76,7 @@ impl TrellisWorld {
         };
         let nodes = cluster.inventory().snapshot();
         if !nodes.nodes().all(|node| node.state.is_down()) {
-            return Err(StepError::new(RUNS_ALREADY));
+            return Err(StepError::new(ALREADY_RUNNING));
         }
         self.failed_starts().await?;
         // Incidents stay in the journal, for the verdict.
@@ -98,14 +102,14 @@ impl TrellisWorld {
             .max(spec.sources.managed().len())
             .min(self.suite.budget);
         let wanted = u32::try_from(wanted).unwrap_or(u32::MAX);
-        let places = Arc::clone(&self.suite.places).acquire_many_owned(wanted);
-        self.budget = Some(self.interruptible(places).await??);
+        let permits = Arc::clone(&self.suite.permits).acquire_many_owned(wanted);
+        self.budget = Some(self.interruptible(permits).await??);
         Ok(())
     }
 }
 
 /// The nodes of a cluster as a table, with missing nodes and unknown parts of their identity.
-pub(crate) fn shown_nodes(cluster: &Cluster) -> String {
+pub(crate) fn describe_nodes(cluster: &Cluster) -> String {
     let table = trellis_report::inventory_table(&cluster.inventory().snapshot());
     let missing = cluster.missing().iter();
     let missing = missing.map(|node| format!("\nmissing: {node}"));

@@ -73,14 +73,14 @@ pub(super) async fn release(cluster: &Cluster) -> StepResult {
     let left = cluster.release().await.err();
     let left = left.map(|error| StepError::from(error).within("not everything could be released"));
     let panics = cluster.tasks().panics().into_iter().map(StepError::from);
-    let complaints: Vec<String> = left
+    let errors: Vec<String> = left
         .into_iter()
         .chain(panics)
         .map(|error| error.to_string())
         .collect();
-    if complaints.is_empty() {
+    if errors.is_empty() {
         Ok(())
     } else {
-        Err(StepError::new(complaints.join("\n")))
+        Err(StepError::new(errors.join("\n")))
     }
 }

@@ -9,7 +9,7 @@ use cucumber::{gherkin::Step, given, then, when};
 use programs::{CfgsyncPrograms, Disk, Mode};
 
 use trellis_steps::{
-    Effect, StepArguments, StepError, StepResult, TrellisWorld, Within, effects, rows_in, rows_of,
+    Effect, StepArguments, StepError, StepResult, TrellisWorld, Within, effects, rows_of,
 };
 
 /// The columns of a table of files.
@@ -22,13 +22,13 @@ const LOOPBACK: &str = "127.0.0.1";
 effects! {
     "cfgsync serves this bundle:" => needs_yaml,
     "cfgsync serves these files when all of their nodes have registered:" => needs_yaml,
-    "node {string} has these files within {duration}:" => |step| rows_in(step, FILE_COLUMNS).map(|_| Vec::new()),
+    "node {string} has these files within {duration}:" => |step| rows_of(step, FILE_COLUMNS).map(|_| Vec::new()),
     "node {string} at {word} asks cfgsync for its files" => |step| step.get::<IpAddr>(1).map(|_| Vec::new()),
     "cfgsync knows node {string} at {word}" => |step| step.get::<IpAddr>(1).map(|_| Vec::new()),
 }
 
 fn needs_yaml(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    match &step.doc_string {
+    match &step.docstring {
         Some(_) => Ok(Vec::new()),
         None => Err("the step needs a doc string with nodes and their files in YAML".to_owned()),
     }

@@ -42,14 +42,14 @@ effects! {
     "{node} is killed from outside" => |step| Ok(vec![Effect::MentionsAny(step.get(0)?)]),
     "I run the harness on this feature:" => needs_a_feature,
     "I start the harness on this feature:" => needs_a_feature,
-    "the harness finds the file {string}:" => |step| match &step.doc_string {
+    "the harness finds the file {string}:" => |step| match &step.docstring {
         Some(_) => Ok(Vec::new()),
         None => Err("the step needs a doc string with the file in it".to_owned()),
     },
 }
 
 fn needs_a_feature(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    match &step.doc_string {
+    match &step.docstring {
         Some(_) => Ok(Vec::new()),
         None => Err("the step needs a doc string with a feature in it".to_owned()),
     }

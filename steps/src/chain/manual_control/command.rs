@@ -2,7 +2,10 @@
 
 use std::{fmt::Display, str::FromStr, time::Duration};
 
-use crate::chain::wallets::{Amount, OutputState};
+use crate::chain::{
+    wallets::{Amount, OutputState, Wallets},
+    workloads::Cycle,
+};
 
 /// One line of a command file.
 #[derive(Debug)]
@@ -18,22 +21,9 @@ pub(super) enum Command {
     },
     Balance(Wallets),
     ClearEncumbrances(Wallets),
-    Continuous {
-        wallets: Wallets,
-        split: (usize, u64),
-        transactions: usize,
-        value: u64,
-        cycles: usize,
-    },
+    /// Runs a number of cycles.
+    Continuous(Wallets, Cycle, usize),
     Stop,
-}
-
-#[derive(Debug)]
-pub(super) enum Wallets {
-    Named(String),
-    All,
-    User,
-    Funding,
 }
 
 impl FromStr for Command {
@@ -114,16 +104,12 @@ impl Fields<'_> {
     }
 
     fn continuous(&mut self, wallets: Wallets) -> Result<Command, String> {
-        Ok(Command::Continuous {
-            wallets,
-            split: (
-                self.take::<u16>("coin_split_outputs")?.into(),
-                self.take("coin_split_value")?,
-            ),
-            transactions: self.take("transactions")?,
-            value: self.take("value")?,
-            cycles: self.take("cycles")?,
-        })
+        let outputs: u16 = self.take("coin_split_outputs")?;
+        let cycle = Cycle {
+            split: Some((outputs.into(), self.take("coin_split_value")?)),
+            payments: (self.take("transactions")?, self.take("value")?),
+        };
+        Ok(Command::Continuous(wallets, cycle, self.take("cycles")?))
     }
 
     fn faucet(&mut self, kind: &str) -> Result<Command, String> {

@@ -5,8 +5,8 @@ use trellis_chain::{ChainView, TxId};
 use trellis_domain::NodeName;
 use trellis_scenario::chain::{all_answer, describe_chain};
 
-use super::{NODES, node_names};
-use crate::{Needs, NodeRef, StepError, StepResult, TrellisWorld, Within, table::rows_of};
+use super::node_names;
+use crate::{Needs, NodeRef, StepError, StepResult, TrellisWorld, Within};
 
 /// Waits until the transaction is in a block on the chain of the node. A mempool, or a block of another branch, does not count.
 #[then(expr = "transaction {string} is included on {node} in {duration}")]
@@ -60,8 +60,7 @@ async fn pending(
     within: Within,
     step: &Step,
 ) -> StepResult {
-    let nodes = rows_of(step, NODES).and_then(|rows| node_names(&rows));
-    let nodes = nodes.map_err(StepError::new)?;
+    let nodes = node_names(step).map_err(StepError::new)?;
     let id = id_of(world, &alias)?;
     let goal = format!("{alias:?} to be in the mempools");
     let is_pending = |view: &ChainView| {

@@ -22,8 +22,8 @@ fn selected(feature: &str, input: &str) -> Vec<String> {
         ..Selection::default()
     };
     let checked = features.check(&selection);
-    let scenarios = checked.features.iter().flat_map(load::all_scenarios);
-    scenarios.map(|scenario| scenario.name.clone()).collect()
+    let scenarios = checked.features.iter().flat_map(ScenarioRef::all);
+    scenarios.map(|it| it.scenario.name.clone()).collect()
 }
 
 #[test]

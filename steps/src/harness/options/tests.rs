@@ -37,8 +37,8 @@ fn options_of_cargo_test_are_accepted() {
         (selection.filters, selection.skips),
         (vec!["leader".into()], vec!["slow".into()])
     );
-    assert!(options.is_terse() && selection.exact && !options.wants_nothing());
-    assert!(parse(&["--ignored"]).unwrap().wants_nothing());
+    assert!(options.is_terse() && selection.exact && !options.only_ignored());
+    assert!(parse(&["--ignored"]).unwrap().only_ignored());
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::sync::{Arc, atomic::AtomicU64};
 
 use async_trait::async_trait;
 use cucumber::event::Retries;
-use cucumber::gherkin::GherkinEnv;
+use cucumber::gherkin::{GherkinEnv, Scenario};
 use tempfile::TempDir;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -19,10 +19,10 @@ use trellis_settings::Settings;
 use super::*;
 use crate::{Program, Suite, harness::screen::Screen};
 
-struct Nowhere;
+struct NoDeployer;
 
 #[async_trait]
-impl Deployer for Nowhere {
+impl Deployer for NoDeployer {
     fn name(&self) -> &'static str {
         "nowhere"
     }
@@ -61,12 +61,12 @@ impl Run {
         let cancel = CancellationToken::new();
         let suite = Suite {
             apps: Vec::new(),
-            deployer: Arc::new(Nowhere),
+            deployer: Arc::new(NoDeployer),
             attach: Vec::new(),
             ledger: Arc::new(ledger),
             folder: folder.path().to_owned(),
             budget: 1,
-            places: Arc::new(Semaphore::new(1)),
+            permits: Arc::new(Semaphore::new(1)),
             serial: crate::serial::SerialLock::default(),
             cancel: cancel.clone(),
             progress: Arc::new(Silent),
@@ -239,7 +239,7 @@ fn an_undefined_step_fails_and_a_missing_program_skips() {
     assert_eq!((totals.skipped, totals.failed), (0, 1));
 
     let mut run = Run::new();
-    let scenario = scenario_key(&run.feature, &run.scenario);
+    let scenario = ScenarioRef::new(&run.feature, None, &run.scenario).key();
     let missing = [Program::named("etcd", "")];
     run.tracker.recording().skip(&scenario, &missing);
     let totals = run.tracker.finish().totals;

@@ -1,9 +1,12 @@
-//! Composite steps: steps that do what other steps do, in the words of features.
+//! Runs step functions, for the runner and for composite steps.
 
 use std::{panic::AssertUnwindSafe, path::Path, sync::LazyLock};
 
-use cucumber::{gherkin::Step, step::Collection};
-use futures::FutureExt;
+use cucumber::{
+    gherkin::{Step, StepType},
+    step::{Collection, Context},
+};
+use futures::{FutureExt, future::LocalBoxFuture};
 use trellis_gherkin::Pickle;
 
 use crate::{
@@ -12,8 +15,24 @@ use crate::{
 };
 
 /// All steps, as they are written.
-pub(crate) static STEPS: LazyLock<Collection<TrellisWorld>> =
-    LazyLock::new(|| collection_of(|step| step));
+static STEPS: LazyLock<Collection<TrellisWorld>> = LazyLock::new(|| collection_of(|step| step));
+
+/// Records the start of a step and runs it, unless an invariant was violated before.
+pub(crate) fn run_step(world: &mut TrellisWorld, context: Context) -> LocalBoxFuture<'_, ()> {
+    if let Some(violation) = world.journal.violation() {
+        return async move { panic!("not run, since the scenario has failed: {violation}") }
+            .boxed_local();
+    }
+    let step = &context.step;
+    let text = format!("{} {}", step.keyword.trim(), step.value);
+    world.journal.begin_step(text);
+    if step.ty == StepType::When {
+        world.mark_logs();
+    }
+    let found = STEPS.find(step).ok().flatten();
+    let (function, ..) = found.expect("the runner found the step before");
+    function(world, context)
+}
 
 impl TrellisWorld {
     /// Runs `steps` one after the other, as if they stood in a feature, with their tables and doc strings.

@@ -1,0 +1,243 @@
+//! The `before` and `after` hooks: each attempt gets a folder, and is judged and released at its end.
+
+use std::{
+    collections::HashMap,
+    path::PathBuf,
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use cucumber::event::ScenarioFinished;
+use trellis_report::{Attempt, EventLog, FailedStep, FailureReport, LogLine, RunFolder};
+use trellis_runtime::{Cluster, Journal};
+
+use crate::{ScenarioKey, ScenarioRef, Suite, TrellisWorld, serial::SERIAL, world::describe_nodes};
+
+/// One try of a scenario.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct AttemptKey {
+    pub(crate) scenario: ScenarioKey,
+    /// From 1.
+    pub(crate) attempt: usize,
+}
+
+impl AttemptKey {
+    /// The attempt as events name it.
+    pub(crate) fn recorded(&self) -> Attempt {
+        Attempt {
+            scenario: self.scenario.to_string(),
+            attempt: self.attempt,
+        }
+    }
+}
+
+/// The shared state of the hooks and the tracker.
+pub(crate) struct Context {
+    pub(crate) suite: Arc<Suite>,
+    pub(crate) folder: RunFolder,
+    /// Where the events of the run are written.
+    pub(crate) log: EventLog,
+    /// Whether bundles of scenarios that passed are kept, too.
+    pub(crate) keep: bool,
+    /// The command that runs a scenario, without the scenario.
+    pub(crate) command: String,
+    begun: Mutex<HashMap<ScenarioKey, usize>>,
+    evidence: Mutex<HashMap<AttemptKey, Evidence>>,
+}
+
+/// The state of a failed attempt's cluster before its release.
+#[derive(Default)]
+struct Evidence {
+    nodes: Option<String>,
+    journal: Vec<String>,
+    log_lines: Vec<LogLine>,
+    bundle: PathBuf,
+}
+
+impl Context {
+    pub(crate) fn new(
+        suite: Arc<Suite>,
+        folder: RunFolder,
+        log: EventLog,
+        keep: bool,
+        command: String,
+    ) -> Self {
+        Self {
+            suite,
+            folder,
+            log,
+            keep,
+            command,
+            begun: Mutex::default(),
+            evidence: Mutex::default(),
+        }
+    }
+
+    /// The report of a failed attempt, made of what its events said and what was kept of its cluster.
+    pub(crate) fn report(
+        &self,
+        key: &AttemptKey,
+        title: String,
+        step: Option<FailedStep>,
+        error: String,
+    ) -> FailureReport {
+        let mut evidence = self.evidence.lock().unwrap_or_else(PoisonError::into_inner);
+        let evidence = evidence.remove(key).unwrap_or_else(|| Evidence {
+            bundle: self.folder.path().to_owned(),
+            ..Evidence::default()
+        });
+        FailureReport {
+            title,
+            attempt: key.attempt,
+            step,
+            error,
+            nodes: evidence.nodes,
+            journal: evidence.journal,
+            log_lines: evidence.log_lines,
+            bundle: evidence.bundle,
+            again: self.again(&key.scenario),
+        }
+    }
+
+    fn again(&self, scenario: &ScenarioKey) -> String {
+        let place = scenario.to_string();
+        if place.contains(char::is_whitespace) {
+            format!("{} '{place}'", self.command)
+        } else {
+            format!("{} {place}", self.command)
+        }
+    }
+
+    /// Which try of the scenario begins now.
+    fn next_attempt(&self, scenario: &ScenarioKey) -> usize {
+        let mut begun = self.begun.lock().unwrap_or_else(PoisonError::into_inner);
+        let attempt = begun.entry(scenario.clone()).or_default();
+        *attempt += 1;
+        *attempt
+    }
+
+    /// Tells a new World which scenario it is for, and makes its folder.
+    pub(super) async fn before(self: Arc<Self>, target: ScenarioRef<'_>, world: &mut TrellisWorld) {
+        let (key, name) = (target.key(), &target.scenario.name);
+        let attempt = self.next_attempt(&key);
+        let folder = self.folder.attempt(&key.feature, key.line, name, attempt);
+        world.title = target.full_name();
+        world.attempt = attempt;
+        world.folder.clone_from(&folder);
+        world.plan = self.suite.plans.get(&key).cloned().unwrap_or_default();
+        let key = AttemptKey {
+            scenario: key,
+            attempt,
+        };
+        world.journal = Journal::new(self.log.clone(), key.recorded());
+        if let Err(error) = tokio::fs::create_dir_all(&folder).await {
+            panic!("cannot create {}: {error}", folder.display());
+        }
+        if let Err(error) = world
+            .await_turn(target.tags().any(|tag| tag == SERIAL))
+            .await
+        {
+            panic!("{error}");
+        }
+    }
+
+    /// Ends the nodes of a scenario, keeps what is needed of it, and releases everything that it owns. Fails the scenario when something went wrong that no step expected, or when something is left.
+    pub(super) async fn after(
+        self: Arc<Self>,
+        scenario: ScenarioKey,
+        finished: &ScenarioFinished,
+        world: Option<&mut TrellisWorld>,
+    ) {
+        // There is none if the run was stopped before the scenario began.
+        let Some(world) = world else { return };
+        let attempt = world.attempt;
+        let passed = matches!(finished, ScenarioFinished::StepPassed);
+        // As the last step left them.
+        let nodes = world.cluster.as_ref().map(describe_nodes);
+        let incidents = world.halt().await;
+        let passed = passed && incidents.is_empty();
+        // A scenario that passes only now is as interesting as one that failed.
+        let keep = self.keep || !passed || attempt > 1;
+        if keep {
+            collect(world).await;
+        }
+        self.note_missing(world);
+        let entries = world.journal.entries();
+        let evidence = Evidence {
+            nodes,
+            journal: entries.iter().map(ToString::to_string).collect(),
+            log_lines: log_lines(world),
+            bundle: world.folder.clone(),
+        };
+        let released = world.release().await;
+        if passed && !keep && released.is_ok() {
+            remove(world.folder.clone(), self.folder.path().to_owned()).await;
+            return;
+        }
+        let key = AttemptKey { scenario, attempt };
+        self.evidence
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(key, evidence);
+        let left = released.err().map(|error| error.to_string());
+        let errors = incidents.iter().map(ToString::to_string).chain(left);
+        let errors: Vec<String> = errors.collect();
+        assert!(errors.is_empty(), "{}", errors.join("\n"));
+    }
+
+    /// Has the run folder say what the scenario's attached cluster lacked, also when the scenario passed.
+    fn note_missing(&self, world: &TrellisWorld) {
+        let missing = world.cluster.as_ref().map(Cluster::missing);
+        let missing = missing.unwrap_or_default();
+        if missing.is_empty() {
+            return;
+        }
+        if let Err(error) = self.folder.note_missing(&world.title, missing) {
+            tracing::warn!(%error, "the report does not say which nodes were missing");
+        }
+    }
+}
+
+/// Copies the configurations of the nodes below the scenario's folder, beside their logs.
+async fn collect(world: &TrellisWorld) {
+    let Some(cluster) = world.cluster.clone() else {
+        return;
+    };
+    let target = world.nodes_folder();
+    let copy = tokio::spawn(async move { cluster.collect(&target).await });
+    if let Err(error) = copy.await {
+        tracing::warn!(%error, "configurations were not kept");
+    }
+}
+
+/// Of each node's log the first error, else the last line.
+fn log_lines(world: &TrellisWorld) -> Vec<LogLine> {
+    let logs = world.journal.logs().into_iter();
+    let lines = logs.filter_map(|(node, log)| {
+        let alarm = log.alarms.first().and_then(|lines| lines.first()).cloned();
+        let error = alarm.or(log.first_error);
+        Some(LogLine {
+            node: node.to_string(),
+            alarming: error.is_some(),
+            text: error.or(log.last_line)?,
+        })
+    });
+    lines.collect()
+}
+
+/// Removes the folder of a scenario that passed, and those above it that are empty then.
+async fn remove(folder: PathBuf, root: PathBuf) {
+    let work = tokio::task::spawn_blocking(move || {
+        if let Err(error) = std::fs::remove_dir_all(&folder) {
+            tracing::warn!(%error, folder = %folder.display(), "a folder was not removed");
+        }
+        let above = folder
+            .ancestors()
+            .skip(1)
+            .take_while(|above| *above != root);
+        // The first one that is not empty ends it.
+        above.map(std::fs::remove_dir).find(Result::is_err);
+    });
+    if let Err(error) = work.await {
+        tracing::warn!(%error, "a folder was not removed");
+    }
+}
