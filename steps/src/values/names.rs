@@ -65,6 +65,13 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_string_at_the_end_of_a_text_gets_no_quotes() {
+        let mut state = ValueState::default();
+        state.recorded.insert("token".to_owned(), json!("abc"));
+        assert_eq!(state.fill("Bearer {{ token }}").unwrap(), "Bearer abc");
+    }
+
+    #[test]
     fn a_value_keeps_its_type_when_it_stands_alone() {
         let recorded = [("id", json!("3")), ("count", json!(3))];
         let recorded = recorded

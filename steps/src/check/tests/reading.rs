@@ -224,3 +224,16 @@ fn a_link_to_nothing_and_a_file_that_is_no_text_are_named() {
     );
     assert!(checked.problems.iter().all(Problem::is_unreadable));
 }
+
+#[test]
+fn ignored_tables_and_missing_doc_strings_are_refused() {
+    for (step, expected) in [
+        ("the answer has /a = 1\n| /b = 2 |", "takes no table"),
+        ("I send PUT /a to NODE_1\n```\n1\n```", "takes no table"),
+        ("I send PUT /a to NODE_1:", "needs a doc string"),
+        ("the answer is:", "needs a doc string"),
+    ] {
+        let text = problems(&format!("Given a cluster of 1 node\nThen {step}"));
+        assert!(text.contains(expected), "{step}: {text}");
+    }
+}
