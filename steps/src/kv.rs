@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use cucumber::codegen::submit;
+use trellis_domain::NodeHandle;
 use trellis_runtime::Cluster;
 use trellis_scenario::kv::{KvSession, ReplicatedKv};
 
-use crate::{Extension, Port, Subject, TrellisWorld, roles::FormerLeader};
+use crate::{Extension, Port, StepError, StepResult, Subject, TrellisWorld, roles::FormerLeader};
 
 mod keys;
 mod leaders;
@@ -32,4 +33,11 @@ impl Port for KvPort {
         world.add_session(KvSession::new(Arc::clone(&self.0), cluster.clone()));
         world.add_session(FormerLeader::default());
     }
+}
+
+/// The running nodes. Fails if there are none, since any claim about all of them would pass.
+fn running_nodes(world: &TrellisWorld) -> StepResult<Vec<NodeHandle>> {
+let running = world.cluster()?.running();
+if running.is_empty() { return Err(StepError::new("no node is running")); }
+Ok(running)
 }

@@ -3,7 +3,7 @@
 use cucumber::then;
 use trellis_scenario::{Monitoring, Query};
 
-use crate::{Effect, Extension, StepResult, TrellisWorld, effects};
+use crate::{Effect, Extension, StepResult, TrellisWorld, effects, parameters::unescape};
 
 impl Extension for Monitoring {}
 
@@ -29,7 +29,7 @@ async fn mostly_stays_below(
     percent: u8,
 ) -> StepResult {
     let query =
-        Query::stays_below(query.replace("\\\"", "\""), threshold).for_percent(percent.into());
+        Query::stays_below(unescape(&query), threshold).for_percent(percent.into());
     world
         .interruptible(query.check(world.session("monitoring")?))
         .await?

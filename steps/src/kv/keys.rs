@@ -128,7 +128,7 @@ async fn more_writes(world: &mut TrellisWorld, count: Count, within: Within) -> 
 #[then(expr = "writes are refused within {duration}")]
 async fn refused(world: &mut TrellisWorld, within: Within) -> StepResult {
     let kv = world.kv()?;
-    let running = world.cluster()?.running().into_iter();
+    let running = super::running_nodes(world)?.into_iter();
     let writes = running.map(|node| async move {
         let key = kv.next_key();
         let put = kv.port().put(&node, &key, "must not be acknowledged");

@@ -95,7 +95,7 @@ async fn wait_for(
 
 /// The names of the nodes that run now.
 fn running(world: &TrellisWorld) -> StepResult<Vec<NodeName>> {
-    let running = world.cluster()?.running();
+    let running = super::running_nodes(world)?;
     Ok(running.iter().map(|node| node.name().clone()).collect())
 }
 

@@ -43,7 +43,7 @@ fn mentions(step: &StepArguments, position: usize) -> Effects {
 }
 
 /// The recorded values that `text` uses.
-fn recalls(text: &str) -> impl Iterator<Item = Effect> {
+pub(super) fn recalls(text: &str) -> impl Iterator<Item = Effect> {
     let names = names::in_text(text).into_iter();
     names.map(|name| Effect::Recalls(Recorded::Value, name))
 }
@@ -120,12 +120,20 @@ pub(super) fn request(step: &StepArguments) -> Effects {
     Ok([recalled, vec![Effect::Reads(Reads::Request(text))]].concat())
 }
 
-/// A request at 0, a node at 1, and a body in the doc string.
+/// A request at 0 and a node at 1.
 pub(super) fn sends(step: &StepArguments) -> Effects {
     let mut effects = request(step)?;
-    effects.extend(recalls(step.docstring.as_deref().unwrap_or_default()));
     effects.push(Effect::Mentions(step.get(1)?));
     Ok(effects)
+}
+
+/// The same with a body in the doc string.
+pub(super) fn sends_body(step: &StepArguments) -> Effects { Ok([sends(step)?, doc_string(step)?].concat()) }
+
+/// A required doc string.
+pub(super) fn doc_string(step: &StepArguments) -> Effects {
+let text = step.docstring.as_deref();
+Ok(recalls(text.ok_or("the step needs a doc string")?).collect())
 }
 
 /// `{nodes}` at 0 and a request at 1, repeated.

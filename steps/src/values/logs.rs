@@ -7,11 +7,11 @@ use trellis_domain::NodeName;
 
 use super::{
     ValueState,
-    effects::{awaitable, text_and_nodes},
+    effects::{awaitable, recalls, text_and_nodes},
     parameters::NodesRef,
 };
 use crate::{
-    Needs, StepError, StepResult, TrellisWorld, Within, effects, lifecycle::managed_nodes,
+    Needs, StepError, StepResult, TrellisWorld, Within, effects, lifecycle::managed_nodes, parameters::unescape,
 };
 
 effects! {
@@ -20,7 +20,7 @@ effects! {
         text_and_nodes(step, 1, 0)
     },
     "{nodes} has/have logged {string}" => |step| text_and_nodes(step, 1, 0),
-    "for {duration}, no node logs {string}" => |_| Ok(Vec::new()),
+    "for {duration}, no node logs {string}" => |step| Ok(recalls(&step.get::<String>(1)?).collect()),
 }
 
 impl TrellisWorld {
@@ -46,8 +46,12 @@ impl TrellisWorld {
         nodes: Quantifier,
         since: LogMarks,
     ) -> StepResult<LogSearch> {
-        self.cluster()?;
-        let text = self.extension_mut::<ValueState>().fill(text)?;
+self.cluster()?;
+if self.logging_nodes().is_empty() {
+let text = "logs are only available for managed nodes, and the scenario has none";
+return Err(StepError::new(text));
+}
+        let text = self.extension_mut::<ValueState>().fill(&unescape(text))?;
         Ok(LogSearch::new(text, nodes, self.nodes_folder(), since))
     }
 }

@@ -29,12 +29,19 @@ pub(super) fn sampled(text: &str) -> String {
 }
 
 impl ValueState {
-    /// Fills in recorded values. One that is the whole literal of a condition keeps its type.
+    /// Fills in recorded values as text.
     ///
     /// # Errors
     /// An unknown name.
     pub(super) fn fill(&self, text: &str) -> StepResult<String> {
-        for name in in_text(text) {
+self.substitute(text, false)
+}
+
+/// The same for a condition. A value that is its whole literal keeps its type.
+pub(super) fn fill_condition(&self, text: &str) -> StepResult<String> { self.substitute(text, true) }
+
+fn substitute(&self, text: &str, is_condition: bool) -> StepResult<String> {
+for name in in_text(text) {
             if !self.recorded.contains_key(&name) {
                 let known: Vec<&str> = self.recorded.keys().map(String::as_str).collect();
                 let known = known.join(", ");
@@ -50,7 +57,7 @@ impl ValueState {
             let whole = found.get(0).expect("a match is all of itself");
             let is_literal = text[..whole.start()].ends_with(' ') && whole.end() == text.len();
             match value {
-                Value::String(value) if !is_literal => value.clone(),
+                Value::String(value) if !(is_condition && is_literal) => value.clone(),
                 value => value.to_string(),
             }
         });
@@ -88,7 +95,7 @@ mod tests {
             ("/{{ id }}/b = 1", "/3/b = 1"),
             ("{{ node.name }}", "{{ node.name }}"),
         ] {
-            assert_eq!(state.fill(text).unwrap(), expected);
+            assert_eq!(state.fill_condition(text).unwrap(), expected);
         }
         let error = state.fill("{{ ip }}").unwrap_err().to_string();
         assert!(error.contains("known: count, id"), "{error}");

@@ -11,7 +11,7 @@ use trellis_settings::Cell;
 
 use super::{
     ValueState,
-    effects::{answers, of_answer, records, rows, sends},
+    effects::{answers, of_answer, records, rows, sends, sends_body, doc_string},
     masked,
     parameters::{ConditionText, NodesRef, RequestText, ValueText},
 };
@@ -22,11 +22,14 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
 effects! {
     "I send {request} to {node}" => sends,
-    "I send {request} to {node}:" => sends,
+    "I send {request} to {node}:" => sends_body,
     "I send {request} to {node}, expecting {int}" => sends,
-    "I send {request} to {node}, expecting {int}:" => sends,
+    "I send {request} to {node}, expecting {int}:" => sends_body,
     "{nodes} answer(s) {request} with {int} within {duration}" => answers,
     "the answer has {condition}" => |step| of_answer(&[step.get(0)?]),
+    "the answer is:" => doc_string,
+    "the answer is, in any order:" => doc_string,
+    "requests carry these headers:" => |step| rows_of(step, ["header", "value"]).map(|_| Vec::new()),
     "the answer has:" => |step| of_answer(&rows(step)?),
     "I record {value} of the answer as {string}" => |step| records(step, 1),
     "I record {value} of the answer as secret {string}" => |step| records(step, 1),
@@ -149,7 +152,7 @@ impl ValueState {
         let answer = self.answer()?;
         let mut unmet = Vec::new();
         for text in conditions {
-            let condition: Condition = self.fill(text)?.parse().map_err(StepError::new)?;
+            let condition: Condition = self.fill_condition(text)?.parse().map_err(StepError::new)?;
             let found = condition.value.find(&answer.value);
             if !condition.holds(found.as_ref()) {
                 let found = found.map_or("missing".to_owned(), |found| found.to_string());

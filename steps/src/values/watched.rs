@@ -40,7 +40,7 @@ async fn claim(
     let state = world.extension_mut::<ValueState>();
     let mut parsed = Vec::new();
     for text in conditions {
-        let condition = state.fill(text)?.parse::<Condition>();
+        let condition = state.fill_condition(text)?.parse::<Condition>();
         parsed.push(condition.map_err(StepError::new)?);
     }
     let claim = Claim::has(values.file(), nodes, parsed, values.size());
