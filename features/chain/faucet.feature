@@ -96,3 +96,36 @@ Feature: Wallets on an external network are funded by its faucet
       """
     Then the exit code is 2
     And it prints "litecoin does not support faucet steps"
+
+  Scenario: Manual commands wait for the chain and request funds
+    Given the harness finds the file "commands":
+      """
+      WAIT_ALL_NODES_SYNCED_TO_CHAIN
+      FAUCET_ALL_USER_WALLETS, rounds 2
+      FAUCET_ALL_FUNDING_WALLETS, rounds 1
+      STOP
+      """
+    And the harness has the path of "commands" in the variable CUCUMBER_MANUAL_COMMAND_FILE
+    When I run the harness on this feature:
+      """
+      Feature: Faucet
+        Scenario: Manual control
+          Given the application is "devchain"
+          And I have a devnet cluster with capacity of 1 nodes
+          And I have public cryptarchia endpoint peers:
+            | public_cryptarchia_endpoint | username | password |
+            | env(THEIRS_1_URL)           |          |          |
+            | env(THEIRS_2_URL)           |          |          |
+          And I have initial peers:
+            | initial_peer       |
+            | env(THEIRS_1_PEER) |
+          And I have a faucet with URL "env(THEIRS_OPEN_FAUCET_URL)"
+          And I start nodes with wallet resources:
+            | node_name | account_index | wallet_name | connected_to |
+            | NODE_1    | 1             | ALICE       |              |
+          When I perform manual control of transactions for all wallets no time-out
+          Then wallet "ALICE" has exactly 2000 LGO in 30 seconds
+          And wallet "NODE_1_WALLET" has exactly 1000 LGO in 30 seconds
+      """
+    Then the exit code is 0
+    And it prints "WAIT_ALL_NODES_SYNCED_TO_CHAIN: done"

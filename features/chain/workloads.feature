@@ -84,3 +84,30 @@ Feature: Transactions under load settle
     And it prints "CRYPTARCHIA_INFO_ALL_NODES: done"
     And it does not print "BALANCE_ALL_WALLETS"
     And the exit code is 1
+
+  Scenario: A command releases the outputs of a pending transaction
+    Given the harness finds the file "commands":
+      """
+      COIN_SPLIT, wallet 'ALICE', outputs 2, value 100
+      VERIFY, wallet 'ALICE', wallet_state_type 'encumbered', outputs 1, value 10000, time_out 30
+      CLEAR_ENCUMBRANCES, wallet 'ALICE'
+      VERIFY, wallet 'ALICE', wallet_state_type 'available', outputs 1, value 10000, time_out 30
+      STOP
+      """
+    And the harness has the path of "commands" in the variable CUCUMBER_MANUAL_COMMAND_FILE
+    When I run the harness on this feature:
+      """
+      Feature: Manual control
+        Scenario: No blocks
+          Given the application is "devchain"
+          And I have user config override "leads" as "false"
+          And the genesis block has the following wallet resources:
+            | account_index | token_count | token_amount |
+            | 1             | 1           | 10000        |
+          And I start nodes with wallet resources:
+            | node_name | account_index | wallet_name | connected_to |
+            | NODE_1    | 1             | ALICE       |              |
+          When I perform manual control of transactions for all wallets no time-out
+      """
+    Then the exit code is 0
+    And it does not print ": skipped: "
