@@ -220,7 +220,7 @@ fn steps_are_checked_with_the_services_of_the_file() {
             r#"When I create a snapshot "s" of "db""#,
             "it would need the capability snapshot",
         ),
-        ("compose.yml", "", r#"there is no file "compose.yml""#),
+        ("compose.yml", "", r#"cannot find the file "compose.yml""#),
         (
             "compose.yaml:shared.yaml",
             "",

@@ -1,4 +1,4 @@
-Feature: What must always be true is judged by every look
+Feature: Invariants are checked on every poll
 
   Scenario: A leader is lost while the scenario waits for something else
     When I run the harness on this feature:
@@ -32,10 +32,10 @@ Feature: What must always be true is judged by every look
     And it prints "did you mean status?"
     And it prints "many is not a number"
     And it prints "would pass at once"
-    And it prints "there is no recorded value"
+    And it prints "unknown recorded value"
     And it prints "does not name a request"
 
-  Scenario: An invariant is judged after the last step, and must have been seen
+  Scenario: An invariant is checked after the last step, and must have held once
     When I run the harness on this feature:
       """
       Feature: Invariants

@@ -1,4 +1,4 @@
-Feature: An application file says all that a node needs
+Feature: An application file fully describes a node
 
   Scenario: A replica needs a primary, a secret, and values of its own
     Given the harness finds the file "trellis.toml":
@@ -84,7 +84,7 @@ Feature: An application file says all that a node needs
     When I run the harness on this feature:
       """
       Feature: Needs
-        Scenario: No step looks at the database
+        Scenario: No step checks the database
           Given the application is "server"
           And a cluster of 1 node
           When the cluster runs for 4 seconds

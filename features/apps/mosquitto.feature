@@ -1,6 +1,6 @@
 Feature: Brokers share their messages
 
-  Mosquitto speaks only MQTT. Ready is an open port, and all else is seen by its command line clients.
+  Mosquitto supports only MQTT. A broker is ready when its port is open; all other checks use its command line clients.
 
   Background:
     Given the application is "mosquitto"

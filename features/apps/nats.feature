@@ -1,6 +1,6 @@
-Feature: JetStream keeps messages while servers come and go
+Feature: JetStream keeps messages while servers fail and restart
 
-  NATS servers answer HTTP only about themselves, so messages go through the script fixtures/apps/nats.py.
+  The HTTP interface of NATS is only for monitoring, so messages go through the script fixtures/apps/nats.py.
 
   Background:
     Given the application is "nats"

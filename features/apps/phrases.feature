@@ -1,6 +1,6 @@
 Feature: Phrases that fit any system
 
-  Here is every phrase about requests, values, commands and logs that the features of the single systems do not need.
+  These scenarios cover the phrases about requests, values, commands and logs that no other feature uses.
 
   Scenario: Requests are sent once, and answers are compared
     Given the application is "etcd"

@@ -1,6 +1,6 @@
 Feature: Redis Cluster moves its slots to a replica
 
-  Redis speaks no HTTP: what its nodes say is watched by commands.
+  Redis has no HTTP interface, so commands read the state of its nodes.
   "orders" belongs to the slots of NODE_1, whose replica is NODE_4.
 
   Background:
@@ -28,7 +28,7 @@ Feature: Redis Cluster moves its slots to a replica
     When I start the stopped nodes
     Then every node has cluster/cluster_state = ok within 30 seconds
 
-  Scenario: Writes go on while all primaries are restarted one after the other
+  Scenario: Writes continue while all primaries are restarted one after the other
     When I restart NODE_1
     Then "redis-cli -c -e -p {{ node.client.port }} incr orders" succeeds on NODE_2 within 20 seconds
     When I restart NODE_2

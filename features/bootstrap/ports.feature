@@ -14,7 +14,7 @@ Feature: A port conflict is resolved with another port
     When I run the harness on this feature:
       """
       Feature: In a range of ports
-        Scenario: Three nodes find room
+        Scenario: Three nodes get free ports
           Given a cluster of 3 nodes
           Then every node answers within 10 seconds
       """

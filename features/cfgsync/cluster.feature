@@ -23,7 +23,7 @@ Feature: The nodes of a cluster get their files through cfgsync
     When I run the harness on this feature:
       """
       Feature: A configuration that does not fit
-        Scenario: A path that is not there
+        Scenario: An unknown path
           Given I have user config override "hartbeat_ms" as "100"
           And a cluster of 2 nodes
       """

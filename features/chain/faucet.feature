@@ -90,7 +90,7 @@ Feature: Wallets on an external network are funded by its faucet
     When I run the harness on this feature:
       """
       Feature: Faucet
-        Scenario: None here
+        Scenario: No faucet
           Given the application is "litecoin"
           And I have a faucet with URL "http://127.0.0.1:1"
       """

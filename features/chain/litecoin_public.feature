@@ -36,7 +36,7 @@ Feature: litecoind nodes are synced to public peers
     When I run the harness on this feature:
       """
       Feature: Public
-        Scenario: A forger
+        Scenario: One faulty peer
           Given the application is "litecoin"
           And I have public cryptarchia endpoint peers:
             | public_cryptarchia_endpoint | username           | password               |
@@ -55,7 +55,7 @@ Feature: litecoind nodes are synced to public peers
     When I run the harness on this feature:
       """
       Feature: Public
-        Scenario: Forgers
+        Scenario: Two faulty peers
           Given the application is "litecoin"
           And I have public cryptarchia endpoint peers:
             | public_cryptarchia_endpoint | username           | password               |

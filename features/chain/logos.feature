@@ -53,7 +53,7 @@ Feature: Logos nodes are started from a settings file or are already running
     Scenario: Unsupported settings are rejected with a reason
       When I run the harness on this feature:
         """
-        Feature: A wish
+        Feature: Unsupported settings
           Scenario: Wallets
             Given the application is "logos-rehearsal"
             And the genesis block has the following wallet resources:
@@ -74,7 +74,7 @@ Feature: Logos nodes are started from a settings file or are already running
     Scenario: External nodes can be queried
       When I run the harness on this feature:
         """
-        Feature: Theirs
+        Feature: Foreign nodes
           Scenario: External nodes
             Given the application is "logos"
             And external nodes:
@@ -109,7 +109,7 @@ Feature: Logos nodes are started from a settings file or are already running
         """
       When I run the harness on this feature:
         """
-        Feature: Theirs
+        Feature: Foreign nodes
           Scenario: Attached
             Given the application is "logos"
             And the attached cluster "lab"
@@ -122,7 +122,7 @@ Feature: Logos nodes are started from a settings file or are already running
     Scenario: Running nodes are compared with the chain of public peers
       When I run the harness on this feature:
         """
-        Feature: Theirs
+        Feature: Foreign nodes
           Scenario: Synced
             Given the application is "logos"
             And external nodes:
@@ -140,7 +140,7 @@ Feature: Logos nodes are started from a settings file or are already running
     Scenario: A managed node on another chain is rejected
       When I run the harness on this feature:
         """
-        Feature: Theirs
+        Feature: Foreign nodes
           Scenario: Another genesis
             Given the application is "logos-rehearsal"
             And external nodes:

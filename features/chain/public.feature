@@ -43,7 +43,7 @@ Feature: Nodes are synced to a public chain if a majority of peers confirms it
       When I run the harness on this feature:
         """
         Feature: Public
-          Scenario: A liar
+          Scenario: One peer is on another network
             Given the application is "devchain"
             And I have public cryptarchia endpoint peers:
               | public_cryptarchia_endpoint | username | password |
@@ -68,7 +68,7 @@ Feature: Nodes are synced to a public chain if a majority of peers confirms it
       When I run the harness on this feature:
         """
         Feature: Public
-          Scenario: A boaster
+          Scenario: One false height
             Given the application is "devchain"
             And I have public cryptarchia endpoint peers:
               | public_cryptarchia_endpoint | username | password |
@@ -169,7 +169,7 @@ Feature: Nodes are synced to a public chain if a majority of peers confirms it
       When I run the harness on this feature:
         """
         Feature: Public
-          Scenario: One is away and one lies
+          Scenario: One peer is down and one differs
             Given the application is "devchain"
             And I have public cryptarchia endpoint peers:
               | public_cryptarchia_endpoint | username | password |
@@ -220,7 +220,7 @@ Feature: Nodes are synced to a public chain if a majority of peers confirms it
       When I run the harness on this feature:
         """
         Feature: Public
-          Scenario: They stall
+          Scenario: The peers stall
             Given the application is "devchain"
             And I have public cryptarchia endpoint peers:
               | public_cryptarchia_endpoint | username | password |
@@ -243,7 +243,7 @@ Feature: Nodes are synced to a public chain if a majority of peers confirms it
       When I run the harness on this feature:
         """
         Feature: Public
-          Scenario: Boasters
+          Scenario: Two false heights
             Given the application is "devchain"
             And I have public cryptarchia endpoint peers:
               | public_cryptarchia_endpoint | username | password |
@@ -301,7 +301,7 @@ Feature: Nodes are synced to a public chain if a majority of peers confirms it
       When I run the harness on this feature:
         """
         Feature: Public
-          Scenario: Nobody told it
+          Scenario: No initial peers
             Given the application is "devchain"
             And I have public cryptarchia endpoint peers:
               | public_cryptarchia_endpoint | username | password |
@@ -321,7 +321,7 @@ Feature: Nodes are synced to a public chain if a majority of peers confirms it
       When I run the harness on this feature:
         """
         Feature: Public
-          Scenario: It gets nothing
+          Scenario: No download
             Given the application is "devchain"
             And I have public cryptarchia endpoint peers:
               | public_cryptarchia_endpoint | username | password |

@@ -100,7 +100,7 @@ Feature: Nodes join a chain
 
   Rule: Nodes connect to their configured peers
 
-    Scenario: Two chains converge after a node is told to connect
+    Scenario: Two chains converge after a node connects them
       Given the cluster uses cryptarchia security parameter 60
       And I start nodes with wallet resources:
         | node_name | account_index | wallet_name | connected_to |
@@ -164,7 +164,7 @@ Feature: Nodes join a chain
       When I run the harness on this feature:
         """
         Feature: Overrides
-          Scenario: A slip of the pen
+          Scenario: A typo
             Given the application is "devchain"
             And I have deployment config override "securty_parameter" as "2"
             And a cluster of 1 node

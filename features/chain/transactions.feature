@@ -114,7 +114,7 @@ Feature: Payments on a chain
     Scenario: No payment and no block is possible
       When I run the harness on this feature:
         """
-        Feature: In vain
+        Feature: Impossible waits
           Background:
             Given the application is "devchain"
             And I have a cluster with capacity of 1 nodes
@@ -168,7 +168,7 @@ Feature: Payments on a chain
           Scenario: Nothing was sent
             Then wallet "ALICE" has all submitted transactions settled in 5 seconds
 
-          Scenario: Nobody could be asked
+          Scenario: All nodes are stopped
             When I prepare transfer transaction "never" of 10 LGO from wallet "ALICE" to wallet "ALICE"
             And I stop all nodes
             Then transaction "never" is not included in 1 seconds

@@ -27,7 +27,7 @@ Feature: Transactions under load settle
     When run scenario
     Then scenario should succeed
 
-  Scenario: A declared scenario fails even if no step asks for its result
+  Scenario: A declared scenario fails even if no step checks its result
     When I run the harness on this feature:
       """
       Feature: Declared

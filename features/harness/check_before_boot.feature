@@ -6,8 +6,8 @@ Feature: Mistakes are found before anything starts
   Scenario: A lifecycle step on a borrowed node is refused before the scenario does anything
     When I run the harness on this feature:
       """
-      Feature: Hands off
-        Scenario: A public node is not ours to stop
+      Feature: Borrowed nodes
+        Scenario: A public node is stopped
           Given external nodes:
             | node     | url                   |
             | PUBLIC_1 | http://10.0.0.9:18080 |
@@ -23,7 +23,7 @@ Feature: Mistakes are found before anything starts
   Scenario: An unknown node name lists the known ones
     When I run the harness on this feature:
       """
-      Feature: A slip of the pen
+      Feature: A typo
         Scenario: There is no fourth node
           Given a cluster of 3 nodes
           When I kill NODE_4
@@ -36,8 +36,8 @@ Feature: Mistakes are found before anything starts
   Scenario: An undefined step fails the run and shows similar steps
     When I run the harness on this feature:
       """
-      Feature: A slip of the tongue
-        Scenario: Nobody defined this
+      Feature: An unknown phrase
+        Scenario: The step has no definition
           Given a cluster of 3 knots
       """
     Then the exit code is 2
@@ -59,7 +59,7 @@ Feature: Mistakes are found before anything starts
   Scenario: Wallets, configuration paths and connections are checked
     When I run the harness on this feature:
       """
-      Feature: Slips
+      Feature: Mistakes
         Scenario: A chain has no keys
           Given the application is "devchain"
           And a cluster of 1 node
@@ -98,7 +98,7 @@ Feature: Mistakes are found before anything starts
     Given the harness is called with "--dry-run"
     When I run the harness on this feature:
       """
-      Feature: Only looking
+      Feature: Dry run
         Scenario: Three nodes
           Given a cluster of 3 nodes
           Then the nodes agree on a leader within 15 seconds

@@ -18,7 +18,7 @@ Feature: A run leaves no resources behind
       When I start the harness on this feature:
         """
         Feature: Interrupted
-          Scenario: Waits for what cannot be
+          Scenario: Waits for an impossible state
             Given a cluster of 3 nodes
             Then 5 nodes have a vote within 60 seconds
         """
@@ -33,7 +33,7 @@ Feature: A run leaves no resources behind
       When I start the harness on this feature:
         """
         Feature: Killed
-          Scenario: Waits for what cannot be
+          Scenario: Waits for an impossible state
             Given a cluster of 5 nodes
             And I pause NODE_2
             And I pause NODE_4

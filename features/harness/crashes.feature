@@ -22,7 +22,7 @@ Feature: A node that crashes fails its scenario
   Scenario: A restart does not hide a crash
     When I run the harness on this feature:
       """
-      Feature: Made up for
+      Feature: Restart after a crash
         Scenario: The killed node is started again
           Given a cluster of 1 node
           When NODE_1 is killed from outside
@@ -44,7 +44,7 @@ Feature: A node that crashes fails its scenario
   Scenario: A wait ends as soon as it cannot succeed
     When I run the harness on this feature:
       """
-      Feature: In vain
+      Feature: Impossible waits
         Scenario: The node is dead
           Given a cluster of 3 nodes
           And the nodes agree on a leader within 15 seconds
@@ -64,7 +64,7 @@ Feature: A node that crashes fails its scenario
     When I run the harness on this feature:
       """
       Feature: Panic
-        Scenario: A task panics and the node goes on
+        Scenario: A task panics and the node keeps running
           Given NODE_1 has user config override "faults.panic_in_task" as "true"
           And a cluster of 1 node
           Then writes are accepted within 15 seconds

@@ -23,6 +23,6 @@ Feature: Scenarios that name no application use the default one
           Given a cluster of 1 node
       """
     Then the exit code is 2
-    And it prints "there is no application "
+    And it prints "unknown application "
     And it prints "known applications: "
     And it prints "devchain"

@@ -3,7 +3,7 @@ Feature: A failure shows the expected and the last observed state
   Scenario: A timeout shows the last snapshot
     When I run the harness on this feature:
       """
-      Feature: Too much asked
+      Feature: Timeout
         Scenario: Five voters of three
           Given a cluster of 3 nodes
           Then 5 nodes have a vote within 1 second
@@ -17,7 +17,7 @@ Feature: A failure shows the expected and the last observed state
     When I run the harness on this feature:
       """
       Feature: Outside
-        Scenario: An external node beside ours
+        Scenario: An external node with managed ones
           Given nodes must be ready within 2 seconds
           And external nodes:
             | node     | url                |
@@ -42,7 +42,7 @@ Feature: A failure shows the expected and the last observed state
     When I run the harness on this feature:
       """
       Feature: Data loss
-        Scenario: The node forgets what it acknowledged
+        Scenario: The node loses acknowledged writes
           Given a cluster of 1 node
           And I create a snapshot "early" of NODE_1
           And I write 10 keys

@@ -8,12 +8,12 @@ Feature: Scenarios without their program are skipped with a message
     Given the harness is called with "--missing skip"
     When I run the harness on this feature:
       """
-      Feature: Half of it
-        Scenario: Nobody has installed this
+      Feature: Partly skipped
+        Scenario: The program is missing
           Given the application is "unavailable"
           And a cluster of 3 nodes
           Then 3 nodes are running
-        Scenario: This one is here
+        Scenario: The program is installed
           Given a cluster of 1 node
           Then 1 node is running
       """
@@ -29,10 +29,10 @@ Feature: Scenarios without their program are skipped with a message
     When I run the harness on this feature:
       """
       Feature: All or nothing
-        Scenario: Nobody has installed this
+        Scenario: The program is missing
           Given the application is "unavailable"
           And a cluster of 3 nodes
-        Scenario: This one is here
+        Scenario: The program is installed
           Given a cluster of 1 node
       """
     Then the exit code is 2
@@ -52,7 +52,7 @@ Feature: Scenarios without their program are skipped with a message
           Scenario: There is one
             Then 3 nodes are running
         Rule: Elsewhere
-          Scenario: Nobody has installed this
+          Scenario: The program is missing
             Given the application is "unavailable"
       """
     Then the exit code is 1

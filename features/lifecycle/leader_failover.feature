@@ -8,7 +8,7 @@ Feature: A cluster survives the loss of its leader
     And the nodes agree on a leader within 15 seconds
 
   @smoke
-  Scenario: The leader is killed while writes go on
+  Scenario: The leader is killed while writes continue
     Given I keep writing
     And 20 more writes are acknowledged within 15 seconds
     When I kill the leader

@@ -82,7 +82,7 @@ Feature: Running clusters are discovered, and missing nodes are reported
       When I run the harness on this feature:
         """
         Feature: Unknown
-          Scenario: Which
+          Scenario: A misspelt name
             Given the attached cluster "labb"
             When the nodes are ready
         """
@@ -96,7 +96,7 @@ Feature: Running clusters are discovered, and missing nodes are reported
       When I run the harness on this feature:
         """
         Feature: Closed
-          Scenario: With the token, and then red
+          Scenario: A failure with the token
             Given external nodes:
               | node  | url               | token             |
               | ALPHA | env(THEIRS_1_URL) | env(THEIRS_TOKEN) |
@@ -131,7 +131,7 @@ Feature: Running clusters are discovered, and missing nodes are reported
       When I run the harness on this feature:
         """
         Feature: Closed
-          Scenario: In the open
+          Scenario: A literal token
             Given external nodes:
               | node  | url                 | token     |
               | ALPHA | http://127.0.0.9:80 | s3cretive |
@@ -151,7 +151,7 @@ Feature: Running clusters are discovered, and missing nodes are reported
       When I run the harness on this feature:
         """
         Feature: A provider of nodes
-          Scenario: Its node is asked
+          Scenario: Its node is queried
             Given external nodes:
               | node     |
               | PUBLIC_1 |

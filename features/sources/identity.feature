@@ -9,7 +9,7 @@ Feature: A node in several sources is one node
       Given 3 foreign nodes
       When I run the harness on this feature:
         """
-        Feature: Two doors
+        Feature: Two addresses
           Scenario: The same node by another name
             Given external nodes:
               | node  | url               |
@@ -46,7 +46,7 @@ Feature: A node in several sources is one node
       When I run the harness on this feature:
         """
         Feature: Clash
-          Scenario: Whose is it
+          Scenario: Managed and external
             Given external nodes:
               | node   | url          |
               | THEIRS | env(OUR_URL) |
@@ -54,14 +54,14 @@ Feature: A node in several sources is one node
         """
       Then the exit code is 1
       And it prints "managed (local)"
-      And it prints "Whose is it, line 3"
+      And it prints "Managed and external, line 3"
       And no resources of that run are left
 
     Scenario: An adopted node is owned under both names
       When I run the harness on this feature:
         """
         Feature: Adopted
-          Scenario: It is ours
+          Scenario: The node is adopted
             Given external nodes:
               | node  | url          |
               | ALIAS | env(OUR_URL) |

@@ -9,8 +9,8 @@ Feature: Borrowed nodes are not changed
       Given 1 foreign node
       When I run the harness on this feature:
         """
-        Feature: Hands off
-          Scenario: A node of others beside ours
+        Feature: Borrowed nodes
+          Scenario: A borrowed node with managed ones
             Given external nodes:
               | node | url               |
               | LAB  | env(THEIRS_1_URL) |
@@ -50,8 +50,8 @@ Feature: Borrowed nodes are not changed
       Given 1 foreign node
       When I run the harness on this feature:
         """
-        Feature: Hands off
-          Scenario: Nobody can
+        Feature: Borrowed nodes
+          Scenario: No provider
             Given external nodes:
               | node | url               |
               | LAB  | env(THEIRS_1_URL) |
@@ -85,7 +85,7 @@ Feature: Borrowed nodes are not changed
     Scenario: After a successful run
       When I run the harness on this feature:
         """
-        Feature: Beside theirs
+        Feature: With foreign nodes
           Scenario: Passes
             Given external nodes:
               | node | url               |
@@ -103,7 +103,7 @@ Feature: Borrowed nodes are not changed
     Scenario: After a failed run
       When I run the harness on this feature:
         """
-        Feature: Beside theirs
+        Feature: With foreign nodes
           Scenario: Fails
             Given external nodes:
               | node | url               |
@@ -122,8 +122,8 @@ Feature: Borrowed nodes are not changed
     Scenario: After Ctrl-C
       When I start the harness on this feature:
         """
-        Feature: Beside theirs
-          Scenario: Waits for what cannot be
+        Feature: With foreign nodes
+          Scenario: Waits for an impossible state
             Given external nodes:
               | node | url               |
               | LAB  | env(THEIRS_1_URL) |
@@ -143,8 +143,8 @@ Feature: Borrowed nodes are not changed
     Scenario: After kill -9 and trellis clean
       When I start the harness on this feature:
         """
-        Feature: Beside theirs
-          Scenario: Waits for what cannot be
+        Feature: With foreign nodes
+          Scenario: Waits for an impossible state
             Given external nodes:
               | node | url               |
               | LAB  | env(THEIRS_1_URL) |

@@ -39,7 +39,7 @@ Feature: The number of nodes that must be ready
       When I run the harness on this feature:
         """
         Feature: Quorum
-          Scenario: Ours is dead
+          Scenario: The managed node exits
             Given external nodes:
               | node  | url               |
               | ALPHA | env(THEIRS_1_URL) |

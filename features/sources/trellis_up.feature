@@ -54,7 +54,7 @@ Feature: A run attaches to a cluster of trellis up
     When I run the harness on this feature:
       """
       Feature: Attached
-        Scenario: Which one
+        Scenario: A misspelt name
           Given the attached cluster "up:nowhere"
           When the nodes are ready
       """

@@ -1,6 +1,6 @@
 //! How long the check before boot takes. The goals: 1,000 scenarios in under 1 s, an outline with 10,000 rows in under 2 s, and 5,000 undefined steps in under 1 s.
 //!
-//! Run it with `cargo bench -p trellis-steps --bench check --profile dev`, for the goal is one of the dev profile.
+//! Run it with `cargo bench -p trellis-steps --bench check --profile dev`: the goals apply to the dev profile.
 
 use std::{
     fmt::Write as _,
@@ -130,7 +130,7 @@ fn measure(root: &Path, facts: &SuiteFacts) -> Duration {
     took
 }
 
-/// Scenarios whose steps differ in their arguments, so that little of what was looked up before can be used again.
+/// Steps differ in their arguments, so that the lookup cache rarely hits.
 fn write_feature(root: &Path, number: usize) {
     let mut text = format!("Feature: number {number}\n");
     for scenario in 0..SCENARIOS_OF_EACH {

@@ -1,7 +1,7 @@
-//! The check before boot: everything about a suite that can be known wrong from its text, found with no process started.
+//! The check before boot: finds mistakes in a suite without starting a process.
 //!
 //! It reads features, looks up their steps, and simulates the effects of each scenario (see `effect`).
-//! Not here: what only a running cluster can tell; preflight checks the same operations again with the nodes that there are (`trellis-bootstrap`).
+//! Preflight (`trellis-bootstrap`) checks the same operations again against the actual nodes.
 
 mod convert;
 mod definitions;
@@ -52,11 +52,11 @@ pub struct SuiteFacts {
     pub attach: Vec<(&'static str, CapabilitySet)>,
     /// Reads files that describe whole clusters.
     pub cluster_files: Option<Arc<dyn ClusterFiles>>,
-    /// Where clusters and nodes are looked up that features name.
+    /// The settings, with named clusters and external nodes.
     pub settings: Arc<Settings>,
     /// How many nodes may run at one time.
     pub budget: usize,
-    /// Whether a scenario that needs a missing program is wrong, or may be skipped.
+    /// Whether a scenario that needs a missing program is an error instead of being skipped.
     pub missing_is_error: bool,
 }
 
@@ -71,14 +71,14 @@ pub struct AppFacts {
     pub subjects: Vec<&'static str>,
     /// The programs that it needs and this machine does not have.
     pub missing: Vec<Program>,
-    /// As it is registered, to be asked for sample configurations.
+    /// The registered application, which generates sample configurations.
     pub registered: Option<SuiteApp>,
 }
 
 /// The result of the check.
 #[derive(Debug, Default)]
 pub struct SuiteCheck {
-    /// The features that can be read, with the scenarios that are meant, outlines expanded.
+    /// The features that can be read, with the selected scenarios, outlines expanded.
     pub features: Vec<Feature>,
     /// The plan of each scenario.
     pub(crate) plans: HashMap<ScenarioKey, ScenarioPlan>,
@@ -89,7 +89,7 @@ pub struct SuiteCheck {
 }
 
 impl SuiteCheck {
-    /// How many scenarios are meant.
+    /// The number of selected scenarios.
     pub fn scenarios(&self) -> usize {
         self.plans.len()
     }
@@ -101,10 +101,10 @@ impl SuiteCheck {
     }
 }
 
-/// Checks the scenarios below `root` that are meant.
+/// Checks the selected scenarios below `root`.
 ///
 /// # Errors
-/// Features that cannot be looked for. What is wrong inside of a feature is a [`Problem`].
+/// A missing path or an invalid glob. A mistake inside a feature is a [`Problem`].
 pub fn check(
     root: &Path,
     selection: &Selection,

@@ -1,4 +1,4 @@
-//! Cluster: phrases about which nodes a scenario wants, and whether they are there.
+//! Cluster: phrases that configure and start the cluster.
 
 use cucumber::{given, then};
 use trellis_domain::{NodeName, ReadinessPolicy};
@@ -30,16 +30,16 @@ effects! {
 
 /// The error for a second cluster while one runs.
 pub(crate) const ALREADY_RUNNING: &str =
-    "the cluster runs already; stop all its nodes before another one is declared";
+    "the cluster is already running; stop all its nodes before another one is declared";
 
 /// The error for configuring a node that is already in the cluster.
 pub(crate) fn already_in_cluster(name: &NodeName) -> String {
     format!(
-        "{name} is in the cluster already, with its configuration; say this before it starts, or restart it with the override"
+        "{name} is already in the cluster, with its configuration; move this step before it starts, or restart it with the override"
     )
 }
 
-/// Chooses the application that the nodes run; without it, it is the one that `--app` or the settings name, else the first that the composition root registers. Must come before the cluster; an unknown name is a mistake that the check finds.
+/// Chooses the application that the nodes run. The default is that of `--app` or the settings, or else the first registered one. Must come before the cluster.
 #[given(expr = "the application is {string}")]
 fn application(world: &mut TrellisWorld, name: String) -> StepResult {
     let name = name.parse()?;
@@ -48,28 +48,28 @@ fn application(world: &mut TrellisWorld, name: String) -> StepResult {
     Ok(())
 }
 
-/// Sets how long the cluster may take to come up and how long a node that is started later may take to become ready; 30 seconds without it. Must come before the cluster.
+/// Sets the readiness deadline of the cluster and of nodes that start later. The default is 30 seconds. Must come before the cluster.
 #[then(expr = "nodes must be ready within {duration}")]
 fn ready_within(world: &mut TrellisWorld, within: Within) -> StepResult {
     world.draft()?.ready_within = Some(*within);
     Ok(())
 }
 
-/// Lets the cluster count as ready when so many of its nodes are, instead of all. A node that ends before it is ready still fails the cluster. Must come before the cluster.
+/// Lets the cluster count as ready when this many of its nodes are, instead of all. A node that ends before it is ready still fails the cluster. Must come before the cluster.
 #[given(expr = "at least {count} node(s) must be ready")]
 fn quorum(world: &mut TrellisWorld, count: Count) -> StepResult {
     world.draft()?.readiness = Some(ReadinessPolicy::Quorum(*count));
     Ok(())
 }
 
-/// Puts a YAML value at a dotted path into the generated configuration of every node that enters the cluster from now on; nodes that are in it keep theirs. A path that the configuration does not have is refused, with the nearest one.
+/// Sets a YAML value at a dotted path in the configuration of every node that joins from now on; existing nodes keep theirs. An unknown path is refused, with the nearest known one.
 #[given(expr = "I have user config override {string} as {string}")]
 fn override_all(world: &mut TrellisWorld, path: String, value: String) {
-    // Nodes that are started later take it, too, so a running cluster is no obstacle.
+    // Allowed while the cluster runs, since it applies to later nodes.
     world.draft.overrides.insert(path, value);
 }
 
-/// Puts a YAML value at a dotted path into the generated configuration of one node, which must be named and enter the cluster later; it has no effect on one that is in it. It wins over an override for all nodes.
+/// Sets a YAML value at a dotted path in the configuration of one named node, before its first start. Takes precedence over an override for all nodes.
 #[given(expr = "{node} has user config override {string} as {string}")]
 fn override_one(
     world: &mut TrellisWorld,
@@ -94,7 +94,7 @@ fn override_one(
     Ok(())
 }
 
-/// Says how many nodes there may be, and starts none: each is started by name, the first one begins the cluster. Starting one more than that is refused. A node is told only of the peers that are named for it, by `connected to` or in a table; without any it begins on its own. Where all nodes of an earlier cluster were stopped, this is another one, on a network of its own; what was set for the earlier one holds for it, too.
+/// Sets the maximum number of managed nodes, and starts none. Later steps start them by name, each with only the peers that `connected to` or a table names. If all nodes of an earlier cluster are stopped, this declares a new cluster with the same settings on a new network.
 #[given(expr = "I have a cluster with capacity of {int} nodes")]
 async fn with_capacity(world: &mut TrellisWorld, nodes: usize) -> StepResult {
     world.replace_cluster().await?;
@@ -105,7 +105,7 @@ async fn with_capacity(world: &mut TrellisWorld, nodes: usize) -> StepResult {
     Ok(())
 }
 
-/// Starts the nodes `NODE_1`, `NODE_2` and so on as one cluster, each told of all others, and waits until all of them are ready; whether they have a leader is another question. Fails at once when a node ends before that, and after 30 seconds unless another time was set.
+/// Starts the nodes `NODE_1`, `NODE_2` and so on as one cluster, with all others as peers, and waits until they are ready. Does not wait for a leader. Fails at once if a node exits, or at the readiness deadline (30 seconds by default).
 #[given(expr = "a cluster of {count} node(s)")]
 async fn cluster(world: &mut TrellisWorld, count: Count) -> StepResult {
     world.replace_cluster().await?;
@@ -129,7 +129,7 @@ async fn composed(world: &mut TrellisWorld, files: String) -> StepResult {
     world.boot(nodes).await
 }
 
-/// Fails unless exactly so many nodes run at this moment. A node that is starting counts, one that is paused, stopped or has ended does not.
+/// Fails unless exactly this many nodes run at this moment. A node that is starting counts, one that is paused, stopped or has ended does not.
 #[then(expr = "{count} node(s) is/are running")]
 fn running(world: &mut TrellisWorld, count: Count) -> StepResult {
     let cluster = world.cluster()?;

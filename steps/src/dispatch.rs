@@ -14,7 +14,7 @@ use crate::{
     check::{collection_of, converted},
 };
 
-/// All steps, as they are written.
+/// All step functions, unwrapped.
 static STEPS: LazyLock<Collection<TrellisWorld>> = LazyLock::new(|| collection_of(|step| step));
 
 /// Records the start of a step and runs it, unless an invariant was violated before.
@@ -35,17 +35,17 @@ pub(crate) fn run_step(world: &mut TrellisWorld, context: Context) -> LocalBoxFu
 }
 
 impl TrellisWorld {
-    /// Runs `steps` one after the other, as if they stood in a feature, with their tables and doc strings.
+    /// Runs `steps` one after the other, as in a feature, with their tables and doc strings.
     ///
     /// # Errors
-    /// The first step that fails, or that is no step.
+    /// The first step that fails, or is undefined.
     pub async fn run(&mut self, steps: &str) -> StepResult {
         for step in parsed(steps)? {
             let found = STEPS.find(&step)?;
             let Some((function, .., context)) = found else {
-                return Err(StepError::new(format!("no step is {:?}", step.value)));
+                return Err(StepError::new(format!("undefined step: {:?}", step.value)));
             };
-            // A step says that it failed by a panic.
+            // Cucumber turns the error of a step into a panic.
             let run = AssertUnwindSafe(function(self, context)).catch_unwind();
             run.await.map_err(|panic| {
                 let text = panic.downcast_ref::<String>().map(String::as_str);

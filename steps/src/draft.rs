@@ -1,4 +1,4 @@
-//! The draft: what a scenario's first steps say about the cluster that it wants, until there is one.
+//! The draft: the cluster that the first steps of a scenario describe.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,32 +16,32 @@ use crate::StepError;
 
 /// The error for two attached clusters.
 pub(crate) const TWO_CLUSTERS: &str =
-    "the scenario attaches to a cluster already; list the nodes of another one as external nodes";
+    "the scenario is already attached to a cluster; list the nodes of another one as external nodes";
 /// The error for managed nodes with an attached cluster.
-pub(crate) const MANAGED_AND_ATTACHED: &str = "nodes of ours cannot be started beside an attached cluster; list its nodes as external nodes instead";
+pub(crate) const MANAGED_AND_ATTACHED: &str = "managed nodes cannot be combined with an attached cluster; list its nodes as external nodes instead";
 
 /// The description of a cluster that has not started yet.
 #[derive(Debug, Clone, Default)]
 pub struct Draft {
-    /// The application, where one was named.
+    /// The application, if the scenario names one.
     pub app: Option<AppName>,
-    /// The most nodes that there may be, where that was said.
+    /// The maximum number of managed nodes.
     pub capacity: Option<usize>,
-    /// Nodes are told only of the peers that the scenario names for them.
+    /// Nodes get only the peers that the scenario names for them.
     pub only_named_peers: bool,
-    /// Nodes that run already.
+    /// The external nodes.
     pub external: Vec<ExternalNode>,
-    /// The running cluster whose nodes are to be discovered, where one was named.
+    /// The running cluster whose nodes are to be discovered, if the scenario names one.
     pub attach: Option<AttachSpec>,
-    /// The cluster that files describe, where the scenario names some.
+    /// The cluster that files describe, with the text that names them.
     pub(crate) described: Option<(String, DescribedCluster)>,
-    /// How to prove oneself to those of its nodes for which the provider knows nothing of their own.
+    /// The credential for attached nodes that have none from their provider.
     pub attached_credential: Option<Credential>,
-    /// Nodes whose ownership clash is settled as owned.
+    /// Nodes that are owned although a source lists them as borrowed.
     pub adopted: BTreeSet<NodeName>,
     /// The allowed operations on borrowed nodes, by name.
     pub opt_ins: OptIns,
-    /// Whether nodes may keep parts of their network identity to themselves.
+    /// Whether nodes may omit parts of their network identity.
     pub unknown_identity: UnknownIdentity,
     /// Configuration overrides of every node that is started from now on.
     pub overrides: BTreeMap<String, String>,
@@ -51,24 +51,24 @@ pub struct Draft {
     pub connections: BTreeMap<NodeName, BTreeSet<NodeName>>,
     /// The options of the chain.
     pub chain: ChainOptions,
-    /// Wallets and groups of nodes that it spoke of before there was a cluster.
+    /// Wallets and node groups that were declared before the cluster started.
     pub(crate) wallets: WalletRegistry,
-    /// How long a node may take to take part in the chain after a start that waits for it.
+    /// The deadline for a started node to be online.
     pub online_within: Option<Duration>,
-    /// How long the start that is under way may take, where it was said for this one.
+    /// The readiness deadline of the current start, if its step sets one.
     pub(crate) start_within: Option<Duration>,
     /// The label under which the data of nodes is saved whenever they are stopped.
     pub save_when_stopping: Option<String>,
-    /// The copy of data that new nodes begin with: its label and its node.
+    /// The snapshot that new nodes start with: its label and its node.
     pub begin_from: Option<(String, NodeName)>,
-    /// When the cluster counts as ready, where that was said.
+    /// The readiness policy, if the scenario sets one.
     pub readiness: Option<ReadinessPolicy>,
-    /// How long that may take, where that was said.
+    /// The readiness deadline, if the scenario sets one.
     pub ready_within: Option<Duration>,
 }
 
 impl Draft {
-    /// The usual names of the first `count` nodes.
+    /// The default names of the first `count` nodes.
     pub fn names(count: usize) -> impl Iterator<Item = NodeName> {
         (1..=count).map(|n| format!("NODE_{n}").parse().expect("NODE_n is a node name"))
     }
@@ -99,7 +99,7 @@ impl Draft {
         }
     }
 
-    /// Takes the nodes of `attach` instead of starting any.
+    /// Uses the nodes of `attach` instead of starting any.
     pub(crate) fn attach_to(
         &mut self,
         attach: AttachSpec,
@@ -116,7 +116,7 @@ impl Draft {
     /// The specification of a cluster that begins with the managed nodes `names`.
     ///
     /// # Errors
-    /// Managed nodes beside an attached cluster.
+    /// Managed nodes together with an attached cluster.
     pub(crate) fn spec(
         &self,
         app: AppName,
@@ -159,7 +159,7 @@ pub(crate) fn check_capacity(
 ) -> Result<(), StepError> {
     match capacity {
         Some(capacity) if present >= capacity => Err(StepError::new(format!(
-            "cannot start {new}: the cluster has a capacity of {capacity} nodes and {present} are in it already"
+            "cannot start {new}: the cluster has a capacity of {capacity} nodes and {present} are in use"
         ))),
         _ => Ok(()),
     }

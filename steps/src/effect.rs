@@ -1,6 +1,6 @@
-//! Effects: what a phrase will do, known from its text alone, so that a scenario can be checked before it runs.
+//! Effects: the actions of a step, derived from its text alone, so that a scenario can be checked before it runs.
 //!
-//! A phrase without registered effects mentions the nodes that it names. Register more beside the step with [`effects!`](crate::effects).
+//! A phrase without registered effects mentions the nodes that it names. Register others next to the step with [`effects!`](crate::effects).
 
 use std::{fmt, ops::Deref};
 
@@ -17,7 +17,7 @@ pub(crate) type EffectsFn = fn(&StepArguments) -> Result<Vec<Effect>, String>;
 
 cucumber::codegen::collect!(StepEffects);
 
-/// Registers what phrases will do: the expression of each, and a function from its arguments to its effects.
+/// Registers the effects of phrases: the expression of each, and a function from its arguments to its effects.
 ///
 /// ```ignore
 /// effects! {
@@ -47,62 +47,62 @@ impl Deref for StepArguments<'_> {
     }
 }
 
-/// Something that a step will do.
+/// An action or requirement of a step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
     /// The scenario uses this application.
     Uses(AppName),
     /// The cluster begins with these managed nodes.
     Founds(Vec<NodeName>),
-    /// The cluster may have so many nodes, which start on demand.
+    /// The cluster may have this many nodes, which start on demand.
     Capacity(usize),
-    /// This node is to have a configuration of its own; it must not run yet, and come later.
+    /// Configures this node, which a later step must start.
     Configures(NodeName),
-    /// This machine lacks something without which the scenario cannot run, so it is skipped.
+    /// A required program is missing, so the scenario is skipped.
     Lacks(Program),
     /// These files describe the cluster: one, or several with `:` between them.
     Describes(String),
-    /// These nodes run already and are borrowed.
+    /// Borrows these external nodes.
     Borrows(Vec<ExternalRow>),
-    /// The nodes of this cluster, by a name of the settings or as `provider:cluster`, run already and are borrowed.
+    /// Attaches to this cluster: a name in the settings, or `provider:cluster`.
     Attaches(String),
-    /// So many more foreign nodes run, which are not in the scenario yet.
+    /// Starts this many foreign nodes, which the scenario does not borrow yet.
     Foreign(usize),
     /// The scenario borrows the foreign nodes: it lists them, or attaches to them through the provider of this name.
     BorrowsForeign(Option<String>),
-    /// The cluster is one of nodes that are not ours, and is complete now.
+    /// Boots a cluster of only borrowed nodes.
     BootsBorrowed,
-    /// This node is ours, although something else says that it is not.
+    /// Declares this node as owned although a source lists it as borrowed.
     Adopts(NodeName),
-    /// This may be done to this node, although it is borrowed.
+    /// Allows this capability on this borrowed node.
     OptsIn(NodeName, Capability),
-    /// This node comes into the cluster if it is not in it yet.
+    /// Adds this node to the cluster if it is new.
     Starts(NodeName),
-    /// These nodes come into the cluster, or begin it, each after the peers that it names.
+    /// Starts these nodes, each after its peers.
     StartsAll(Vec<ManagedNode>),
     /// The step refers to this node.
     Mentions(NodeRef),
-    /// The step refers to this node, or of a foreign one that is not in the scenario.
+    /// The step refers to this node, which may be a foreign one that is not in the scenario.
     MentionsAny(NodeRef),
-    /// The step does this to this node.
+    /// The step applies this operation to this node.
     Does(Operation, NodeRef),
-    /// The step does this to every managed node.
+    /// The step applies this operation to every managed node.
     DoesToAll(Operation),
-    /// This path gets this value in the configuration of this node, or of all that start from now on.
+    /// Sets a path to a value in the configuration of this node, or of all later nodes.
     Overrides(Option<NodeName>, String, String),
-    /// This path gets this value in what all nodes of a chain share.
+    /// Sets a path to a value in the deployment settings of a chain.
     OverridesDeployment(String, String),
     /// The wallet of this name belongs to the account with this number, at this node.
     OpensWallet(String, u64, NodeName),
     /// The step refers to this wallet.
     UsesWallet(String),
-    /// The step gives something a name that later steps may use.
+    /// The step records a value under a name.
     Records(Recorded, String),
-    /// The step reads this of nodes, or sends it to them.
+    /// The step uses this value, request or command of the application.
     Reads(Reads),
     /// The step queries a Prometheus server.
     QueriesMetrics,
-    /// The step refers to something that an earlier step named.
+    /// The step uses a recorded value.
     Recalls(Recorded, String),
 }
 
@@ -152,13 +152,13 @@ impl StepArguments<'_> {
         value.parse().map_err(|error| format!("{error}"))
     }
 
-    /// The parameter at `position` as a share that can fail and can pass.
+    /// The parameter at `position` as a percentage from 1 to 100.
     pub fn percent(&self, position: usize) -> Result<u8, String> {
         let percent = self.get(position).ok().filter(|it| (1..=100).contains(it));
         percent.ok_or_else(|| "expected 1 to 100 %".to_owned())
     }
 
-    /// The node that the parameter at `position` names. A role is refused: who has it is known only while the cluster runs.
+    /// The node that the parameter at `position` names. A role is refused: it can only be resolved in a running cluster.
     pub fn node_name(&self, position: usize) -> Result<NodeName, String> {
         let node: NodeRef = self.get(position)?;
         node.named().map_err(|error| error.to_string())

@@ -1,4 +1,4 @@
-//! Extensions: what crates of steps keep in the World of a scenario, by type.
+//! Extensions: the state of steps in the World, stored by type.
 
 use std::any::Any;
 
@@ -7,7 +7,7 @@ use async_trait::async_trait;
 /// State that steps of one subject keep in the World.
 #[async_trait]
 pub trait Extension: Any + Send + Sync {
-    /// Ends what it owns; called when the scenario is over, whatever the outcome.
+    /// Releases its resources; called when the scenario is over, whatever the outcome.
     async fn release(self: Box<Self>) {}
 }
 
@@ -26,7 +26,7 @@ impl Extensions {
         all.find_map(|extension| (&mut **extension as &mut dyn Any).downcast_mut())
     }
 
-    /// Adds `extension`, in the place of an earlier one of its type.
+    /// Adds `extension`, in place of an earlier one of its type.
     pub(crate) fn insert<T: Extension>(&mut self, extension: T) {
         match self.get_mut::<T>() {
             Some(earlier) => *earlier = extension,

@@ -1,6 +1,6 @@
-//! External nodes: what a table of them says, before and after its cells are looked up.
+//! Parses tables of external nodes and resolves their cells.
 //!
-//! A feature never holds a credential: `env(NAME)` in a cell stands for a variable, and a table of names alone takes everything else from `trellis.toml`.
+//! A feature never holds a credential: `env(NAME)` in a cell reads an environment variable, and a table of names alone takes everything else from `trellis.toml`.
 
 use std::collections::BTreeMap;
 
@@ -9,11 +9,11 @@ use trellis_settings::{Cell, Settings};
 
 use crate::StepError;
 
-/// The column without which no node is listed.
+/// The only required column.
 const NODE: &str = "node";
 /// The other columns, in the order in which they are shown.
 const OPTIONAL_COLUMNS: [&str; 5] = ["url", "endpoint", "user", "password", "token"];
-/// The endpoint that a row gives, unless it says which.
+/// The endpoint of a row that names none.
 const DEFAULT_ENDPOINT: &str = "http";
 
 /// One row of a table of external nodes, as it is written.
@@ -23,7 +23,7 @@ pub struct ExternalRow {
     cells: BTreeMap<&'static str, String>,
 }
 
-/// Shows no cells: one of them may be a credential that went astray.
+/// Shows no cells: one of them may be a credential.
 impl std::fmt::Debug for ExternalRow {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_tuple("ExternalRow").field(&self.name).finish()
@@ -33,10 +33,10 @@ impl std::fmt::Debug for ExternalRow {
 /// The rows of a table of external nodes.
 ///
 /// # Errors
-/// Columns that such a table does not have, no rows, or a name that is none; in words.
+/// Unknown columns, no rows, or an invalid node name.
 pub(crate) fn external_rows(table: &[Vec<String>]) -> Result<Vec<ExternalRow>, String> {
     let wanted = format!(
-        "a table with the columns node, url and, where wanted, {}",
+        "a table with the columns node, url and optionally {}",
         OPTIONAL_COLUMNS[1..].join(", ")
     );
     let Some((heading, rows)) = table.split_first() else {
@@ -78,7 +78,7 @@ fn external_row(columns: &[&'static str], row: &[String]) -> Result<ExternalRow,
 /// The nodes of a table's rows, which are listed in `listed_in`. Several rows may be endpoints of one node.
 ///
 /// # Errors
-/// Cells that cannot be used, in words that show nothing of a secret.
+/// An invalid cell. The message contains no secret.
 pub(crate) fn external_nodes(
     rows: &[ExternalRow],
     settings: &Settings,
@@ -138,12 +138,12 @@ impl ExternalRow {
         let name = name.map_err(|error| format!("{error}"))?;
         let url = self.cell("url", settings)?;
         let url =
-            url.ok_or("it has no url; give one, or nothing but its name if trellis.toml lists it")?;
+            url.ok_or("it has no url; add one, or only its name if trellis.toml lists it")?;
         Endpoint::new(name, url.text()).map_err(|error| match &url {
             Cell::Literal(_) => error.to_string(),
-            // What a variable holds is not repeated, whatever it is.
+            // The value of a variable may be a secret.
             Cell::Variable { variable, .. } => {
-                format!("the variable {variable} holds no URL such as http://10.0.0.2:8080")
+                format!("the variable {variable} does not contain a URL such as http://10.0.0.2:8080")
             }
         })
     }
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cell_may_stand_for_a_variable_and_a_secret_must() {
+    fn secrets_must_come_from_variables() {
         let table: &[&[&str]] = &[
             &["node", "url", "token", "user", "password"],
             &["A", "env(URL)", "env(WORD)", "", ""],
@@ -230,9 +230,9 @@ mod tests {
     }
 
     #[test]
-    fn what_a_variable_holds_is_never_repeated() {
+    fn errors_do_not_show_the_value_of_a_variable() {
         let error = read(&[&["node", "url"], &["A", "env(WORD)"]]).unwrap_err();
-        assert!(error.contains("the variable WORD holds no URL"), "{error}");
+        assert!(error.contains("the variable WORD does not contain a URL"), "{error}");
         assert!(!error.contains("hunter2"), "{error}");
     }
 
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_alone_is_one_of_the_settings() {
+    fn a_name_alone_refers_to_the_settings() {
         let error = read(&[&["node"], &["A"]]).unwrap_err();
         assert!(error.contains(r#"trellis.toml has no node "A""#), "{error}");
     }

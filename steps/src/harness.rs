@@ -1,6 +1,6 @@
 //! The harness: runs features on the applications and backends that a composition root registers.
 //!
-//! It goes from the command line to the exit code: options, check before the run, run, summary. What it needs before the run is in `prepare`.
+//! The phases are: options, check, preparation, run, summary.
 
 mod empty;
 mod hooks;
@@ -65,7 +65,7 @@ pub struct RemoteRun<'a> {
     pub settings: &'a Settings,
     /// The files of the selected features.
     pub features: Vec<PathBuf>,
-    /// The applications that this machine has everything for.
+    /// The applications whose programs are installed.
     pub apps: Vec<Arc<AppFile>>,
     /// Whether the manifest is printed instead.
     pub print: bool,
@@ -86,12 +86,12 @@ pub struct Harness {
     command: &'static str,
 }
 
-/// Why a run did not begin, or was given up.
+/// Why a run did not begin, or was aborted.
 #[derive(Debug, Error)]
 enum HarnessError {
     #[error("there is no application; describe one in apps/NAME.toml, which `trellis init` writes")]
     NoApplication,
-    #[error("there is no backend {wanted:?}; known backends: {} (others need a build with --all-features)", known.join(", "))]
+    #[error("unknown backend {wanted:?}; known backends: {} (others need a build with --all-features)", known.join(", "))]
     UnknownDeployer {
         wanted: String,
         known: Vec<&'static str>,
@@ -102,7 +102,7 @@ enum HarnessError {
     UnknownApp(StepError),
     #[error("there are no features in {}", .0.display())]
     NoFeatures(PathBuf),
-    #[error("{0}\nnothing was started; with --allow-empty this is no error")]
+    #[error("{0}\nnothing was started; use --allow-empty to allow an empty selection")]
     Empty(String),
     #[error(transparent)]
     Selection(#[from] SelectionError),
@@ -110,7 +110,7 @@ enum HarnessError {
     Folder(#[from] RunFolderError),
     #[error(transparent)]
     Ledger(#[from] LedgerError),
-    #[error("the run's name cannot be used")]
+    #[error("invalid run name")]
     Name(#[from] trellis_domain::NameError),
     #[error("cannot start the async runtime")]
     Runtime(#[source] io::Error),
@@ -178,7 +178,7 @@ impl Harness {
         self
     }
 
-    /// Sets what reads files that describe whole clusters, such as Compose files. Adds the application of their nodes, after all others.
+    /// Sets the reader of files that describe whole clusters, such as Compose files. Adds the application of their nodes, after all others.
     pub fn cluster_files(mut self, files: impl ClusterFiles) -> Self {
         self.cluster_files = Some(Arc::new(files));
         self

@@ -1,7 +1,7 @@
-//! The World, the parameter types and the step modules: what QA's phrases mean.
+//! The World, the parameter types and the step modules of Trellis.
 //!
-//! Steps name no provider and no application. They ask the [`TrellisWorld`] for a cluster, act on it through `trellis-runtime`, and wait on observations; what they need of an application beyond that is a [`Port`].
-//! Composition roots register applications and backends with a [`Harness`] and hand over. Other crates can add steps: see [`Subject`], [`Extension`] and [`effects!`].
+//! Steps name no provider and no application. They get a cluster from the [`TrellisWorld`], act on it through `trellis-runtime`, and wait on observations; anything specific to an application is behind a [`Port`].
+//! Composition roots register applications and backends with a [`Harness`] and run it. Other crates can add steps: see [`Subject`], [`Extension`] and [`effects!`].
 
 mod chain;
 pub mod check;

@@ -1,4 +1,4 @@
-//! Lifecycle: phrases that start, stop, kill, pause and restart nodes, and that say in what state a node is.
+//! Lifecycle: phrases that start, stop, kill, pause and restart nodes, and that check their state.
 
 use std::{collections::BTreeMap, slice};
 
@@ -52,7 +52,7 @@ effects! {
     ]),
 }
 
-/// Starts a node and waits until it is ready: one that is down, on its data and with the peers that it had, or one that is new, which begins the cluster if there is none and joins it otherwise. Fails when the node ends, is not ready in time (30 seconds unless another time was set), or runs already.
+/// Starts a node and waits until it is ready. A stopped node keeps its data and peers; a new one joins the cluster, or founds it. Fails if the node is already running, exits, or misses the readiness deadline (30 seconds by default).
 #[when(expr = "I start {node}")]
 async fn start(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = match node {
@@ -76,7 +76,7 @@ async fn start_or_join(cluster: &Cluster, draft: &Draft, node: &ManagedNode) -> 
     Ok(())
 }
 
-/// Starts several nodes, new ones or ones that are down, each after those that it is connected to, and waits for all: as one cluster where there is none yet.
+/// Starts new or stopped nodes, each after its peers, and waits until all are ready. Boots the cluster if there is none.
 pub async fn start_nodes(world: &mut TrellisWorld, names: &[NodeName]) -> StepResult {
     check_room(world, names)?;
     let Some(cluster) = world.cluster.clone() else {
@@ -130,7 +130,7 @@ async fn start_again(world: &TrellisWorld, nodes: &[NodeName]) -> StepResult {
     Ok(())
 }
 
-/// Stops nodes at the same time, and saves their data where the scenario said so.
+/// Stops nodes at the same time, and saves their data if the scenario requires that.
 async fn stop_nodes(world: &TrellisWorld, nodes: &[NodeName]) -> StepResult {
     let cluster = world.cluster()?;
     cluster.on_all(nodes, stop_one).await?;
@@ -140,14 +140,14 @@ async fn stop_nodes(world: &TrellisWorld, nodes: &[NodeName]) -> StepResult {
     Ok(())
 }
 
-/// Asks a node to end and waits until it has; after 5 seconds it is killed. A node that is down already is refused.
+/// Stops a node gracefully and waits for its exit; after 5 seconds it is killed. Fails if the node is already down.
 #[when(expr = "I stop {node}")]
 async fn stop(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
     stop_nodes(world, &[name]).await
 }
 
-/// Ends a node without asking and waits until it is gone. A node that is down already is refused.
+/// Kills a node and waits for its exit. Fails if the node is already down.
 #[when(expr = "I kill {node}")]
 async fn kill(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -161,14 +161,14 @@ async fn pause(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     Ok(world.cluster()?.pause(&name).await?)
 }
 
-/// Lets a paused node go on; any other is refused. Does not wait for the node to answer.
+/// Resumes a node, which must be paused. Does not wait for the node to answer.
 #[when(expr = "I resume {node}")]
 async fn resume(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
     Ok(world.cluster()?.resume(&name).await?)
 }
 
-/// Stops a node, if it is not down already, starts it on the same data and waits until it is ready, at most 30 seconds unless another time was set.
+/// Stops a node unless it is down, starts it with the same data, and waits until it is ready (up to 30 seconds by default).
 #[when(expr = "I restart {node}")]
 async fn restart(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -178,7 +178,7 @@ async fn restart(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     Ok(())
 }
 
-/// Restarts a node with a YAML value put at a dotted path into its generated configuration; later starts keep it. A path that the configuration does not have is refused before the node is touched.
+/// Restarts a node with a YAML value at a dotted path in its configuration; later starts keep it. An unknown path is refused before the node is stopped.
 #[when(expr = "I restart {node} with user config override {string} as {string}")]
 async fn restart_with(
     world: &mut TrellisWorld,
@@ -244,7 +244,7 @@ async fn rolling_restart(world: &mut TrellisWorld) -> StepResult {
 async fn save(world: &mut TrellisWorld, label: String, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
     let cluster = world.cluster()?;
-    // Data is never copied under a running node: it would be torn.
+    // A copy of the data of a running node could be inconsistent.
     let was_up = !cluster.node(&name)?.state.is_down();
     if was_up {
         cluster.stop(&name).await?;
@@ -256,7 +256,7 @@ async fn save(world: &mut TrellisWorld, label: String, node: NodeRef) -> StepRes
     Ok(())
 }
 
-/// Replaces the data folder of the first node by what the second one saved under this label. The first node must be down and stays down; an unknown label is answered with the known ones.
+/// Replaces the data folder of the first node with the snapshot of the second one. The first node must be down and stays down. The error for an unknown label lists the known ones.
 #[when(expr = "I restore {node} from snapshot {string} of {node}")]
 async fn restore(
     world: &mut TrellisWorld,
@@ -290,7 +290,7 @@ async fn is_paused(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     expect_state(world, &node, &NodeState::Paused).await
 }
 
-/// Waits until the node has ended and no step ended it, also when it has already. Without this phrase such an end fails the scenario; it allows one end.
+/// Waits until the node has exited by itself; an earlier exit counts. It allows one exit, which would otherwise fail the scenario.
 #[then(expr = "{node} ends by itself within {duration}")]
 async fn ends(world: &mut TrellisWorld, node: NodeRef, within: Within) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -330,7 +330,7 @@ pub(crate) async fn expect_state(
     Err(StepError::new(format!("{name} is {state}, not {expected}")))
 }
 
-/// The nodes that we started and whose state is as wanted, in order.
+/// The managed nodes whose state matches, by name.
 pub(crate) fn managed_nodes(cluster: &Cluster, wanted: fn(&NodeState) -> bool) -> Vec<NodeName> {
     let inventory = cluster.inventory().snapshot();
     let managed = inventory

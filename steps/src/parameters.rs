@@ -1,4 +1,4 @@
-//! Parameter types: what stands in the braces of step expressions.
+//! Parameter types of step expressions.
 //!
 //! Their regular expressions are plain strings: editors do not read raw ones.
 
@@ -18,7 +18,7 @@ pub struct ParameterType {
 }
 
 impl ParameterType {
-    /// The type `P`, as its `#[param(..)]` says.
+    /// The name and pattern of `P`.
     pub const fn of<P: Parameter>() -> Self {
         Self {
             name: P::NAME,
@@ -29,7 +29,7 @@ impl ParameterType {
 
 cucumber::codegen::collect!(ParameterType);
 
-/// Registers types that stand in the braces of step expressions.
+/// Registers parameter types of step expressions.
 #[macro_export]
 macro_rules! parameter {
     ($($parameter:ty),+) => {
@@ -88,7 +88,7 @@ impl fmt::Display for Within {
     }
 }
 
-/// A number of things, in digits.
+/// A count, in digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Parameter)]
 #[param(name = "count", regex = "\\d+")]
 pub struct Count(usize);
@@ -126,7 +126,7 @@ pub enum NodeRef {
     Named(NodeName),
     /// The node that a quorum agrees is the leader.
     Leader,
-    /// The node that was the leader when a step last spoke of the leader.
+    /// The node that was the leader when a step last named the leader.
     FormerLeader,
     /// The first running node that is not the leader.
     Follower,
@@ -160,7 +160,7 @@ impl NodeRef {
     /// The node's name, for steps that come before the cluster runs.
     ///
     /// # Errors
-    /// A role: who has it is known only while the cluster runs.
+    /// A role: it can only be resolved in a running cluster.
     pub fn named(&self) -> StepResult<NodeName> {
         self.name().cloned().ok_or_else(|| {
             StepError::new(format!(
@@ -189,7 +189,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_are_read_in_the_units_that_qa_writes() {
+    fn durations_are_parsed_with_their_units() {
         for (text, ms) in [
             ("10 seconds", 10_000),
             ("1 second", 1_000),

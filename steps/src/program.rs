@@ -1,4 +1,4 @@
-//! Programs: what applications need of the machine that a run is on, and whether it is there.
+//! External programs that applications need.
 //!
 //! The harness decides whether a scenario without its program is skipped.
 
@@ -72,6 +72,6 @@ mod tests {
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
         assert!(is_on(Path::new("tool")) && is_on(&path));
         assert!(!Program::named("tool", "").is_on(None));
-        assert!(!is_on(folder.path()), "a folder is no program");
+        assert!(!is_on(folder.path()), "a folder is not a program");
     }
 }

@@ -19,7 +19,7 @@ pub(crate) struct FormerLeader(Mutex<Option<NodeName>>);
 impl Extension for FormerLeader {}
 
 impl TrellisWorld {
-    /// The name of the node that is meant now. Waits for a leader if it is a role.
+    /// Resolves a node reference to a name. Waits for a leader if it is a role.
     ///
     /// # Errors
     /// An unknown name, with the known ones; or a role that no node has in time, with the last view.

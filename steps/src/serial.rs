@@ -1,6 +1,6 @@
 //! Serial scenarios: one that is tagged `@serial` runs alone.
 //!
-//! Cucumber starts serial scenarios one after the other, but beside those that run already.
+//! Cucumber starts serial scenarios one after the other, but while other scenarios are still running.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Sources: phrases about nodes that are not ours - where they are, what may be done to them, and whose a node is.
+//! Sources: phrases about external and attached nodes, ownership and opt-ins.
 
 use std::str::FromStr;
 
@@ -48,12 +48,12 @@ impl FromStr for OptIn {
             "reconfigured" => Capability::ConfigPatch,
             "saved and restored" => Capability::Snapshot,
             "asked for its log" => Capability::Logs,
-            other => return Err(format!("{other:?} is nothing that may be done to a node")),
+            other => return Err(format!("unknown operation {other:?}")),
         }))
     }
 }
 
-/// Lists nodes that run already, in a table with the columns `node` and `url`; where wanted `endpoint` (it is `http` otherwise; a node with several endpoints has a row for each), and `user` and `password`, or `token`. `env(NAME)` in a cell stands for a variable; a password or token must be given so, since a feature never holds one. A row with nothing but the name is a node of `trellis.toml`. The nodes are borrowed: they are queried and submitted to, and a step that would stop or change one is refused before anything starts. Must come before the cluster.
+/// Lists running nodes, in a table with the columns `node` and `url`. Optional columns are `endpoint` (default `http`; one row for each endpoint of a node), and `user` with `password`, or `token`. `env(NAME)` reads an environment variable, and is required for passwords and tokens. A row with only a name refers to a node in `trellis.toml`. The nodes are borrowed: a step that would stop or change one is refused before the run. Must come before the cluster.
 #[given(expr = "external nodes:")]
 fn external(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let rows = external_rows(table_of(step)).map_err(StepError::new)?;
@@ -63,20 +63,20 @@ fn external(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
-/// Takes the nodes of a cluster that runs already instead of starting any: one that `trellis.toml` names, or `provider:cluster` such as `static:nodes.yaml`. They are borrowed, as external nodes are, and looked for when `the nodes are ready` is reached. Must come before that; nodes of ours cannot be beside them, external ones can.
+/// Borrows the nodes of a running cluster: a name in `trellis.toml`, or `provider:cluster` such as `static:nodes.yaml`. Must come before `the nodes are ready`, which discovers them. Can be combined with external nodes, but not with managed ones.
 #[given(expr = "the attached cluster {string}")]
 fn attached(world: &mut TrellisWorld, cluster: String) -> StepResult {
     let (attach, credential) = world.suite.attach_spec(&cluster)?;
     world.draft()?.attach_to(attach, credential)
 }
 
-/// Brings up a cluster of nodes that are not ours, external or attached, and waits until all of them are ready, or so many as another phrase said. Fails when a cluster to attach to has no nodes, or too few ever to be enough; with the names of those that are missing. Such a cluster takes no nodes of ours.
+/// Forms a cluster of the external and attached nodes, and waits until the readiness policy is met (all nodes by default). Fails, naming the missing nodes, if an attached cluster has too few. Managed nodes cannot join this cluster.
 #[then(expr = "the nodes are ready")]
 async fn boot_borrowed(world: &mut TrellisWorld) -> StepResult {
     world.boot([]).await
 }
 
-/// Lets the cluster count as ready when so many of the nodes that we start are, and so many of all; nodes of others cannot make up for ours. Must come before the cluster.
+/// Makes the cluster count as ready when this many managed nodes and this many nodes in total are ready. Must come before the cluster.
 #[given(expr = "at least {count} managed node(s) and {count} node(s) in all must be ready")]
 fn source_aware(world: &mut TrellisWorld, managed: Count, total: Count) -> StepResult {
     world.draft()?.readiness = Some(ReadinessPolicy::SourceAware {
@@ -86,13 +86,13 @@ fn source_aware(world: &mut TrellisWorld, managed: Count, total: Count) -> StepR
     Ok(())
 }
 
-/// Waits until every node is ready that was not stopped or paused on purpose, whatever was enough for the cluster; nodes that a cluster of others lacks are waited for in vain. A borrowed node that was unreachable counts as running again.
+/// Waits until all nodes are ready except those that a step stopped or paused, regardless of the readiness policy. Never passes while an attached cluster has missing nodes. An unreachable borrowed node that answers counts as running again.
 #[then(expr = "all nodes are ready within {duration}")]
 async fn all_ready(world: &mut TrellisWorld, within: Within) -> StepResult {
     await_ready(world, ReadinessPolicy::AllReady, within).await
 }
 
-/// Waits until so many nodes are ready, whatever was enough for the cluster.
+/// Waits until this many nodes are ready, regardless of the readiness policy.
 #[then(expr = "at least {count} node(s) is/are ready within {duration}")]
 async fn some_ready(world: &mut TrellisWorld, count: Count, within: Within) -> StepResult {
     await_ready(world, ReadinessPolicy::Quorum(*count), within).await
@@ -119,7 +119,7 @@ fn opt_in(world: &mut TrellisWorld, node: NodeRef, allowed: OptIn) -> StepResult
     Ok(())
 }
 
-/// Refuses a cluster in which some nodes say something of their network (its name, genesis, protocol, API or kind of authentication) and others do not; without this, what is unknown is shown and goes on. Must come before the cluster.
+/// Refuses a cluster in which only some nodes report a part of their network identity (name, genesis, protocol, API or kind of authentication). By default, unknown parts are only shown. Must come before the cluster.
 #[then(expr = "every node must say which network it is on")]
 fn refuse_unknown(world: &mut TrellisWorld) -> StepResult {
     world.draft()?.unknown_identity = UnknownIdentity::Refuse;
@@ -132,7 +132,7 @@ async fn is_borrowed(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     expect_ownership(world, &node, Ownership::Borrowed).await
 }
 
-/// Fails unless the node is ours: we started it, and remove it in the end.
+/// Fails unless the node is owned: the harness started it and will remove it.
 #[then(expr = "{node} is owned")]
 async fn is_owned(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     expect_ownership(world, &node, Ownership::Owned).await
@@ -157,7 +157,7 @@ async fn is_unreachable(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     expect_state(world, &node, &NodeState::Unreachable).await
 }
 
-/// Fails unless an entry of the scenario's journal has this text in it; what was done to a borrowed node with leave is there.
+/// Fails unless an entry of the scenario's journal contains this text. The journal includes each use of an opt-in.
 #[given(expr = "the journal says {string}")]
 fn journal_says(world: &mut TrellisWorld, text: String) -> StepResult {
     let entries = world.journal.entries();
@@ -166,7 +166,7 @@ fn journal_says(world: &mut TrellisWorld, text: String) -> StepResult {
         return Ok(());
     }
     Err(StepError::new(format!(
-        "the journal does not say {text:?}; it says:\n{}",
+        "the journal does not contain {text:?}; its entries:\n{}",
         entries.join("\n")
     )))
 }
@@ -185,7 +185,7 @@ async fn one_node(world: &mut TrellisWorld, left: NodeRef, right: NodeRef) -> St
     )))
 }
 
-/// Fails unless the attached cluster should have a node of this name and did not when the cluster came up.
+/// Fails unless this node was expected in the attached cluster but not discovered.
 #[then(expr = "{node} is missing from the attached cluster")]
 fn is_missing(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = node.named()?;

@@ -1,4 +1,4 @@
-//! Subjects: steps that only some applications support, and the ports through which these do.
+//! Subjects: steps that only some applications support, and the ports that provide this support.
 
 use std::{any::Any, sync::Arc};
 
@@ -34,7 +34,7 @@ pub trait Port: Any + Send + Sync {
     /// The names of the [`Subject`]s that it supports.
     fn subjects(&self) -> Vec<&'static str>;
 
-    /// The application for a cluster that is about to start, where it depends on what the scenario said so far.
+    /// The application for a cluster that is about to start, if it depends on earlier steps.
     ///
     /// # Errors
     /// A setting of the scenario that the application does not support.
@@ -46,7 +46,7 @@ pub trait Port: Any + Send + Sync {
         Ok(None)
     }
 
-    /// Adds what the steps work on to the World of a cluster that has just started, with [`TrellisWorld::add_session`].
+    /// Adds the state of the steps to the World of a cluster that has just started, with [`TrellisWorld::add_session`].
     fn connect(&self, world: &mut TrellisWorld, cluster: &Cluster);
 }
 

@@ -1,4 +1,4 @@
-//! The suite: what all scenarios of a run share.
+//! The suite: the state that all scenarios of a run share.
 
 use std::{
     any::Any,
@@ -101,7 +101,7 @@ impl SuiteApp {
         self.with(ChainPort(Arc::new(chain)))
     }
 
-    /// Says that its nodes need a program which does not come with the suite. Where it is missing, a scenario that would start a node is skipped, or refused if nothing may be missing.
+    /// Declares an external program that its nodes need. If it is missing, scenarios that start a node are skipped, or refused with `--missing fail`.
     #[must_use]
     pub fn needs(mut self, program: Program) -> Self {
         self.needs.push(program);
@@ -140,7 +140,7 @@ impl SuiteApp {
 /// The requirements of a scenario, found by the check before the run.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ScenarioPlan {
-    /// The most nodes that it has at one time.
+    /// The maximum number of concurrent nodes.
     pub(crate) nodes_max: usize,
     /// The managed nodes that its steps name.
     pub(crate) nodes: BTreeSet<NodeName>,
@@ -160,13 +160,13 @@ pub(crate) struct Suite {
     pub(crate) deployer: Arc<dyn Deployer>,
     /// The attach providers.
     pub(crate) attach: Vec<Arc<dyn AttachProvider>>,
-    /// Where what we own is written down.
+    /// The ledger of owned resources.
     pub(crate) ledger: Arc<RunLedger>,
-    /// The folder that this run leaves.
+    /// The run folder.
     pub(crate) folder: PathBuf,
     /// How many nodes may run at one time.
     pub(crate) budget: usize,
-    /// Free places within the budget.
+    /// One permit for each node of the budget.
     pub(crate) permits: Arc<Semaphore>,
     /// Lets serial scenarios run alone.
     pub(crate) serial: SerialLock,
@@ -188,7 +188,7 @@ impl Suite {
     /// Makes this the suite of the process; scenarios that begin from now on belong to it.
     ///
     /// # Panics
-    /// When there is one already: scenarios could not tell which they belong to.
+    /// If a suite is already installed.
     pub(crate) fn install(self) -> Arc<Self> {
         let suite = Arc::new(self);
         assert!(
@@ -222,7 +222,7 @@ impl Suite {
         Ok((attach, self.settings.cluster_credential(name)?))
     }
 
-    /// A number that nothing else of this run has.
+    /// A number that is unique in this run.
     pub(crate) fn next_number(&self) -> u64 {
         self.clusters.fetch_add(1, Ordering::Relaxed) + 1
     }
@@ -231,7 +231,7 @@ impl Suite {
 /// The cluster that a phrase calls `name`: one of the settings, else `provider:cluster`.
 ///
 /// # Errors
-/// Nothing is called so, with what is known; in words.
+/// An unknown cluster or provider, with the known ones.
 pub(crate) fn attach_spec(
     name: &str,
     settings: &Settings,
@@ -257,7 +257,7 @@ pub(crate) fn attach_spec(
         known => format!("known attach providers: {}", known.join(", ")),
     };
     Err(format!(
-        "there is no attach provider {:?}; {known}",
+        "unknown attach provider {:?}; {known}",
         attach.provider
     ))
 }
@@ -267,6 +267,6 @@ pub(crate) fn unknown_app(name: &str, apps: &[SuiteApp]) -> StepError {
     let known: Vec<&str> = apps.iter().map(|app| app.name().as_str()).collect();
     let known = known.join(", ");
     StepError::new(format!(
-        "there is no application {name:?}; known applications: {known}"
+        "unknown application {name:?}; known applications: {known}"
     ))
 }

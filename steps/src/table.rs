@@ -5,7 +5,7 @@ use cucumber::gherkin::Step;
 /// The cells of each row, in the order of `columns`, whatever their order in the feature.
 ///
 /// # Errors
-/// No table, columns that are not exactly these, or no rows; in words.
+/// No table, columns that are not exactly these, or no rows.
 pub fn rows_of<const N: usize>(
     step: &Step,
     columns: [&str; N],
@@ -46,10 +46,10 @@ fn positions(table: &[Vec<String>], columns: &[&str]) -> Result<Vec<usize>, Stri
     Ok(positions)
 }
 
-/// A cell as what it should be.
+/// Parses a cell.
 ///
 /// # Errors
-/// The column, the cell, and what is wrong with it.
+/// An invalid value, with its column.
 pub(crate) fn cell<T>(column: &str, cell: &str) -> Result<T, String>
 where
     T: std::str::FromStr<Err: std::fmt::Display>,
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_said() {
+    fn errors_name_the_expected_columns() {
         let error = |table: &[Vec<String>]| rows(table, ["a", "b"]).unwrap_err();
         assert_eq!(error(&[]), "the step needs a table with the columns a, b");
         let other = table(&[&["a", "c"], &["1", "2"]]);

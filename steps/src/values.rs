@@ -1,6 +1,6 @@
 //! The state of the phrases about requests, values, commands and logs.
 //!
-//! Here is only what joins them to the World. How nodes are asked, and how claims are judged, is in `trellis-apps`.
+//! Querying nodes and evaluating conditions is the job of `trellis-apps`.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -42,7 +42,7 @@ impl Port for FilePort {
         leads.then_some(LEADER).into_iter().collect()
     }
 
-    /// Starts a node of every application that the file needs, and tells ours where they are.
+    /// Starts a node of every application that the file needs, and passes their addresses to this one.
     async fn application(
         &self,
         world: &mut TrellisWorld,
@@ -117,7 +117,7 @@ impl TrellisWorld {
         result.map_err(|error| StepError::new(self.masked(&error.into().to_string())))
     }
 
-    /// The clients and watched values of the nodes. An application without a file is asked at its port `http`.
+    /// The clients and watched values of the nodes. An application without a file is queried at its port `http`.
     pub(crate) fn values(&mut self) -> StepResult<NodeValues> {
         if let Ok(values) = self.session::<NodeValues>(LEADER) {
             return Ok(values.clone());
@@ -129,7 +129,7 @@ impl TrellisWorld {
         Ok(values)
     }
 
-    /// Waits for the one node that the file of the application says is the leader; `None` where it says nothing.
+    /// Waits for the leader as the application file defines it; `None` if it defines none.
     pub(crate) async fn described_leader(&self, within: Duration) -> Option<StepResult<NodeName>> {
         if self
             .session::<trellis_scenario::kv::KvSession>(KV.name)

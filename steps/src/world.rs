@@ -1,6 +1,6 @@
 //! The World: the state of one scenario, from its first step to its release.
 //!
-//! It has the draft, which is what the first steps say of the cluster, and then the running cluster and its sessions. The `after` hook releases all of it, whatever the outcome; dropping it kills the nodes.
+//! It has the draft of the cluster, and then the running cluster and its sessions. The `after` hook releases all of it, whatever the outcome; dropping it kills the nodes.
 
 mod boot;
 mod release;
@@ -41,7 +41,7 @@ pub struct TrellisWorld {
     pub(crate) attempt: usize,
     /// The result of the check before the run.
     pub(crate) plan: ScenarioPlan,
-    /// The folder for everything that this attempt of the scenario leaves.
+    /// The folder for the files of this attempt.
     pub(crate) folder: PathBuf,
     pub(crate) draft: Draft,
     pub(crate) journal: Journal,
@@ -123,7 +123,7 @@ impl TrellisWorld {
         Ok(world)
     }
 
-    /// Waits until the scenario may run: alone if it is serial, beside others otherwise.
+    /// Waits until the scenario may run: alone if it is serial, concurrently otherwise.
     ///
     /// # Errors
     /// An interruption.
@@ -136,11 +136,11 @@ impl TrellisWorld {
     /// The cluster that the scenario describes, before it runs.
     ///
     /// # Errors
-    /// A cluster that runs already.
+    /// A cluster that is already running.
     pub fn draft(&mut self) -> StepResult<&mut Draft> {
         if self.cluster.is_some() {
             return Err(StepError::new(
-                "the cluster runs already; say this before its first node starts",
+                "the cluster is already running; move this step before its first node starts",
             ));
         }
         Ok(&mut self.draft)
@@ -195,7 +195,7 @@ impl TrellisWorld {
         self.journal.note(text);
     }
 
-    /// A number that nothing else of this run has.
+    /// A number that is unique in this run.
     pub fn next_number(&self) -> u64 {
         self.suite.next_number()
     }
@@ -267,7 +267,7 @@ impl TrellisWorld {
         }
     }
 
-    /// Awaits `work`, and shows meanwhile the goal, what was `seen` last, and the time that is left. The deadline is that of `work`.
+    /// Awaits `work`, and shows the goal, the state last `seen`, and the remaining time. The deadline is that of `work`.
     ///
     /// # Errors
     /// An interruption, or a node that it `needs` and that is down; the result of `work` is the caller's.

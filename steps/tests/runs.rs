@@ -1,4 +1,4 @@
-//! How runs end and what they leave: real harness processes, with steps that need no cluster. Without `FEATURES` this program is the test, with it the harness.
+//! Exit codes and reports of runs: real harness processes, with steps that need no cluster. Without `FEATURES` this program is the test, with it the harness.
 
 #[path = "runs/harness.rs"]
 mod harness;
@@ -17,7 +17,7 @@ use process::{Run, pairs, signal, until};
 
 /// The folder with the features of a harness process.
 const FEATURES: &str = "TRELLIS_TEST_FEATURES";
-/// The wall clock of a harness process is an hour late once this file is there.
+/// The wall clock of a harness process is an hour late once this file exists.
 const CLOCK_IS_LATE: &str = "TRELLIS_TEST_CLOCK_IS_LATE";
 
 /// Functions with their names.
@@ -33,12 +33,12 @@ fn main() -> ExitCode {
     }
     let tests = tests![
         a_selection_that_matches_nothing_is_refused,
-        reports_are_readable_whatever_is_in_them,
+        reports_are_readable_with_any_text,
         a_wall_clock_that_is_set_back_loses_no_result,
         a_scenario_that_passed_at_its_second_attempt_is_flaky,
-        a_closed_terminal_ends_the_run_in_order,
+        a_closed_terminal_stops_the_run_gracefully,
         a_run_under_nohup_outlives_its_terminal,
-        reports_are_there_after_a_kill,
+        reports_survive_a_kill,
         a_full_disk_is_named_and_fails_the_run,
         all_events_are_published_or_the_run_fails,
     ];
@@ -79,7 +79,7 @@ fn a_selection_that_matches_nothing_is_refused() {
         .assert(0, &["1 passed, 0 failed, 0 skipped"]);
 }
 
-fn reports_are_readable_whatever_is_in_them() {
+fn reports_are_readable_with_any_text() {
     let text = "<a>]]>&\u{1b}[31m \u{ffff}\u{fffe}\u{7}";
     let run = Run::of(&format!(
         "Feature: {text}\n  Scenario: good {text}\n    Given it passes\n  Scenario: bad {text}\n    Given it fails with:\n      \"\"\"\n      {text}\n      \"\"\"\n"
@@ -94,7 +94,7 @@ fn reports_are_readable_whatever_is_in_them() {
     );
 }
 
-/// Preloaded into the harness, it sets the wall clock back by an hour once a file is there. All other clocks stay right.
+/// Preloaded into the harness, it sets the wall clock back by an hour once a file exists. All other clocks stay right.
 const LATE_CLOCK: &str = r#"
 #define _GNU_SOURCE
 #include <stdlib.h>
@@ -163,7 +163,7 @@ fn a_scenario_that_passed_at_its_second_attempt_is_flaky() {
 
 const WAITING: &str = "Feature: F\n  Scenario: done\n    Given it passes\n  Scenario: under way\n    Given it waits for the file \"go\"\n  Scenario: never\n    Given it passes\n";
 
-fn a_closed_terminal_ends_the_run_in_order() {
+fn a_closed_terminal_stops_the_run_gracefully() {
     let run = Run::of(WAITING);
     let child = run.start(&["-c", "1"]);
     until("the step", || run.path("features/go.awaited").exists());
@@ -197,7 +197,7 @@ fn a_run_under_nohup_outlives_its_terminal() {
         .assert(0, &["3 passed, 0 failed, 0 skipped"]);
 }
 
-fn reports_are_there_after_a_kill() {
+fn reports_survive_a_kill() {
     let run = Run::of(WAITING);
     let child = run.start(&["-c", "1"]);
     until("the step", || run.path("features/go.awaited").exists());
@@ -218,7 +218,7 @@ fn a_full_disk_is_named_and_fails_the_run() {
     let scenarios = |n| format!("  Scenario: {n} {}\n    Given it passes\n", "x".repeat(200));
     let scenarios: String = (0..60).map(scenarios).collect();
     let mut run = Run::of(&format!("Feature: F\n{scenarios}"));
-    // No file may grow beyond 8 blocks of 512 bytes. What is printed goes through a pipe.
+    // No file may grow beyond 8 blocks of 512 bytes. The output goes through a pipe.
     run.script =
         Some(r#"{ (trap "" XFSZ; ulimit -f 8; exec "$0" "$@"); echo "exit code $?"; } 2>&1 | cat"#);
     let expected = ["cannot write", "events.ndjson", "60 passed", "exit code 1"];

@@ -55,7 +55,7 @@ fn the_command_line_wins_over_the_environment_and_that_over_the_file() {
         ("by-variable", &["--on=by-option"], "by-option"),
     ] {
         let (_, errors) = run(file, ("TRELLIS_ON", variable), options);
-        let expected = format!("there is no backend {winner:?}");
+        let expected = format!("unknown backend {winner:?}");
         assert!(errors.contains(&expected), "{expected}:\n{errors}");
     }
 }

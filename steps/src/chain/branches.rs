@@ -1,4 +1,4 @@
-//! Branches: phrases about which blocks are on whose chain, and about reorgs.
+//! Branches: phrases about the blocks on each node's chain, and about reorgs.
 
 use std::time::Duration;
 
@@ -71,7 +71,7 @@ async fn record(
         found.is_some()
     });
     wait.await?;
-    let found = found.expect("the wait was for it");
+    let found = found.expect("the wait ends when a block is found");
     world
         .journal
         .note(format!("{label:?} is block {found} of {name}"));
@@ -79,7 +79,7 @@ async fn record(
     Ok(())
 }
 
-/// Waits until the recorded block, of whatever node, is on the chain of this node.
+/// Waits until the recorded block, which may be from any node, is on the chain of this node.
 #[then(expr = "{node} has the recorded block {string} on its chain in {duration}")]
 async fn has_recorded(
     world: &mut TrellisWorld,
@@ -97,7 +97,7 @@ async fn has_recorded(
         .await
 }
 
-/// Fails if the recorded block is on the present chain of the node, or if that is unknown.
+/// Fails if the recorded block is on the current chain of the node, or if that is unknown.
 #[then(expr = "{node} has not the recorded block {string} on its chain")]
 async fn has_not_recorded(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -120,7 +120,7 @@ fn is_on_chain(view: &ChainView, name: &NodeName, block: &BlockRef) -> Option<bo
     view.graph.is_on_chain_of(&block.id, &node.current_tip()?)
 }
 
-/// Waits until a node has left so many blocks or more for another branch. Earlier reorgs of the cluster count; a node that was behind and caught up has left none.
+/// Waits until a node has left this many blocks or more for another branch. Earlier reorgs of the cluster count; a node that was behind and caught up has left none.
 #[then(expr = "a reorg of at least {int} blocks was seen in {duration}")]
 async fn reorg_seen(world: &mut TrellisWorld, blocks: u64, within: Within) -> StepResult {
     let goal = format!("a reorg of {blocks} blocks or more");
@@ -132,7 +132,7 @@ async fn reorg_seen(world: &mut TrellisWorld, blocks: u64, within: Within) -> St
     Ok(())
 }
 
-/// Waits until the node has left the recorded block for another branch, and at least so many blocks with it. Earlier reorgs count.
+/// Waits until the node has left the recorded block for another branch, and at least this many blocks with it. Earlier reorgs count.
 #[then(
     expr = "{node} leaves the recorded block {string} in a reorg of at least {int} blocks in {duration}"
 )]
@@ -157,7 +157,7 @@ async fn leaves_recorded(
     Ok(())
 }
 
-/// Waits until the two nodes are on different branches: neither head is on the chain of the other node, and the fork is at least so many blocks below the higher head.
+/// Waits until the two nodes are on different branches: neither head is on the chain of the other node, and the fork is at least this many blocks below the higher head.
 #[then(expr = "{node} and {node} are on branches of at least {int} blocks in {duration}")]
 async fn on_branches(
     world: &mut TrellisWorld,

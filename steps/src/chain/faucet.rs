@@ -32,7 +32,7 @@ pub(super) struct FaucetEndpoint {
 
 impl Extension for FaucetEndpoint {}
 
-/// Sets the URL of the faucet, with a user and a password. `env(NAME)` stands for a variable; the password must be one.
+/// Sets the URL of the faucet, with a user and a password. `env(NAME)` reads an environment variable; the password must be one.
 #[given(expr = "I have a faucet with URL {string} username {string} and password {string}")]
 fn faucet_with_user(
     world: &mut TrellisWorld,
@@ -54,7 +54,7 @@ fn faucet_with_user(
     Ok(())
 }
 
-/// Sets the URL of a faucet that needs no user. `env(NAME)` stands for a variable.
+/// Sets the URL of a faucet that needs no user. `env(NAME)` reads an environment variable.
 #[given(expr = "I have a faucet with URL {string}")]
 fn faucet(world: &mut TrellisWorld, url: String) -> StepResult {
     let faucet = FaucetEndpoint {
@@ -71,25 +71,25 @@ fn endpoint(url: &str) -> StepResult<Endpoint> {
     Ok(Endpoint::new(name, url)?)
 }
 
-/// Requests funds for the wallet so many times, one after the other. Each request has 30 seconds; a refusal fails the step with the message of the faucet.
+/// Requests funds for the wallet this many times, one after the other. Each request has 30 seconds; a refusal fails the step with the message of the faucet.
 #[when(expr = "I request {int} rounds of faucet funds for wallet {string}")]
 async fn fund(world: &mut TrellisWorld, rounds: usize, name: String) -> StepResult {
     request(world, rounds, Wallets::Named(name)).await
 }
 
-/// Requests funds so many times for each wallet, including those of nodes.
+/// Requests funds this many times for each wallet, including those of nodes.
 #[when(expr = "I request {int} rounds of faucet funds for all wallets")]
 async fn fund_all(world: &mut TrellisWorld, rounds: usize) -> StepResult {
     request(world, rounds, Wallets::All).await
 }
 
-/// Requests funds so many times for each named wallet.
+/// Requests funds this many times for each named wallet.
 #[when(expr = "I request {int} rounds of faucet funds for all user wallets")]
 async fn fund_users(world: &mut TrellisWorld, rounds: usize) -> StepResult {
     request(world, rounds, Wallets::User).await
 }
 
-/// Requests funds so many times for the funding wallet of each node.
+/// Requests funds this many times for the funding wallet of each node.
 #[when(expr = "I request {int} rounds of faucet funds for all funding wallets")]
 async fn fund_nodes(world: &mut TrellisWorld, rounds: usize) -> StepResult {
     request(world, rounds, Wallets::Funding).await
@@ -99,7 +99,7 @@ async fn request(world: &TrellisWorld, rounds: usize, wallets: Wallets) -> StepR
     let wallets = wallets.open(world).await?;
     let Some(endpoint) = world.extension::<FaucetEndpoint>() else {
         return Err(StepError::new(
-            "there is no faucet; say `I have a faucet with URL ..` first",
+            "there is no faucet; add the step `I have a faucet with URL ..` first",
         ));
     };
     let faucet = world.app()?.chain().and_then(ChainApp::faucet);

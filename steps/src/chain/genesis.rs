@@ -48,7 +48,7 @@ fn groups(step: &Step) -> Result<Vec<(String, NodeName)>, String> {
     rows_of(step, GROUPS)?.iter().map(row).collect()
 }
 
-/// Sets how many nodes there may be, and starts none, as `I have a cluster with capacity of {int} nodes` does. The nodes join an existing chain, for which no genesis is made. Peers outside the cluster are those of `I have initial peers:`.
+/// Sets the maximum number of nodes, and starts none, as `I have a cluster with capacity of {int} nodes` does. The nodes join an existing chain, for which no genesis is made. Peers outside the cluster are those of `I have initial peers:`.
 #[given(expr = "I have a devnet cluster with capacity of {int} nodes")]
 async fn devnet(world: &mut TrellisWorld, nodes: usize) -> StepResult {
     world.replace_cluster().await?;
@@ -59,7 +59,7 @@ async fn devnet(world: &mut TrellisWorld, nodes: usize) -> StepResult {
     Ok(())
 }
 
-/// Has the nodes join an existing chain: the deployment settings, such as the genesis, are not generated. If nodes of the application serve them, they are fetched from the public peers and external nodes of the scenario.
+/// Makes the nodes join an existing chain: the deployment settings, such as the genesis, are not generated. If nodes of the application serve them, they are fetched from the public peers and external nodes of the scenario.
 #[given(expr = "we join an external network")]
 fn join_external(world: &mut TrellisWorld) -> StepResult {
     world.draft()?.chain.joins_existing = true;
@@ -105,21 +105,21 @@ fn declare_blend(world: &mut TrellisWorld, providers: usize) -> StepResult {
     Ok(())
 }
 
-/// Sets the genesis time to so many seconds after the start of the first node; no block is made before. Must come before the first node.
+/// Sets the genesis time to this many seconds after the start of the first node; no block is made before. Must come before the first node.
 #[when(expr = "the chain starts {int} seconds from now")]
 fn begins(world: &mut TrellisWorld, seconds: u64) -> StepResult {
     world.draft()?.chain.begins_in = Some(Duration::from_secs(seconds));
     Ok(())
 }
 
-/// Has every node download the chain before it takes part (initial block download), including the first nodes of the cluster, which otherwise do not. They download from the nodes of `I have IBD peers:`, or from all their peers without that phrase. Must come before the first node.
+/// Makes every node download the chain before it takes part (initial block download), including the first nodes of the cluster, which otherwise do not. They download from the nodes of `I have IBD peers:`, or from all their peers without that phrase. Must come before the first node.
 #[given(expr = "we use IBD peers")]
 fn use_ibd_peers(world: &mut TrellisWorld) -> StepResult {
     world.draft()?.chain.uses_ibd = true;
     Ok(())
 }
 
-/// Has every node download the chain from these nodes before it takes part, in a table with the column `ibd_peer`. Only nodes that are its peers count. There may be several tables. Must come before the first node.
+/// Makes every node download the chain from these nodes before it takes part, in a table with the column `ibd_peer`. Only nodes that are its peers count. There may be several tables. Must come before the first node.
 #[given(expr = "I have IBD peers:")]
 fn have_ibd_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let peers = ibd_peers(step).map_err(StepError::new)?;
@@ -141,7 +141,7 @@ fn initial_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
-/// Has each later start of a node wait until it is online, within this time. Without this phrase a node counts as started when it answers.
+/// Makes each later start of a node wait until it is online, within this time. Without this phrase a node counts as started when it answers.
 #[then(expr = "all peers must be mode online after startup in {duration}")]
 fn must_be_online(world: &mut TrellisWorld, within: Within) {
     world.draft.online_within = Some(*within);
@@ -155,7 +155,7 @@ fn deployment_override(world: &mut TrellisWorld, path: String, value: String) ->
     Ok(())
 }
 
-/// Sets k: a block with so many blocks above it is final. Must come before the first node.
+/// Sets k: a block with this many blocks above it is final. Must come before the first node.
 #[given(expr = "the cluster uses cryptarchia security parameter {int}")]
 fn security_parameter(world: &mut TrellisWorld, k: u32) -> StepResult {
     world.draft()?.chain.security_parameter = Some(k);

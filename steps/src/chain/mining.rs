@@ -1,4 +1,4 @@
-//! Mining: phrases that have a node make blocks, on chains whose nodes do so on request.
+//! Mining: phrases that mine blocks, on chains whose nodes do so on request.
 
 use cucumber::when;
 use trellis_domain::Operation;
@@ -13,7 +13,7 @@ effects! {
     },
 }
 
-/// Has the node make so many blocks on top of its head, one after the other. Its funding wallet gets the reward. Only for chains whose nodes make blocks on request.
+/// Makes the node mine this many blocks on top of its head, one after the other. Its funding wallet gets the reward. Only for chains whose nodes make blocks on request.
 #[when(expr = "I mine {int} blocks on {node}")]
 async fn mine(world: &mut TrellisWorld, blocks: u32, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;

@@ -24,7 +24,7 @@ effects! {
     ]),
 }
 
-/// Waits until the node is connected to so many peers.
+/// Waits until the node is connected to this many peers.
 #[then(expr = "{node} has at least {int} peers within {duration}")]
 async fn has_peers(
     world: &mut TrellisWorld,
@@ -95,7 +95,7 @@ fn height_of(view: &ChainView, name: &NodeName) -> Option<u64> {
     node.is_running().then(|| node.height()).flatten()
 }
 
-/// The height of a node by a poll that begins now.
+/// The height of a node in a fresh poll.
 async fn height_now(world: &TrellisWorld, name: &NodeName) -> StepResult<u64> {
     let view = world.chain()?.now().await?;
     height_of(&view, name).ok_or_else(|| {
@@ -147,7 +147,7 @@ pub(super) async fn await_mode(
         .await
 }
 
-/// Records the present height of the node under this name, for later steps.
+/// Records the current height of the node under this name, for later steps.
 #[when(expr = "I record {node} height as {string}")]
 async fn record_height(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -156,7 +156,7 @@ async fn record_height(world: &mut TrellisWorld, node: NodeRef, label: String) -
     Ok(())
 }
 
-/// Waits until the chain of the node is so many blocks higher than the recorded height, of whatever node.
+/// Waits until the chain of the node is this many blocks higher than the recorded height, which may be from any node.
 #[then(expr = "{node} reaches {int} blocks beyond recorded height {string} in {duration}")]
 async fn beyond_recorded(
     world: &mut TrellisWorld,
@@ -170,7 +170,7 @@ async fn beyond_recorded(
     await_height(world, &name, height.saturating_add(blocks), within).await
 }
 
-/// Waits until the heads of all running nodes are on one chain, by ancestry, and none is more than so many blocks behind the highest. All running nodes must answer.
+/// Waits until the heads of all running nodes are on one chain, by ancestry, and none is more than this many blocks behind the highest. All running nodes must answer.
 #[then(expr = "all nodes converged to within {int} blocks in {duration}")]
 async fn converged(world: &mut TrellisWorld, blocks: u64, within: Within) -> StepResult {
     let goal = format!("all nodes to be on one chain within {blocks} blocks");
@@ -180,7 +180,7 @@ async fn converged(world: &mut TrellisWorld, blocks: u64, within: Within) -> Ste
         .await
 }
 
-/// Waits until both hold at the same time: the chain of every running node has at least so many blocks above genesis, and all are on one chain, as in `all nodes converged to within {int} blocks in {duration}`.
+/// Waits until both hold at the same time: the chain of every running node has at least this many blocks above genesis, and all are on one chain, as in `all nodes converged to within {int} blocks in {duration}`.
 #[then(
     expr = "all nodes have at least {int} blocks and converged to within {int} blocks in {duration}"
 )]
@@ -227,7 +227,7 @@ async fn await_lib(world: &TrellisWorld, height: u64, within: Within) -> StepRes
     chain.wait_for_all(&goal, *within, shared).await
 }
 
-/// Notes the chain of every running node in the journal and on the screen, as it is observed and as the nodes report it.
+/// Prints and records the chain of every running node, as it is observed and as the nodes report it.
 #[when(expr = "I query cryptarchia info for all nodes")]
 async fn query_info(world: &mut TrellisWorld) -> StepResult {
     let chain = world.chain()?;
@@ -243,7 +243,7 @@ async fn query_info(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Checks for so many seconds that the genesis time has not passed and no node makes a block.
+/// Checks for this many seconds that the genesis time has not passed and no node makes a block.
 #[then(expr = "the configured genesis time has not passed for {int} seconds")]
 async fn genesis_not_passed(world: &mut TrellisWorld, seconds: u64) -> StepResult {
     let within = Duration::from_secs(seconds);

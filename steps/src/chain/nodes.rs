@@ -56,7 +56,7 @@ fn starts_with_wallets(step: &StepArguments) -> Result<Vec<Effect>, String> {
     Ok(effects)
 }
 
-/// The peers of each node, those of several rows together.
+/// The peers of each node, merged from all its rows.
 fn connections(rows: &[WalletNode]) -> BTreeMap<NodeName, BTreeSet<NodeName>> {
     let mut connected: BTreeMap<NodeName, BTreeSet<NodeName>> = BTreeMap::new();
     for row in rows {
@@ -102,7 +102,7 @@ struct WalletNode {
     connected_to: BTreeSet<NodeName>,
 }
 
-/// The nodes of a table, of which one may have several rows, a wallet each.
+/// The rows of the table; a node has one row for each of its wallets.
 fn wallet_nodes(step: &Step) -> Result<Vec<WalletNode>, String> {
     let row = |[name, account, wallet, connected]: &[String; 4]| {
         let peers = connected
@@ -203,7 +203,7 @@ async fn start_peer_of_two_between(
     start_timed(world, &node, &[one, other], least, most).await
 }
 
-/// Starts the nodes in a table with the columns `node_name`, `account_index`, `wallet_name` and `connected_to`, each after those that it is connected to (a name, several with commas, or none), at the same time where that allows, and waits until all are ready. A node that is down is started again, on its data; one that runs fails the step. Each row is a wallet of its node, too: that of the account with this number; a node may have several rows. A node without a wallet has neither number nor name.
+/// Starts the nodes in a table with the columns `node_name`, `account_index`, `wallet_name` and `connected_to` (comma-separated names, or empty), and waits until all are ready. Each node starts after its peers, and otherwise concurrently. A stopped node restarts with its data; a running one fails the step. Each row also defines a wallet of the node, unless `account_index` is empty. A node may have several rows.
 #[when(expr = "I start nodes with wallet resources:")]
 async fn start_with_wallets(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let nodes = wallet_nodes(step).map_err(StepError::new)?;
@@ -259,7 +259,7 @@ async fn join_again(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Has a running node connect to the address of another one.
+/// Makes a running node connect to the address of another one.
 #[when(expr = "I connect {node} to {node} at runtime")]
 async fn connect(world: &mut TrellisWorld, node: NodeRef, to: NodeRef) -> StepResult {
     let (node, to) = (world.resolve(&node).await?, world.resolve(&to).await?);

@@ -12,7 +12,7 @@ use crate::{
 };
 
 const PEERS: [&str; 3] = ["public_cryptarchia_endpoint", "username", "password"];
-/// How long nodes may take to be synced unless a phrase says otherwise.
+/// The default deadline for nodes to be synced.
 const SYNCED_WITHIN: Duration = Duration::from_mins(5);
 
 effects! {
@@ -28,7 +28,7 @@ pub(crate) struct PublicPeers {
 
 impl Extension for PublicPeers {}
 
-/// Lists nodes of the public chain, in a table with the columns `public_cryptarchia_endpoint`, `username` and `password`; no user and no password stand for an open endpoint. `env(NAME)` stands for a variable, and a password must be given so.
+/// Lists nodes of the public chain, in a table with the columns `public_cryptarchia_endpoint`, `username` and `password`; leave both credentials empty for an open endpoint. `env(NAME)` reads an environment variable, and is required for a password.
 #[given(expr = "I have public cryptarchia endpoint peers:")]
 fn public_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let rows = rows_of(step, PEERS).map_err(StepError::new)?;
@@ -42,7 +42,7 @@ fn public_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
-/// Says how long a majority of the public peers may have no new block until they count as stalled, while the nodes are not synced and get none either; without it that is a minute.
+/// Sets the time without a new block after which a majority of the public peers counts as stalled, if the nodes are not synced and get no block either. The default is one minute.
 #[given(expr = "public peers stall without a new block for {duration}")]
 fn peers_stall(world: &mut TrellisWorld, after: Within) {
     world.extension_mut::<PublicPeers>().stall_after = Some(*after);
@@ -103,13 +103,13 @@ fn reject_duplicate(listed: &[ExternalNode], peer: &ExternalNode) -> StepResult 
     )))
 }
 
-/// Waits until all running nodes are on the chain that a majority of the listed public peers has, by ancestry, at most two blocks behind, in one look; 5 minutes at most. Fails at once when a node is on another network. Too few peers that can be reached are no success.
+/// Waits up to 5 minutes until one poll shows all running nodes on the chain of a majority of the public peers, at most two blocks behind. Fails at once if a node is on another network. Never passes while too few peers are reachable.
 #[when(expr = "I wait for all nodes to be synced to the chain")]
 async fn synced(world: &mut TrellisWorld) -> StepResult {
     await_synced(world, SYNCED_WITHIN).await
 }
 
-/// The same, within another time.
+/// The same with this deadline.
 #[when(expr = "I wait for all nodes to be synced to the chain in {duration}")]
 async fn synced_in(world: &mut TrellisWorld, within: Within) -> StepResult {
     await_synced(world, *within).await
@@ -120,7 +120,7 @@ async fn await_synced(world: &TrellisWorld, within: Duration) -> StepResult {
     let Some(PublicPeers { nodes, stall_after }) = listed.filter(|peers| !peers.nodes.is_empty())
     else {
         return Err(StepError::new(
-            "no public peers are known; say `I have public cryptarchia endpoint peers:`",
+            "no public peers are known; add the step `I have public cryptarchia endpoint peers:`",
         ));
     };
     let chain = world.chain()?;
@@ -134,7 +134,7 @@ async fn await_synced(world: &TrellisWorld, within: Duration) -> StepResult {
         .iter()
         .map(|peer| app.public_source(peer))
         .collect::<StepResult<_>>()?;
-    let (sender, latest) = watch::channel(String::from("no node was asked yet"));
+    let (sender, latest) = watch::channel(String::from("no node was queried yet"));
     let mut check = SyncCheck::new(locals, publics, within);
     if let Some(after) = stall_after {
         check.stall_after = Some(*after);

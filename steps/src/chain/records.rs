@@ -54,7 +54,7 @@ impl TrellisWorld {
 ///
 /// # Errors
 /// An unknown name, with the known ones.
-fn recorded<T: Clone>(known: &BTreeMap<String, T>, what: &str, label: &str) -> StepResult<T> {
+fn recorded<T: Clone>(known: &BTreeMap<String, T>, kind: &str, label: &str) -> StepResult<T> {
     known.get(label).cloned().ok_or_else(|| {
         let known: Vec<&str> = known.keys().map(String::as_str).collect();
         let known = if known.is_empty() {
@@ -63,7 +63,7 @@ fn recorded<T: Clone>(known: &BTreeMap<String, T>, what: &str, label: &str) -> S
             known.join(", ")
         };
         StepError::new(format!(
-            "no {what} is called {label:?}; known names: {known}"
+            "no {kind} is called {label:?}; known names: {known}"
         ))
     })
 }

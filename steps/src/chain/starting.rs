@@ -1,4 +1,4 @@
-//! Starting: what phrases that start a node of a chain wait for.
+//! Starts chain nodes and waits for them.
 
 use std::{
     collections::BTreeSet,
@@ -15,7 +15,7 @@ use crate::{
     lifecycle::{check_room, start_nodes},
 };
 
-/// Starts a node and waits until it is ready, and until it is online if the scenario wants that.
+/// Starts a node and waits until it is ready, and until it is online if the scenario requires that.
 pub(super) async fn start_connected(
     world: &mut TrellisWorld,
     node: &NodeRef,
@@ -103,7 +103,7 @@ fn set_peers(world: &mut TrellisWorld, node: &NodeRef, peers: &[NodeRef]) -> Ste
     Ok(name)
 }
 
-/// Waits until the node is online, if the scenario wants that of each start.
+/// Waits until the node is online, if the scenario requires that of each start.
 pub(crate) async fn await_online(world: &TrellisWorld, name: &NodeName) -> StepResult {
     let Some(within) = world.draft.online_within else {
         return Ok(());

@@ -88,7 +88,7 @@ pub(super) fn node_names(step: &Step) -> Result<Vec<NodeName>, String> {
     rows.iter().map(|[node]| cell("node_name", node)).collect()
 }
 
-/// Submits so many payments of so much each, one after the other. A payment waits for change of earlier ones, for at most 60 seconds.
+/// Submits this many payments of this value each, one after the other. A payment waits for change of earlier ones, for at most 60 seconds.
 #[when(
     expr = "I send {int} transactions of {int} LGO each from wallet {string} to wallet {string}"
 )]
@@ -107,7 +107,7 @@ async fn send(
     Ok(())
 }
 
-/// Submits one transaction that pays so many outputs of so much each.
+/// Submits one transaction that pays this many outputs of this value each.
 #[when(
     expr = "I send one transaction with {int} outputs of {int} LGO each from wallet {string} to wallet {string}"
 )]
@@ -122,14 +122,14 @@ async fn send_outputs(
     pay(world, &from, &vec![(to.owner, value); outputs]).await
 }
 
-/// Submits one transaction by which a wallet pays itself so many outputs of so much each.
+/// Submits one transaction by which a wallet pays itself this many outputs of this value each.
 #[when(expr = "I do a coin split for {string} of {int} UTXOs valued at {int} LGO tokens each")]
 async fn split(world: &mut TrellisWorld, name: String, outputs: usize, value: u64) -> StepResult {
     let wallet = wallet(world, &name).await?;
     split_coins(world, &wallet, outputs, value).await
 }
 
-/// Submits so many coin splits for every named wallet, each of so many outputs of so much each.
+/// Submits this many coin splits for every named wallet, each of this many outputs of this value each.
 #[when(
     expr = "I perform {int} coin split transactions for each user wallet with {int} outputs of {int} LGO each"
 )]
@@ -148,7 +148,7 @@ async fn split_all(
     Ok(())
 }
 
-/// Writes so many KiB into the chain. The wallet pays for it, or the account that pays fees. Later steps call the transaction by this name, with which the written bytes begin.
+/// Writes this many KiB into the chain. The wallet pays for it, or the account that pays fees. Later steps call the transaction by this name, with which the written bytes begin.
 #[when(expr = "I submit inscription transaction {string} of {int} KiB from wallet {string}")]
 async fn inscribe(world: &mut TrellisWorld, alias: String, kib: usize, from: String) -> StepResult {
     let wallet = wallet(world, &from).await?;
@@ -205,7 +205,7 @@ async fn submit_prepared(world: &mut TrellisWorld, alias: String, step: &Step) -
     Ok(())
 }
 
-/// Submits an invalid payment to the node: another key than that of the owner signed it. The node may refuse it, or accept and drop it; the journal notes which. Fails if the node does not answer.
+/// Submits an invalid payment to the node: it is signed with the wrong key. The node may refuse it, or accept and drop it; the journal notes which. Fails if the node does not answer.
 #[when(expr = "I submit invalid transfer transaction {string} to {node}")]
 async fn submit_invalid(world: &mut TrellisWorld, alias: String, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;

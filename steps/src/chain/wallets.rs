@@ -1,4 +1,4 @@
-//! Wallets: phrases about what wallets hold, on the chain that a majority of the nodes has.
+//! Wallets: phrases about balances and outputs, on the chain that a majority of the nodes has.
 
 use std::{fmt, str::FromStr, time::Duration};
 
@@ -36,11 +36,11 @@ effects! {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Parameter)]
 #[param(name = "amount", regex = "\\d+ or more|\\d+ or less|exactly \\d+")]
 pub(crate) enum Amount {
-    /// So much or more.
+    /// This amount or more.
     AtLeast(u128),
-    /// So much or less.
+    /// This amount or less.
     AtMost(u128),
-    /// Neither more nor less.
+    /// Exactly this amount.
     Exactly(u128),
 }
 
@@ -126,7 +126,7 @@ impl fmt::Display for OutputState {
     }
 }
 
-/// Waits until the wallet has so many outputs on the chain that a majority of its node's group has. Outputs that a pending transaction spends still count.
+/// Waits until the wallet has this many outputs on the chain that a majority of its node's group has. Outputs that a pending transaction spends still count.
 #[then(expr = "wallet {string} has {amount} outputs in {duration}")]
 async fn has_outputs(
     world: &mut TrellisWorld,
@@ -139,7 +139,7 @@ async fn has_outputs(
     await_wallet(world, &name, &goal, *within, &holds).await
 }
 
-/// Waits until the outputs of the wallet are worth so much, on the chain that a majority of its node's group has.
+/// Waits until the outputs of the wallet are worth this much, on the chain that a majority of its node's group has.
 #[then(expr = "wallet {string} has {amount} LGO in {duration}")]
 async fn has_value(
     world: &mut TrellisWorld,
@@ -152,7 +152,7 @@ async fn has_value(
     await_wallet(world, &name, &goal, *within, &holds).await
 }
 
-/// Waits until both hold at the same block: so many outputs, and so much value of all of them.
+/// Waits until both hold at the same block: this many outputs, and this total value.
 #[then(expr = "wallet {string} has {amount} outputs and {amount} LGO in {duration}")]
 async fn has_both(
     world: &mut TrellisWorld,
@@ -168,7 +168,7 @@ async fn has_both(
     await_wallet(world, &name, &goal, *within, &holds).await
 }
 
-/// Waits until both hold at the same block: exactly so many outputs, and exactly so much value of all of them.
+/// Waits until both hold at the same block: exactly this many outputs, and exactly this total value.
 #[then(expr = "wallet {string} has exactly {int} outputs and {int} LGO in {duration}")]
 async fn has_exactly(
     world: &mut TrellisWorld,
@@ -181,7 +181,7 @@ async fn has_exactly(
     has_both(world, name, outputs, value, within).await
 }
 
-/// Waits until so many outputs of the wallet are encumbered: spent by a submitted transaction that is in no block of the majority's chain.
+/// Waits until this many outputs of the wallet are encumbered: spent by a submitted transaction that is in no block of the majority's chain.
 #[then(expr = "wallet {string} has {amount} encumbered outputs in {duration}")]
 async fn has_encumbered(
     world: &mut TrellisWorld,
@@ -223,7 +223,7 @@ async fn await_transactions(
         .await
 }
 
-/// Waits until every named wallet has at least so many outputs, all at the same time: `on-chain`, `encumbered` (spent by a pending transaction) or `available` (not spent).
+/// Waits until every named wallet has at least this many outputs, all at the same time: `on-chain`, `encumbered` (spent by a pending transaction) or `available` (not spent).
 #[when(expr = "I verify each wallet has minimum {int} outputs {string} in {duration}")]
 async fn each_has(
     world: &mut TrellisWorld,
@@ -237,7 +237,7 @@ async fn each_has(
     await_wallets(world, &goal, *within, &wallets, &holds).await
 }
 
-/// Notes in the journal and on the screen what every wallet holds, including those of nodes.
+/// Prints and records the balances of all wallets, including those of nodes.
 #[when(expr = "I log wallet balances for all wallets")]
 async fn log_balances(world: &mut TrellisWorld) -> StepResult {
     log_wallets(world, &Wallets::All.open(world).await?).await
@@ -257,7 +257,7 @@ async fn fees_equal(world: &mut TrellisWorld) -> StepResult {
     let chain = world.chain()?;
     let Some(sponsor) = chain.options().sponsor else {
         return Err(StepError::new(
-            "no account pays fees for others; say `we have a sponsored genesis fee account ..` first",
+            "no account pays fees for others; add the step `we have a sponsored genesis fee account ..` first",
         ));
     };
     let wallets = Wallets::All.open(world).await?;
@@ -346,7 +346,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_amount_says_on_which_side_it_is() {
+    fn an_amount_is_a_minimum_a_maximum_or_exact() {
         for (text, below, at, above) in [
             ("3 or more", false, true, true),
             ("3 or less", true, true, false),

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{Draft, Extension, StepError, StepResult, TrellisWorld, effect::Effect, effects};
 
-/// How long a phrase without a time may take.
+/// The deadline of phrases without a timeout.
 pub(super) const DONE_WITHIN: Duration = Duration::from_mins(10);
 /// The longest time without a new block that counts as liveness.
 const BLOCK_WITHIN: Duration = Duration::from_secs(30);
@@ -20,7 +20,7 @@ const BLOCK_WITHIN: Duration = Duration::from_secs(30);
 const CONVERGED_WITHIN: Duration = Duration::from_mins(1);
 /// The seed of declared scenarios.
 const SEED: u64 = 1;
-/// How many blocks a node may be behind unless a phrase says otherwise.
+/// How many blocks a node may be behind by default.
 const LAG: u64 = 5;
 
 fn founds(nodes: usize) -> Result<Vec<Effect>, String> {
@@ -52,7 +52,7 @@ struct Declared {
 
 impl Extension for Declared {}
 
-/// Every cycle, each named wallet splits its coins into so many outputs of so much each, and then sends so many transactions of so much each to the next wallet. Waits until all submitted transactions are final. All of it has 10 minutes.
+/// Every cycle, each named wallet splits its coins into this many outputs of this value each, and then sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final. The deadline for the whole step is 10 minutes.
 #[when(
     expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles"
 )]
@@ -69,7 +69,7 @@ async fn continuous(
     perform(world, Wallets::User, cycle, cycles, DONE_WITHIN).await
 }
 
-/// As the phrase without a timeout, within so many seconds.
+/// As the phrase without a timeout, within this many seconds.
 #[when(
     expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles and timeout of {int} seconds"
 )]
@@ -87,7 +87,7 @@ async fn continuous_within(
     perform(world, Wallets::User, cycle, cycles, within).await
 }
 
-/// Every cycle, each named wallet sends so many transactions of so much each to the next wallet. Waits until all submitted transactions are final. All of it has 10 minutes.
+/// Every cycle, each named wallet sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final. The deadline for the whole step is 10 minutes.
 #[when(
     expr = "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet"
 )]
@@ -166,13 +166,13 @@ fn deployer(world: &mut TrellisWorld, name: String) {
         .note(format!("the deployer {name:?} is {backend} in this run"));
 }
 
-/// Declares a scenario with so many nodes, which are connected through the first one.
+/// Declares a scenario with this many nodes, which are connected through the first one.
 #[given(expr = "topology has {int} validators")]
 fn validators(world: &mut TrellisWorld, nodes: usize) {
     world.extension_mut::<Declared>().nodes = nodes;
 }
 
-/// The same with so many more nodes; validators and executors are the same here.
+/// The same with this many more nodes; validators and executors are the same here.
 #[given(expr = "topology has {int} validators and {int} executors")]
 fn validators_and_executors(world: &mut TrellisWorld, validators: usize, executors: usize) {
     world.extension_mut::<Declared>().nodes = validators + executors;
@@ -184,7 +184,7 @@ fn run_duration(world: &mut TrellisWorld, seconds: u64) {
     world.extension_mut::<Declared>().run_for = Duration::from_secs(seconds);
 }
 
-/// Sets the wallets of a declared scenario and what they have together in the genesis block.
+/// Sets the wallets of a declared scenario and their total funds in the genesis block.
 #[given(expr = "wallets total funds is {int} split across {int} users")]
 fn total_funds(world: &mut TrellisWorld, funds: u64, users: u64) -> StepResult {
     let declared = world.extension_mut::<Declared>();
@@ -194,13 +194,13 @@ fn total_funds(world: &mut TrellisWorld, funds: u64, users: u64) -> StepResult {
     Ok(())
 }
 
-/// Has a declared scenario send so many transactions after each block.
+/// Makes a declared scenario send this many transactions after each block.
 #[given(expr = "transactions rate is {int} per block")]
 fn rate(world: &mut TrellisWorld, per_block: u32) {
     world.extension_mut::<Declared>().per_block = per_block;
 }
 
-/// The same between so many wallets.
+/// The same between this many wallets.
 #[given(expr = "transactions rate is {int} per block using {int} users")]
 fn rate_of_users(world: &mut TrellisWorld, per_block: u32, users: u64) {
     let declared = world.extension_mut::<Declared>();
@@ -208,7 +208,7 @@ fn rate_of_users(world: &mut TrellisWorld, per_block: u32, users: u64) {
     declared.users = Some(users);
 }
 
-/// Has a declared scenario fail if there is no new block for 30 seconds, or if a node is more than 5 blocks behind in the end.
+/// Makes a declared scenario fail if there is no new block for 30 seconds, or if a node is more than 5 blocks behind in the end.
 #[given(expr = "expect consensus liveness")]
 fn expect_liveness(world: &mut TrellisWorld) {
     world.extension_mut::<Declared>().expects_liveness = true;
@@ -227,7 +227,7 @@ async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
     let names: Vec<NodeName> = Draft::names(declared.nodes).collect();
     let Some(first) = names.first() else {
         return Err(StepError::new(
-            "the scenario has no nodes; say `topology has 3 validators` first",
+            "the scenario has no nodes; add the step `topology has 3 validators` first",
         ));
     };
     let load = declared.load();
@@ -263,7 +263,7 @@ fn succeeded(world: &mut TrellisWorld) -> StepResult {
         return Ok(());
     }
     Err(StepError::new(
-        "no scenario was run; say `run scenario` first",
+        "no scenario was run; add the step `run scenario` first",
     ))
 }
 

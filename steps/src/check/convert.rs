@@ -7,7 +7,7 @@ use cucumber::gherkin::{
 };
 use trellis_gherkin::{Location, Pickle, PickleStep, StepType as Written, Tag};
 
-/// The feature that is shown as `name`, with these scenarios of it; `None` where there are none.
+/// The feature at the path `name` with these scenarios; `None` if there are none.
 pub(crate) fn converted(name: &Path, pickles: &[Pickle<'_>]) -> Option<Feature> {
     let written = pickles.first()?.feature;
     let mut feature = Feature {
@@ -93,7 +93,7 @@ fn step(step: PickleStep<'_>) -> Step {
     Step {
         keyword: step.step.keyword.to_owned(),
         ty: match step.step_type {
-            // `*` says nothing of the step, and our phrases are the same after each keyword.
+            // `*` has no step type, and phrases are the same after every keyword.
             Written::Context | Written::Unknown => StepType::Given,
             Written::Action => StepType::When,
             Written::Outcome => StepType::Then,

@@ -1,4 +1,4 @@
-//! Definitions: which step of ours a line of a feature is, with its arguments and what it will do.
+//! Step definitions: matches a step to its function, arguments and effects.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -17,20 +17,20 @@ use crate::{
     effect::{Effect, EffectsFn, StepArguments, StepEffects},
 };
 
-/// How many known phrases are offered in place of an unknown one.
+/// The maximum number of suggestions for an undefined step.
 const SUGGESTIONS_MAX: usize = 3;
-/// How alike a phrase must be in order to be offered, from 0 to 1.
+/// The minimum similarity of a suggestion, from 0 to 1.
 const SIMILARITY_MIN: f64 = 0.6;
 /// How many phrases with the most words in common are compared letter by letter.
 const CANDIDATES_MAX: usize = 32;
 
 /// One step function.
 pub(crate) struct Definition {
-    /// Where it is in our source.
+    /// Its source location.
     pub(crate) location: Location,
     /// The pattern of its text.
     pub(crate) regex: Regex,
-    /// Its expression as it stands in the source, as far as it can be told.
+    /// Its expression, reconstructed from the pattern if no effects are registered.
     pub(crate) expression: String,
     /// Its effects, if it does more than mention nodes.
     effects: Option<EffectsFn>,
@@ -39,11 +39,11 @@ pub(crate) struct Definition {
 /// The definitions that match a step.
 #[derive(Clone)]
 pub(crate) enum Found {
-    /// No step of ours; with its phrase, in which parameters have no values.
+    /// No match; contains the text with placeholders for its parameters.
     Undefined(Arc<str>),
-    /// More than one step of ours.
+    /// Several matches.
     Ambiguous(Arc<Vec<&'static Definition>>),
-    /// One step of ours, with its arguments' texts.
+    /// One match, with its arguments.
     One(&'static Definition, Arc<Vec<String>>),
 }
 
@@ -51,7 +51,7 @@ pub(crate) enum Found {
 pub(crate) struct Definitions {
     set: RegexSet,
     all: Vec<Definition>,
-    /// Made when a step is undefined.
+    /// Built for the first undefined step.
     phrases: OnceLock<Phrases>,
 }
 
@@ -80,7 +80,7 @@ fn phrases() -> Vec<(Location, Regex, StepFunction)> {
         .collect()
 }
 
-/// The step collection for the runner, with each function wrapped by `step`.
+/// The step collection for the runner, with each function wrapped by `run`.
 pub(crate) fn collection_of(
     run: impl Fn(StepFunction) -> StepFunction,
 ) -> Collection<TrellisWorld> {
@@ -96,7 +96,7 @@ pub(crate) fn collection_of(
 }
 
 impl Definitions {
-    /// Those of [`TrellisWorld`].
+    /// The definitions that are registered for [`TrellisWorld`].
     pub(crate) fn get() -> &'static Self {
         static DEFINITIONS: LazyLock<Definitions> = LazyLock::new(Definitions::collect);
         &DEFINITIONS
@@ -136,7 +136,7 @@ impl Definitions {
         }
     }
 
-    /// Finds the phrase that `text` is.
+    /// Finds the definitions that match `text`.
     pub(crate) fn find(&'static self, text: &str) -> Found {
         let matches = self.set.matches(text);
         let matching: Vec<&Definition> = matches.iter().map(|index| &self.all[index]).collect();
@@ -153,13 +153,13 @@ impl Definitions {
         self.all.iter()
     }
 
-    /// Known phrases that are like `text`, the most alike first.
+    /// Similar known phrases, the most similar first.
     pub(crate) fn nearest(&'static self, text: &str) -> Vec<&'static str> {
         let phrases = self.phrases.get_or_init(|| Phrases::of(&self.all));
         phrases.nearest(text)
     }
 
-    /// `text` with a word in quotes as the name of a node, if that makes it a step of ours.
+    /// `text` with a word in quotes as the name of a node, if it then matches a definition.
     pub(crate) fn with_quoted_node(&self, text: &str) -> Option<String> {
         let is_name = |word: &&str| {
             word.starts_with(|c: char| c.is_ascii_lowercase())
@@ -212,7 +212,7 @@ impl Phrases {
             shared[*index] += 1;
         }
         let mut candidates: Vec<usize> = (0..self.all.len()).collect();
-        // Of phrases that have as many words in common, those of a like length come first.
+        // Ties are broken by the difference in length.
         candidates.sort_by_key(|index| {
             let length = self.all[*index].1.len();
             (
@@ -236,13 +236,13 @@ impl Phrases {
     }
 }
 
-/// Parameters of expressions, and what stands for them in steps: quoted texts, numbers, durations and names.
+/// Parameters of expressions, and their values in steps: quoted texts, numbers, durations and names.
 static PARAMETER: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r#"\{[a-z]+\}|"[^"]*"|\d+(?: (?:seconds?|minutes?|ms))?|\b[A-Z][A-Z0-9_]+\b"#)
         .expect("the expression is valid")
 });
 
-/// The text with all parameters alike, for comparisons.
+/// The text with `_` for each parameter, for comparisons.
 fn skeleton(text: &str) -> String {
     PARAMETER.replace_all(text, "_").replace("node _", "_")
 }
@@ -265,7 +265,7 @@ impl Definition {
     /// Its effects with these arguments.
     ///
     /// # Errors
-    /// A malformed argument, in words.
+    /// A malformed argument.
     pub(crate) fn effects_of(&self, step: &StepArguments) -> Result<Vec<Effect>, String> {
 let has_data = step.table.is_some() || step.docstring.is_some();
 // Phrases of other crates need not follow the convention of the colon.
@@ -323,7 +323,7 @@ pub(crate) fn compile(expression: &str) -> Option<Regex> {
     Expression::regex_with_parameters(expression, &parameters()).ok()
 }
 
-/// Turns regular expressions back into the expressions that they were made of, for people.
+/// Reconstructs step expressions from their regular expressions.
 struct Decompiler(Vec<(String, String)>);
 
 impl Decompiler {
@@ -345,7 +345,7 @@ impl Decompiler {
             ))
         });
         let mut parts: Vec<_> = parts.collect();
-        // A longer one may hold a shorter one.
+        // A longer pattern may contain a shorter one.
         parts.sort_by_key(|(regex, _)| std::cmp::Reverse(regex.len()));
         Self(parts)
     }
@@ -369,7 +369,7 @@ impl Decompiler {
     }
 }
 
-/// Takes the numbers out of group names, which differ by where in an expression a parameter stands.
+/// Group names contain the position of their parameter, which must not affect comparisons.
 fn without_group_numbers(regex: &str) -> String {
     static NUMBER: LazyLock<Regex> =
         LazyLock::new(|| Regex::new(r"__\d+_").expect("the expression is valid"));

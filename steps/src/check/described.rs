@@ -9,7 +9,7 @@ use super::plan::Planner;
 use crate::Program;
 
 impl Planner<'_> {
-    /// Takes in the nodes that `files` describe: one file, or several with `:` between them.
+    /// Adds the nodes that `files` describe: one file, or several with `:` between them.
     pub(super) fn describe(&mut self, files: &str, step: &Step) {
         self.replace_cluster(step);
         self.begin(step);
@@ -36,7 +36,7 @@ impl Planner<'_> {
     fn read_cluster(&self, files: &str) -> Result<DescribedCluster, ClusterFileError> {
         let wrong = |text: String| ClusterFileError::Invalid(text.into());
         let Some(reader) = &self.facts.cluster_files else {
-            return Err(wrong("this suite reads no Compose files".to_owned()));
+            return Err(wrong("this suite does not support Compose files".to_owned()));
         };
         let feature = &self.loaded.file;
         let folder = feature.parent().unwrap_or(Path::new(""));
@@ -44,7 +44,7 @@ impl Planner<'_> {
             find(folder, file).ok_or_else(|| {
                 let folder = folder.display();
                 wrong(format!(
-                    "there is no file {file:?} in {folder} or a folder above it"
+                    "cannot find the file {file:?} in {folder} or a folder above it"
                 ))
             })
         });
@@ -52,7 +52,7 @@ impl Planner<'_> {
     }
 }
 
-/// The file in `folder`, or in the nearest folder above that has it: a project and its features need not know where they are run.
+/// The file in `folder`, or in the nearest folder above that has it, so that features do not depend on the working directory.
 fn find(folder: &Path, file: &str) -> Option<PathBuf> {
     let mut found = folder.ancestors().map(|folder| folder.join(file));
     found.find(|file| file.is_file())

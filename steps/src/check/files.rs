@@ -1,4 +1,4 @@
-//! Files: where features are, through links and globs, each once.
+//! Finds feature files by path or glob, following symbolic links.
 
 use std::{
     collections::HashMap,
@@ -9,17 +9,17 @@ use globwalk::{GlobWalkerBuilder, WalkError};
 
 use super::{Selection, SelectionError, problem::Problem};
 
-/// The ending of a feature file.
+/// The extension of a feature file.
 const EXTENSION: &str = ".feature";
 
 /// One feature file to be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FeatureFile {
-    /// Where it is, without links.
+    /// Its canonical path.
     pub(crate) file: PathBuf,
-    /// How it is shown, and called in results: relative to the folder that holds the features.
+    /// Its path in messages and results, relative to the parent of the features folder.
     pub(crate) name: PathBuf,
-    /// The lines that were asked for; empty for all.
+    /// The selected lines; empty for all.
     pub(crate) lines: Vec<usize>,
 }
 
@@ -31,13 +31,13 @@ struct Found {
 }
 
 impl Selection {
-    /// Whether `text` of the command line means features rather than a part of a name.
+    /// Whether the argument `text` is a path or glob rather than a name filter.
     pub fn is_input(text: &str, root: &Path) -> bool {
         let (path, _) = split_line(text);
         path.ends_with(EXTENSION) || path.contains('*') || resolve(path, root).is_some()
     }
 
-    /// The feature files below `root`, or those of the inputs, in order of their names and each once; and what could not be looked into.
+    /// The feature files below `root`, or those of the inputs, sorted and without duplicates; and the unreadable paths.
     pub(crate) fn files(
         &self,
         root: &Path,
@@ -55,11 +55,11 @@ impl Selection {
             let found = find(path, root)?;
             unreadable.extend(found.unreadable);
             for found in found.files {
-                // A file that has gone since is missed when it is read.
+                // A file that was removed meanwhile is reported when it is read.
                 let file = found.canonicalize().unwrap_or_else(|_| found.clone());
                 let (name, lines) = (shown(&file, &found, root), line.into_iter().collect());
                 match files.get_mut(&file) {
-                    // All of a file is more than a line of it.
+                    // Selecting the whole file overrides selected lines.
                     Some(known) if known.lines.is_empty() || line.is_none() => known.lines.clear(),
                     Some(known) => known.lines.extend(line),
                     None => {
@@ -90,7 +90,7 @@ fn split_line(input: &str) -> (&str, Option<usize>) {
     }
 }
 
-/// The folders in which a relative path is looked for: people call from the workspace, cargo from the package.
+/// The base folders for a relative path: users run from the workspace, cargo from the package.
 fn bases(root: &Path) -> Vec<PathBuf> {
     let here = std::env::current_dir().ok();
     let above = root.parent().map(Path::to_owned);
@@ -128,7 +128,7 @@ fn find(path: &str, root: &Path) -> Result<Found, SelectionError> {
     }
 }
 
-/// The folder that a glob begins with, and the rest: only what is below that folder is looked at.
+/// Splits a glob into its base folder and its pattern.
 fn split_glob(path: &str) -> Option<(&str, String)> {
     let glob = path.find('*')?;
     Some(match path[..glob].rfind('/') {
@@ -162,7 +162,7 @@ fn walk(folder: &Path, pattern: &str) -> Result<Found, SelectionError> {
 fn unreadable_path(error: &WalkError) -> Option<Problem> {
     let path = error.path()?;
     let name = path.file_name()?.to_string_lossy();
-    // A link back to a folder above shows only what is found anyway, and editors leave hidden links to nothing.
+    // A link loop hides no feature, and editors leave hidden dangling links.
     if error.loop_ancestor().is_some() || name.starts_with('.') {
         return None;
     }
@@ -173,7 +173,7 @@ fn unreadable_path(error: &WalkError) -> Option<Problem> {
     Some(Problem::unreadable(message))
 }
 
-/// How a feature file is called: relative to the folder above the features, by its own path or by the link that it was found through.
+/// The displayed path of a feature: its canonical path or its link, relative to the parent of `root`.
 fn shown(file: &Path, found: &Path, root: &Path) -> PathBuf {
     let above = root
         .canonicalize()

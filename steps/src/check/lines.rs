@@ -1,4 +1,4 @@
-//! Lines: which scenarios `a.feature:12` means.
+//! Selects scenarios by line, as in `a.feature:12`.
 
 use trellis_gherkin::{Document, Location, Pickle, Scenario, Tag};
 
@@ -58,7 +58,7 @@ impl Block {
         }
     }
 
-    /// Whether `pickle` is meant.
+    /// Whether the block contains `pickle`.
     pub(super) fn has(self, pickle: &Pickle<'_>) -> bool {
         match self {
             Self::Nothing => false,

@@ -1,4 +1,4 @@
-//! Loading: from feature files to the scenarios that are meant, outlines expanded.
+//! Loading: from feature files to the selected scenarios, outlines expanded.
 
 use std::{fs, path::PathBuf};
 
@@ -13,15 +13,15 @@ use super::{
     problem::{FeatureText, Problem, Problems},
 };
 
-/// A feature with the scenarios that are meant, and its text for messages.
+/// A feature with the selected scenarios, and its text for messages.
 pub(crate) struct LoadedFeature {
     pub(crate) feature: Feature,
     pub(crate) text: FeatureText,
-    /// Where it is, without links.
+    /// Its canonical path.
     pub(crate) file: PathBuf,
 }
 
-/// Reads a feature and keeps the scenarios that are meant; `None` where it cannot be read or none is.
+/// Reads a feature and keeps the selected scenarios; `None` if it is unreadable or none is selected.
 pub(crate) fn load(
     file: &FeatureFile,
     selection: &Selection,
@@ -83,12 +83,12 @@ fn refuse_outlines_without_rows(
         (scenario.is_outline || !scenario.examples.is_empty()) && !has_rows
     });
     for outline in outlines.filter(|outline| is_selected(outline)) {
-        let message = "the outline has no example rows, so nothing of it would be run";
+        let message = "the outline has no example rows, so it would not run";
         problems.add(Problem::new(text, outline.location().line, message));
     }
 }
 
-/// The reference parser drops what follows the last `|` of a row and the end of a doc string, so less would be tested than the feature says.
+/// The reference parser drops text after the last `|` of a row and the end of a doc string, so less would be tested than the feature says.
 fn refuse_dropped_text(selected: &[Pickle<'_>], text: &FeatureText, problems: &mut Problems) {
     let mut last = None;
     for pickle in selected {
@@ -109,7 +109,7 @@ fn refuse_dropped_text(selected: &[Pickle<'_>], text: &FeatureText, problems: &m
         }
         for row in rows.into_iter().filter(|row| !row.ignored.is_empty()) {
             let message = format!(
-                "the text {:?} after the last | is no part of the table",
+                "the text {:?} after the last | is not part of the table",
                 row.ignored
             );
             let help = "end the row with |, and write | in a cell as \\|";
@@ -119,7 +119,7 @@ fn refuse_dropped_text(selected: &[Pickle<'_>], text: &FeatureText, problems: &m
         for doc_string in doc_strings {
             if !doc_string.ignored.is_empty() {
                 let message = format!(
-                    "the text {:?} after the end of the doc string is no part of it",
+                    "the text {:?} after the end of the doc string is not part of it",
                     doc_string.ignored
                 );
                 let lines = doc_string.content.lines().count();

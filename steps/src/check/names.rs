@@ -39,13 +39,13 @@ impl Planner<'_> {
         }
     }
 
-    pub(super) fn record(&mut self, what: Recorded, name: String) {
-        self.names.recorded.entry(what).or_default().insert(name);
+    pub(super) fn record(&mut self, kind: Recorded, name: String) {
+        self.names.recorded.entry(kind).or_default().insert(name);
     }
 
-    /// Refuses what no earlier step has recorded.
-    pub(super) fn recall(&mut self, what: Recorded, name: &str, step: &Step) {
-        let known = self.names.recorded.get(&what);
+    /// Refuses a name that no earlier step has recorded.
+    pub(super) fn recall(&mut self, kind: Recorded, name: &str, step: &Step) {
+        let known = self.names.recorded.get(&kind);
         if self.uncertain || known.is_some_and(|known| known.contains(name)) {
             return;
         }
@@ -55,7 +55,7 @@ impl Planner<'_> {
         } else {
             known.join(", ")
         };
-        let message = format!("there is no {what} {name:?}; known: {known}");
+        let message = format!("unknown {kind} {name:?}; known: {known}");
         self.problem(step, message, None);
     }
 }

@@ -24,7 +24,7 @@ impl Planner<'_> {
         self.described = None;
     }
 
-    /// Takes a managed node in.
+    /// Adds a managed node.
     pub(super) fn declare(&mut self, name: NodeName, step: &Step) {
         if self.knows(&name) {
             return self.problem(step, SourcesError::DuplicateName(name).to_string(), None);
@@ -75,7 +75,7 @@ impl Planner<'_> {
         self.plan_operation(name.clone(), operation, step);
     }
 
-    /// Why `operation` on a known node would be refused, in the words of the refusal at run time.
+    /// Why `operation` on a known node would be refused, with the same message as at run time.
     fn refusal(&self, operation: Operation, name: &NodeName) -> Option<Refusal> {
         let (node, needs) = (name.clone(), operation.capability());
         if self.is_borrowed(name) {

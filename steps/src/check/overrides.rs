@@ -1,6 +1,6 @@
-//! Overrides in a plan: refuses paths and values that do not fit what the application generates.
+//! Overrides in a plan: refuses paths and values that do not fit the generated configuration.
 //!
-//! The application is asked for the files of sample nodes; nothing is written or started.
+//! The application generates the files of sample nodes; nothing is written or started.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -29,7 +29,7 @@ pub(crate) struct Sample {
 /// The sample configurations by application, each made once.
 pub(crate) type Samples = HashMap<AppName, Vec<Sample>>;
 
-/// Overrides that a scenario asks for, with their steps.
+/// The overrides of a scenario, with their steps.
 #[derive(Default)]
 pub(super) struct Overrides {
     of_nodes: Vec<(Option<NodeName>, [String; 2], Step)>,
@@ -82,7 +82,7 @@ impl Planner<'_> {
     }
 }
 
-/// Why a value cannot be put at a path, if that is so for every sample.
+/// The error of an override that fails on every sample.
 fn patch_error(samples: &[Sample], [path, value]: &[String; 2]) -> Option<PatchError> {
     let overrides = BTreeMap::from([(path.clone(), value.clone())]);
     let mut wrong = None;
@@ -92,12 +92,12 @@ fn patch_error(samples: &[Sample], [path, value]: &[String; 2]) -> Option<PatchE
             Err(error) => wrong = wrong.or(Some(error)),
         }
     }
-    // How long a list is depends on the cluster.
+    // The length of a list depends on the cluster.
     let in_list = path.split('.').any(|key| key.parse::<usize>().is_ok());
     wrong.filter(|wrong| !(in_list && matches!(wrong, PatchError::UnknownPath { .. })))
 }
 
-/// Why what all nodes share cannot have this value at this path.
+/// The error of a deployment override.
 fn deployment_error(chain: &dyn ChainApp, [path, value]: [String; 2]) -> Option<String> {
     let plain = ChainOptions::default();
     chain.deploy(&plain).ok()?;
@@ -108,7 +108,7 @@ fn deployment_error(chain: &dyn ChainApp, [path, value]: [String; 2]) -> Option<
     chain.deploy(&options).err().map(|error| error.to_string())
 }
 
-/// The configuration of a node that begins a cluster, and of one that joins it; nothing where the application makes none for such nodes.
+/// The configurations of a founding and of a joining node, if the application generates them.
 fn samples_of(app: &dyn Application) -> Vec<Sample> {
     let Some(config) = app.config_artifact() else {
         return Vec::new();

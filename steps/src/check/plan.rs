@@ -47,24 +47,24 @@ pub(super) struct Planner<'a> {
     pub(super) app: Option<AppName>,
     pub(super) managed: BTreeSet<NodeName>,
     pub(super) borrowed: Borrowed,
-    /// The cluster, where a file describes it.
+    /// The cluster, if a file describes it.
     pub(super) described: Option<DescribedCluster>,
     /// Nodes that steps stopped or killed last.
     pub(super) down: BTreeSet<NodeName>,
     pub(super) capacity: Option<usize>,
-    /// Nodes that were given a configuration before they were known, with the step that did.
+    /// Nodes that were configured before they were declared, with the step.
     configured: Vec<(NodeName, Step)>,
     /// The names that its steps have defined.
     pub(super) names: Names,
     pub(super) overrides: Overrides,
     /// The programs that it needs and that this machine lacks.
     pub(super) lacks: Vec<Program>,
-    /// A step was not understood, so nodes may exist that are not known of.
+    /// A step is undefined or malformed, so there may be unknown nodes.
     pub(super) uncertain: bool,
     pub(super) plan: ScenarioPlan,
 }
 
-/// Finds everything that is wrong with a scenario, and what it will do.
+/// Finds the problems and the requirements of a scenario.
 pub(crate) fn plan(
     loaded: &LoadedFeature,
     target: ScenarioRef<'_>,
@@ -141,9 +141,9 @@ impl Planner<'_> {
             })
             .collect();
         lines.sort();
-        let help = format!("it could be any of:\n{}", lines.join("\n"));
+        let help = format!("the candidates are:\n{}", lines.join("\n"));
         let message = format!(
-            "ambiguous step: {} steps are {:?}",
+            "ambiguous step: {} definitions match {:?}",
             matching.len(),
             step.value
         );
@@ -156,7 +156,7 @@ impl Planner<'_> {
                 let known = self.facts.apps.iter();
                 let known: Vec<&str> = known.map(|known| known.name.as_str()).collect();
                 if !known.contains(&app.as_str()) {
-                    let message = format!("there is no application {:?}", app.as_str());
+                    let message = format!("unknown application {:?}", app.as_str());
                     let help = format!("known applications: {}", known.join(", "));
                     self.problem(step, message, Some(help));
                 }
@@ -222,14 +222,14 @@ impl Planner<'_> {
             }
             Effect::OpensWallet(name, account, home) => self.open_wallet(name, account, home, step),
             Effect::UsesWallet(name) => self.use_wallet(&name, step),
-            Effect::Records(what, name) => self.record(what, name),
+            Effect::Records(kind, name) => self.record(kind, name),
             Effect::QueriesMetrics => self.require_prometheus(step),
             Effect::Reads(reads) => self.check_reads(&reads, step),
-            Effect::Recalls(what, name) => self.recall(what, &name, step),
+            Effect::Recalls(kind, name) => self.recall(kind, &name, step),
         }
     }
 
-    /// Where `step` is, as the nodes that it lists say it at run time.
+    /// The location of `step`, as the origin of external nodes shows it.
     pub(super) fn listed_in(&self, step: &Step) -> String {
         let title = self.target.full_name();
         format!("{title}, line {}", step.position.line)

@@ -1,4 +1,4 @@
-//! Problems: what is wrong with a feature, shown with its source, its line, and a mark under the words.
+//! Problems in features, rendered with an excerpt of the source.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -14,20 +14,20 @@ use trellis_settings::render;
 
 use super::undefined::Undefined;
 
-/// How many other places of a problem are named.
+/// The maximum number of other locations that a problem lists.
 const LOCATIONS_MAX: usize = 3;
 
-/// Something in a feature that keeps it from being run.
+/// A mistake in a feature that prevents the run.
 #[derive(Debug, Clone, Error)]
 #[error("{message}")]
 pub struct Problem {
     message: String,
     label: String,
     help: Option<String>,
-    /// Where it is; a folder that cannot be read has no text.
+    /// `None` for an unreadable path or a summary.
     location: Option<Location>,
     text: Option<FeatureText>,
-    /// How many places of the suite have it.
+    /// The number of occurrences in the suite.
     count: usize,
     is_unreadable: bool,
 }
@@ -39,12 +39,12 @@ pub(crate) struct Location {
     line: usize,
 }
 
-/// A feature file's text under the name that it is shown by. Cheap to clone.
+/// The text of a feature file with its displayed path. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(crate) struct FeatureText(Arc<NamedSource<Arc<str>>>);
 
 impl FeatureText {
-    /// Takes the text of the feature that is shown as `name`.
+    /// Wraps the text of the feature at the path `name`.
     pub(crate) fn new(name: &Path, text: impl Into<Arc<str>>) -> Self {
         Self(Arc::new(NamedSource::new(
             name.to_string_lossy(),
@@ -57,7 +57,7 @@ impl FeatureText {
         Location { file, line }
     }
 
-    /// Where the line begins and how long it is, without the blanks around it.
+    /// The span of a line, without surrounding whitespace.
     fn span(&self, line: usize) -> SourceSpan {
         let text = self.as_str();
         let mut begin = 0;
@@ -92,7 +92,7 @@ impl Problem {
         }
     }
 
-    /// A problem with `count` places of which none is shown.
+    /// A problem with `count` occurrences and no excerpt.
     pub(crate) fn of_suite(message: String, count: usize) -> Self {
         Self {
             message,
@@ -141,7 +141,7 @@ impl Problem {
         self
     }
 
-    /// This problem, which `places` have.
+    /// Adds all locations of the problem.
     #[must_use]
     pub(crate) fn with_locations(mut self, locations: &BTreeSet<Location>) -> Self {
         self.count = locations.len().max(1);
@@ -161,7 +161,7 @@ impl Problem {
         self
     }
 
-    /// How many places of the suite have it.
+    /// The number of occurrences in the suite.
     pub fn count(&self) -> usize {
         self.count
     }
@@ -171,7 +171,7 @@ impl Problem {
         self.is_unreadable
     }
 
-    /// Says it in one line.
+    /// The location and the message, without an excerpt.
     pub fn brief(&self) -> String {
         match &self.location {
             Some(location) => format!("{location}: {}", self.message),
@@ -179,7 +179,7 @@ impl Problem {
         }
     }
 
-    /// Draws it for a terminal, or in plain characters.
+    /// Renders it with an excerpt.
     pub fn render(&self, colored: bool) -> String {
         render(self, colored).unwrap_or_else(|| format!("{}\n", self.brief()))
     }
@@ -203,7 +203,7 @@ impl Diagnostic for Problem {
     }
 }
 
-/// The problems of a suite. One that many places have is shown once, with the others named.
+/// The problems of a suite. A repeated problem is shown once, with its other locations.
 #[derive(Debug, Default)]
 pub(crate) struct Problems {
     known: HashMap<String, (Problem, BTreeSet<Location>)>,

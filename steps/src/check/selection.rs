@@ -1,4 +1,4 @@
-//! Selection: which scenarios are meant, by file, line, name and tag.
+//! Selects scenarios by file, line, name and tag.
 
 use std::{path::PathBuf, str::FromStr};
 
@@ -11,19 +11,19 @@ use trellis_gherkin::Pickle;
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum SelectionError {
-    /// A path that leads nowhere.
+    /// A path does not exist.
     #[error(
-        "there is no feature file or folder {input}; looked in {}",
+        "cannot find the feature file or folder {input}; looked in {}",
         list(looked_in)
     )]
     Missing {
         /// The path as it was given.
         input: String,
-        /// The folders that it was looked for in.
+        /// The searched folders.
         looked_in: Vec<PathBuf>,
     },
-    /// A pattern that cannot be read, or a folder.
-    #[error("cannot look for features with {pattern:?}")]
+    /// An invalid glob.
+    #[error("invalid glob {pattern:?}")]
     Glob {
         /// The pattern.
         pattern: String,
@@ -41,14 +41,14 @@ fn list(folders: &[PathBuf]) -> String {
     folders.join(", ")
 }
 
-/// Which scenarios are meant. What is empty does not narrow.
+/// Selects scenarios. An empty field selects all.
 #[derive(Debug, Clone, Default)]
 pub struct Selection {
     /// Feature files, folders or globs, each with a line (`a.feature:12`) or without.
     pub inputs: Vec<String>,
-    /// Parts of scenarios' full names; one of them must be there.
+    /// Parts of scenarios' full names; one must match.
     pub filters: Vec<String>,
-    /// Parts of scenarios' full names; none of them may be there.
+    /// Parts of scenarios' full names; none may match.
     pub skips: Vec<String>,
     /// Whether filters and skips must be a whole name instead of a part of it.
     pub exact: bool,
@@ -59,7 +59,7 @@ pub struct Selection {
 }
 
 impl Selection {
-    /// Whether a scenario is meant by its name and tags; `title` makes its full name.
+    /// Whether the name and tags of a scenario match; `title` returns its full name.
     pub(crate) fn matches(&self, pickle: &Pickle<'_>, title: impl Fn() -> String) -> bool {
         self.matches_full_name(title)
             && self
@@ -88,7 +88,7 @@ impl Selection {
     }
 }
 
-/// A tag expression as scripts hand it over: blanks and line ends around it mean nothing, and an empty one selects everything.
+/// A tag expression that ignores surrounding whitespace. An empty one selects everything.
 #[derive(Debug, Clone)]
 pub struct TagFilter(Option<TagOperation>);
 

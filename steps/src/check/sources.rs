@@ -1,4 +1,4 @@
-//! Sources in a plan: which nodes of a scenario are not ours, and what its steps must leave alone.
+//! Borrowed nodes in a plan, and the operations that they refuse.
 //!
 //! Refusals have the same text as at run time, where `trellis-domain` decides again.
 
@@ -21,17 +21,17 @@ use crate::{
 /// The simulated state of borrowed nodes.
 #[derive(Default)]
 pub(super) struct Borrowed {
-    /// Nodes by name, with where they come from.
+    /// Nodes by name, with their origins.
     nodes: BTreeMap<NodeName, Origin>,
-    /// The cluster that the scenario attaches to; which nodes it has is known later.
+    /// The cluster that the scenario attaches to; its nodes are discovered at run time.
     attached: Option<Attached>,
     /// How many foreign nodes run.
     pub(super) foreign: usize,
-    /// The cluster is one of nodes that are not ours, and is complete.
+    /// The cluster has booted with only borrowed nodes.
     is_booted: bool,
     adopted: BTreeSet<NodeName>,
     opt_ins: BTreeMap<NodeName, CapabilitySet>,
-    /// Nodes that were adopted or opted in, maybe before they were known, with the step that did.
+    /// Nodes that were adopted or opted in, possibly before they were declared, with the step.
     named: Vec<(NodeName, Step)>,
 }
 
@@ -51,19 +51,19 @@ impl Borrowed {
         self.nodes.keys()
     }
 
-    /// Whether nodes may be there whose names only the attached cluster knows.
+    /// Whether there is an attached cluster, whose node names are unknown.
     pub(super) fn is_attached(&self) -> bool {
         self.attached.is_some()
     }
 
-    /// Whether a cluster with no node of ours is meant.
+    /// Whether the cluster has only borrowed nodes.
     fn is_whole_cluster(&self) -> bool {
         self.is_booted || self.is_attached()
     }
 }
 
 impl Planner<'_> {
-    /// Takes nodes in that a table lists.
+    /// Adds the external nodes of a table.
     pub(super) fn borrow(&mut self, rows: &[ExternalRow], step: &Step) {
         let listed_in = self.listed_in(step);
         if let Err(error) = external_nodes(rows, &self.facts.settings, &listed_in) {
@@ -85,7 +85,7 @@ impl Planner<'_> {
         }
     }
 
-    /// Attaches to the cluster that a phrase calls so.
+    /// Attaches to the cluster with this name.
     pub(super) fn attach(&mut self, cluster: &str, step: &Step) {
         let providers: Vec<&str> = self.facts.attach.iter().map(|(name, _)| *name).collect();
         match attach_spec(cluster, &self.facts.settings, &providers) {
@@ -111,7 +111,7 @@ impl Planner<'_> {
         let capabilities = providers.find(|(name, _)| *name == provider);
         let Some((_, capabilities)) = capabilities else {
             let known: Vec<&str> = self.facts.attach.iter().map(|(name, _)| *name).collect();
-            let message = format!("there is no attach provider {provider:?}");
+            let message = format!("unknown attach provider {provider:?}");
             let help = format!("known attach providers: {}", known.join(", "));
             return self.problem(step, message, Some(help));
         };
@@ -121,7 +121,7 @@ impl Planner<'_> {
         });
     }
 
-    /// Takes the foreign nodes in, as listed ones or through an attach provider.
+    /// Borrows the foreign nodes, as external nodes or through an attach provider.
     pub(super) fn borrow_foreign(&mut self, provider: Option<&str>, step: &Step) {
         let names = foreign_names(0, self.borrowed.foreign);
         let origin = match provider {
@@ -143,20 +143,20 @@ impl Planner<'_> {
         matches!(node, NodeRef::Named(name) if names.any(|foreign| foreign == *name))
     }
 
-    /// A cluster is about to begin with a node of ours.
+    /// Checks that the cluster may have managed nodes.
     pub(super) fn begin(&mut self, step: &Step) {
         if self.borrowed.is_attached() {
             self.problem(step, MANAGED_AND_ATTACHED.to_owned(), None);
         } else if self.borrowed.is_booted {
-            let message = "the cluster has no nodes of ours and takes none; begin it with one";
+            let message = "managed nodes cannot join a cluster of only borrowed nodes; start one before `the nodes are ready`";
             self.problem(step, message.to_owned(), None);
         }
     }
 
-    /// The cluster is one of nodes that are not ours.
+    /// Boots a cluster of only borrowed nodes.
     pub(super) fn boot_borrowed(&mut self, step: &Step) {
         if !self.managed.is_empty() {
-            let message = "the cluster runs already, and a scenario has one; wait for its nodes with `all nodes are ready within 10 seconds`";
+            let message = "the cluster is already running; wait for its nodes with `all nodes are ready within 10 seconds`";
             self.problem(step, message.to_owned(), None);
         } else if self.borrowed.nodes.is_empty() && !self.borrowed.is_attached() {
             let message = SourcesError::NoExternalNodes.to_string();
@@ -184,14 +184,14 @@ impl Planner<'_> {
         }
     }
 
-    /// Whether a node that the scenario names is one of others.
+    /// Whether a node that the scenario names is borrowed.
     pub(super) fn is_borrowed(&self, name: &NodeName) -> bool {
         let listed = self.borrowed.has(name);
         let found = self.borrowed.is_whole_cluster() && !self.managed.contains(name);
         (listed || found) && !self.borrowed.adopted.contains(name)
     }
 
-    /// Why `operation` on a node of others would be refused.
+    /// Why `operation` on a borrowed node would be refused.
     pub(super) fn refusal_of_borrowed(
         &self,
         operation: Operation,
@@ -211,7 +211,7 @@ impl Planner<'_> {
                     cluster: attached.name.clone(),
                 }
                 .to_string(),
-                (None, None) => "not ours".to_owned(),
+                (None, None) => "not managed".to_owned(),
             };
             return Some(Refusal::Borrowed {
                 node,
@@ -224,7 +224,7 @@ impl Planner<'_> {
         let of_provider = attached
             .filter(|_| !external)
             .map(|attached| attached.capabilities);
-        // What a provider claims beyond this is not taken from it.
+        // Other capabilities of a provider are ignored.
         let capabilities = of_provider
             .unwrap_or_default()
             .intersection(CapabilitySet::OPT_IN)
@@ -255,7 +255,7 @@ impl Planner<'_> {
     pub(super) fn require_managed(&mut self, operation: Operation, step: &Step) {
         if self.borrowed.is_whole_cluster() && self.managed.is_empty() {
             let message = format!(
-                "cannot {operation} the nodes that we started: the scenario has none, and those of others are left alone"
+                "cannot {operation} the managed nodes: the scenario has only borrowed nodes"
             );
             self.problem(step, message, None);
         }

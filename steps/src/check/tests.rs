@@ -98,7 +98,7 @@ fn problems_of(feature: &str) -> String {
 }
 
 #[test]
-fn a_sound_scenario_has_no_problems_and_a_plan() {
+fn a_valid_scenario_has_no_problems_and_a_plan() {
     let text = "Feature: F\n  Background:\n    Given a cluster of 3 nodes\n\n  Scenario: S\n    When I stop NODE_2\n    And I start NODE_4\n    And I stop the leader\n    Then NODE_4 is running\n";
     let features = Features::new(&[("a.feature", text)]);
     let checked = features.check(&Selection::default());
@@ -116,9 +116,9 @@ fn a_sound_scenario_has_no_problems_and_a_plan() {
 }
 
 #[test]
-fn an_undefined_step_names_its_neighbours() {
+fn an_undefined_step_suggests_similar_phrases() {
     insta::assert_snapshot!(problems("Given a cluster of 3 knots"), @r#"
-     × undefined step: no step is "a cluster of 3 knots"
+     × undefined step: "a cluster of 3 knots"
       ╭─[features/a.feature:4:5]
     3 │   Scenario: S
     4 │     Given a cluster of 3 knots
@@ -140,10 +140,10 @@ fn one_meaning(_: &mut TrellisWorld) {}
 fn another_meaning(_: &mut TrellisWorld) {}
 
 #[test]
-fn an_ambiguous_step_lists_all_that_it_could_be() {
+fn an_ambiguous_step_lists_its_candidates() {
     let text = problems("Given two meanings");
     assert!(
-        text.contains("ambiguous step: 2 steps are \"two meanings\""),
+        text.contains("ambiguous step: 2 definitions match \"two meanings\""),
         "{text}"
     );
     assert!(
@@ -157,7 +157,7 @@ fn an_ambiguous_step_lists_all_that_it_could_be() {
 }
 
 #[test]
-fn an_undefined_step_hides_what_nodes_there_are() {
+fn an_undefined_step_suppresses_unknown_node_errors() {
     let text = problems("Given a flock of 3 sheep in a field\nWhen I kill NODE_4");
     assert!(
         text.contains("undefined step") && !text.contains("there is no node"),
@@ -166,9 +166,9 @@ fn an_undefined_step_hides_what_nodes_there_are() {
 }
 
 #[test]
-fn a_malformed_table_says_what_it_should_be() {
+fn a_malformed_table_lists_the_expected_columns() {
     insta::assert_snapshot!(problems("Given external nodes:\n  | name |\n  | A    |"), @r#"
-     × malformed step: the step needs a table with the columns node, url and, where wanted, endpoint, user, password, token; this one has name
+     × malformed step: the step needs a table with the columns node, url and optionally endpoint, user, password, token; this one has name
       ╭─[features/a.feature:4:5]
     3 │   Scenario: S
     4 │     Given external nodes:
@@ -201,7 +201,7 @@ fn an_outline_repeats_no_problem() {
 }
 
 #[test]
-fn what_would_pass_without_doing_anything_is_a_problem() {
+fn empty_scenarios_and_outlines_are_refused() {
     let text = problems_of(
         "Feature: F\n  Scenario: Empty\n  Scenario Outline: No rows\n    Given a cluster of <n> nodes\n    Examples:\n      | n |\n",
     );
@@ -217,7 +217,7 @@ fn what_would_pass_without_doing_anything_is_a_problem() {
 }
 
 #[test]
-fn expressions_are_told_from_their_regular_expressions() {
+fn expressions_are_reconstructed_from_their_regular_expressions() {
     let expressions: Vec<&str> = Definitions::get()
         .all()
         .map(|step| step.expression.as_str())
@@ -235,7 +235,7 @@ fn expressions_are_told_from_their_regular_expressions() {
 }
 
 #[test]
-fn no_step_means_two_things() {
+fn no_phrase_is_ambiguous() {
     let of_these_tests = |path: &str| path.ends_with("check/tests.rs");
     for step in Definitions::get()
         .all()

@@ -1,4 +1,4 @@
-//! Undefined steps: summed up by phrase, with the nearest phrase that is defined.
+//! Undefined steps: grouped by phrase, with the nearest phrase that is defined.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -13,7 +13,7 @@ use super::{
     problem::{FeatureText, Location, Problem},
 };
 
-/// Up to so many phrases, each is shown in its feature.
+/// With more phrases, a summary replaces the excerpts.
 const SHOWN_MAX: usize = 5;
 
 /// The undefined steps of a suite.
@@ -78,7 +78,7 @@ impl Undefined {
 impl Phrase {
     fn into_problem(self) -> Problem {
         let value = &self.step.value;
-        let message = format!("undefined step: no step is {value:?}");
+        let message = format!("undefined step: {value:?}");
         let mut advice = self.advice();
         let nearest = self.nearest();
         if !nearest.is_empty() {
@@ -91,12 +91,12 @@ impl Phrase {
             .with_locations(&self.locations)
     }
 
-    /// Known phrases that are like it, the most alike first.
+    /// Similar known phrases, the most similar first.
     fn nearest(&self) -> Vec<&'static str> {
         Definitions::get().nearest(&self.step.value)
     }
 
-    /// Which rule of writing it may have missed.
+    /// Hints about common syntax mistakes.
     fn advice(&self) -> Vec<String> {
         let quoted = Definitions::get().with_quoted_node(&self.step.value);
         let quoted =

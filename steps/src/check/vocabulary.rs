@@ -1,4 +1,4 @@
-//! Vocabulary: the phrases that QA has written features in for long, each of which must be exactly one step.
+//! Phrases that existing feature suites use; each must match exactly one step.
 //!
 //! They are an interface: their text, the order of their arguments and their tables stay.
 
@@ -122,7 +122,7 @@ const WORKLOADS: &[&str] = &[
 ];
 
 #[test]
-fn every_phrase_that_qa_knows_is_one_step() {
+fn every_established_phrase_matches_one_step() {
     for phrase in [CLUSTER, NODES, CHAIN, WALLETS, TRANSACTIONS, WORKLOADS].concat() {
         let text = phrase
             .replace("{int}", "3")

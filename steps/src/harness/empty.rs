@@ -1,4 +1,4 @@
-//! An empty selection: which filters selected nothing, and which tag was probably meant.
+//! Explains an empty selection, and suggests tags for misspelt ones.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,10 @@ use cucumber::gherkin::{Feature, tagexpr::TagOperation};
 
 use crate::{ScenarioRef, check::Selection};
 
-/// How alike two tags must be for one to be a slip of the other.
+/// The minimum similarity of a suggested tag, from 0 to 1.
 const SIMILARITY_MIN: f64 = 0.8;
 
-/// Says that no scenario of `features`, which are those that the inputs name, matches the filters of `selection`.
+/// The message for filters that match no scenario of `features`.
 pub(crate) fn explain(selection: &Selection, features: &[Feature]) -> String {
     let mut filters = Vec::new();
     filters.extend(selection.inputs.iter().map(|input| format!("{input:?}")));

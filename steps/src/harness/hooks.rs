@@ -12,7 +12,7 @@ use trellis_runtime::{Cluster, Journal};
 
 use crate::{ScenarioKey, ScenarioRef, Suite, TrellisWorld, serial::SERIAL, world::describe_nodes};
 
-/// One try of a scenario.
+/// One attempt of a scenario.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct AttemptKey {
     pub(crate) scenario: ScenarioKey,
@@ -72,7 +72,7 @@ impl Context {
         }
     }
 
-    /// The report of a failed attempt, made of what its events said and what was kept of its cluster.
+    /// The report of a failed attempt, with the evidence that the `after` hook kept.
     pub(crate) fn report(
         &self,
         key: &AttemptKey,
@@ -107,7 +107,7 @@ impl Context {
         }
     }
 
-    /// Which try of the scenario begins now.
+    /// Counts a new attempt of the scenario and returns its number.
     fn next_attempt(&self, scenario: &ScenarioKey) -> usize {
         let mut begun = self.begun.lock().unwrap_or_else(PoisonError::into_inner);
         let attempt = begun.entry(scenario.clone()).or_default();
@@ -115,7 +115,7 @@ impl Context {
         *attempt
     }
 
-    /// Tells a new World which scenario it is for, and makes its folder.
+    /// Initialises a new World, creates its folder, and waits for the serial lock.
     pub(super) async fn before(self: Arc<Self>, target: ScenarioRef<'_>, world: &mut TrellisWorld) {
         let (key, name) = (target.key(), &target.scenario.name);
         let attempt = self.next_attempt(&key);
@@ -140,7 +140,7 @@ impl Context {
         }
     }
 
-    /// Ends the nodes of a scenario, keeps what is needed of it, and releases everything that it owns. Fails the scenario when something went wrong that no step expected, or when something is left.
+    /// Stops the nodes, keeps evidence, and releases all resources. Fails the scenario on an unexpected incident or a leaked resource.
     pub(super) async fn after(
         self: Arc<Self>,
         scenario: ScenarioKey,
@@ -151,11 +151,11 @@ impl Context {
         let Some(world) = world else { return };
         let attempt = world.attempt;
         let passed = matches!(finished, ScenarioFinished::StepPassed);
-        // As the last step left them.
+        // The node states after the last step, before they are stopped.
         let nodes = world.cluster.as_ref().map(describe_nodes);
         let incidents = world.halt().await;
         let passed = passed && incidents.is_empty();
-        // A scenario that passes only now is as interesting as one that failed.
+        // A flaky scenario needs its evidence, too.
         let keep = self.keep || !passed || attempt > 1;
         if keep {
             collect(world).await;
@@ -184,7 +184,7 @@ impl Context {
         assert!(errors.is_empty(), "{}", errors.join("\n"));
     }
 
-    /// Has the run folder say what the scenario's attached cluster lacked, also when the scenario passed.
+    /// Records the missing nodes of an attached cluster, even if the scenario passed.
     fn note_missing(&self, world: &TrellisWorld) {
         let missing = world.cluster.as_ref().map(Cluster::missing);
         let missing = missing.unwrap_or_default();
@@ -192,12 +192,12 @@ impl Context {
             return;
         }
         if let Err(error) = self.folder.note_missing(&world.title, missing) {
-            tracing::warn!(%error, "the report does not say which nodes were missing");
+            tracing::warn!(%error, "cannot record the missing nodes");
         }
     }
 }
 
-/// Copies the configurations of the nodes below the scenario's folder, beside their logs.
+/// Copies the configurations of the nodes below the scenario's folder, next to their logs.
 async fn collect(world: &TrellisWorld) {
     let Some(cluster) = world.cluster.clone() else {
         return;
@@ -205,11 +205,11 @@ async fn collect(world: &TrellisWorld) {
     let target = world.nodes_folder();
     let copy = tokio::spawn(async move { cluster.collect(&target).await });
     if let Err(error) = copy.await {
-        tracing::warn!(%error, "configurations were not kept");
+        tracing::warn!(%error, "cannot collect the node configurations");
     }
 }
 
-/// Of each node's log the first error, else the last line.
+/// The first error in each node's log, or else its last line.
 fn log_lines(world: &TrellisWorld) -> Vec<LogLine> {
     let logs = world.journal.logs().into_iter();
     let lines = logs.filter_map(|(node, log)| {
@@ -224,20 +224,20 @@ fn log_lines(world: &TrellisWorld) -> Vec<LogLine> {
     lines.collect()
 }
 
-/// Removes the folder of a scenario that passed, and those above it that are empty then.
+/// Removes the folder of a scenario that passed, and its empty parents.
 async fn remove(folder: PathBuf, root: PathBuf) {
     let work = tokio::task::spawn_blocking(move || {
         if let Err(error) = std::fs::remove_dir_all(&folder) {
-            tracing::warn!(%error, folder = %folder.display(), "a folder was not removed");
+            tracing::warn!(%error, folder = %folder.display(), "cannot remove a folder");
         }
         let above = folder
             .ancestors()
             .skip(1)
             .take_while(|above| *above != root);
-        // The first one that is not empty ends it.
+        // Stops at the first folder that is not empty.
         above.map(std::fs::remove_dir).find(Result::is_err);
     });
     if let Err(error) = work.await {
-        tracing::warn!(%error, "a folder was not removed");
+        tracing::warn!(%error, "cannot remove a folder");
     }
 }

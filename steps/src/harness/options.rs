@@ -31,7 +31,7 @@ const SCENARIOS_MAX: usize = 16;
 /// All selected scenarios are checked before anything is started: an undefined step, an unknown node or a refused operation stops the whole run.
 /// Then scenarios run in parallel, each on a cluster of its own. The folder of the run gets its reports, and the logs and configurations of the nodes of every scenario that failed.
 ///
-/// Exit code: 0 all passed, 1 some failed, 2 the check found problems or the call was wrong, 130 interrupted.
+/// Exit code: 0 all passed, 1 some failed, 2 the check found problems or the arguments are invalid, 130 interrupted.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "cucumber", disable_version_flag = true, verbatim_doc_comment)]
 #[command(next_help_heading = "Selection", args_override_self = true)]
@@ -126,7 +126,7 @@ impl HarnessOptions {
     /// Parses `arguments`, the first of which is the program. Help texts call it `command`.
     ///
     /// # Errors
-    /// A wrong option or variable, or a call for help.
+    /// An invalid option or variable, or `--help`.
     pub(crate) fn parse_as(
         command: &'static str,
         arguments: impl IntoIterator<Item = OsString>,

@@ -209,7 +209,7 @@ fn rerun_command(command: &str, options: &HarnessOptions) -> String {
     command
 }
 
-/// Writes the log of the harness into the folder of the run. A run without a log goes on.
+/// Writes the log of the harness into the folder of the run. The run continues if that fails.
 fn log_to(folder: &Path, filter: &str) {
     let Ok(file) = fs::File::create(folder.join("harness.log")) else {
         return;

@@ -20,7 +20,7 @@ pub(crate) struct Recording {
     log: EventLog,
     reports: Reports,
     screen: Screen,
-    /// Whether the screen shows that something could not be written.
+    /// Whether a write error was printed.
     has_reported_error: bool,
 }
 
@@ -93,7 +93,7 @@ impl Recording {
         }
     }
 
-    /// How the scenarios ended so far.
+    /// The results so far.
     pub(crate) fn totals(&self) -> Totals {
         self.reports.totals()
     }
@@ -110,7 +110,7 @@ impl Recording {
         Ok(())
     }
 
-    /// Shows on the screen that something could not be written; once, since a full disk keeps everything from being written.
+    /// Prints a write error, but only the first: on a full disk every write fails.
     pub(crate) fn report_error(&mut self, error: impl Into<StepError>) {
         if !std::mem::replace(&mut self.has_reported_error, true) {
             self.screen

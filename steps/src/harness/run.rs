@@ -29,7 +29,7 @@ type Events = <runner::Basic<TrellisWorld> as Runner<TrellisWorld>>::EventStream
 
 /// Runs `features`, and prints and saves everything but the last lines.
 ///
-/// The second value is an error where a part of the harness panicked, or where events or reports could not be saved; the outcome has what was run in any case. What the scenarios owned is released by then, or dies with the process.
+/// The second value is an error if the harness panicked, or if events or reports could not be saved. The outcome is valid in any case.
 pub(crate) async fn run(
     context: &Arc<Context>,
     recording: Recording,
@@ -40,7 +40,7 @@ pub(crate) async fn run(
     let mut tracker = Tracker::new(Arc::clone(context), recording);
     let events = events(context, features, options);
     let listen = listen(events, &mut tracker, options, screen);
-    // Cucumber takes the panic hook away for the time of the run, so a panic of ours would be silent.
+    // Cucumber removes the panic hook during the run, so a panic in the harness would be silent.
     let listened = std::panic::AssertUnwindSafe(listen).catch_unwind().await;
     let outcome = tracker.finish();
     print_failures(&outcome, screen);

@@ -32,14 +32,14 @@ struct State {
     err: Box<dyn Write + Send>,
     /// Whether there is a terminal to show a status line on.
     terminal: bool,
-    /// A status line stands at the end.
+    /// The last line is a status line.
     status: bool,
     /// Something was printed since the last result, so that results must not erase lines above them.
     interleaved: bool,
 }
 
 impl Screen {
-    /// That of this process.
+    /// The screen of this process.
     pub(crate) fn of_process() -> Self {
         let terminal = io::stderr().is_terminal();
         Self::new(Box::new(io::stdout()), Box::new(io::stderr()), terminal)
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_result_replaces_its_step_only_where_nothing_stands_between() {
+    fn a_result_replaces_its_step_only_without_output_in_between() {
         let (mut screen, text) = screen(true);
         screen.write_all(b"step\n").unwrap();
         screen.write_all(b"\x1b[1A").unwrap();
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_lines_are_few() {
+    fn progress_lines_are_rate_limited() {
         let (screen, text) = screen(false);
         let console = Console::new(screen);
         console.waiting("a leader", &"none", Duration::from_secs(9));

@@ -1,4 +1,4 @@
-//! Signals: the first Ctrl-C stops the run in order, the second one at once. SIGTERM and SIGHUP do the same.
+//! Signals: the first Ctrl-C stops the run gracefully, the second one at once. SIGTERM and SIGHUP do the same.
 
 use std::io;
 
@@ -11,15 +11,15 @@ use super::{EXIT_INTERRUPTED, screen::Screen};
 pub(crate) struct Signals {
     interrupt: Signal,
     terminate: Signal,
-    /// The terminal was closed. None where that is ignored, as `nohup` wants it.
+    /// The terminal was closed. `None` if the signal is ignored, as under `nohup`.
     hangup: Option<Signal>,
 }
 
 impl Signals {
-    /// Takes them over from the system, which would end the process. Must be called within a tokio runtime.
+    /// Installs the signal handlers. Must be called within a tokio runtime.
     ///
     /// # Errors
-    /// A system that does not let us.
+    /// A handler cannot be installed.
     pub(crate) fn install() -> io::Result<Self> {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
@@ -32,13 +32,13 @@ impl Signals {
         })
     }
 
-    /// Answers signals for as long as the process lives. The second one ends it here and now: nodes die with us, and `trellis clean` removes what else is left.
+    /// Handles signals. The second one exits at once: nodes are killed with the process, and `trellis clean` removes the rest.
     pub(crate) async fn handle(mut self, cancel: CancellationToken, screen: Screen) {
         self.next().await;
-        screen.line("stopping: nodes are ended and reports written; once more stops at once");
+        screen.line("stopping: shutting down nodes and writing reports; press Ctrl-C again to exit at once");
         cancel.cancel();
         self.next().await;
-        screen.line("stopped at once; `trellis clean` removes what is left");
+        screen.line("stopped at once; `trellis clean` removes the leftovers");
         std::process::exit(EXIT_INTERRUPTED.into());
     }
 
@@ -51,7 +51,7 @@ impl Signals {
     }
 }
 
-/// Whether this process was started with the signal ignored. Only Linux says so.
+/// Whether this process was started with the signal ignored. Only Linux reports it.
 fn is_ignored(signal: SignalKind) -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status

@@ -43,18 +43,18 @@ pub(crate) fn problems(checked: &SuiteCheck, options: &HarnessOptions, screen: &
     screen.error_line(format_args!("{problems}{place}; nothing was started"));
 }
 
-/// How many runs were killed and left something behind. Ledgers that cannot be read do not keep a run from starting.
+/// Prints the number of killed runs with leftovers. An unreadable ledger does not prevent the run.
 pub(crate) fn abandoned(state: &Path, screen: &Screen) {
     let known = match known_runs(state) {
         Ok(known) => known,
         Err(error) => {
             let error = in_one_line(&error);
             return screen.error_line(format_args!(
-                "note: cannot read what earlier runs left behind: {error}"
+                "note: cannot read the ledgers of earlier runs: {error}"
             ));
         }
     };
-    // A ledger with nothing in it may be that of a run that is just beginning.
+    // An empty ledger may belong to a run that is starting.
     let left_behind = known
         .abandoned
         .iter()
@@ -63,12 +63,12 @@ pub(crate) fn abandoned(state: &Path, screen: &Screen) {
     if left_behind > 0 {
         let runs = counted(left_behind, "killed run");
         screen.line(format_args!(
-            "note: {runs} left things behind; `trellis clean` removes them"
+            "note: {runs} left resources behind; `trellis clean` removes them"
         ));
     }
 }
 
-/// Closes the ledger and lists what is left in it.
+/// Closes the ledger and lists leaked resources.
 pub(crate) fn left(ledger: &RunLedger, screen: &Screen) -> Result<(), LedgerError> {
     let left = ledger.close()?;
     for resource in &left {
@@ -78,7 +78,7 @@ pub(crate) fn left(ledger: &RunLedger, screen: &Screen) -> Result<(), LedgerErro
         ));
     }
     if !left.is_empty() {
-        screen.line("`trellis clean` removes what was left behind");
+        screen.line("`trellis clean` removes these resources");
     }
     Ok(())
 }

@@ -23,7 +23,7 @@ type ScenarioEvent = event::Scenario<TrellisWorld>;
 /// The results of a run.
 #[derive(Debug, Default)]
 pub(crate) struct Outcome {
-    /// How many scenarios ended how.
+    /// The number of scenarios with each result.
     pub(crate) totals: Totals,
     /// The scenarios that failed, each with the report of its last attempt.
     pub(crate) failed: Vec<FailureReport>,
@@ -122,11 +122,11 @@ impl Tracker {
         }
     }
 
-    /// Returns whether `what` begins before the run was interrupted.
-    fn begins(&mut self, what: Late) -> bool {
+    /// Returns whether `item` begins before the run was interrupted.
+    fn begins(&mut self, item: Late) -> bool {
         let late = self.context.suite.cancel.is_cancelled();
         if late {
-            self.late.insert(what);
+            self.late.insert(item);
         }
         !late
     }
@@ -230,7 +230,7 @@ impl Tracker {
             self.flaky.extend(self.failed.remove(&key.scenario));
             (Status::Passed, None)
         } else {
-            // What comes after a failed step is not run.
+            // The steps after a failed one are not run.
             for (background, step) in target.steps().skip(running.steps) {
                 let step = Event::StepFinished(not_run(background, step));
                 self.recording.add(Some(key), step);

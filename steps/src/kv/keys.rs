@@ -15,7 +15,7 @@ const REPLICATE_WITHIN: Duration = Duration::from_secs(30);
 /// How long the leader may take to read all keys.
 const READ_WITHIN: Duration = Duration::from_secs(15);
 
-/// Writes so many new keys, one after the other, each until a node acknowledges it. All of them together have 30 seconds.
+/// Writes this many new keys, one after the other, each until a node acknowledges it. The deadline for the whole step is 30 seconds.
 #[when(expr = "I write {count} key(s)")]
 async fn write_keys(world: &mut TrellisWorld, count: Count) -> StepResult {
     let kv = world.kv()?;
@@ -107,7 +107,7 @@ async fn stop_writing(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Waits until the background writer has so many more acknowledged writes than at the beginning of this step. Fails if there is no writer.
+/// Waits until the background writer has this many more acknowledged writes than at the beginning of this step. Fails if there is no writer.
 #[then(expr = "{count} more write(s) is/are acknowledged within {duration}")]
 async fn more_writes(world: &mut TrellisWorld, count: Count, within: Within) -> StepResult {
     let kv = world.kv()?;
@@ -167,7 +167,7 @@ async fn accepted(world: &mut TrellisWorld, within: Within) -> StepResult {
         .await
 }
 
-/// Has the leader replicate to the node, then makes the node a voter beside the present ones. Tries again after a change of leader, for at most 30 seconds.
+/// Replicates the log to the node, then adds it to the voters. Retries after a change of leader, for at most 30 seconds.
 #[when(expr = "I add {node} to the voters")]
 async fn add_voter(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -179,5 +179,5 @@ async fn add_voter(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 }
 
 fn no_writer() -> StepError {
-    StepError::new("there is no background writer; say `I keep writing` first")
+    StepError::new("there is no background writer; add the step `I keep writing` first")
 }

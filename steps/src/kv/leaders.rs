@@ -27,11 +27,11 @@ async fn agree(world: &mut TrellisWorld, within: Within) -> StepResult {
     wait_for(world, Needs::All(nodes.clone()), &goal, within, &agree).await
 }
 
-/// Waits until a quorum of the voters agrees on another leader than the former one. Fails if no earlier step named the leader.
+/// Waits until a quorum of the voters agrees on a leader other than the former one. Fails if no earlier step named the leader.
 #[then(expr = "another leader is agreed on within {duration}")]
 async fn another_leader(world: &mut TrellisWorld, within: Within) -> StepResult {
     let former = world.resolve(&NodeRef::FormerLeader).await?;
-    let goal = format!("a quorum to agree on another leader than {former}");
+    let goal = format!("a quorum to agree on a leader other than {former}");
     let other = |view: &ReplicaView| view.leader.as_ref().is_some_and(|leader| *leader != former);
     wait_for(world, Needs::AnyNode, &goal, within, &other).await
 }
@@ -67,7 +67,7 @@ async fn caught_up(world: &mut TrellisWorld, node: NodeRef, within: Within) -> S
     wait_for(world, Needs::node(&name), &goal, within, &same).await
 }
 
-/// Waits until all running nodes know the same set of so many voters. Voters that are down count.
+/// Waits until all running nodes know the same set of this many voters. Voters that are down count.
 #[then(expr = "{count} node(s) has/have a vote within {duration}")]
 async fn voters(world: &mut TrellisWorld, count: Count, within: Within) -> StepResult {
     if *count == 0 {

@@ -71,7 +71,7 @@ async fn run_command(
     world.mask_error(Err(StepError::new(shown)))
 }
 
-/// Repeats a command until its exit code is 0 on so many nodes. For example `"pg_isready -p {{ node.client.port }}" succeeds on every node within 10 seconds`.
+/// Repeats a command until its exit code is 0 on this many nodes. For example `"pg_isready -p {{ node.client.port }}" succeeds on every node within 10 seconds`.
 #[then(expr = "{string} succeeds on {nodes} within {duration}")]
 async fn succeeds(
     world: &mut TrellisWorld,

@@ -1,4 +1,4 @@
-//! Comparisons: phrases that compare a watched value between nodes, or with what it was.
+//! Comparisons: phrases that compare a watched value between nodes, or over time.
 
 use cucumber::then;
 use trellis_apps::{Claim, Comparison, ValueRef};
@@ -45,19 +45,19 @@ async fn wait(
     Ok(())
 }
 
-/// Waits until all running nodes have the same value in one look. For example `the nodes agree on status/leader within 10 seconds`.
+/// Waits until all running nodes have the same value in one poll. For example `the nodes agree on status/leader within 10 seconds`.
 #[then(expr = "the nodes agree on {value} within {duration}")]
 async fn agree(world: &mut TrellisWorld, value: ValueText, within: Within) -> StepResult {
     wait(world, &value, Comparison::Same, within).await
 }
 
-/// Waits until no two running nodes have the same value in one look. For example `every node has a different status/id within 10 seconds`.
+/// Waits until no two running nodes have the same value in one poll. For example `every node has a different status/id within 10 seconds`.
 #[then(expr = "every node has a different {value} within {duration}")]
 async fn differ(world: &mut TrellisWorld, value: ValueText, within: Within) -> StepResult {
     wait(world, &value, Comparison::Different, within).await
 }
 
-/// Waits until the highest value is at most so much more than the lowest, in one look. For example `status/height differs by at most 2 between nodes within 30 seconds`.
+/// Waits until the highest value is at most this much more than the lowest, in one poll. For example `status/height differs by at most 2 between nodes within 30 seconds`.
 #[then(expr = "{value} differs by at most {count} between nodes within {duration}")]
 async fn spread(
     world: &mut TrellisWorld,
@@ -68,7 +68,7 @@ async fn spread(
     wait(world, &value, Comparison::Within(*count), within).await
 }
 
-/// Waits until the values of all running nodes add up to this in one look. For example `metric connections adds up to 3 over all nodes within 10 seconds`.
+/// Waits until the values of all running nodes add up to this in one poll. For example `metric connections adds up to 3 over all nodes within 10 seconds`.
 #[then(expr = "{value} adds up to {count} over all nodes within {duration}")]
 async fn sum(
     world: &mut TrellisWorld,
@@ -79,7 +79,7 @@ async fn sum(
     wait(world, &value, Comparison::AddsUpTo(*count), within).await
 }
 
-/// Waits until the value is so much higher than when the step began. For example `status/height rises by 3 on every node within 60 seconds`.
+/// Waits until the value is this much higher than when the step began. For example `status/height rises by 3 on every node within 60 seconds`.
 #[then(expr = "{value} rises by {count} on {nodes} within {duration}")]
 async fn rise(
     world: &mut TrellisWorld,
@@ -92,7 +92,7 @@ async fn rise(
     wait(world, &value, Comparison::RisesBy(*count, nodes), within).await
 }
 
-/// Compares every look with the highest value that each node had, until the scenario ends. A metric may begin anew when its node restarts, any other value may not. For example `from now on, status/height never falls on any node`.
+/// Compares every poll with the highest value that each node had, until the scenario ends. A metric may reset when its node restarts, any other value may not. For example `from now on, status/height never falls on any node`.
 #[then(expr = "from now on, {value} never falls on any node")]
 async fn never_fall(world: &mut TrellisWorld, value: ValueText) -> StepResult {
     let (values, claim) = claim(world, &value, Comparison::NeverFalls)?;

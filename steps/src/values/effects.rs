@@ -16,7 +16,7 @@ pub enum Reads {
     Value(ValueRef),
     /// A request, by its text or its name.
     Request(String),
-    /// The same, sent again and again.
+    /// The same, sent repeatedly.
     Repeated(String),
     /// The names of nodes and ports in a command.
     Command(String),
@@ -158,7 +158,7 @@ pub(super) fn runs(step: &StepArguments) -> Effects {
     Ok([text_and_nodes(step, 0, 1)?, vec![command]].concat())
 }
 
-/// Conditions on the last answer: what is wrong with them, and the recorded values that they use.
+/// Validates conditions on the last answer, and lists the recorded values that they use.
 pub(super) fn of_answer(texts: &[String]) -> Effects {
     let mut effects = Vec::new();
     for text in texts {
@@ -185,6 +185,6 @@ pub(super) fn records(step: &StepArguments, position: usize) -> Effects {
         return Ok(vec![Effect::Records(Recorded::Value, name)]);
     }
     Err(format!(
-        "{name:?} cannot stand in {{{{ }}}}; use letters, digits and _"
+        "{name:?} is not a valid name; use letters, digits and _"
     ))
 }

@@ -1,4 +1,4 @@
-//! Load: phrases that send requests all the time.
+//! Load: phrases that send requests at a constant rate.
 
 use std::{sync::Arc, time::Duration};
 
@@ -78,7 +78,7 @@ async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Coun
     world.mask_error(answered)
 }
 
-/// Waits, while everything that was started in the background goes on. For example `the cluster runs for 30 seconds`.
+/// Waits while background work continues. For example `the cluster runs for 30 seconds`.
 #[when(expr = "the cluster runs for {duration}")]
 async fn runs_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
     let context = world.load()?;
@@ -91,7 +91,7 @@ async fn runs_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
     Ok(())
 }
 
-/// Judges all requests of `I keep sending`. Latency counts from the time at which a request was due, and one that failed counts as too slow. For example `the slowest of 99 % of answers took less than 200 ms`.
+/// Evaluates all requests of `I keep sending`. Latency counts from the time at which a request was due, and one that failed counts as too slow. For example `the slowest of 99 % of answers took less than 200 ms`.
 #[then(expr = "the slowest of {int} % of answers took less than {duration}")]
 async fn slowest(world: &mut TrellisWorld, percent: u8, within: Within) -> StepResult {
     let context = world.load()?;

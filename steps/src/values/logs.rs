@@ -1,4 +1,4 @@
-//! Logs: phrases about what nodes write to their output. Stopped nodes count, too.
+//! Logs: phrases about the output of managed nodes. Stopped nodes count, too.
 
 use cucumber::then;
 use tokio::time::timeout;
@@ -24,7 +24,7 @@ effects! {
 }
 
 impl TrellisWorld {
-    /// Notes where the logs end, before a step that acts.
+    /// Records the end of each log, before a `When` step.
     pub(crate) fn mark_logs(&mut self) {
         let marks = self.log_marks();
         self.extension_mut::<ValueState>().last_action = marks;
@@ -34,7 +34,7 @@ impl TrellisWorld {
         LogMarks::now(&self.nodes_folder(), &self.logging_nodes())
     }
 
-    /// The nodes whose output we have.
+    /// The nodes whose logs are collected.
     fn logging_nodes(&self) -> Vec<NodeName> {
         let cluster = self.cluster.as_ref();
         cluster.map_or_else(Vec::new, |cluster| managed_nodes(cluster, |_| true))
@@ -66,7 +66,7 @@ fn failure(world: &TrellisWorld, search: &LogSearch, problem: &str) -> StepError
     )))
 }
 
-/// Waits until so many nodes have logged the text since the last `When` step began. For example `NODE_2 logs "became leader" within 10 seconds`.
+/// Waits until this many nodes have logged the text since the last `When` step began. For example `NODE_2 logs "became leader" within 10 seconds`.
 #[then(expr = "{nodes} log(s) {string} within {duration}")]
 async fn logs_within(
     world: &mut TrellisWorld,
@@ -87,7 +87,7 @@ async fn logs_within(
     found.map_err(|_| failure(world, &search, &waited))
 }
 
-/// Fails unless so many nodes have logged the text in this scenario. For example `no node has logged "data loss"`.
+/// Fails unless this many nodes have logged the text in this scenario. For example `no node has logged "data loss"`.
 #[then(expr = "{nodes} has/have logged {string}")]
 async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: String) -> StepResult {
     let nodes = nodes.resolve(world).await?;

@@ -11,19 +11,19 @@ use crate::{StepError, StepResult};
 static NAME: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"\{\{\s*([^{}]*?)\s*\}\}").expect("the expression is valid"));
 
-/// The names in `text`, but those that belong to the node which is asked.
+/// The names in `text`, except node variables such as `node.name`.
 pub(super) fn in_text(text: &str) -> Vec<String> {
     let names = NAME.captures_iter(text).map(|found| found[1].to_owned());
     names.filter(|name| is_name(name)).collect()
 }
 
-/// Whether it can stand in double braces.
+/// Whether it is a valid name for a recorded value.
 pub(super) fn is_name(text: &str) -> bool {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     !text.is_empty() && !text.starts_with(|c: char| c.is_ascii_digit()) && text.chars().all(is_word)
 }
 
-/// The text with a sample in the place of each name, for the check before a run.
+/// The text with a sample in place of each name, for the check before a run.
 pub(super) fn sampled(text: &str) -> String {
     NAME.replace_all(text, "0").into_owned()
 }
@@ -46,7 +46,7 @@ for name in in_text(text) {
                 let known: Vec<&str> = self.recorded.keys().map(String::as_str).collect();
                 let known = known.join(", ");
                 return Err(StepError::new(format!(
-                    "there is no recorded value {name:?}; known: {known}"
+                    "unknown recorded value {name:?}; known: {known}"
                 )));
             }
         }
@@ -54,7 +54,7 @@ for name in in_text(text) {
             let Some(value) = self.recorded.get(&found[1]) else {
                 return found[0].to_owned();
             };
-            let whole = found.get(0).expect("a match is all of itself");
+            let whole = found.get(0).expect("group 0 always exists");
             let is_literal = text[..whole.start()].ends_with(' ') && whole.end() == text.len();
             match value {
                 Value::String(value) if !(is_condition && is_literal) => value.clone(),

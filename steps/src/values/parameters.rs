@@ -11,7 +11,7 @@ use crate::{NodeRef, StepResult, TrellisWorld, parameter};
 
 parameter!(NodesRef, ValueText, ConditionText, RequestText);
 
-/// For how many nodes something is said: `every node`, `no node`, `exactly 2 nodes`, `at least 2 nodes`, `at most 2 nodes`, `a majority of the nodes` (of all, stopped ones included), or one node as by `{node}`. Stopped nodes are left out. A node that does not answer is unknown: a step passes only if the claim is true whatever that node would say.
+/// The nodes that a condition applies to: `every node`, `no node`, `exactly 2 nodes`, `at least 2 nodes`, `at most 2 nodes`, `a majority of the nodes` (of all, stopped ones included), or one node as by `{node}`. Stopped nodes are left out. A node that does not answer is unknown: a step passes only if the claim is true for any answer of that node.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "nodes",
@@ -19,7 +19,7 @@ parameter!(NodesRef, ValueText, ConditionText, RequestText);
 )]
 pub(crate) struct NodesRef(String);
 
-/// A value of a node: `status/leader` is a JSON Pointer into what the watch `status` of the application shows, `/leader` one into the first watch, and `metric name{label="x"}` the sum of the matching series of `GET /metrics`.
+/// A value of a node: `status/leader` is a JSON Pointer into the result of the application's watch `status`, `/leader` one into the first watch, and `metric name{label="x"}` the sum of the matching series of `GET /metrics`.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "value",
@@ -27,7 +27,7 @@ pub(crate) struct NodesRef(String);
 )]
 pub(crate) struct ValueText(String);
 
-/// A value and what it must be: alone (it is there), or with `=`, `!=`, `<`, `<=`, `>`, `>=`, `containing` or `matching` and a literal. Literals are JSON, and bare words are strings: `3` is not `"3"`. Orders also take strings of digits. A missing value meets no condition, not even `!=`.
+/// A condition on a value: the value alone (it exists), or with `=`, `!=`, `<`, `<=`, `>`, `>=`, `containing` or `matching` and a literal. Literals are JSON, and bare words are strings: `3` is not `"3"`. Ordering operators also accept strings of digits. A missing value meets no condition, not even `!=`.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "condition",

@@ -41,7 +41,7 @@ async fn send(world: &mut TrellisWorld, request: RequestText, node: NodeRef) -> 
     send_request(world, &request, &node, None, None).await
 }
 
-/// The same with the text below as the body; JSON, unless a header says something else.
+/// The same with the text below as the body; JSON, unless a header sets another content type.
 #[when(expr = "I send {request} to {node}:")]
 async fn send_body(
     world: &mut TrellisWorld,
@@ -178,7 +178,7 @@ impl ValueState {
     }
 }
 
-/// Adds headers to the requests of `I send` from now on. The table has the columns `header` and `value`; `env(NAME)` at the end of a value, as in `Bearer env(TOKEN)`, stands for a variable, which no message shows.
+/// Adds headers to the requests of `I send` from now on. The table has the columns `header` and `value`; `env(NAME)` at the end of a value, as in `Bearer env(TOKEN)`, reads an environment variable, which no message shows.
 #[given(expr = "requests carry these headers:")]
 fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     for [name, value] in rows_of(step, ["header", "value"]).map_err(StepError::new)? {
@@ -196,7 +196,7 @@ fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
-/// Repeats a GET or HEAD request until so many nodes answer with this status. For example `every node answers GET /health with 200 within 10 seconds`.
+/// Repeats a GET or HEAD request until this many nodes answer with this status. For example `every node answers GET /health with 200 within 10 seconds`.
 #[then(expr = "{nodes} answer(s) {request} with {int} within {duration}")]
 async fn answer_within(
     world: &mut TrellisWorld,
@@ -247,7 +247,7 @@ fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> StepResult {
     state.compare_answer(step, is_same_in_any_order)
 }
 
-/// Records a value of the last answer. Later steps, tables and bodies have it as `{{ name }}`. For example `I record /id of the answer as "order"`.
+/// Records a value of the last answer. Later steps, tables and bodies refer to it as `{{ name }}`. For example `I record /id of the answer as "order"`.
 #[when(expr = "I record {value} of the answer as {string}")]
 fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
     let state = world.extension_mut::<ValueState>();

@@ -1,4 +1,4 @@
-//! Values: phrases about what nodes show of themselves, as the file of the application watches it.
+//! Values: phrases about the values that the application file watches.
 
 use std::time::Duration;
 
@@ -47,7 +47,7 @@ async fn claim(
     Ok((values, claim.map_err(StepError::new)?))
 }
 
-/// Asks all running nodes once, now. For example `exactly 1 node has status/role = leader`.
+/// Polls all running nodes once. For example `exactly 1 node has status/role = leader`.
 #[then(expr = "{nodes} has/have {condition}")]
 async fn has_now(
     world: &mut TrellisWorld,
@@ -61,7 +61,7 @@ async fn has_now(
     Ok(())
 }
 
-/// Waits for the first look at all running nodes that shows it. What would pass at once is refused before the run: `no node` and `at most`. For example `every node has status/height >= 10 within 30 seconds`.
+/// Waits until the condition holds in one poll of all running nodes. `no node` and `at most` would pass at once, and are refused before the run. For example `every node has status/height >= 10 within 30 seconds`.
 #[then(expr = "{nodes} has/have {condition} within {duration}")]
 async fn has_in_time(
     world: &mut TrellisWorld,
@@ -74,7 +74,7 @@ async fn has_in_time(
     Ok(())
 }
 
-/// The same for all conditions in the table, one in each row, in one look.
+/// The same for all conditions in the table, one in each row, in one poll.
 #[then(expr = "{nodes} has/have all of these within {duration}:")]
 async fn has_all_in_time(
     world: &mut TrellisWorld,
@@ -88,7 +88,7 @@ async fn has_all_in_time(
     Ok(())
 }
 
-/// Looks again and again for this long, and fails at the first look in which it is false. With `no node`, it must never be true. For example `for 5 seconds, no node has status/role = leader`.
+/// Polls for this long, and fails as soon as the condition is false. With `no node`, it must never be true. For example `for 5 seconds, no node has status/role = leader`.
 #[then(expr = "for {duration}, {nodes} has/have {condition}")]
 async fn has_always(
     world: &mut TrellisWorld,
@@ -102,7 +102,7 @@ async fn has_always(
     world.mask_error(held)
 }
 
-/// Judges every look from now on until after the last step. It must be seen to be true at least once. When it is false, the scenario fails, with the step that was running and the values of all nodes. For example `from now on, at most 1 node has status/role = leader`.
+/// Checks every poll from now on until after the last step. It must be seen to be true at least once. When it is false, the scenario fails, with the step that was running and the values of all nodes. For example `from now on, at most 1 node has status/role = leader`.
 #[then(expr = "from now on, {nodes} has/have {condition}")]
 async fn has_from_now_on(
     world: &mut TrellisWorld,
@@ -123,7 +123,7 @@ struct Invariants {
 impl Extension for Invariants {}
 
 impl TrellisWorld {
-    /// Judges all claims `from now on` once more, because the last step may have breached one.
+    /// Evaluates all claims `from now on` once more, because the last step may have breached one.
     pub(crate) async fn finish_invariants(&mut self) {
         let Invariants { end, running } = std::mem::take(self.extension_mut());
         end.cancel();
@@ -159,7 +159,7 @@ impl TrellisWorld {
     }
 }
 
-/// Records a value of a node. Later steps, tables and bodies have it as `{{ name }}`. For example `I record status/term of the leader as "term"`.
+/// Records a value of a node. Later steps, tables and bodies refer to it as `{{ name }}`. For example `I record status/term of the leader as "term"`.
 #[when(expr = "I record {value} of {node} as {string}")]
 async fn record(
     world: &mut TrellisWorld,

@@ -14,7 +14,7 @@ impl TrellisWorld {
     /// Brings up a cluster that begins with the managed nodes `names`, and shows its inventory.
     ///
     /// # Errors
-    /// A cluster that runs already, or the reason why this one does not come up.
+    /// A cluster that is already running, or the reason why this one does not come up.
     pub async fn boot(&mut self, names: impl IntoIterator<Item = NodeName>) -> StepResult {
         self.boot_nodes(names.into_iter().collect()).await
     }

@@ -17,7 +17,7 @@ impl TrellisWorld {
             // Not on the thread of the steps, which must not block.
             let halted = tokio::spawn(async move { cluster.halt().await }).await;
             if let Err(error) = halted {
-                tracing::warn!(%error, "the nodes were not ended");
+                tracing::warn!(%error, "cannot stop the nodes");
             }
         }
         for needed in &mut self.needed {
@@ -42,7 +42,7 @@ impl TrellisWorld {
             released = released.and(Box::pin(needed.release()).await);
         }
         self.extensions.release().await;
-        // Also if something is left: reports may keep this World for long, and other scenarios wait for the budget.
+        // Even after an error: reports may keep this World for long, and other scenarios wait for the budget.
         self.budget = None;
         self.serial = None;
         if std::mem::take(&mut self.is_foreign) {
@@ -71,7 +71,7 @@ impl TrellisWorld {
 /// Releases a cluster. A panic in one of its background tasks is a failure, too, also during the release.
 pub(super) async fn release(cluster: &Cluster) -> StepResult {
     let left = cluster.release().await.err();
-    let left = left.map(|error| StepError::from(error).within("not everything could be released"));
+    let left = left.map(|error| StepError::from(error).within("cannot release all resources"));
     let panics = cluster.tasks().panics().into_iter().map(StepError::from);
     let errors: Vec<String> = left
         .into_iter()

@@ -137,7 +137,7 @@ fn clock_is_late(_: &mut TrellisWorld) -> StepResult {
     Ok(fs::write(file, "")?)
 }
 
-/// Says that it waits by a file of its own.
+/// Creates `NAME.awaited` to signal that it is waiting.
 #[given(expr = "it waits for the file {string}")]
 async fn waits(_: &mut TrellisWorld, name: String) -> StepResult {
     let folder = PathBuf::from(env::var_os(FEATURES).expect("the test sets it"));

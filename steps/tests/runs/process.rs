@@ -25,7 +25,7 @@ const WITHIN: Duration = Duration::from_mins(1);
 pub(crate) struct Run {
     folder: TempDir,
     pub(crate) variables: Vec<(&'static str, OsString)>,
-    /// A shell script that ends with `exec "$0" "$@"`, where the process needs a start of its own kind.
+    /// A shell script that ends with `exec "$0" "$@"`, to set up limits or signals.
     pub(crate) script: Option<&'static str>,
 }
 
@@ -119,7 +119,7 @@ impl Run {
     }
 }
 
-/// Waits until something is so.
+/// Waits until `condition` holds.
 pub(crate) fn until(what: &str, condition: impl Fn() -> bool) {
     let begun = Instant::now();
     while !condition() {

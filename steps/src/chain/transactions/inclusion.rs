@@ -25,7 +25,7 @@ async fn included(
     with_inclusion(world, &alias, &id, waited.await)
 }
 
-/// Checks for so long that the transaction is in no block on the chain of any running node. After that time all of them must answer.
+/// Checks for this long that the transaction is in no block on the chain of any running node. After that time all of them must answer.
 #[then(expr = "transaction {string} is not included in {duration}")]
 async fn not_included(world: &mut TrellisWorld, alias: String, within: Within) -> StepResult {
     let id = id_of(world, &alias)?;
@@ -36,7 +36,7 @@ async fn not_included(world: &mut TrellisWorld, alias: String, within: Within) -
     with_inclusion(world, &alias, &id, checked.await)
 }
 
-/// Checks, until the best chain is so many blocks higher, that the transaction is in no block on the chain of any running node. The blocks must come within the time.
+/// Checks, until the best chain is this many blocks higher, that the transaction is in no block on the chain of any running node. The blocks must come within the time.
 #[then(expr = "transaction {string} is not included for {int} blocks in {duration}")]
 async fn not_included_for(
     world: &mut TrellisWorld,
@@ -87,7 +87,7 @@ async fn not_pending(world: &mut TrellisWorld, alias: String, within: Within) ->
     with_inclusion(world, &alias, &id, waited)
 }
 
-/// Checks, until the best chain is so many blocks higher, that the transaction is in the mempool of no running node. The blocks must come within the time.
+/// Checks, until the best chain is this many blocks higher, that the transaction is in the mempool of no running node. The blocks must come within the time.
 #[then(
     expr = "transaction {string} remains not pending in mempool of all nodes for {int} blocks in {duration}"
 )]
@@ -115,7 +115,7 @@ struct Breach {
     found: fn(&ChainView, &TxId) -> bool,
 }
 
-/// Checks until the best chain is so many blocks higher.
+/// Checks until the best chain is this many blocks higher.
 async fn for_blocks(
     world: &TrellisWorld,
     alias: &str,
@@ -165,7 +165,7 @@ fn included_anywhere(view: &ChainView, id: &TxId) -> bool {
     running.any(|node| is_included(view, id, &node.name))
 }
 
-/// Whether the present head of every running node is in the graph.
+/// Whether the current head of every running node is in the graph.
 fn all_heads_known(view: &ChainView) -> bool {
     let mut running = view.running();
     running.all(|node| node.current_tip().is_some())

@@ -5,7 +5,7 @@ use super::*;
 #[test]
 fn an_unknown_application_lists_the_known_ones() {
     let text = problems("Given the application is \"kw\"");
-    assert!(text.contains("there is no application \"kw\""), "{text}");
+    assert!(text.contains("unknown application \"kw\""), "{text}");
     assert!(text.contains("known applications: kv, frail"), "{text}");
 }
 

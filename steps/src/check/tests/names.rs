@@ -46,7 +46,7 @@ fn a_recorded_name_is_known_after_its_step() {
     assert_eq!(problems(&steps("start")), "");
     let text = problems(&steps("begin"));
     assert!(
-        text.contains("there is no recorded height \"start\"; known: begin"),
+        text.contains("unknown recorded height \"start\"; known: begin"),
         "{text}"
     );
 }

@@ -6,7 +6,7 @@ use super::*;
 fn a_node_is_configured_before_it_starts() {
     let late =
         problems("Given a cluster of 2 nodes\nAnd NODE_2 has user config override \"a\" as \"1\"");
-    assert!(late.contains("NODE_2 is in the cluster already"), "{late}");
+    assert!(late.contains("NODE_2 is already in the cluster"), "{late}");
     let never =
         problems("Given NODE_7 has user config override \"a\" as \"1\"\nAnd a cluster of 2 nodes");
     assert!(

@@ -1,4 +1,4 @@
-//! Which scenarios are read from feature files, and what is refused because it would be dropped.
+//! Reading of feature files, and errors for text that would be dropped.
 
 use std::os::unix::fs::symlink;
 
@@ -14,7 +14,7 @@ fn scenario(feature: &str) -> cucumber::gherkin::Scenario {
     feature.scenarios.remove(0)
 }
 
-/// The names that the scenarios of `feature` have when `input` is asked for.
+/// The names of the scenarios of `feature` that `input` selects.
 fn selected(feature: &str, input: &str) -> Vec<String> {
     let features = Features::new(&[("a.feature", feature)]);
     let selection = Selection {
@@ -72,7 +72,7 @@ fn text_that_the_reference_parser_drops_is_refused() {
 }
 
 #[test]
-fn a_doc_string_keeps_the_blanks_that_belong_to_it_and_not_its_media_type() {
+fn a_doc_string_keeps_its_indentation_and_drops_its_media_type() {
     let scenario = scenario(
         "Feature: F\n  Scenario: S\n    Given a document:\n      \"\"\"yaml\n\n        deep:\n          deeper\n      \"\"\"\n",
     );
@@ -113,7 +113,7 @@ fn only_names_of_columns_are_replaced() {
 }
 
 #[test]
-fn a_line_means_the_innermost_block_around_it() {
+fn a_line_selects_the_innermost_block_around_it() {
     let feature = "\
 Feature: F
   Scenario Outline: <n>
@@ -167,7 +167,7 @@ fn ten_thousand_rows_are_as_many_scenarios() {
 }
 
 #[test]
-fn blanks_around_a_tag_expression_mean_nothing_and_an_empty_one_selects_everything() {
+fn a_tag_expression_is_trimmed_and_an_empty_one_selects_everything() {
     let parsed = |text: &str| {
         let filter: TagFilter = text.parse().unwrap();
         format!("{:?}", filter.expression())
@@ -208,7 +208,7 @@ fn linked_folders_are_searched_and_each_file_is_found_once() {
 }
 
 #[test]
-fn a_link_to_nothing_and_a_file_that_is_no_text_are_named() {
+fn a_dangling_link_and_a_binary_file_are_reported() {
     let features = Features::new(&[("a.feature", "Feature: F\n")]);
     let root = features.root();
     symlink("../not-checked-out", root.join("shared")).unwrap();

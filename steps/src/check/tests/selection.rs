@@ -56,7 +56,7 @@ fn scenarios_are_selected_by_path_line_name_and_tag() {
         .unwrap_err()
         .to_string();
     assert!(
-        error.starts_with("there is no feature file or folder nowhere.feature"),
+        error.starts_with("cannot find the feature file or folder nowhere.feature"),
         "{error}"
     );
 }

@@ -1,4 +1,4 @@
-//! Undefined steps: what is said of one, of a few and of thousands.
+//! Reports of few and of many undefined steps.
 
 use super::*;
 

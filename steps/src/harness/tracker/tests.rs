@@ -108,7 +108,7 @@ impl Run {
         ))
     }
 
-    /// Sends an attempt that fails with `error`, or passes; says whether its end is shown.
+    /// Sends an attempt that fails with `error`, or passes; returns whether its end is shown.
     fn attempt(&mut self, error: Option<&str>, retries: Option<Retries>) -> bool {
         self.send(ScenarioEvent::Started, retries);
         if let Some(error) = error {
@@ -142,7 +142,7 @@ fn a_failure_is_reported_with_its_step_and_a_command_that_runs_it_again() {
 }
 
 #[test]
-fn a_scenario_that_passes_on_a_later_try_is_flaky_and_not_failed() {
+fn a_scenario_that_passes_on_a_later_attempt_is_flaky_and_not_failed() {
     let mut run = Run::new();
     run.attempt(Some("first"), Some(tries(0, 2)));
     run.attempt(Some("second"), Some(tries(1, 1)));
@@ -155,7 +155,7 @@ fn a_scenario_that_passes_on_a_later_try_is_flaky_and_not_failed() {
 }
 
 #[test]
-fn a_scenario_that_fails_every_try_is_one_failure() {
+fn a_scenario_that_fails_every_attempt_is_one_failure() {
     let mut run = Run::new();
     run.attempt(Some("first"), Some(tries(0, 1)));
     run.attempt(Some("second"), Some(tries(1, 0)));
@@ -168,7 +168,7 @@ fn a_scenario_that_fails_every_try_is_one_failure() {
 }
 
 #[test]
-fn a_scenario_whose_next_try_never_comes_has_failed() {
+fn a_scenario_whose_next_attempt_never_comes_has_failed() {
     let mut run = Run::new();
     run.attempt(Some("first"), Some(tries(0, 1)));
     let outcome = run.tracker.finish();
@@ -176,7 +176,7 @@ fn a_scenario_whose_next_try_never_comes_has_failed() {
 }
 
 #[test]
-fn what_could_not_be_released_fails_a_scenario_that_passed() {
+fn a_leaked_resource_fails_a_scenario_that_passed() {
     let mut run = Run::new();
     run.send(ScenarioEvent::Started, None);
     let why: event::Info = Arc::new("a node is still there".to_owned());
@@ -187,13 +187,13 @@ fn what_could_not_be_released_fails_a_scenario_that_passed() {
 }
 
 #[test]
-fn after_ctrl_c_what_ran_is_interrupted_and_what_did_not_is_neither_shown_nor_failed() {
+fn ctrl_c_interrupts_running_scenarios_and_hides_later_ones() {
     let mut run = Run::new();
     run.send(ScenarioEvent::Started, None);
     run.cancel.cancel();
     assert!(
         run.send(ScenarioEvent::Finished, None),
-        "what began is shown to its end"
+        "a started scenario is shown to its end"
     );
     let mut late = Run::new();
     late.cancel.cancel();
