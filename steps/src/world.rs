@@ -276,7 +276,7 @@ impl TrellisWorld {
         needs: Needs,
         goal: &str,
         within: Duration,
-        seen: impl Fn() -> String,
+        seen: impl Fn() -> String + Sync,
         work: impl Future<Output = T>,
     ) -> StepResult<T> {
         let waiter = match &self.cluster {

@@ -2,6 +2,7 @@
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
+use futures::future::{Either, select};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::Progress;
@@ -48,27 +49,40 @@ impl Waiter {
         needs: Needs,
         goal: &str,
         within: Duration,
-        seen: impl Fn() -> String,
+        seen: impl Fn() -> String + Sync,
         work: impl Future<Output = T>,
     ) -> StepResult<T> {
+        let failure = pin!(self.supervise(needs, goal, within, &seen));
+        // `work` is polled first, since the goal may have been reached before a node went down.
+        match select(pin!(work), failure).await {
+            Either::Left((done, _)) => Ok(done),
+            Either::Right((error, _)) => Err(error),
+        }
+    }
+
+    /// Reports progress until the wait must fail. Not generic, so that it is compiled once.
+    async fn supervise(
+        &self,
+        needs: Needs,
+        goal: &str,
+        within: Duration,
+        seen: &(dyn Fn() -> String + Sync),
+    ) -> StepError {
         let deadline = Instant::now() + within;
-        let mut work = pin!(work);
         let mut lost = pin!(self.lost(needs));
         let mut ticks = interval(PROGRESS_EVERY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         ticks.tick().await;
         loop {
             tokio::select! {
-                // First, since the goal may have been reached before the node went down.
                 biased;
-                done = &mut work => return Ok(done),
                 why = &mut lost => {
-                    return Err(StepError::new(format!(
+                    return StepError::new(format!(
                         "cannot wait any longer for {goal}: {why}; last seen: {}",
                         seen()
-                    )));
+                    ));
                 }
-                () = self.cancel.cancelled() => return Err(StepError::interrupted()),
+                () = self.cancel.cancelled() => return StepError::interrupted(),
                 _ = ticks.tick() => {
                     let left = deadline.saturating_duration_since(Instant::now());
                     self.progress.waiting(goal, &seen(), left);

@@ -18,7 +18,18 @@ impl ChainSession {
         needs: Needs,
         goal: &str,
         within: Duration,
-        predicate: impl FnMut(&ChainView) -> bool,
+        mut predicate: impl FnMut(&ChainView) -> bool + Send,
+    ) -> StepResult {
+        self.wait_for_dyn(needs, goal, within, &mut predicate).await
+    }
+
+    /// Not generic, so that it is compiled once instead of for each step.
+    async fn wait_for_dyn(
+        &self,
+        needs: Needs,
+        goal: &str,
+        within: Duration,
+        predicate: &mut (dyn FnMut(&ChainView) -> bool + Send),
     ) -> StepResult {
         let wait = self.chain().wait_from_now(goal, within, predicate);
         let seen = || self.last_seen();
@@ -34,11 +45,11 @@ impl ChainSession {
     /// As for [`ChainSession::wait_for`], and that reason.
     pub async fn wait_unless(
         &self,
-        mut stall: impl FnMut(&ChainView) -> Option<String>,
+        mut stall: impl FnMut(&ChainView) -> Option<String> + Send,
         needs: Needs,
         goal: &str,
         within: Duration,
-        mut predicate: impl FnMut(&ChainView) -> bool,
+        mut predicate: impl FnMut(&ChainView) -> bool + Send,
     ) -> StepResult {
         let mut reason = None;
         self.wait_for(needs, goal, within, |view| {
@@ -66,7 +77,7 @@ impl ChainSession {
         &self,
         goal: &str,
         within: Duration,
-        mut predicate: impl FnMut(&ChainView) -> bool,
+        mut predicate: impl FnMut(&ChainView) -> bool + Send,
     ) -> StepResult {
         self.check_all_observed()?;
         let all = |view: &ChainView| all_answer(view) && predicate(view);
@@ -81,8 +92,8 @@ impl ChainSession {
         &self,
         what: &str,
         within: Duration,
-        is_known: impl Fn(&ChainView) -> bool,
-        mut breach: impl FnMut(&ChainView) -> bool,
+        is_known: impl Fn(&ChainView) -> bool + Sync,
+        mut breach: impl FnMut(&ChainView) -> bool + Send,
     ) -> StepResult {
         self.check_all_observed()?;
         let wait = self.chain().wait_from_now(what, within, &mut breach);
@@ -120,7 +131,7 @@ impl ChainSession {
         &self,
         goal: &str,
         within: Duration,
-        predicate: impl Fn(&Reorg) -> bool,
+        predicate: impl Fn(&Reorg) -> bool + Sync,
     ) -> StepResult<Reorg> {
         let wait = tokio::time::timeout(within, self.reorg(predicate));
         let seen = || self.last_seen();
@@ -145,11 +156,11 @@ impl ChainSession {
     /// As for [`ChainSession::wait_unless`], with what the wallets had last.
     pub async fn wait_for_wallets(
         &self,
-        stall: impl FnMut(&ChainView) -> Option<String>,
+        stall: impl FnMut(&ChainView) -> Option<String> + Send,
         goal: &str,
         within: Duration,
         wallets: &[WalletView],
-        predicate: impl Fn(&Wallet) -> bool,
+        predicate: impl Fn(&Wallet) -> bool + Sync,
     ) -> StepResult {
         let spent = self.spent();
         let all = |view: &ChainView| {
@@ -174,7 +185,7 @@ impl ChainSession {
         wallet: Option<&WalletView>,
         state: &str,
         within: Duration,
-        predicate: impl Fn(&Inclusion) -> bool,
+        predicate: impl Fn(&Inclusion) -> bool + Sync,
     ) -> StepResult {
         let name = wallet.map(|wallet| &wallet.wallet.name);
         let owner = name.map_or_else(
