@@ -15,8 +15,7 @@ use trellis_scenario::chain::{ChainOptions, WalletRegistry};
 use crate::StepError;
 
 /// The error for two attached clusters.
-pub(crate) const TWO_CLUSTERS: &str =
-    "the scenario is already attached to a cluster; list the nodes of another one as external nodes";
+pub(crate) const TWO_CLUSTERS: &str = "the scenario is already attached to a cluster; list the nodes of another one as external nodes";
 /// The error for managed nodes with an attached cluster.
 pub(crate) const MANAGED_AND_ATTACHED: &str = "managed nodes cannot be combined with an attached cluster; list its nodes as external nodes instead";
 

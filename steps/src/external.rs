@@ -137,13 +137,14 @@ impl ExternalRow {
         let name = name.unwrap_or(DEFAULT_ENDPOINT).parse();
         let name = name.map_err(|error| format!("{error}"))?;
         let url = self.cell("url", settings)?;
-        let url =
-            url.ok_or("it has no url; add one, or only its name if trellis.toml lists it")?;
+        let url = url.ok_or("it has no url; add one, or only its name if trellis.toml lists it")?;
         Endpoint::new(name, url.text()).map_err(|error| match &url {
             Cell::Literal(_) => error.to_string(),
             // The value of a variable may be a secret.
             Cell::Variable { variable, .. } => {
-                format!("the variable {variable} does not contain a URL such as http://10.0.0.2:8080")
+                format!(
+                    "the variable {variable} does not contain a URL such as http://10.0.0.2:8080"
+                )
             }
         })
     }
@@ -232,7 +233,10 @@ mod tests {
     #[test]
     fn errors_do_not_show_the_value_of_a_variable() {
         let error = read(&[&["node", "url"], &["A", "env(WORD)"]]).unwrap_err();
-        assert!(error.contains("the variable WORD does not contain a URL"), "{error}");
+        assert!(
+            error.contains("the variable WORD does not contain a URL"),
+            "{error}"
+        );
         assert!(!error.contains("hunter2"), "{error}");
     }
 

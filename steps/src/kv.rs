@@ -37,7 +37,9 @@ impl Port for KvPort {
 
 /// The running nodes. Fails if there are none, since any claim about all of them would pass.
 fn running_nodes(world: &TrellisWorld) -> StepResult<Vec<NodeHandle>> {
-let running = world.cluster()?.running();
-if running.is_empty() { return Err(StepError::new("no node is running")); }
-Ok(running)
+    let running = world.cluster()?.running();
+    if running.is_empty() {
+        return Err(StepError::new("no node is running"));
+    }
+    Ok(running)
 }

@@ -28,8 +28,7 @@ async fn mostly_stays_below(
     threshold: f64,
     percent: u8,
 ) -> StepResult {
-    let query =
-        Query::stays_below(unescape(&query), threshold).for_percent(percent.into());
+    let query = Query::stays_below(unescape(&query), threshold).for_percent(percent.into());
     world
         .interruptible(query.check(world.session("monitoring")?))
         .await?

@@ -182,7 +182,9 @@ impl fmt::Display for NodeRef {
 }
 
 /// Cucumber leaves the backslash of an escaped quote in a `{string}`.
-pub(crate) fn unescape(text: &str) -> String { text.replace("\\\"", "\"") }
+pub(crate) fn unescape(text: &str) -> String {
+    text.replace("\\\"", "\"")
+}
 
 #[cfg(test)]
 mod tests {

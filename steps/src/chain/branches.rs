@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cucumber::{then, when};
-use trellis_chain::{ChainView, NodeView, BlockRef};
+use trellis_chain::{BlockRef, ChainView, NodeView};
 use trellis_domain::NodeName;
 use trellis_scenario::chain::{describe_chain, describe_reorg};
 

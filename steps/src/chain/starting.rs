@@ -61,12 +61,12 @@ pub(super) async fn start_in_background(
         return start_nodes(world, slice::from_ref(&name)).await;
     };
     check_room(world, slice::from_ref(&name))?;
-if world.draft.begin_from.is_some() && cluster.node(&name).is_err() {
+    if world.draft.begin_from.is_some() && cluster.node(&name).is_err() {
         return Err(StepError::new(format!(
             "cannot start {name} from a snapshot in the background; use `I start`"
         )));
-}
-let ready_within = cluster.spec().ready_within;
+    }
+    let ready_within = cluster.spec().ready_within;
     let node = world.draft.node(name.clone());
     let begun = cluster.begin_start(&node, ready_within);
     world.starting.push((name, begun));

@@ -267,13 +267,13 @@ impl Definition {
     /// # Errors
     /// A malformed argument.
     pub(crate) fn effects_of(&self, step: &StepArguments) -> Result<Vec<Effect>, String> {
-let has_data = step.table.is_some() || step.docstring.is_some();
-// Phrases of other crates need not follow the convention of the colon.
-let sources = file!().trim_end_matches("check/definitions.rs");
-if has_data && !self.expression.ends_with(':') && self.location.path.starts_with(sources) {
-return Err("the step takes no table or doc string".to_owned());
-}
-if let Some(effects) = self.effects {
+        let has_data = step.table.is_some() || step.docstring.is_some();
+        // Phrases of other crates need not follow the convention of the colon.
+        let sources = file!().trim_end_matches("check/definitions.rs");
+        if has_data && !self.expression.ends_with(':') && self.location.path.starts_with(sources) {
+            return Err("the step takes no table or doc string".to_owned());
+        }
+        if let Some(effects) = self.effects {
             return effects(step);
         }
         let parameters = self.expression.split('{').skip(1).enumerate();

@@ -36,7 +36,9 @@ impl Planner<'_> {
     fn read_cluster(&self, files: &str) -> Result<DescribedCluster, ClusterFileError> {
         let wrong = |text: String| ClusterFileError::Invalid(text.into());
         let Some(reader) = &self.facts.cluster_files else {
-            return Err(wrong("this suite does not support Compose files".to_owned()));
+            return Err(wrong(
+                "this suite does not support Compose files".to_owned(),
+            ));
         };
         let feature = &self.loaded.file;
         let folder = feature.parent().unwrap_or(Path::new(""));

@@ -35,7 +35,9 @@ impl Signals {
     /// Handles signals. The second one exits at once: nodes are killed with the process, and `trellis clean` removes the rest.
     pub(crate) async fn handle(mut self, cancel: CancellationToken, screen: Screen) {
         self.next().await;
-        screen.line("stopping: shutting down nodes and writing reports; press Ctrl-C again to exit at once");
+        screen.line(
+            "stopping: shutting down nodes and writing reports; press Ctrl-C again to exit at once",
+        );
         cancel.cancel();
         self.next().await;
         screen.line("stopped at once; `trellis clean` removes the leftovers");

@@ -128,12 +128,14 @@ pub(super) fn sends(step: &StepArguments) -> Effects {
 }
 
 /// The same with a body in the doc string.
-pub(super) fn sends_body(step: &StepArguments) -> Effects { Ok([sends(step)?, doc_string(step)?].concat()) }
+pub(super) fn sends_body(step: &StepArguments) -> Effects {
+    Ok([sends(step)?, doc_string(step)?].concat())
+}
 
 /// A required doc string.
 pub(super) fn doc_string(step: &StepArguments) -> Effects {
-let text = step.docstring.as_deref();
-Ok(recalls(text.ok_or("the step needs a doc string")?).collect())
+    let text = step.docstring.as_deref();
+    Ok(recalls(text.ok_or("the step needs a doc string")?).collect())
 }
 
 /// `{nodes}` at 0 and a request at 1, repeated.

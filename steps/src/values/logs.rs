@@ -11,7 +11,8 @@ use super::{
     parameters::NodesRef,
 };
 use crate::{
-    Needs, StepError, StepResult, TrellisWorld, Within, effects, lifecycle::managed_nodes, parameters::unescape,
+    Needs, StepError, StepResult, TrellisWorld, Within, effects, lifecycle::managed_nodes,
+    parameters::unescape,
 };
 
 effects! {
@@ -46,11 +47,11 @@ impl TrellisWorld {
         nodes: Quantifier,
         since: LogMarks,
     ) -> StepResult<LogSearch> {
-self.cluster()?;
-if self.logging_nodes().is_empty() {
-let text = "logs are only available for managed nodes, and the scenario has none";
-return Err(StepError::new(text));
-}
+        self.cluster()?;
+        if self.logging_nodes().is_empty() {
+            let text = "logs are only available for managed nodes, and the scenario has none";
+            return Err(StepError::new(text));
+        }
         let text = self.extension_mut::<ValueState>().fill(&unescape(text))?;
         Ok(LogSearch::new(text, nodes, self.nodes_folder(), since))
     }

@@ -34,14 +34,16 @@ impl ValueState {
     /// # Errors
     /// An unknown name.
     pub(super) fn fill(&self, text: &str) -> StepResult<String> {
-self.substitute(text, false)
-}
+        self.substitute(text, false)
+    }
 
-/// The same for a condition. A value that is its whole literal keeps its type.
-pub(super) fn fill_condition(&self, text: &str) -> StepResult<String> { self.substitute(text, true) }
+    /// The same for a condition. A value that is its whole literal keeps its type.
+    pub(super) fn fill_condition(&self, text: &str) -> StepResult<String> {
+        self.substitute(text, true)
+    }
 
-fn substitute(&self, text: &str, is_condition: bool) -> StepResult<String> {
-for name in in_text(text) {
+    fn substitute(&self, text: &str, is_condition: bool) -> StepResult<String> {
+        for name in in_text(text) {
             if !self.recorded.contains_key(&name) {
                 let known: Vec<&str> = self.recorded.keys().map(String::as_str).collect();
                 let known = known.join(", ");

@@ -11,7 +11,7 @@ use trellis_settings::Cell;
 
 use super::{
     ValueState,
-    effects::{answers, of_answer, records, rows, sends, sends_body, doc_string},
+    effects::{answers, doc_string, of_answer, records, rows, sends, sends_body},
     masked,
     parameters::{ConditionText, NodesRef, RequestText, ValueText},
 };
@@ -152,7 +152,8 @@ impl ValueState {
         let answer = self.answer()?;
         let mut unmet = Vec::new();
         for text in conditions {
-            let condition: Condition = self.fill_condition(text)?.parse().map_err(StepError::new)?;
+            let condition: Condition =
+                self.fill_condition(text)?.parse().map_err(StepError::new)?;
             let found = condition.value.find(&answer.value);
             if !condition.holds(found.as_ref()) {
                 let found = found.map_or("missing".to_owned(), |found| found.to_string());
@@ -209,7 +210,13 @@ async fn answer_within(
     let values = world.values()?;
     let state = world.extension_mut::<ValueState>();
     let request = state.request(values.file(), &request.to_string(), None)?;
-    let claim = Claim::answers(nodes, request, Variables::new(), Some(status), values.size());
+    let claim = Claim::answers(
+        nodes,
+        request,
+        Variables::new(),
+        Some(status),
+        values.size(),
+    );
     world.await_claim(&values, claim, *within).await?;
     Ok(())
 }
