@@ -21,7 +21,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use self::{
     commit::{Closed, Job},
@@ -66,6 +66,8 @@ struct Folder {
     options: FoldOptions,
     metrics: Arc<Metrics>,
     status: watch::Sender<NodeStatus>,
+    /// Wakes the control loop when subscriptions must change.
+    wake: Arc<Notify>,
     jobs: mpsc::Sender<Job>,
     /// Messages that came while the thread waited for the committer.
     waiting: VecDeque<Input>,
@@ -169,19 +171,21 @@ impl Folder {
         } = piece;
         let is_live = self.feeds.is_live(feed);
         self.make_room();
-        if !events.is_empty() {
-            let events = decode(events, &self.options.tenancy);
-            // Taken after `make_room`, so that it has the views that were removed from memory.
-            let snapshot = self.snapshot();
-            for generation in self.generations.values_mut() {
-                generation.fold(feed, &events, self.batch, &snapshot)?;
-            }
-            let last = events.last().map_or(0, |last| last.delivery.sequence);
+        if let Some(last) = events.last().map(|last| last.sequence) {
+            self.open.events += events.len();
             self.status.send_modify(|status| {
                 status.received += events.len() as u64;
                 status.stream_last = status.stream_last.max(last);
             });
-            self.open.events += events.len();
+            // Taken after `make_room`, so that it has the views that were removed from memory.
+            let snapshot = self.snapshot();
+            // One event at a time: its memory is reused while it is still in the CPU cache.
+            for delivery in events {
+                let event = decode(delivery, &self.options.tenancy);
+                for generation in self.generations.values_mut() {
+                    generation.fold(feed, &event, self.batch, &snapshot)?;
+                }
+            }
             self.open.since.get_or_insert_with(Instant::now);
         }
         for generation in self.generations.values_mut() {
@@ -316,6 +320,9 @@ impl Folder {
         let attach = self.feeds.must_attach(&self.generations);
         self.status.send_modify(|status| {
             status.generations = shown;
+            if attach && !status.attach {
+                self.wake.notify_one();
+            }
             status.attach = attach;
         });
     }

@@ -74,7 +74,7 @@ struct Inner {
     /// Generations that are built for verification, each with the served one.
     checks: Mutex<BTreeMap<ViewTable, ViewTable>>,
     /// Wakes the control loop in `keeping`.
-    changed: Notify,
+    changed: Arc<Notify>,
     stop: CancellationToken,
     tasks: TaskTracker,
 }
@@ -91,7 +91,8 @@ impl Node {
     ) -> Result<Self, StartError> {
         let store = ViewStore::open(&settings.storage_path, settings.storage_bytes_max)?;
         let store = Arc::new(store);
-        let stream = StreamClient::new(settings).await?;
+        let changed = Arc::new(Notify::new());
+        let stream = StreamClient::new(settings, Arc::clone(&changed)).await?;
         let status = watch::Sender::new(NodeStatus::stored(&store.snapshot()?)?);
         let committing = watch::Sender::new(0);
         let committed = committing.subscribe();
@@ -101,6 +102,7 @@ impl Node {
             metrics,
             status.clone(),
             committing,
+            Arc::clone(&changed),
         );
         let inner = Arc::new(Inner {
             bucket: Bucket::new(stream.context().clone(), &settings.group),
@@ -113,7 +115,7 @@ impl Node {
             members: watch::Sender::default(),
             committed,
             checks: Mutex::default(),
-            changed: Notify::new(),
+            changed,
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
         });

@@ -25,6 +25,7 @@ use async_nats::{
 };
 use bytes::Bytes;
 use thiserror::Error;
+use tokio::sync::Notify;
 
 pub use self::checks::BlockedReason;
 pub(crate) use self::{checks::examine, subscription::Subscription};
@@ -185,8 +186,11 @@ struct Notes {
 }
 
 impl StreamClient {
-    /// A client that connects as soon as the server is there.
-    pub(crate) async fn new(settings: &Settings) -> Result<Self, StreamError> {
+    /// A client that connects as soon as the server is available, and notifies `connected` of each connection.
+    pub(crate) async fn new(
+        settings: &Settings,
+        connected: Arc<Notify>,
+    ) -> Result<Self, StreamError> {
         let url = without_password(&settings.nats_url);
         let invalid = |source| StreamError::Address {
             url: url.clone(),
@@ -203,7 +207,10 @@ impl StreamClient {
                     Event::Disconnected => {
                         noted.disconnections.fetch_add(1, Ordering::Relaxed);
                     }
-                    Event::Connected => noted.refused.store(false, Ordering::Relaxed),
+                    Event::Connected => {
+                        noted.refused.store(false, Ordering::Relaxed);
+                        connected.notify_one();
+                    }
                     Event::ClientError(ClientError::Other(why)) => {
                         noted
                             .refused

@@ -61,13 +61,11 @@ impl Decoded {
     }
 }
 
-/// Decodes `deliveries` in their order.
-pub(super) fn decode(deliveries: Vec<Delivery>, tenancy: &Tenancy) -> Vec<Decoded> {
-    let one = |delivery: Delivery| Decoded {
+pub(super) fn decode(delivery: Delivery, tenancy: &Tenancy) -> Decoded {
+    Decoded {
         event: envelope(&delivery.payload, &delivery.subject, tenancy),
         delivery,
-    };
-    deliveries.into_iter().map(one).collect()
+    }
 }
 
 pub(super) fn envelope(

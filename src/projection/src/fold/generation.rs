@@ -206,36 +206,34 @@ impl Generation {
         }
     }
 
-    /// Applies `events` to the shares that read `feed`, each from its checkpoint on.
+    /// Applies an event to the shares that read `feed`, each from its checkpoint on.
     pub(super) fn fold(
         &mut self,
         feed: u64,
-        events: &[Decoded],
+        decoded: &Decoded,
         batch: u64,
         snapshot: &Snapshot,
     ) -> Result<(), StorageError> {
-        for decoded in events {
-            let sequence = decoded.delivery.sequence;
-            let reading = self
-                .shares
-                .iter()
-                .filter(|share| share.reads(feed, sequence));
-            let shards = reading.fold(ShardSet::NONE, |all, share| all | share.checkpoint.shards);
-            if shards.is_empty() {
+        let sequence = decoded.delivery.sequence;
+        let reading = self
+            .shares
+            .iter()
+            .filter(|share| share.reads(feed, sequence));
+        let shards = reading.fold(ShardSet::NONE, |all, share| all | share.checkpoint.shards);
+        if shards.is_empty() {
+            return Ok(());
+        }
+        let blocked = self.apply(decoded, shards, batch, snapshot)?;
+        self.is_moved = true;
+        for share in &mut self.shares {
+            if !share.reads(feed, sequence) {
                 continue;
             }
-            let blocked = self.apply(decoded, shards, batch, snapshot)?;
-            self.is_moved = true;
-            for share in &mut self.shares {
-                if !share.reads(feed, sequence) {
-                    continue;
-                }
-                match &blocked {
-                    None => share.advance(sequence, decoded.delivery.published),
-                    Some(reason) => {
-                        share.blocked = Some(reason.clone());
-                        share.feed = None;
-                    }
+            match &blocked {
+                None => share.advance(sequence, decoded.delivery.published),
+                Some(reason) => {
+                    share.blocked = Some(reason.clone());
+                    share.feed = None;
                 }
             }
         }

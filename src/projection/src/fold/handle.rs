@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
+use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot, watch};
 
 use super::{
     Folder, Open,
@@ -100,6 +100,7 @@ impl FoldHandle {
         metrics: Arc<Metrics>,
         status: watch::Sender<NodeStatus>,
         committed: watch::Sender<u64>,
+        wake: Arc<Notify>,
     ) -> Self {
         let (inputs, received) = mpsc::channel();
         let (jobs, taken) = mpsc::channel();
@@ -117,6 +118,7 @@ impl FoldHandle {
             options,
             metrics,
             status,
+            wake,
             jobs,
             waiting: VecDeque::new(),
             generations: BTreeMap::new(),

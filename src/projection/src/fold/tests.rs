@@ -135,6 +135,7 @@ impl Run {
                 Arc::default(),
                 status,
                 committing,
+                Arc::default(),
             ),
             store,
             next: BTreeMap::new(),

@@ -13,6 +13,8 @@ use crate::{
 
 /// How many events are sent to the fold thread at once: few enough to stay in the caches of the processor until they are folded.
 const PIECE_EVENTS: usize = 1_000;
+/// The limit for events that wait for the fold thread. Reading further ahead only takes CPU time from it.
+const QUEUE_BYTES_MAX: u32 = 4 << 20;
 /// How long after its last event a feed checks whether the stream has grown by other subjects.
 const IDLE: Duration = Duration::from_secs(5);
 
@@ -90,7 +92,8 @@ impl Inner {
                 .send_modify(|status| status.state = NodeState::Running);
         }
         self.send(&feed, Vec::new(), None, subscription.pending());
-        let queue_bytes = u32::try_from(self.settings.memory_max / 8).unwrap_or(u32::MAX >> 4);
+        let queue_bytes = u32::try_from(self.settings.memory_max / 8)
+            .map_or(QUEUE_BYTES_MAX, |bytes| bytes.min(QUEUE_BYTES_MAX));
         let room = Arc::new(Semaphore::new(queue_bytes as usize));
         let mut committed = self.committed.clone();
         loop {

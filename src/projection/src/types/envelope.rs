@@ -2,20 +2,17 @@
 //!
 //! Unknown fields are kept, so that programs can read what newer publishers write.
 
-use std::fmt;
-
-use serde::{
-    Deserialize, Deserializer, Serialize,
-    de::{Error, MapAccess, Visitor},
-};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
 use super::{TenantId, Text};
 
 /// An event with the metadata of its publisher.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(expecting = "an event envelope")]
 pub struct Envelope {
     /// The tenant.
+    #[serde(default, deserialize_with = "nullable_tenant")]
     pub tenant_id: TenantId,
     /// The id of the aggregate.
     pub aggregate_id: Text,
@@ -64,120 +61,8 @@ impl Envelope {
     }
 }
 
-impl<'de> Deserialize<'de> for Envelope {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(EnvelopeVisitor)
-    }
-}
-
-/// Written by hand because a derived `flatten` would hold every field twice, on the hottest path there is.
-struct EnvelopeVisitor;
-
-impl<'de> Visitor<'de> for EnvelopeVisitor {
-    type Value = Envelope;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an event envelope")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Envelope, A::Error> {
-        let mut fields = Fields::default();
-        while let Some(name) = map.next_key::<std::borrow::Cow<'de, str>>()? {
-            match &*name {
-                "tenant_id" => at_most_once(&mut fields.tenant_id, "tenant_id", map.next_value()?)?,
-                "aggregate_id" => {
-                    once(&mut fields.aggregate_id, "aggregate_id", map.next_value()?)?;
-                }
-                "aggregate_type" => once(
-                    &mut fields.aggregate_type,
-                    "aggregate_type",
-                    map.next_value()?,
-                )?,
-                "event_type" => once(&mut fields.event_type, "event_type", map.next_value()?)?,
-                "payload" => once(&mut fields.payload, "payload", map.next_value()?)?,
-                "timestamp" => once(&mut fields.timestamp, "timestamp", map.next_value()?)?,
-                "event_id" => at_most_once(&mut fields.event_id, "event_id", map.next_value()?)?,
-                "aggregate_seq" => at_most_once(
-                    &mut fields.aggregate_seq,
-                    "aggregate_seq",
-                    map.next_value()?,
-                )?,
-                "correlation_id" => at_most_once(
-                    &mut fields.correlation_id,
-                    "correlation_id",
-                    map.next_value()?,
-                )?,
-                "traceparent" => {
-                    at_most_once(&mut fields.traceparent, "traceparent", map.next_value()?)?;
-                }
-                "schema_version" => at_most_once(
-                    &mut fields.schema_version,
-                    "schema_version",
-                    map.next_value()?,
-                )?,
-                _ => {
-                    fields.extra.insert(name.into_owned(), map.next_value()?);
-                }
-            }
-        }
-        fields.finish()
-    }
-}
-
-#[derive(Default)]
-struct Fields {
-    tenant_id: Option<TenantId>,
-    aggregate_id: Option<Text>,
-    aggregate_type: Option<Text>,
-    event_type: Option<Text>,
-    payload: Option<Value>,
-    timestamp: Option<Text>,
-    event_id: Option<Text>,
-    aggregate_seq: Option<u64>,
-    correlation_id: Option<Text>,
-    traceparent: Option<Text>,
-    schema_version: Option<u32>,
-    extra: Map<String, Value>,
-}
-
-impl Fields {
-    fn finish<E: Error>(self) -> Result<Envelope, E> {
-        Ok(Envelope {
-            tenant_id: self.tenant_id.unwrap_or_default(),
-            aggregate_id: required(self.aggregate_id, "aggregate_id")?,
-            aggregate_type: required(self.aggregate_type, "aggregate_type")?,
-            event_type: required(self.event_type, "event_type")?,
-            payload: required(self.payload, "payload")?,
-            timestamp: required(self.timestamp, "timestamp")?,
-            event_id: self.event_id,
-            aggregate_seq: self.aggregate_seq,
-            correlation_id: self.correlation_id,
-            traceparent: self.traceparent,
-            schema_version: self.schema_version,
-            extra: self.extra,
-        })
-    }
-}
-
-/// A field that occurs twice is refused.
-fn once<T, E: Error>(slot: &mut Option<T>, name: &'static str, value: T) -> Result<(), E> {
-    match slot.replace(value) {
-        None => Ok(()),
-        Some(_) => Err(E::duplicate_field(name)),
-    }
-}
-
-/// Null counts as absent.
-fn at_most_once<T, E: Error>(
-    slot: &mut Option<T>,
-    name: &'static str,
-    value: Option<T>,
-) -> Result<(), E> {
-    value.map_or(Ok(()), |value| once(slot, name, value))
-}
-
-fn required<T, E: Error>(value: Option<T>, name: &'static str) -> Result<T, E> {
-    value.ok_or_else(|| E::missing_field(name))
+fn nullable_tenant<'de, D: Deserializer<'de>>(deserializer: D) -> Result<TenantId, D::Error> {
+    Option::deserialize(deserializer).map(Option::unwrap_or_default)
 }
 
 #[cfg(test)]
@@ -203,6 +88,10 @@ mod tests {
         assert_eq!(envelope.tenant_id, TenantId::default());
         assert_eq!(envelope.payload, json!({"amount": 5}));
         assert_eq!(envelope.correlation_id, None);
+        let mut with_nulls = event();
+        with_nulls["tenant_id"] = Value::Null;
+        with_nulls["event_id"] = Value::Null;
+        assert_eq!(decode(&with_nulls).unwrap(), envelope);
     }
 
     #[test]
