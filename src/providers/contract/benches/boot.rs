@@ -33,7 +33,7 @@ use trellis_kubernetes::KubernetesDeployer;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_contract-program");
 const SIZES: [usize; 2] = [3, 10];
-const ROUNDS: usize = 5;
+const ROUNDS: usize = 9;
 const GOAL: f64 = 1.15;
 /// The same pauses between probes as in the readiness barrier.
 const PAUSE_MIN: Duration = Duration::from_millis(10);

@@ -8,6 +8,7 @@ use std::{
         Arc, Mutex, MutexGuard, OnceLock, PoisonError,
         atomic::{AtomicU32, Ordering},
     },
+    time::Duration,
 };
 
 use futures::future;
@@ -15,10 +16,10 @@ use k8s_openapi::{
     NamespaceResourceScope,
     api::core::v1::{PersistentVolumeClaim, Pod, Secret, Service},
 };
-use kube::{Api, Client, Resource, api::PostParams};
+use kube::{Api, Client, Resource, api::PostParams, runtime::wait::await_condition};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
-use tokio::sync::Semaphore;
+use tokio::{sync::Semaphore, time::timeout};
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
     Address, Doing, Instance, NodeCommand, NodePort, NodeRun, Placement, PortSpec, ProviderError,
@@ -35,6 +36,9 @@ use crate::{
     pod::NodePod,
     pods::Pods,
 };
+
+/// How long a pod is held back for its claim. Some storage classes only bind a claim after its pod exists.
+const BINDING_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// The shared state of all nodes of a cluster.
 pub(crate) struct Cluster {
@@ -110,7 +114,17 @@ impl Cluster {
             return Ok(());
         };
         let claim = manifest::claim(name, size);
-        self.create(doing, node, &claim).await.map(drop)
+        self.create(doing, node, &claim).await?;
+        // The scheduler delays a pod by seconds if it finds its claim unbound.
+        let is_bound = |claim: Option<&PersistentVolumeClaim>| {
+            claim.and_then(|claim| claim.status.as_ref()?.phase.as_deref()) == Some("Bound")
+        };
+        let bound = async {
+            let _permit = self.requests.acquire().await;
+            await_condition(self.api(), name, is_bound).await
+        };
+        let _ = timeout(BINDING_WAIT_MAX, bound).await;
+        Ok(())
     }
 
     pub(crate) fn pod(

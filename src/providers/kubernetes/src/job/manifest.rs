@@ -128,10 +128,11 @@ fn role(name: &str) -> ClusterRole {
         rule("", &["pods"], &["create", "get", "list", "watch", "delete"]),
         rule("", &["pods/exec", "pods/portforward"], &["create", "get"]),
         rule("", &["pods/log"], &["get"]),
+        rule("", &["secrets"], &["create", "delete"]),
         rule(
             "",
-            &["secrets", "persistentvolumeclaims"],
-            &["create", "delete"],
+            &["persistentvolumeclaims"],
+            &["create", "list", "watch", "delete"],
         ),
         rule("", &["serviceaccounts"], &["create"]),
         rule(
