@@ -2,9 +2,10 @@
 
 use std::{fs, process::Command};
 
+use serde_json::json;
 use tests::{
     machine::{has, has_etcd},
-    trellis_command::TrellisCommand,
+    trellis_command::{Running, TrellisCommand},
 };
 
 const ETCD: &str = include_str!("../fixtures/apps/etcd.toml");
@@ -39,6 +40,29 @@ fn kubectl(arguments: &str) -> String {
         .unwrap();
     assert!(output.status.success(), "kubectl {arguments}: {output:?}");
     String::from_utf8(output.stdout).unwrap()
+}
+
+/// Starts the cluster `name` with `trellis up`, and returns its namespace. The pods declare `port` and have the label `app=NAME`.
+fn foreign_pods(
+    trellis: &TrellisCommand,
+    name: &str,
+    port: u16,
+    spec: &[&str],
+) -> (Running, String) {
+    let pod = json!({
+        "metadata": { "labels": { "app": name } },
+        "spec": { "containers": [{ "ports": [{ "containerPort": port }] }] },
+    });
+    trellis.write("pod.yaml", &pod.to_string());
+    trellis.write(
+        "up.toml",
+        "[run]\non = 'kubernetes'\nbuild_images = true\nkube_pod = 'pod.yaml'",
+    );
+    let cluster = trellis.up(&[spec, &["--config=up.toml", "--name", name]].concat());
+    let namespace = kubectl(&format!(
+        "get pods -A -l app={name} --sort-by=.metadata.creationTimestamp -o jsonpath={{.items[-1].metadata.namespace}}"
+    ));
+    (cluster, namespace)
 }
 
 /// Waits until no namespace or cluster role has `part` in its name.
@@ -110,15 +134,8 @@ fn nothing_is_left_of_a_job_that_is_interrupted_or_abandoned() {
 #[test]
 fn running_pods_are_borrowed_by_their_labels_or_by_those_of_a_service() {
     let Some(trellis) = project() else { return };
-    trellis.write("pod.yaml", "{ metadata: { labels: { app: theirs } }, spec: { containers: [{ ports: [{ containerPort: 2379 }] }] } }");
-    trellis.write(
-        "theirs.toml",
-        "[run]\non = 'kubernetes'\nbuild_images = true\nkube_pod = 'pod.yaml'",
-    );
-    let theirs = trellis.up(&["apps/etcd.toml", "--nodes=1", "--config=theirs.toml"]);
-    let namespace = kubectl(
-        "get pods -A -l app=theirs --sort-by=.metadata.creationTimestamp -o jsonpath={.items[-1].metadata.namespace}",
-    );
+    let (theirs, namespace) =
+        foreign_pods(&trellis, "theirs", 2379, &["apps/etcd.toml", "--nodes=1"]);
     kubectl(&format!("-n {namespace} label service node-1 role=store"));
     for selector in ["app=theirs", "role=store"] {
         let attach = format!(
@@ -133,6 +150,75 @@ fn running_pods_are_borrowed_by_their_labels_or_by_those_of_a_service() {
     }
     trellis.ok(&["down"]);
     assert_eq!(theirs.wait().0, Some(0));
+}
+
+#[test]
+fn attached_pods_are_compared_with_a_public_chain() {
+    let Some(trellis) = project() else { return };
+    trellis.write("four.toml", "app = 'devchain'\nnodes = 4");
+    trellis.write("one.toml", "app = 'devchain'\nnodes = 1");
+    let (public, follower) = foreign_pods(&trellis, "public", 8080, &["four.toml"]);
+    let (private, stranger) = foreign_pods(&trellis, "private", 8080, &["one.toml"]);
+    let peers = ["NODE_1", "NODE_2", "NODE_3"].map(|name| {
+        let node = trellis.node("public", name);
+        format!("| {} | | |", node["endpoints"][0]["url"].as_str().unwrap())
+    });
+    let check = |namespace: &str, pod: &str| {
+        trellis.write_scenario(&format!(
+            "Given the application is \"devchain\"
+            And I have public cryptarchia endpoint peers:
+            | public_cryptarchia_endpoint | username | password |
+            {}
+            And the attached cluster \"kubernetes:{namespace}/trellis.node={pod}\"
+            When the nodes are ready
+            Then \"{pod}\" is borrowed
+            And node \"{pod}\" is at height 5 in 60 seconds
+            And I wait for all nodes to be synced to the chain in 60 seconds",
+            peers.join("\n")
+        ));
+        trellis.call(&["test"])
+    };
+    check(&follower, "node-4").assert(0, &["1 passed"]);
+    check(&stranger, "node-1").assert(1, &["node-1 is on another network"]);
+    for cluster in [public, private] {
+        cluster.signal("INT");
+        cluster.wait();
+    }
+    trellis.assert_clean();
+}
+
+#[test]
+fn replicas_without_a_pod_are_missing_nodes() {
+    let Some(trellis) = project() else { return };
+    let (cluster, namespace) =
+        foreign_pods(&trellis, "set", 2379, &["apps/etcd.toml", "--nodes=1"]);
+    // The set adopts the running pod, and cannot create a second one without its account.
+    let labels = json!({ "app": "set" });
+    let pod = json!({ "serviceAccountName": "unknown", "containers": [{ "name": "kv", "image": "trellis.invalid/kv" }] });
+    let set = json!({
+        "apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": { "name": "kv" },
+        "spec": {
+            "replicas": 2,
+            "selector": { "matchLabels": labels },
+            "template": { "metadata": { "labels": labels }, "spec": pod },
+        },
+    });
+    trellis.write("set.json", &set.to_string());
+    kubectl(&format!(
+        "-n {namespace} create -f {}",
+        trellis.path("set.json").display()
+    ));
+    kubectl(&format!(
+        "-n {namespace} wait --for=condition=ReplicaFailure replicaset/kv"
+    ));
+    trellis.write_scenario(&format!(
+        "Given the attached cluster \"kubernetes:{namespace}/app=set\"\nWhen the nodes are ready"
+    ));
+    trellis
+        .call(&["test"])
+        .assert(1, &["kv-1", "it has no pod"]);
+    trellis.ok(&["down"]);
+    assert_eq!(cluster.wait().0, Some(0));
 }
 
 #[test]

@@ -78,26 +78,25 @@ impl AttachProvider for KubernetesProvider {
             cluster: cluster.to_owned(),
             source,
         };
-        let place = PodQuery::new(cluster);
-        let place = place.ok_or_else(|| {
+        let query = PodQuery::new(cluster);
+        let query = query.ok_or_else(|| {
             unknown("write it as NAMESPACE/SELECTOR, such as shop/app=kv".to_owned())
         })?;
-        let context = place.context.or(self.context.as_deref());
+        let context = query.context.or(self.context.as_deref());
         let client = connect(context).await;
         let client = client.map_err(|error| failed(error.into()))?;
-        let api = Api::<Pod>::namespaced(client.clone(), place.namespace);
-        let selected = ListParams::default().labels(place.selector);
+        let api = Api::<Pod>::namespaced(client.clone(), query.namespace);
+        let selected = ListParams::default().labels(query.selector);
         let mut pods = list(&api, &selected).await.map_err(failed)?;
         if pods.is_empty() {
             pods = behind_services(&client, &api, &selected)
                 .await
                 .map_err(failed)?;
         }
-        // Replaced pods, and those of jobs.
-        pods.retain(|pod| pod.metadata.deletion_timestamp.is_none() && !is_completed(pod));
+        pods.retain(is_current);
         if pods.is_empty() {
             let all = list(&api, &ListParams::default()).await.map_err(failed)?;
-            return Err(unknown(labels(place.namespace, &all)));
+            return Err(unknown(labels(query.namespace, &all)));
         }
         discover(&client, &api, &pods).await.map_err(failed)
     }
@@ -117,7 +116,9 @@ async fn behind_services(
     selected: &ListParams,
 ) -> Result<Vec<Pod>, DynError> {
     let services = Api::<Service>::namespaced(client.clone(), api.namespace().unwrap_or_default());
-    let services = services.list(selected).await.into_iter().flatten();
+    let services = optional(services.list(selected).await)?
+        .into_iter()
+        .flatten();
     let mut pods = BTreeMap::new();
     for labels in services.filter_map(|service| service.spec?.selector) {
         let selected = ListParams::default().labels_from(&labels.into_iter().collect());
@@ -127,12 +128,13 @@ async fn behind_services(
     Ok(pods.into_values().collect())
 }
 
-fn is_completed(pod: &Pod) -> bool {
+/// Whether a pod is neither being deleted nor a completed job.
+fn is_current(pod: &Pod) -> bool {
     let phase = pod
         .status
         .as_ref()
         .and_then(|status| status.phase.as_deref());
-    phase == Some("Succeeded")
+    pod.metadata.deletion_timestamp.is_none() && phase != Some("Succeeded")
 }
 
 fn labels(namespace: &str, pods: &[Pod]) -> String {
@@ -166,7 +168,7 @@ async fn discover(client: &Client, api: &Api<Pod>, pods: &[Pod]) -> Result<Disco
             capabilities: [Capability::Logs].into_iter().collect(),
         });
     }
-    for name in absent(client, api, pods).await {
+    for name in absent(client, api, pods).await? {
         found.missing.push(MissingNode {
             name: name.parse()?,
             why: "it has no pod".to_owned(),
@@ -233,30 +235,43 @@ fn not_ready(pod: &Pod) -> Option<String> {
     Some(format!("pod {} {why}", pod.name_any()))
 }
 
-/// Replicas that have no pod. Without the right to read their sets, none are known.
-async fn absent(client: &Client, api: &Api<Pod>, pods: &[Pod]) -> Vec<String> {
+/// The replicas without a pod, in the sets that the `selected` pods belong to.
+async fn absent(
+    client: &Client,
+    api: &Api<Pod>,
+    selected: &[Pod],
+) -> Result<Vec<String>, DynError> {
     let namespace = api.namespace().unwrap_or_default();
+    // The selector may exclude replicas that exist.
+    let mut pods = list(api, &ListParams::default()).await?;
+    pods.retain(is_current);
     let mut absent = Vec::new();
-    for (kind, name) in pods.iter().filter_map(owner).collect::<BTreeSet<_>>() {
+    for (kind, name) in selected.iter().filter_map(owner).collect::<BTreeSet<_>>() {
         let owned = pods.iter().filter(|pod| owner(pod) == Some((kind, name)));
         let existing: BTreeSet<String> = owned.map(Pod::name_any).collect();
         let names = |replicas: Option<i32>| {
             (0..replicas.unwrap_or_default()).map(|number| format!("{name}-{number}"))
         };
         if kind == "StatefulSet" {
-            let set = Api::<StatefulSet>::namespaced(client.clone(), namespace)
-                .get(name)
-                .await;
-            let wanted = names(set.ok().and_then(|set| set.spec?.replicas));
+            let sets = Api::<StatefulSet>::namespaced(client.clone(), namespace);
+            let wanted = names(optional(sets.get(name).await)?.and_then(|set| set.spec?.replicas));
             absent.extend(wanted.filter(|name| !existing.contains(name)));
         } else if kind == "ReplicaSet" {
-            let set = Api::<ReplicaSet>::namespaced(client.clone(), namespace)
-                .get(name)
-                .await;
-            absent.extend(names(set.ok().and_then(|set| set.spec?.replicas)).skip(existing.len()));
+            let sets = Api::<ReplicaSet>::namespaced(client.clone(), namespace);
+            let wanted = names(optional(sets.get(name).await)?.and_then(|set| set.spec?.replicas));
+            absent.extend(wanted.skip(existing.len()));
         }
     }
-    absent
+    Ok(absent)
+}
+
+/// `None` for an object that is deleted or that the user may not read. Other errors must not hide missing nodes.
+fn optional<T>(response: kube::Result<T>) -> Result<Option<T>, DynError> {
+    match response {
+        Ok(object) => Ok(Some(object)),
+        Err(kube::Error::Api(status)) if status.is_forbidden() || status.is_not_found() => Ok(None),
+        Err(error) => Err(crate::api::in_words(&error).into()),
+    }
 }
 
 /// The declared TCP ports of a pod, each forwarded until `end`.
@@ -349,7 +364,7 @@ mod tests {
 
     #[test]
     fn a_cluster_is_a_namespace_a_selector_and_maybe_a_context() {
-        let place = |context, namespace, selector| {
+        let query = |context, namespace, selector| {
             Some(PodQuery {
                 context,
                 namespace,
@@ -358,12 +373,12 @@ mod tests {
         };
         let selector = "app.kubernetes.io/name=kv";
         let cluster = format!("shop/{selector}");
-        assert_eq!(PodQuery::new(&cluster), place(None, "shop", selector));
+        assert_eq!(PodQuery::new(&cluster), query(None, "shop", selector));
         let context = "arn:aws:eks:eu:1:cluster/qa@x";
         let cluster = format!("{context}@shop/{selector}");
         assert_eq!(
             PodQuery::new(&cluster),
-            place(Some(context), "shop", selector)
+            query(Some(context), "shop", selector)
         );
         assert_eq!(PodQuery::new("shop"), None);
     }
