@@ -23,7 +23,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The shortest pause between two probes of a node.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 /// A pause is the elapsed time divided by this, so that a wait ends soon after the nodes are ready.
-const PAUSE_PART: u32 = 10;
+const PAUSE_PART: u32 = 25;
 /// The longest pause between two probes of a node.
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 /// The interval of progress reports.

@@ -37,7 +37,7 @@ const ROUNDS: usize = 9;
 const GOAL: f64 = 1.15;
 /// The same pauses between probes as in the readiness barrier.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_PART: u32 = 10;
+const PAUSE_PART: u32 = 25;
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 #[tokio::main]

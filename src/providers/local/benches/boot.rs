@@ -33,7 +33,7 @@ const ROUNDS: usize = 15;
 const GOAL: f64 = 1.10;
 /// The same pauses as in the readiness barrier.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_PART: u32 = 10;
+const PAUSE_PART: u32 = 25;
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// A kind of node: the first argument of the testbed, and its name.
