@@ -217,10 +217,10 @@ async fn time_cycle(handle: &ObservationHandle<Values>) -> Outcome<Duration> {
 }
 
 /// Has a state of the given size and no sources.
-struct Still(usize);
+struct FixedState(usize);
 
 #[async_trait]
-impl Observer for Still {
+impl Observer for FixedState {
     type Source = ();
     type State = Vec<u64>;
     type Snapshot = Vec<u64>;
@@ -251,7 +251,7 @@ async fn reads(effort: Effort) -> Outcome {
     );
     for &size in effort.state_sizes {
         let config = ObservationConfig::default().with_interval(Duration::MAX);
-        let runtime = ObservationRuntime::start(Still(size), StaticSources::new([]), config);
+        let runtime = ObservationRuntime::start(FixedState(size), StaticSources::new([]), config);
         let handle = runtime.handle();
         let snapshot = Some(handle.refresh().await?);
 

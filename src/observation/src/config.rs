@@ -24,11 +24,8 @@ pub struct ObservationConfig {
     /// one; missed ticks are skipped. A failed cycle is retried at the same interval, so that a
     /// recovery shows at once. With `Duration::MAX`, only `refresh` starts a cycle.
     pub interval: Duration,
-    /// Deadline for listing the sources.
-    pub sources_timeout: Duration,
-    /// Deadline for one call of `Observer::init`.
-    pub init_timeout: Duration,
-    /// Deadline for one call of `Observer::poll`.
+    /// Deadline for one call of `Observer::poll`. Listing the sources and `Observer::init` each
+    /// have the same deadline.
     pub poll_timeout: Duration,
     /// Number of events that the history holds. Older events are dropped; readers get the number
     /// of events that they missed.
@@ -47,18 +44,6 @@ impl ObservationConfig {
     /// See [`interval`](Self::interval).
     pub fn with_interval(mut self, interval: Duration) -> Self {
         self.interval = interval;
-        self
-    }
-
-    /// See [`sources_timeout`](Self::sources_timeout).
-    pub fn with_sources_timeout(mut self, within: Duration) -> Self {
-        self.sources_timeout = within;
-        self
-    }
-
-    /// See [`init_timeout`](Self::init_timeout).
-    pub fn with_init_timeout(mut self, within: Duration) -> Self {
-        self.init_timeout = within;
         self
     }
 
@@ -82,9 +67,8 @@ impl ObservationConfig {
 
     /// The longest time that one cycle can take, unless it blocks its thread.
     pub(crate) fn cycle_within(&self) -> Duration {
-        self.sources_timeout
-            .saturating_add(self.init_timeout)
-            .saturating_add(self.poll_timeout)
+        // Sources, `init` and `poll`.
+        self.poll_timeout.saturating_mul(3)
     }
 }
 
@@ -93,8 +77,6 @@ impl Default for ObservationConfig {
         Self {
             name: "observation".to_owned(),
             interval: Duration::from_millis(100),
-            sources_timeout: Duration::from_secs(5),
-            init_timeout: Duration::from_secs(10),
             poll_timeout: Duration::from_secs(5),
             history_entries_max: 10_000,
             cancel: CancellationToken::new(),

@@ -1,11 +1,7 @@
 //! The polling loop. It runs in the one task that `runtime` owns; readers see its results through
 //! `shared`.
 
-use std::{
-    panic::{AssertUnwindSafe, catch_unwind},
-    sync::Arc,
-    time::Duration,
-};
+use std::{panic::AssertUnwindSafe, sync::Arc};
 
 use futures::FutureExt;
 use tokio::{
@@ -16,10 +12,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     config::ObservationConfig,
-    health,
     observer::Observer,
-    shared::{Cycle, CycleResult, Shared, SharedOf},
-    source::{DynError, ObservedSource, SourceProvider},
+    shared::{Shared, SharedOf},
+    source::{DynError, SourceProvider},
     status::{CycleFailure, CyclePhase, FailureKind, StopReason, panic_message},
 };
 
@@ -31,7 +26,8 @@ pub(crate) struct Cycles<O: Observer, P> {
     shared: Arc<SharedOf<O>>,
     /// `None` before the first `init` and after a panic, which may have left it inconsistent.
     state: Option<O::State>,
-    cycle: Cycle,
+    /// The number of the running cycle.
+    cycle: u64,
 }
 
 impl<O, P> Cycles<O, P>
@@ -51,10 +47,7 @@ where
             config,
             shared,
             state: None,
-            cycle: Cycle {
-                number: 0,
-                began_at: Instant::now(),
-            },
+            cycle: 0,
         }
     }
 
@@ -72,7 +65,7 @@ where
             select! {
                 biased;
                 () = cancel.cancelled() => break,
-                () = shared.refresh_wanted() => {}
+                () = shared.refresh_requested() => {}
                 () = tick => {}
             }
         }
@@ -80,119 +73,75 @@ where
     }
 
     async fn cycle(&mut self) {
-        self.cycle = self.shared.begin_cycle();
-        let panic = AssertUnwindSafe(async {
+        let cycle = self.shared.begin_cycle();
+        self.cycle = cycle.number;
+        let completed = AssertUnwindSafe(async {
             let mut events = Vec::new();
             let outcome = self.observe(&mut events).await;
-            self.shared
-                .complete_cycle(self.cycle, CycleResult { events, outcome });
-        })
-        .catch_unwind()
-        .await;
+            self.shared.complete_cycle(cycle, events, outcome);
+        });
         // Each call into the application is guarded on its own, so only a destructor can panic here.
-        if let Err(panic) = panic {
-            let kind = panicked(panic.as_ref());
-            self.shared.complete_cycle(
-                self.cycle,
-                CycleResult {
-                    events: Vec::new(),
-                    outcome: Err(self.failure(CyclePhase::Release, kind)),
-                },
-            );
+        if let Err(panic) = completed.catch_unwind().await {
+            let failure = self.failure(CyclePhase::Release, panicked(panic.as_ref()));
+            self.shared.complete_cycle(cycle, Vec::new(), Err(failure));
         }
     }
 
     /// One cycle. After a failure, `events` holds those that were found before it.
     async fn observe(&mut self, events: &mut Vec<O::Event>) -> Result<O::Snapshot, CycleFailure> {
-        let sources = self.sources().await?;
-        self.shared
-            .health
-            .keep_only(sources.iter().map(|source| source.name.as_str()));
-        let mut state = match self.state.take() {
-            Some(state) => state,
-            None => self.init(&sources).await?,
+        let list = async { self.provider.sources().await };
+        let sources = self.guarded(CyclePhase::Sources, list).await?;
+        let mut state = if let Some(state) = self.state.take() {
+            state
+        } else {
+            let init = async { self.observer.init(&sources).await };
+            self.guarded(CyclePhase::Init, init).await?
         };
-        let polled = self.poll(&sources, &mut state, events).await;
-        if let Err(failure) = &polled
-            && matches!(failure.kind, FailureKind::Panicked { .. })
-        {
-            drop(state);
-            return Err(failure.clone());
-        }
-        let snapshot = polled.and_then(|()| self.snapshot(&state));
+        let poll = async {
+            let (found, result) = match self.observer.poll(&sources, &mut state).await {
+                Ok(found) => (found, Ok(())),
+                Err(failure) => (failure.events, Err(failure.error)),
+            };
+            *events = found;
+            result
+        };
+        let snapshot = match self.guarded(CyclePhase::Poll, poll).await {
+            Ok(()) => {
+                let snapshot = async { Ok(self.observer.snapshot(&state)) };
+                self.guarded(CyclePhase::Snapshot, snapshot).await
+            }
+            // The state may be inconsistent, so it is dropped.
+            Err(failure) if matches!(failure.kind, FailureKind::Panicked { .. }) => {
+                return Err(failure);
+            }
+            Err(failure) => Err(failure),
+        };
         self.state = Some(state);
         snapshot
     }
 
-    async fn sources(&self) -> Result<Vec<ObservedSource<O::Source>>, CycleFailure> {
-        let phase = CyclePhase::Sources;
-        let work = async { self.provider.sources().await };
-        let listed = self
-            .attempt(phase, self.config.sources_timeout, work)
-            .await?;
-        listed.map_err(|error| self.failed(phase, error))
-    }
-
-    async fn init(&self, sources: &[ObservedSource<O::Source>]) -> Result<O::State, CycleFailure> {
-        let phase = CyclePhase::Init;
-        let work = async { self.observer.init(sources).await };
-        let started = self.attempt(phase, self.config.init_timeout, work).await?;
-        started.map_err(|error| self.failed(phase, error))
-    }
-
-    async fn poll(
-        &self,
-        sources: &[ObservedSource<O::Source>],
-        state: &mut O::State,
-        events: &mut Vec<O::Event>,
-    ) -> Result<(), CycleFailure> {
-        let phase = CyclePhase::Poll;
-        let work = async { self.observer.poll(sources, state).await };
-        match self.attempt(phase, self.config.poll_timeout, work).await? {
-            Ok(found) => {
-                *events = found;
-                Ok(())
-            }
-            Err(failure) => {
-                *events = failure.events;
-                Err(self.failed(phase, failure.error))
-            }
-        }
-    }
-
-    fn snapshot(&self, state: &O::State) -> Result<O::Snapshot, CycleFailure> {
-        let phase = CyclePhase::Snapshot;
-        self.shared.enter(phase, self.config.poll_timeout);
-        catch_unwind(AssertUnwindSafe(|| self.observer.snapshot(state)))
-            .map_err(|panic| self.failure(phase, panicked(panic.as_ref())))
-    }
-
-    /// Runs a call into the application: with a deadline, with panics caught (also those of the
-    /// future's destructor), and with the health table that `poll_sources` updates.
-    async fn attempt<T>(
+    /// Runs a call into the application with a deadline, and catches panics, also those of the
+    /// future's destructor.
+    async fn guarded<T>(
         &self,
         phase: CyclePhase,
-        within: Duration,
-        work: impl Future<Output = T>,
+        call: impl Future<Output = Result<T, DynError>>,
     ) -> Result<T, CycleFailure> {
+        let within = self.config.poll_timeout;
         self.shared.enter(phase, within);
-        let bounded = async move { timeout(within, work).await };
-        let health = Arc::clone(&self.shared.health);
-        let guarded = AssertUnwindSafe(health::with_table(health, bounded)).catch_unwind();
-        match guarded.await {
-            Ok(Ok(value)) => Ok(value),
-            Ok(Err(_elapsed)) => Err(self.failure(phase, FailureKind::TimedOut { within })),
-            Err(panic) => Err(self.failure(phase, panicked(panic.as_ref()))),
-        }
-    }
-
-    fn failed(&self, phase: CyclePhase, error: DynError) -> CycleFailure {
-        self.failure(phase, FailureKind::Failed(error.into()))
+        let bounded = async move { timeout(within, call).await };
+        let kind = match AssertUnwindSafe(bounded).catch_unwind().await {
+            Ok(Ok(Ok(value))) => return Ok(value),
+            Ok(Ok(Err(error))) => FailureKind::Failed(error.into()),
+            Ok(Err(_elapsed)) => FailureKind::TimedOut { within },
+            Err(panic) => panicked(panic.as_ref()),
+        };
+        Err(self.failure(phase, kind))
     }
 
     fn failure(&self, phase: CyclePhase, kind: FailureKind) -> CycleFailure {
         CycleFailure {
-            cycle: self.cycle.number,
+            cycle: self.cycle,
             phase,
             kind,
             at: Instant::now(),

@@ -2,17 +2,14 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use futures::future::{Either, select};
-
 use crate::{
-    health::SourceHealth,
     history::{Backlog, Cursor},
     observer::Observer,
     shared::SharedOf,
-    snapshot::{Observed, Since},
+    snapshot::Observed,
     status::{CycleFailure, ObservationStatus},
     subscription::{Snapshots, Subscription},
-    wait::{self, Awaited, WaitError},
+    wait::{self, WaitError},
 };
 
 /// Reads an observation. Cheap to clone; usable after the runtime has stopped.
@@ -50,18 +47,6 @@ impl<O: Observer> ObservationHandle<O> {
     /// The latest failure of a cycle, even if later cycles succeeded.
     pub fn last_failure(&self) -> Option<Arc<CycleFailure>> {
         self.shared.last_failure()
-    }
-
-    /// The result of the last request that `poll_sources` made to each source, in the provider's
-    /// order. A source that was not polled yet has neither a success nor an error.
-    pub fn sources_health(&self) -> Vec<SourceHealth> {
-        self.shared.health.all()
-    }
-
-    /// The current cycle, for [`wait_fresh`](Self::wait_fresh). Take it before an action to exclude
-    /// snapshots that may not show its effect.
-    pub fn mark(&self) -> Since {
-        Since(self.shared.started())
     }
 }
 
@@ -115,36 +100,19 @@ impl<O: Observer> ObservationHandle<O> {
         within: Duration,
         predicate: impl FnMut(&O::Snapshot) -> bool,
     ) -> Result<Arc<Observed<O::Snapshot>>, WaitError<O::Snapshot>> {
-        let awaited = Awaited::new(goal.into(), within);
-        wait::for_snapshot(&self.shared, awaited, predicate).await
+        wait::for_snapshot(&self.shared, goal.into(), within, 0, predicate).await
     }
 
-    /// Like [`wait_for`](Self::wait_for), but ignores snapshots of cycles that began before `since`.
-    pub async fn wait_fresh(
-        &self,
-        goal: impl Into<String>,
-        since: Since,
-        within: Duration,
-        predicate: impl FnMut(&O::Snapshot) -> bool,
-    ) -> Result<Arc<Observed<O::Snapshot>>, WaitError<O::Snapshot>> {
-        let awaited = Awaited::new(goal.into(), within).since(since);
-        wait::for_snapshot(&self.shared, awaited, predicate).await
-    }
-
-    /// Like [`wait_fresh`](Self::wait_fresh) since this call; starts a cycle at once.
+    /// Like [`wait_for`](Self::wait_for), but ignores snapshots of cycles that began before this
+    /// wait, and starts a cycle at once.
     pub async fn wait_from_now(
         &self,
         goal: impl Into<String>,
         within: Duration,
         predicate: impl FnMut(&O::Snapshot) -> bool,
     ) -> Result<Arc<Observed<O::Snapshot>>, WaitError<O::Snapshot>> {
-        let wait = std::pin::pin!(self.wait_fresh(goal, self.mark(), within, predicate));
-        let refresh = std::pin::pin!(self.refresh_within(within));
-        match select(wait, refresh).await {
-            Either::Left((result, _)) => result,
-            // The wait reports a failed refresh.
-            Either::Right((_, wait)) => wait.await,
-        }
+        let first_cycle = self.shared.request_cycle();
+        wait::for_snapshot(&self.shared, goal.into(), within, first_cycle, predicate).await
     }
 
     /// Starts a cycle now instead of at the next tick, and returns its snapshot. The deadline is

@@ -1,11 +1,9 @@
 //! The bounded history of events, read by cursor.
 //!
 //! A position counts the events since the start of the runtime, dropped ones included. So a cursor
-//! tells exactly how many events its reader missed.
+//! shows exactly how many events its reader missed.
 
-use std::{collections::VecDeque, fmt, sync::Arc};
-
-use tokio::time::Instant;
+use std::{collections::VecDeque, sync::Arc};
 
 /// A position between two events of one runtime's history.
 ///
@@ -23,108 +21,31 @@ impl Cursor {
     }
 }
 
-impl fmt::Display for Cursor {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-/// The events that one cycle published. Cheap to clone: the events are shared.
-pub struct EventBatch<E> {
-    events: Arc<[E]>,
-    /// How many of `events` were dropped from the front.
-    cut: usize,
-    /// The position before the first remaining event.
-    first: u64,
-    cycle: u64,
-    at: Instant,
-}
-
-impl<E> EventBatch<E> {
-    /// The events, oldest first; never empty.
-    pub fn events(&self) -> &[E] {
-        &self.events[self.cut..]
-    }
-
-    /// The position before the first of the events.
-    pub fn cursor(&self) -> Cursor {
-        Cursor(self.first)
-    }
-
-    /// The cycle that found the events. Snapshots of this cycle and later ones include them.
-    pub fn cycle(&self) -> u64 {
-        self.cycle
-    }
-
-    /// When the events were published.
-    pub fn at(&self) -> Instant {
-        self.at
-    }
-
-    fn len(&self) -> usize {
-        self.events.len() - self.cut
-    }
-
-    fn end(&self) -> u64 {
-        self.first + as_count(self.len())
-    }
-
-    fn cut_front(&mut self, events: usize) {
-        self.cut += events;
-        self.first += as_count(events);
-    }
-}
-
-impl<E> Clone for EventBatch<E> {
-    fn clone(&self) -> Self {
-        Self {
-            events: Arc::clone(&self.events),
-            ..*self
-        }
-    }
-}
-
-impl<E: fmt::Debug> fmt::Debug for EventBatch<E> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("EventBatch")
-            .field("events", &self.events())
-            .field("first", &self.first)
-            .field("cycle", &self.cycle)
-            .field("at", &self.at)
-            .finish_non_exhaustive()
-    }
-}
-
 /// The events after a cursor.
 #[derive(Debug)]
 pub struct Backlog<E> {
-    /// The retained events, oldest first.
-    pub batches: Vec<EventBatch<E>>,
-    /// The number of events that were dropped before this read. All are older than the batches.
+    events: Vec<Arc<E>>,
+    /// The number of events that were dropped before this read. All are older than the retained ones.
     pub dropped: u64,
     /// The cursor for the next read.
     pub next: Cursor,
 }
 
 impl<E> Backlog<E> {
-    /// The events of all batches, oldest first.
+    /// The retained events, oldest first.
     pub fn events(&self) -> impl Iterator<Item = &E> {
-        self.batches.iter().flat_map(EventBatch::events)
+        self.events.iter().map(Arc::as_ref)
     }
 
     /// True when there are no new events, retained or dropped.
     pub fn is_empty(&self) -> bool {
-        self.batches.is_empty() && self.dropped == 0
+        self.events.is_empty() && self.dropped == 0
     }
 }
 
-/// The last `entries_max` events, by batch.
-///
-/// A batch is shared with its readers and freed as a whole, so memory may hold up to twice the
-/// bound; readers never see more than the bound.
+/// The last `entries_max` events.
 pub(crate) struct History<E> {
-    batches: VecDeque<EventBatch<E>>,
-    entries: usize,
+    events: VecDeque<Arc<E>>,
     entries_max: usize,
     end: u64,
 }
@@ -132,8 +53,7 @@ pub(crate) struct History<E> {
 impl<E> History<E> {
     pub(crate) fn new(entries_max: usize) -> Self {
         Self {
-            batches: VecDeque::new(),
-            entries: 0,
+            events: VecDeque::new(),
             entries_max,
             end: 0,
         }
@@ -144,62 +64,24 @@ impl<E> History<E> {
         Cursor(self.end)
     }
 
-    /// Adds the events of a cycle and returns the batches that exceed the bound.
+    /// Adds the events of a cycle and returns those that exceed the bound.
     ///
     /// The caller drops them after releasing its lock: an event's destructor is application code.
     #[must_use = "drop it outside of the lock"]
-    pub(crate) fn publish(
-        &mut self,
-        events: Vec<E>,
-        cycle: u64,
-        at: Instant,
-    ) -> Vec<EventBatch<E>> {
-        if events.is_empty() {
-            return Vec::new();
-        }
-        let batch = EventBatch {
-            events: events.into(),
-            cut: 0,
-            first: self.end,
-            cycle,
-            at,
-        };
-        self.end = batch.end();
-        self.entries += batch.len();
-        self.batches.push_back(batch);
-        self.enforce_bound()
-    }
-
-    fn enforce_bound(&mut self) -> Vec<EventBatch<E>> {
-        let mut dropped = Vec::new();
-        while self.entries > self.entries_max {
-            let excess = self.entries - self.entries_max;
-            let oldest = self.batches.front_mut().expect("entries are in batches");
-            if oldest.len() > excess {
-                oldest.cut_front(excess);
-                self.entries -= excess;
-            } else {
-                self.entries -= oldest.len();
-                dropped.extend(self.batches.pop_front());
-            }
-        }
-        dropped
+    pub(crate) fn publish(&mut self, events: Vec<E>) -> Vec<Arc<E>> {
+        self.end += as_count(events.len());
+        self.events.extend(events.into_iter().map(Arc::new));
+        let excess = self.events.len().saturating_sub(self.entries_max);
+        self.events.drain(..excess).collect()
     }
 
     /// The retained events after `cursor`, and the number of dropped ones.
     pub(crate) fn since(&self, cursor: Cursor) -> Backlog<E> {
-        let seen = cursor.0.min(self.end);
-        let oldest = self.end - as_count(self.entries);
-        let from = self.batches.partition_point(|batch| batch.end() <= seen);
-        let mut batches: Vec<_> = self.batches.range(from..).cloned().collect();
-        if let Some(first) = batches.first_mut()
-            && let Ok(known) = usize::try_from(seen.saturating_sub(first.first))
-        {
-            first.cut_front(known);
-        }
+        let oldest = self.end - as_count(self.events.len());
+        let read = usize::try_from(cursor.0.saturating_sub(oldest)).unwrap_or(usize::MAX);
         Backlog {
-            batches,
-            dropped: oldest.saturating_sub(seen),
+            events: self.events.iter().skip(read).cloned().collect(),
+            dropped: oldest.saturating_sub(cursor.0),
             next: self.end(),
         }
     }
@@ -226,7 +108,7 @@ mod tests {
     /// Publishes `count` events, each of which is its own position.
     fn publish(history: &mut History<u64>, count: u64) {
         let end = history.end;
-        drop(history.publish((end..end + count).collect(), end, Instant::now()));
+        drop(history.publish((end..end + count).collect()));
     }
 
     /// Checks that `backlog` continues at `cursor`.
@@ -234,9 +116,6 @@ mod tests {
         let events: Vec<_> = backlog.events().copied().collect();
         let expected: Vec<_> = (cursor.0 + backlog.dropped..backlog.next.0).collect();
         assert_eq!(events, expected, "each event once, and in order");
-        for batch in &backlog.batches {
-            assert_eq!(batch.cursor().position(), batch.events()[0]);
-        }
     }
 
     #[test]
@@ -249,7 +128,6 @@ mod tests {
 
         assert_eq!(backlog.dropped, 2);
         assert_eq!(backlog.events().copied().collect::<Vec<_>>(), [2, 3, 4, 5]);
-        assert_eq!(backlog.batches.len(), 2);
     }
 
     #[test]
@@ -320,9 +198,7 @@ mod tests {
                         readers[reader] = backlog.next;
                     }
                 }
-                prop_assert!(history.entries <= entries_max);
-                let held: usize = history.batches.iter().map(|batch| batch.events.len()).sum();
-                prop_assert!(held <= 2 * entries_max + 12, "memory is bounded");
+                prop_assert!(history.events.len() <= entries_max, "memory is bounded");
             }
         }
     }

@@ -32,9 +32,9 @@
 //!         sources: &[ObservedSource<u64>],
 //!         total: &mut u64,
 //!     ) -> Result<Vec<String>, PollFailure<String>> {
-//!         let ask = async |step| Ok::<_, Infallible>(step);
+//!         let request = async |step| Ok::<_, Infallible>(step);
 //!         let mut events = Vec::new();
-//!         for poll in poll_sources(sources, 16, Duration::from_secs(1), ask).await {
+//!         for poll in poll_sources(sources, 16, Duration::from_secs(1), request).await {
 //!             let step = poll.result?;
 //!             *total += step;
 //!             events.push(format!("{} grew by {step}", poll.name));
@@ -73,9 +73,9 @@
 //! | poll them | [`Observer`], [`PollFailure`], [`poll_sources`] |
 //! | start and stop | [`ObservationConfig`], [`ObservationRuntime`] |
 //! | read the current state | [`ObservationHandle::latest`], [`Observed`], [`Snapshots`] |
-//! | read past events | [`Cursor`], [`Backlog`], [`EventBatch`], [`Subscription`] |
-//! | wait for a state | [`ObservationHandle::wait_for`], [`Since`], [`WaitError`] |
-//! | check for failures | [`ObservationStatus`], [`SourceHealth`], [`Observed::age`] |
+//! | read past events | [`Cursor`], [`Backlog`], [`Subscription`] |
+//! | wait for a state | [`ObservationHandle::wait_for`], [`ObservationHandle::wait_from_now`], [`WaitError`] |
+//! | check for failures | [`ObservationStatus`], [`Observed::age`] |
 //!
 //! # Guarantees
 //!
@@ -83,7 +83,7 @@
 //!   errors and panics are caught, recorded and retried in the next cycle. Code that blocks its
 //!   thread cannot be dropped, but [`ObservationHandle::status`] reports it.
 //! - A failed cycle publishes the events it found and keeps the last snapshot. After a failure the
-//!   events may therefore be ahead of the snapshot; both carry their `cycle`. A successful cycle
+//!   events may therefore be ahead of the snapshot. A successful cycle
 //!   publishes snapshot and events together.
 //! - A reader gets each published event once, or the number of events that it missed. An event
 //!   that a poll found but did not return, because it panicked or timed out, is not published;
@@ -104,7 +104,6 @@ mod runtime;
 
 // The API for readers.
 mod handle;
-mod health;
 mod history;
 mod snapshot;
 mod status;
@@ -117,12 +116,11 @@ mod shared;
 pub use crate::{
     config::ObservationConfig,
     handle::ObservationHandle,
-    health::{SourceFailure, SourceHealth},
-    history::{Backlog, Cursor, EventBatch},
+    history::{Backlog, Cursor},
     observer::{Observer, PollFailure},
     poll::{SourcePoll, SourcePollError, poll_sources},
     runtime::ObservationRuntime,
-    snapshot::{Observed, Since},
+    snapshot::Observed,
     source::{DynError, ObservedSource, SourceProvider, StaticSources},
     status::{CycleFailure, CyclePhase, FailureKind, ObservationStatus, StopReason},
     subscription::{Snapshots, Subscription},

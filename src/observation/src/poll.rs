@@ -1,26 +1,23 @@
 //! Polls many sources concurrently, so that a slow one does not delay the others.
 
-use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{panic::AssertUnwindSafe, time::Duration};
 
 use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
 use thiserror::Error;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use crate::{
-    health::{self, HealthTable},
     source::{DynError, ObservedSource},
     status::panic_message,
 };
 
-/// The answer of one source.
+/// The result of polling one source.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct SourcePoll<T> {
     /// The source's name.
     pub name: String,
-    /// Time from the start of this source's request.
-    pub latency: Duration,
-    /// The answer.
+    /// The response, or the error.
     pub result: Result<T, SourcePollError>,
 }
 
@@ -49,14 +46,13 @@ pub enum SourcePollError {
     },
 }
 
-/// Calls `ask` for all `sources`, at most `limit` at a time, each with the deadline `within`.
-/// Returns one answer for each source, in their order.
+/// Calls `request` for all `sources`, at most `limit` at a time, each with the deadline `within`.
+/// Returns one result for each source, in their order.
 ///
-/// The deadline of a source begins with its own request. A panic in `ask` fails only that source.
-/// Inside of an observer, it also updates `ObservationHandle::sources_health`.
+/// The deadline of a source begins with its own request. A panic in `request` fails only that source.
 ///
 /// # Cancel safety
-/// Dropping it cancels the running requests; the health table records them as failed.
+/// Dropping it cancels the running requests.
 ///
 /// ```
 /// # use std::time::Duration;
@@ -74,7 +70,7 @@ pub async fn poll_sources<S, T, E, F, Fut>(
     sources: &[ObservedSource<S>],
     limit: usize,
     within: Duration,
-    ask: F,
+    request: F,
 ) -> Vec<SourcePoll<T>>
 where
     S: Clone,
@@ -82,18 +78,16 @@ where
     Fut: Future<Output = Result<T, E>>,
     E: Into<DynError>,
 {
-    let health = health::current_table();
     let mut waiting = sources.iter().enumerate();
     let mut in_flight = FuturesUnordered::new();
     let mut polls: Vec<Option<SourcePoll<T>>> = sources.iter().map(|_| None).collect();
     loop {
         let free = limit.max(1) - in_flight.len();
         for (index, ObservedSource { name, source }) in waiting.by_ref().take(free) {
-            let request = Request::new(name, health.clone());
             // Boxed because moving a client's large future through the layers below costs more than
             // the allocation.
-            let asked = Box::pin(async { ask(source.clone()).await });
-            in_flight.push(async move { (index, request.run(within, asked).await) });
+            let response = Box::pin(async { request(source.clone()).await });
+            in_flight.push(async move { (index, poll_source(name, within, response).await) });
         }
         let Some((index, poll)) = in_flight.next().await else {
             break;
@@ -103,60 +97,22 @@ where
     polls.into_iter().flatten().collect()
 }
 
-/// A running request. Dropping it before the answer records a failure.
-struct Request<'a> {
-    name: &'a str,
-    began_at: Instant,
-    health: Option<Arc<HealthTable>>,
-}
-
-impl<'a> Request<'a> {
-    fn new(name: &'a str, health: Option<Arc<HealthTable>>) -> Self {
-        Self {
-            name,
-            began_at: Instant::now(),
-            health,
-        }
-    }
-
-    async fn run<T, E: Into<DynError>>(
-        mut self,
-        within: Duration,
-        asked: impl Future<Output = Result<T, E>>,
-    ) -> SourcePoll<T> {
-        let bounded = async move { timeout(within, asked).await };
-        let result = match AssertUnwindSafe(bounded).catch_unwind().await {
-            Ok(Ok(Ok(answer))) => Ok(answer),
-            Ok(Ok(Err(error))) => Err(SourcePollError::Failed {
-                source: error.into(),
-            }),
-            Ok(Err(_elapsed)) => Err(SourcePollError::TimedOut { within }),
-            Err(panic) => Err(SourcePollError::Panicked {
-                message: panic_message(panic.as_ref()),
-            }),
-        };
-        let latency = self.began_at.elapsed();
-        if let Some(health) = self.health.take() {
-            match &result {
-                Ok(_) => health.record_ok(self.name, latency),
-                Err(error) => {
-                    health.record_failure(self.name, latency, readable::in_one_line(error));
-                }
-            }
-        }
-        SourcePoll {
-            name: self.name.to_owned(),
-            latency,
-            result,
-        }
-    }
-}
-
-impl Drop for Request<'_> {
-    fn drop(&mut self) {
-        if let Some(health) = self.health.take() {
-            let message = "the poll ended before an answer came".to_owned();
-            health.record_failure(self.name, self.began_at.elapsed(), message);
-        }
-    }
+async fn poll_source<T, E: Into<DynError>>(
+    name: &str,
+    within: Duration,
+    response: impl Future<Output = Result<T, E>>,
+) -> SourcePoll<T> {
+    let bounded = async move { timeout(within, response).await };
+    let result = match AssertUnwindSafe(bounded).catch_unwind().await {
+        Ok(Ok(Ok(answer))) => Ok(answer),
+        Ok(Ok(Err(error))) => Err(SourcePollError::Failed {
+            source: error.into(),
+        }),
+        Ok(Err(_elapsed)) => Err(SourcePollError::TimedOut { within }),
+        Err(panic) => Err(SourcePollError::Panicked {
+            message: panic_message(panic.as_ref()),
+        }),
+    };
+    let name = name.to_owned();
+    SourcePoll { name, result }
 }

@@ -1,5 +1,4 @@
-//! State shared by the loop and its readers. All locks of the crate are here, except the health
-//! table's.
+//! State shared by the loop and its readers. All locks of the crate are here.
 //!
 //! No application code runs while a lock is held: no predicate, clone or destructor.
 
@@ -14,7 +13,6 @@ use tokio::{
 };
 
 use crate::{
-    health::HealthTable,
     history::{Backlog, Cursor, History},
     observer::Observer,
     snapshot::{LatestCell, Observed},
@@ -34,16 +32,8 @@ pub(crate) struct Cycle {
     pub(crate) began_at: Instant,
 }
 
-/// The result of a cycle.
-pub(crate) struct CycleResult<S, E> {
-    /// After a failure, the events found before it.
-    pub(crate) events: Vec<E>,
-    pub(crate) outcome: Result<S, CycleFailure>,
-}
-
 pub(crate) struct Shared<S, E> {
     pub(crate) name: String,
-    pub(crate) health: Arc<HealthTable>,
     latest: LatestCell<S>,
     core: Mutex<Core<E>>,
     /// Wakes all waits, after each cycle and at the end.
@@ -58,7 +48,7 @@ struct Core<E> {
     started: u64,
     completed: u64,
     /// The next cycle starts without waiting for the tick while this is above `started`.
-    wanted: u64,
+    requested: u64,
     phase: Option<RunningPhase>,
     failing: Option<Failing>,
     last_failure: Option<Arc<CycleFailure>>,
@@ -82,14 +72,13 @@ impl<S, E> Shared<S, E> {
     pub(crate) fn new(name: String, history_entries_max: usize) -> Self {
         Self {
             name,
-            health: Arc::default(),
             latest: LatestCell::new(),
             core: Mutex::new(Core {
                 history: History::new(history_entries_max),
                 snapshots: 0,
                 started: 0,
                 completed: 0,
-                wanted: 0,
+                requested: 0,
                 phase: None,
                 failing: None,
                 last_failure: None,
@@ -126,9 +115,13 @@ impl<S, E> Shared<S, E> {
     }
 
     /// Publishes snapshot, events and status together. Does nothing after the stop.
-    pub(crate) fn complete_cycle(&self, cycle: Cycle, result: CycleResult<S, E>) {
+    pub(crate) fn complete_cycle(
+        &self,
+        cycle: Cycle,
+        events: Vec<E>,
+        outcome: Result<S, CycleFailure>,
+    ) {
         let now = Instant::now();
-        let CycleResult { events, outcome } = result;
         // Dropped after the lock is released.
         let _replaced;
         let _dropped;
@@ -154,7 +147,7 @@ impl<S, E> Shared<S, E> {
             }
             Err(failure) => Some(core.fail(failure)),
         };
-        _dropped = core.history.publish(events, cycle.number, now);
+        _dropped = core.history.publish(events);
         core.phase = None;
         core.completed = cycle.number;
         drop(core);
@@ -194,12 +187,12 @@ impl<S, E> Shared<S, E> {
     }
 
     /// Returns once a reader has requested a cycle that has not started yet. Cancel-safe.
-    pub(crate) async fn refresh_wanted(&self) {
+    pub(crate) async fn refresh_requested(&self) {
         loop {
             let woken = self.refresh.notified();
             {
                 let core = self.core();
-                if core.wanted > core.started {
+                if core.requested > core.started {
                     return;
                 }
             }
@@ -214,16 +207,8 @@ impl<S, E> Shared<S, E> {
         self.latest.get()
     }
 
-    pub(crate) fn started(&self) -> u64 {
-        self.core().started
-    }
-
     pub(crate) fn completed(&self) -> u64 {
         self.core().completed
-    }
-
-    pub(crate) fn stopped(&self) -> Option<StopReason> {
-        self.core().stopped
     }
 
     pub(crate) fn cursor(&self) -> Cursor {
@@ -247,42 +232,33 @@ impl<S, E> Shared<S, E> {
 
     /// Requests a cycle that starts after this call, and returns its number. Requests during one
     /// cycle share the next one.
-    pub(crate) fn want_cycle(&self) -> u64 {
+    pub(crate) fn request_cycle(&self) -> u64 {
         let mut core = self.core();
         let next = core.started + 1;
-        core.wanted = core.wanted.max(next);
+        core.requested = core.requested.max(next);
         drop(core);
         self.refresh.notify_one();
         next
     }
 
-    /// Calls `check` now, after each cycle and at the stop, until it returns a value. Cancel-safe.
-    /// `check` runs without a lock.
-    pub(crate) async fn until<T>(&self, mut check: impl FnMut() -> Option<T>) -> T {
+    /// Calls `check` now, after each cycle and at the stop, until it returns a value. Fails when
+    /// the loop has stopped. `check` runs without a lock. Cancel-safe.
+    pub(crate) async fn until<T>(
+        &self,
+        mut check: impl FnMut() -> Option<T>,
+    ) -> Result<T, StopReason> {
         let mut ticks = self.ticks.subscribe();
         loop {
+            // Read before the check, so that the result of the last cycle is not missed.
+            let stopped = self.core().stopped;
             if let Some(value) = check() {
-                return value;
+                return Ok(value);
             }
-            ticks
-                .changed()
-                .await
-                .expect("the sender lives as long as this borrow of it");
+            if let Some(reason) = stopped {
+                return Err(reason);
+            }
+            ticks.changed().await.expect("`self` owns the sender");
         }
-    }
-
-    /// Waits for events after `cursor`; `None` when the loop has stopped and there are no more.
-    pub(crate) async fn events_after(&self, cursor: Cursor) -> Option<Backlog<E>> {
-        self.until(|| {
-            let core = self.core();
-            let backlog = core.history.since(cursor);
-            if backlog.is_empty() {
-                core.stopped.map(|_| None)
-            } else {
-                Some(Some(backlog))
-            }
-        })
-        .await
     }
 }
 

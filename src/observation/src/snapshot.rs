@@ -36,16 +36,6 @@ impl<S> Deref for Observed<S> {
     }
 }
 
-/// Excludes snapshots of cycles that began before `ObservationHandle::mark` was called.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Since(pub(crate) u64);
-
-impl Since {
-    pub(crate) fn admits<S>(self, observed: &Observed<S>) -> bool {
-        observed.cycle > self.0
-    }
-}
-
 /// Holds the latest snapshot.
 ///
 /// A spin lock, because it is held only to increment a counter. It saves the second atomic exchange

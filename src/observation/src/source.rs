@@ -1,7 +1,5 @@
 //! The sources of an observer, and the provider that lists them.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 
 /// Any error that application code returns to the runtime.
@@ -10,7 +8,7 @@ pub type DynError = Box<dyn std::error::Error + Send + Sync>;
 /// A source and its name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObservedSource<S> {
-    /// Unique among the sources of one runtime; identifies the source's health.
+    /// Unique among the sources of one runtime.
     pub name: String,
     /// The application's client or endpoint.
     pub source: S,
@@ -34,19 +32,8 @@ pub trait SourceProvider<S>: Send + Sync + 'static {
     /// The current sources, in display order.
     ///
     /// # Cancel safety
-    /// May be dropped at an await point, after `sources_timeout` or when the runtime stops.
+    /// May be dropped at an await point, at its deadline or when the runtime stops.
     async fn sources(&self) -> Result<Vec<ObservedSource<S>>, DynError>;
-}
-
-#[async_trait]
-impl<S, P> SourceProvider<S> for Arc<P>
-where
-    S: 'static,
-    P: SourceProvider<S> + ?Sized,
-{
-    async fn sources(&self) -> Result<Vec<ObservedSource<S>>, DynError> {
-        self.as_ref().sources().await
-    }
 }
 
 /// A fixed list of sources.

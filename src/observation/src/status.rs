@@ -38,11 +38,6 @@ impl ObservationStatus {
     pub fn is_failing(&self) -> bool {
         matches!(self, Self::Failing { .. })
     }
-
-    /// True if the loop has ended.
-    pub fn is_stopped(&self) -> bool {
-        matches!(self, Self::Stopped { .. })
-    }
 }
 
 impl fmt::Display for ObservationStatus {

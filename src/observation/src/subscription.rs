@@ -1,7 +1,7 @@
 //! Subscriptions to events and snapshots. Subscribers read from the shared history at their own pace, so a slow
 //! one never delays the loop.
 
-use std::{fmt, sync::Arc};
+use std::sync::Arc;
 
 use crate::{
     history::{Backlog, Cursor},
@@ -24,7 +24,8 @@ impl<O: Observer> Subscription<O> {
     /// Waits for events after the last read. `None` when the loop has stopped and all events were
     /// read. Has no deadline. Cancel-safe.
     pub async fn next(&mut self) -> Option<Backlog<O::Event>> {
-        let backlog = self.shared.events_after(self.cursor).await?;
+        let unread = || Some(self.shared.events_since(self.cursor)).filter(|it| !it.is_empty());
+        let backlog = self.shared.until(unread).await.ok()?;
         self.cursor = backlog.next;
         Some(backlog)
     }
@@ -32,14 +33,6 @@ impl<O: Observer> Subscription<O> {
     /// The position after the last read.
     pub fn cursor(&self) -> Cursor {
         self.cursor
-    }
-}
-
-impl<O: Observer> fmt::Debug for Subscription<O> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Subscription")
-            .field("cursor", &self.cursor)
-            .finish_non_exhaustive()
     }
 }
 
@@ -57,26 +50,9 @@ impl<O: Observer> Snapshots<O> {
     /// Waits for a snapshot that is newer than the last returned one. `None` when the loop has
     /// stopped. Has no deadline. Cancel-safe.
     pub async fn changed(&mut self) -> Option<Arc<Observed<O::Snapshot>>> {
-        let newer = self
-            .shared
-            .until(|| {
-                // Read before the snapshot, so that the final snapshot is not missed.
-                let stopped = self.shared.stopped();
-                match self.shared.latest() {
-                    Some(latest) if latest.version > self.seen => Some(Some(latest)),
-                    _ => stopped.map(|_| None),
-                }
-            })
-            .await?;
+        let newer = || self.shared.latest().filter(|it| it.version > self.seen);
+        let newer = self.shared.until(newer).await.ok()?;
         self.seen = newer.version;
         Some(newer)
-    }
-}
-
-impl<O: Observer> fmt::Debug for Snapshots<O> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Snapshots")
-            .field("seen", &self.seen)
-            .finish_non_exhaustive()
     }
 }

@@ -6,7 +6,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::{
     shared::Shared,
-    snapshot::{Observed, Since},
+    snapshot::Observed,
     status::{CycleFailure, StopReason, rounded},
 };
 
@@ -89,15 +89,7 @@ impl<S> fmt::Display for WaitError<S> {
 
 impl<S> fmt::Debug for WaitError<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("WaitError")
-            .field("goal", &self.goal)
-            .field("within", &self.within)
-            .field("waited", &self.waited)
-            .field("reason", &self.reason)
-            .field("last", &self.last.as_deref().map(|last| last.version))
-            .field("last_age", &self.last_age)
-            .field("failure", &self.failure)
-            .finish()
+        f.write_str(&self.describe_with(|_| "omitted".to_owned()))
     }
 }
 
@@ -108,70 +100,21 @@ impl<S> Error for WaitError<S> {
     }
 }
 
-/// A running wait.
-pub(crate) struct Awaited {
-    goal: String,
-    since: Option<Since>,
-    within: Duration,
-    began_at: Instant,
-}
-
-impl Awaited {
-    pub(crate) fn new(goal: String, within: Duration) -> Self {
-        Self {
-            goal,
-            since: None,
-            within,
-            began_at: Instant::now(),
-        }
-    }
-
-    pub(crate) fn since(mut self, since: Since) -> Self {
-        self.since = Some(since);
-        self
-    }
-
-    fn failed<S, E>(self, shared: &Shared<S, E>, reason: WaitReason) -> WaitError<S> {
-        let last = shared.latest();
-        let failing = shared.status().is_failing();
-        let failure = shared
-            .last_failure()
-            .filter(|failure| failing || failure.at >= self.began_at);
-        WaitError {
-            goal: self.goal,
-            within: self.within,
-            waited: self.began_at.elapsed(),
-            reason,
-            last_age: last.as_deref().map(Observed::age),
-            last,
-            failure,
-        }
-    }
-}
-
-/// Waits for a snapshot that satisfies `predicate`. Each snapshot is checked at most once.
+/// Waits for a snapshot of `first_cycle` or later that satisfies `predicate`. Each snapshot is
+/// checked at most once.
 pub(crate) async fn for_snapshot<S, E>(
     shared: &Shared<S, E>,
-    awaited: Awaited,
+    goal: String,
+    within: Duration,
+    mut first_cycle: u64,
     mut predicate: impl FnMut(&S) -> bool,
 ) -> Result<Arc<Observed<S>>, WaitError<S>> {
-    let mut checked = 0;
-    let satisfied = shared.until(|| {
-        // Read before the snapshot, so that the final snapshot is not missed.
-        let stopped = shared.stopped();
-        let new = shared.latest().filter(|latest| latest.version > checked);
-        if let Some(latest) = new {
-            checked = latest.version;
-            if awaited.since.is_none_or(|since| since.admits(&latest)) && predicate(&latest) {
-                return Some(Ok(latest));
-            }
-        }
-        stopped.map(|reason| Err(WaitReason::Stopped(reason)))
-    });
-    let ended = timeout(awaited.within, satisfied).await;
-    ended
-        .unwrap_or(Err(WaitReason::Timeout))
-        .map_err(|reason| awaited.failed(shared, reason))
+    let check = || {
+        let latest = shared.latest().filter(|it| it.cycle >= first_cycle)?;
+        first_cycle = latest.cycle + 1;
+        predicate(&latest).then_some(Ok(latest))
+    };
+    wait(shared, goal, within, check).await
 }
 
 /// Starts a cycle after this call and waits for its snapshot.
@@ -179,18 +122,39 @@ pub(crate) async fn for_cycle<S, E>(
     shared: &Shared<S, E>,
     within: Duration,
 ) -> Result<Arc<Observed<S>>, WaitError<S>> {
-    let awaited = Awaited::new("a new observation cycle".to_owned(), within);
-    let wanted = shared.want_cycle();
-    let done = shared.until(|| {
-        let stopped = shared.stopped();
-        if shared.completed() >= wanted {
-            let fresh = shared.latest().filter(|latest| latest.cycle >= wanted);
-            return Some(fresh.ok_or(WaitReason::CycleFailed));
-        }
-        stopped.map(|reason| Err(WaitReason::Stopped(reason)))
-    });
-    let ended = timeout(within, done).await;
-    ended
-        .unwrap_or(Err(WaitReason::Timeout))
-        .map_err(|reason| awaited.failed(shared, reason))
+    let cycle = shared.request_cycle();
+    let check = || {
+        (shared.completed() >= cycle).then(|| {
+            let fresh = shared.latest().filter(|latest| latest.cycle >= cycle);
+            fresh.ok_or(WaitReason::CycleFailed)
+        })
+    };
+    wait(shared, "a new observation cycle".to_owned(), within, check).await
+}
+
+async fn wait<S, E>(
+    shared: &Shared<S, E>,
+    goal: String,
+    within: Duration,
+    check: impl FnMut() -> Option<Result<Arc<Observed<S>>, WaitReason>>,
+) -> Result<Arc<Observed<S>>, WaitError<S>> {
+    let began_at = Instant::now();
+    let reason = match timeout(within, shared.until(check)).await {
+        Ok(Ok(Ok(snapshot))) => return Ok(snapshot),
+        Ok(Ok(Err(reason))) => reason,
+        Ok(Err(reason)) => WaitReason::Stopped(reason),
+        Err(_elapsed) => WaitReason::Timeout,
+    };
+    let last = shared.latest();
+    let is_failing = shared.status().is_failing();
+    let failure = shared.last_failure();
+    Err(WaitError {
+        goal,
+        within,
+        waited: began_at.elapsed(),
+        reason,
+        last_age: last.as_deref().map(Observed::age),
+        last,
+        failure: failure.filter(|failure| is_failing || failure.at >= began_at),
+    })
 }

@@ -35,7 +35,7 @@ async fn has_peers(
     let name = world.resolve(&node).await?;
     let goal = format!("{name} to have {least} peers");
     let peers = world.chain()?.peers();
-    let wait = peers.wait_fresh(goal.clone(), peers.mark(), *within, |view| {
+    let wait = peers.wait_from_now(goal.clone(), *within, |view| {
         let answer = view.get(name.as_str());
         answer.is_some_and(|answer| answer.as_ref().is_ok_and(|found| found.count >= least))
     });

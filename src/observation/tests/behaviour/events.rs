@@ -5,11 +5,11 @@ use std::{sync::atomic::Ordering, time::Duration};
 use tokio::time::{sleep, timeout};
 use trellis_observation::{Backlog, Cursor, StaticSources};
 
-use crate::support::{Act, INTERVAL, LONG, Scripted, config};
+use crate::support::{Action, INTERVAL, LONG, Scripted, config};
 
 /// Finds one event a poll: the poll's number.
 fn counting() -> Scripted {
-    Scripted::polling(|call| Act::Find(vec![u32::try_from(call).unwrap()]))
+    Scripted::polling(|call| Action::Find(vec![u32::try_from(call).unwrap()]))
 }
 
 fn values(backlog: &Backlog<u32>) -> Vec<u32> {
@@ -36,7 +36,7 @@ async fn a_cursor_joins_history_and_live_events() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_subscriber_learns_what_it_missed_and_delays_nothing() {
+async fn a_slow_subscriber_gets_a_count_of_missed_events_and_delays_nothing() {
     let config = config().with_history_entries_max(3);
     let (runtime, handle) = counting().start_with(StaticSources::new([]), config);
     let mut slow = handle.subscribe_from(Cursor::START);
@@ -94,6 +94,6 @@ async fn an_empty_history_still_counts_missed_events() {
 
     let backlog = handle.events_since(Cursor::START);
 
-    assert!(backlog.batches.is_empty());
+    assert_eq!(backlog.events().count(), 0);
     assert_eq!(backlog.dropped, polls.load(Ordering::SeqCst));
 }

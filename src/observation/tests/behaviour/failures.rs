@@ -7,15 +7,15 @@ use trellis_observation::{
     Cursor, CyclePhase, FailureKind, ObservationHandle, ObservationStatus, StaticSources,
 };
 
-use crate::support::{Act, INTERVAL, LONG, POLL_TIMEOUT, Scripted, chain, config};
+use crate::support::{Action, INTERVAL, LONG, POLL_TIMEOUT, Scripted, config};
 
 /// Does `act` in call number `nth`; all other calls return their number as an event.
-fn once(nth: u64, act: Act) -> impl Fn(u64) -> Act + Send + Sync + 'static {
+fn once(nth: u64, act: Action) -> impl Fn(u64) -> Action + Send + Sync + 'static {
     move |call| {
         if call == nth {
             act.clone()
         } else {
-            Act::Find(vec![u32::try_from(call).unwrap()])
+            Action::Find(vec![u32::try_from(call).unwrap()])
         }
     }
 }
@@ -28,7 +28,11 @@ async fn until_failing(handle: &ObservationHandle<Scripted>) -> (Instant, u64, S
             last_error,
         } = handle.status()
         {
-            return (since, consecutive, chain(last_error.as_ref()));
+            return (
+                since,
+                consecutive,
+                readable::in_one_line(last_error.as_ref()),
+            );
         }
         sleep(Duration::from_millis(1)).await;
     }
@@ -44,8 +48,8 @@ fn all_events(handle: &ObservationHandle<Scripted>) -> Vec<u32> {
 async fn a_hanging_poll_is_dropped_at_its_deadline_and_recorded() {
     let began = Instant::now();
     let hang_twice = |call| match call {
-        2..=3 => Act::Hang,
-        _ => Act::Find(Vec::new()),
+        2..=3 => Action::Hang,
+        _ => Action::Find(Vec::new()),
     };
     let (_runtime, handle) = Scripted::polling(hang_twice).start();
 
@@ -68,7 +72,7 @@ async fn a_hanging_poll_is_dropped_at_its_deadline_and_recorded() {
 
 #[tokio::test(start_paused = true)]
 async fn a_dropped_poll_keeps_its_changes_to_the_state() {
-    let (_runtime, handle) = Scripted::polling(once(2, Act::HangHalfway)).start();
+    let (_runtime, handle) = Scripted::polling(once(2, Action::HangHalfway)).start();
 
     let third = handle
         .wait_until(LONG, |seen| seen.polls == 3)
@@ -80,7 +84,7 @@ async fn a_dropped_poll_keeps_its_changes_to_the_state() {
 
 #[tokio::test(start_paused = true)]
 async fn an_event_kept_in_the_state_survives_a_dropped_poll() {
-    let (_runtime, handle) = Scripted::polling(once(2, Act::HangWith(77))).start();
+    let (_runtime, handle) = Scripted::polling(once(2, Action::HangWith(77))).start();
 
     handle
         .wait_until(LONG, |seen| seen.polls == 4)
@@ -92,7 +96,7 @@ async fn an_event_kept_in_the_state_survives_a_dropped_poll() {
 
 #[tokio::test(start_paused = true)]
 async fn a_panicking_poll_is_recorded_and_the_next_cycle_starts_with_init() {
-    let (_runtime, handle) = Scripted::polling(once(3, Act::Panic)).start();
+    let (_runtime, handle) = Scripted::polling(once(3, Action::Panic)).start();
 
     let (_, _, error) = until_failing(&handle).await;
     assert_eq!(error, "the poll panicked: poll panics");
@@ -112,7 +116,7 @@ async fn a_panicking_poll_is_recorded_and_the_next_cycle_starts_with_init() {
 
 #[tokio::test(start_paused = true)]
 async fn events_found_before_a_failure_are_published_once() {
-    let (_runtime, handle) = Scripted::polling(once(2, Act::FailAfter(vec![7, 8]))).start();
+    let (_runtime, handle) = Scripted::polling(once(2, Action::FailAfter(vec![7, 8]))).start();
 
     let (_, _, error) = until_failing(&handle).await;
     assert_eq!(error, "the poll failed: connection refused");
@@ -132,19 +136,8 @@ async fn events_found_before_a_failure_are_published_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn events_and_snapshots_carry_their_cycle() {
-    let (_runtime, handle) = Scripted::polling(once(2, Act::FailAfter(vec![7]))).start();
-
-    until_failing(&handle).await;
-
-    let newest = handle.events_since(Cursor::START).batches.pop().unwrap();
-    assert_eq!(newest.cycle(), 2);
-    assert!(handle.latest().unwrap().cycle < newest.cycle());
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_panicking_snapshot_loses_no_event_and_keeps_the_state() {
-    let (_runtime, handle) = Scripted::polling(once(2, Act::PanicInSnapshot(vec![7]))).start();
+    let (_runtime, handle) = Scripted::polling(once(2, Action::PanicInSnapshot(vec![7]))).start();
 
     let (_, _, error) = until_failing(&handle).await;
     assert_eq!(error, "the snapshot panicked: snapshot panics");
@@ -160,8 +153,8 @@ async fn a_panicking_snapshot_loses_no_event_and_keeps_the_state() {
 #[tokio::test(start_paused = true)]
 async fn consecutive_failures_are_counted() {
     let fail_five = |call| match call {
-        2..=6 => Act::FailAfter(Vec::new()),
-        _ => Act::Find(Vec::new()),
+        2..=6 => Action::FailAfter(Vec::new()),
+        _ => Action::Find(Vec::new()),
     };
     let began = Instant::now();
     let (_runtime, handle) = Scripted::polling(fail_five).start();
@@ -177,13 +170,13 @@ async fn consecutive_failures_are_counted() {
 
 #[tokio::test(start_paused = true)]
 async fn an_init_that_fails_hangs_or_panics_is_retried() {
-    let troubled = |call| match call {
-        1 => Act::FailAfter(Vec::new()),
-        2 => Act::Hang,
-        3 => Act::Panic,
-        _ => Act::Find(Vec::new()),
+    let faulty = |call| match call {
+        1 => Action::FailAfter(Vec::new()),
+        2 => Action::Hang,
+        3 => Action::Panic,
+        _ => Action::Find(Vec::new()),
     };
-    let observer = Scripted::quiet().starting(troubled);
+    let observer = Scripted::quiet().starting(faulty);
     let polls = observer.poll_count();
     let config = config().with_interval(Duration::MAX);
     let (_runtime, handle) = observer.start_with(StaticSources::new([]), config);
@@ -192,7 +185,7 @@ async fn an_init_that_fails_hangs_or_panics_is_retried() {
     while errors.len() < 3 {
         let failed = handle.refresh().await.unwrap_err().failure.unwrap();
         assert_eq!(failed.phase, CyclePhase::Init);
-        errors.push(chain(failed.as_ref()));
+        errors.push(readable::in_one_line(failed.as_ref()));
     }
 
     assert_eq!(errors[0], "observer init failed: init broke");
@@ -205,7 +198,7 @@ async fn an_init_that_fails_hangs_or_panics_is_retried() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_poll_that_blocks_its_thread_is_reported_as_failing() {
-    let block = once(1, Act::Block(Duration::from_secs(2)));
+    let block = once(1, Action::Block(Duration::from_secs(2)));
     let config = config().with_poll_timeout(Duration::from_millis(10));
     let (_runtime, handle) = Scripted::polling(block).start_with(StaticSources::new([]), config);
 

@@ -13,7 +13,7 @@ use proptest::prelude::*;
 use tokio::time::sleep;
 use trellis_observation::{Backlog, Cursor, ObservationHandle, StaticSources};
 
-use crate::support::{Act, Scripted, config};
+use crate::support::{Action, Scripted, config};
 
 /// One poll: how many events it finds, and whether it fails after them.
 type Found = (usize, bool);
@@ -54,9 +54,9 @@ fn numbering(script: Vec<Found>) -> Scripted {
         let first = published.fetch_add(found, Ordering::SeqCst);
         let events = (first..first + found).collect();
         if fails {
-            Act::FailAfter(events)
+            Action::FailAfter(events)
         } else {
-            Act::Find(events)
+            Action::Find(events)
         }
     })
 }

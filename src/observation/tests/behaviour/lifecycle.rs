@@ -8,7 +8,7 @@ use trellis_observation::{
     Cursor, ObservationRuntime, ObservationStatus, StaticSources, StopReason, WaitReason,
 };
 
-use crate::support::{Act, INTERVAL, LONG, Scripted, config};
+use crate::support::{Action, INTERVAL, LONG, Scripted, config};
 
 #[track_caller]
 fn assert_stopped(status: &ObservationStatus, expected: StopReason) {
@@ -33,7 +33,7 @@ async fn an_observation_is_starting_until_its_first_cycle_ends() {
 #[tokio::test(start_paused = true)]
 async fn the_interval_counts_from_the_start_of_a_cycle() {
     let began = Instant::now();
-    let take = |_| Act::Take(Duration::from_millis(60));
+    let take = |_| Action::Take(Duration::from_millis(60));
     let (_runtime, handle) = Scripted::polling(take).start();
 
     let third = handle
@@ -49,8 +49,8 @@ async fn the_interval_counts_from_the_start_of_a_cycle() {
 async fn a_long_cycle_delays_the_next_and_skips_ticks() {
     let began = Instant::now();
     let take = |call| match call {
-        1 => Act::Take(Duration::from_millis(450)),
-        _ => Act::Find(Vec::new()),
+        1 => Action::Take(Duration::from_millis(450)),
+        _ => Action::Find(Vec::new()),
     };
     let (_runtime, handle) = Scripted::polling(take).start();
 
@@ -75,7 +75,7 @@ async fn a_snapshot_has_an_age() {
 
 #[tokio::test(start_paused = true)]
 async fn after_a_shutdown_the_last_state_can_be_read() {
-    let observer = Scripted::polling(|call| Act::Find(vec![u32::try_from(call).unwrap()]));
+    let observer = Scripted::polling(|call| Action::Find(vec![u32::try_from(call).unwrap()]));
     let polls = observer.poll_count();
     let (runtime, handle) = observer.start();
     handle
@@ -100,7 +100,7 @@ async fn after_a_shutdown_the_last_state_can_be_read() {
 
 #[tokio::test(start_paused = true)]
 async fn a_shutdown_does_not_wait_for_a_hanging_poll() {
-    let (runtime, _handle) = Scripted::polling(|_| Act::Hang).start();
+    let (runtime, _handle) = Scripted::polling(|_| Action::Hang).start();
     sleep(Duration::from_millis(1)).await;
     let began = Instant::now();
 
@@ -112,7 +112,7 @@ async fn a_shutdown_does_not_wait_for_a_hanging_poll() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_shutdown_does_not_wait_for_a_poll_that_blocks_its_thread() {
     let block = Duration::from_secs(3);
-    let observer = Scripted::polling(move |_| Act::Block(block));
+    let observer = Scripted::polling(move |_| Action::Block(block));
     let polls = observer.poll_count();
     let (runtime, handle) = observer.start();
     while polls.load(Ordering::SeqCst) == 0 {

@@ -23,7 +23,7 @@ pub(crate) const LONG: Duration = Duration::from_hours(1);
 
 /// The behaviour of one call.
 #[derive(Clone, Debug)]
-pub(crate) enum Act {
+pub(crate) enum Action {
     Find(Vec<u32>),
     FailAfter(Vec<u32>),
     Hang,
@@ -51,7 +51,7 @@ pub(crate) struct State {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Seen {
+pub(crate) struct Snapshot {
     /// Polls that have begun with this state.
     pub(crate) polls: u64,
     pub(crate) polls_ended: u64,
@@ -60,7 +60,7 @@ pub(crate) struct Seen {
     pub(crate) sources: Vec<String>,
 }
 
-type Script = Box<dyn Fn(u64) -> Act + Send + Sync>;
+type Script = Box<dyn Fn(u64) -> Action + Send + Sync>;
 
 /// Follows two scripts, which get the number of the call, from 1.
 pub(crate) struct Scripted {
@@ -71,9 +71,9 @@ pub(crate) struct Scripted {
 }
 
 impl Scripted {
-    pub(crate) fn polling(poll: impl Fn(u64) -> Act + Send + Sync + 'static) -> Self {
+    pub(crate) fn polling(poll: impl Fn(u64) -> Action + Send + Sync + 'static) -> Self {
         Self {
-            init: Box::new(|_| Act::Find(Vec::new())),
+            init: Box::new(|_| Action::Find(Vec::new())),
             poll: Box::new(poll),
             inits: AtomicU64::new(0),
             polls: Arc::default(),
@@ -81,10 +81,10 @@ impl Scripted {
     }
 
     pub(crate) fn quiet() -> Self {
-        Self::polling(|_| Act::Find(Vec::new()))
+        Self::polling(|_| Action::Find(Vec::new()))
     }
 
-    pub(crate) fn starting(mut self, init: impl Fn(u64) -> Act + Send + Sync + 'static) -> Self {
+    pub(crate) fn starting(mut self, init: impl Fn(u64) -> Action + Send + Sync + 'static) -> Self {
         self.init = Box::new(init);
         self
     }
@@ -112,8 +112,6 @@ impl Scripted {
 pub(crate) fn config() -> ObservationConfig {
     ObservationConfig::default()
         .with_interval(INTERVAL)
-        .with_sources_timeout(POLL_TIMEOUT)
-        .with_init_timeout(POLL_TIMEOUT)
         .with_poll_timeout(POLL_TIMEOUT)
 }
 
@@ -121,15 +119,15 @@ pub(crate) fn config() -> ObservationConfig {
 impl Observer for Scripted {
     type Source = u32;
     type State = State;
-    type Snapshot = Seen;
+    type Snapshot = Snapshot;
     type Event = u32;
 
     async fn init(&self, _: &[ObservedSource<u32>]) -> Result<State, DynError> {
         let inits = self.inits.fetch_add(1, Ordering::SeqCst) + 1;
         match (self.init)(inits) {
-            Act::FailAfter(_) => return Err("init broke".into()),
-            Act::Hang => pending().await,
-            Act::Panic => panic!("init panics"),
+            Action::FailAfter(_) => return Err("init broke".into()),
+            Action::Hang => pending().await,
+            Action::Panic => panic!("init panics"),
             _ => {}
         }
         Ok(State {
@@ -147,19 +145,19 @@ impl Observer for Scripted {
         state.polls += 1;
         state.sources = sources.iter().map(|source| source.name.clone()).collect();
         match (self.poll)(call) {
-            Act::Find(events) => state.undelivered.extend(events),
-            Act::FailAfter(events) => {
+            Action::Find(events) => state.undelivered.extend(events),
+            Action::FailAfter(events) => {
                 return Err(PollFailure::with_events("connection refused", events));
             }
-            Act::Hang | Act::HangHalfway => pending().await,
-            Act::HangWith(event) => {
+            Action::Hang | Action::HangHalfway => pending().await,
+            Action::HangWith(event) => {
                 state.undelivered.push(event);
                 pending::<()>().await;
             }
-            Act::Take(time) => sleep(time).await,
-            Act::Block(time) => std::thread::sleep(time),
-            Act::Panic => panic!("poll panics"),
-            Act::PanicInSnapshot(events) => {
+            Action::Take(time) => sleep(time).await,
+            Action::Block(time) => std::thread::sleep(time),
+            Action::Panic => panic!("poll panics"),
+            Action::PanicInSnapshot(events) => {
                 state.snapshot_panics = true;
                 state.polls_ended += 1;
                 return Ok(events);
@@ -170,9 +168,9 @@ impl Observer for Scripted {
         Ok(std::mem::take(&mut state.undelivered))
     }
 
-    fn snapshot(&self, state: &State) -> Seen {
+    fn snapshot(&self, state: &State) -> Snapshot {
         assert!(!state.snapshot_panics, "snapshot panics");
-        Seen {
+        Snapshot {
             polls: state.polls,
             polls_ended: state.polls_ended,
             inits: state.inits,
@@ -183,12 +181,12 @@ impl Observer for Scripted {
 
 /// A provider whose answer a test can change.
 #[derive(Clone, Default)]
-pub(crate) struct ChangingSources(Arc<Mutex<Answer>>);
+pub(crate) struct ChangingSources(Arc<Mutex<Listing>>);
 
 #[derive(Clone, Default)]
-enum Answer {
+enum Listing {
     #[default]
-    Nobody,
+    Empty,
     Names(Vec<&'static str>),
     Error,
     Panic,
@@ -196,20 +194,20 @@ enum Answer {
 }
 
 impl ChangingSources {
-    pub(crate) fn become_names(&self, names: &[&'static str]) {
-        *self.0.lock().unwrap() = Answer::Names(names.to_vec());
+    pub(crate) fn set_names(&self, names: &[&'static str]) {
+        *self.0.lock().unwrap() = Listing::Names(names.to_vec());
     }
 
-    pub(crate) fn become_error(&self) {
-        *self.0.lock().unwrap() = Answer::Error;
+    pub(crate) fn set_error(&self) {
+        *self.0.lock().unwrap() = Listing::Error;
     }
 
-    pub(crate) fn become_panic(&self) {
-        *self.0.lock().unwrap() = Answer::Panic;
+    pub(crate) fn set_panic(&self) {
+        *self.0.lock().unwrap() = Listing::Panic;
     }
 
-    pub(crate) fn become_hang(&self) {
-        *self.0.lock().unwrap() = Answer::Hang;
+    pub(crate) fn set_hang(&self) {
+        *self.0.lock().unwrap() = Listing::Hang;
     }
 }
 
@@ -218,25 +216,14 @@ impl SourceProvider<u32> for ChangingSources {
     async fn sources(&self) -> Result<Vec<ObservedSource<u32>>, DynError> {
         let answer = self.0.lock().unwrap().clone();
         match answer {
-            Answer::Nobody => Ok(Vec::new()),
-            Answer::Names(names) => Ok(names
+            Listing::Empty => Ok(Vec::new()),
+            Listing::Names(names) => Ok(names
                 .into_iter()
                 .map(|name| ObservedSource::new(name, 0))
                 .collect()),
-            Answer::Error => Err("connection refused".into()),
-            Answer::Panic => panic!("listing panics"),
-            Answer::Hang => pending().await,
+            Listing::Error => Err("connection refused".into()),
+            Listing::Panic => panic!("listing panics"),
+            Listing::Hang => pending().await,
         }
     }
-}
-
-/// An error and its causes on one line.
-pub(crate) fn chain(error: &dyn std::error::Error) -> String {
-    let mut line = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        line = format!("{line}: {error}");
-        cause = error.source();
-    }
-    line
 }

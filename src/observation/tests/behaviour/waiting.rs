@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use trellis_observation::{StaticSources, StopReason, WaitReason};
 
-use crate::support::{Act, INTERVAL, LONG, Scripted, chain, config};
+use crate::support::{Action, INTERVAL, LONG, Scripted, config};
 
 #[tokio::test(start_paused = true)]
 async fn a_wait_ends_with_the_first_snapshot_that_satisfies_it() {
@@ -81,8 +81,8 @@ async fn a_timeout_names_the_goal_and_the_last_snapshot() {
 #[tokio::test(start_paused = true)]
 async fn a_timeout_names_the_failure_that_kept_the_snapshot_old() {
     let fail = |call| match call {
-        1 => Act::Find(Vec::new()),
-        _ => Act::FailAfter(Vec::new()),
+        1 => Action::Find(Vec::new()),
+        _ => Action::FailAfter(Vec::new()),
     };
     let (_runtime, handle) = Scripted::polling(fail).start();
 
@@ -95,7 +95,7 @@ async fn a_timeout_names_the_failure_that_kept_the_snapshot_old() {
     assert_eq!(error.last.as_ref().unwrap().version, 1);
     assert_eq!(error.last_age, Some(within));
     assert_eq!(
-        chain(&error),
+        readable::in_one_line(&error),
         "waited 2s for a change; the last snapshot was version 1, 2s old: \
          the poll failed: connection refused"
     );
@@ -109,8 +109,8 @@ async fn a_timeout_names_the_failure_that_kept_the_snapshot_old() {
 #[tokio::test(start_paused = true)]
 async fn a_timeout_omits_a_failure_from_before_the_wait() {
     let fail_first = |call| match call {
-        1 => Act::FailAfter(Vec::new()),
-        _ => Act::Find(Vec::new()),
+        1 => Action::FailAfter(Vec::new()),
+        _ => Action::Find(Vec::new()),
     };
     let (_runtime, handle) = Scripted::polling(fail_first).start();
     handle.wait_until(LONG, |_| true).await.unwrap();
@@ -123,8 +123,8 @@ async fn a_timeout_omits_a_failure_from_before_the_wait() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_timeout_without_any_snapshot_says_so() {
-    let (_runtime, handle) = Scripted::polling(|_| Act::Hang).start();
+async fn a_timeout_reports_that_there_was_no_snapshot() {
+    let (_runtime, handle) = Scripted::polling(|_| Action::Hang).start();
 
     let within = Duration::from_millis(500);
     let error = handle
@@ -142,8 +142,8 @@ async fn a_timeout_without_any_snapshot_says_so() {
 #[tokio::test(start_paused = true)]
 async fn a_shutdown_ends_all_waits() {
     let (runtime, handle) = Scripted::polling(|call| match call {
-        1 => Act::Find(Vec::new()),
-        _ => Act::Hang,
+        1 => Action::Find(Vec::new()),
+        _ => Action::Hang,
     })
     .start();
     let waiting = tokio::spawn({
@@ -172,24 +172,23 @@ async fn a_shutdown_ends_all_waits() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_fresh_wait_excludes_a_cycle_that_began_before_the_mark() {
-    let take = |_| Act::Take(Duration::from_millis(50));
+async fn a_fresh_wait_excludes_a_cycle_that_began_before_it() {
+    let take = |_| Action::Take(Duration::from_millis(50));
     let (_runtime, handle) = Scripted::polling(take).start();
     sleep(INTERVAL + Duration::from_millis(10)).await;
     assert_eq!(handle.latest().unwrap().cycle, 1);
 
-    let since = handle.mark();
     let fresh = handle
-        .wait_fresh("news", since, LONG, |_| true)
+        .wait_from_now("a snapshot", LONG, |_| true)
         .await
         .unwrap();
 
-    assert_eq!(fresh.cycle, 3, "cycle 2 was under way at the mark");
+    assert_eq!(fresh.cycle, 3, "cycle 2 was running when the wait began");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_refresh_returns_a_cycle_that_began_after_the_call() {
-    let take = |_| Act::Take(Duration::from_millis(50));
+    let take = |_| Action::Take(Duration::from_millis(50));
     let (_runtime, handle) = Scripted::polling(take).start();
     sleep(Duration::from_millis(10)).await;
     let called = Instant::now();
@@ -208,7 +207,7 @@ async fn a_refresh_returns_a_cycle_that_began_after_the_call() {
 #[tokio::test(start_paused = true)]
 async fn concurrent_refreshes_share_a_cycle() {
     let config = config().with_interval(Duration::MAX);
-    let take = |_| Act::Take(Duration::from_millis(50));
+    let take = |_| Action::Take(Duration::from_millis(50));
     let observer = Scripted::polling(take);
     let (_runtime, handle) = observer.start_with(StaticSources::new([]), config);
     sleep(Duration::from_millis(10)).await;
@@ -224,8 +223,8 @@ async fn concurrent_refreshes_share_a_cycle() {
 #[tokio::test(start_paused = true)]
 async fn a_refresh_fails_with_its_cycle() {
     let fail = |call| match call {
-        1 => Act::Find(Vec::new()),
-        _ => Act::FailAfter(Vec::new()),
+        1 => Action::Find(Vec::new()),
+        _ => Action::FailAfter(Vec::new()),
     };
     let config = config().with_interval(Duration::MAX);
     let (_runtime, handle) = Scripted::polling(fail).start_with(StaticSources::new([]), config);
@@ -239,7 +238,7 @@ async fn a_refresh_fails_with_its_cycle() {
 
 #[tokio::test(start_paused = true)]
 async fn a_refresh_has_a_deadline() {
-    let (_runtime, handle) = Scripted::polling(|_| Act::Hang).start();
+    let (_runtime, handle) = Scripted::polling(|_| Action::Hang).start();
     let within = Duration::from_millis(500);
 
     let error = handle.refresh_within(within).await.unwrap_err();
