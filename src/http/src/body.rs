@@ -35,7 +35,7 @@ pub async fn body(mut response: Response, bytes_max: usize) -> Result<Vec<u8>, B
         let encoding = String::from_utf8_lossy(encoding.as_bytes()).into_owned();
         return Err(BodyError::Compressed { encoding });
     }
-    // The announced length may be wrong, so it only sizes the buffer.
+    // The announced length may be wrong, so the limit is checked again while reading.
     let announced = response.content_length().unwrap_or_default();
     if announced > bytes_max as u64 {
         return Err(too_large);

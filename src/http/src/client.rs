@@ -16,7 +16,7 @@ const REDIRECTS_MAX: usize = 5;
 
 /// A client without a deadline for responses.
 pub fn client() -> Client {
-    built(builder())
+    builder().build().expect("the TLS configuration is valid")
 }
 
 /// A client for the server at a Unix socket.
@@ -24,7 +24,7 @@ pub fn client() -> Client {
 /// # Panics
 /// `user_agent` is not a valid header value.
 pub fn unix_client(socket: &Path, user_agent: &str) -> Client {
-    let builder = Client::builder().tls_backend_preconfigured(tls::trusting_system());
+    let builder = Client::builder().tls_backend_preconfigured(tls::system_config());
     let builder = builder.unix_socket(socket).user_agent(user_agent);
     builder
         .build()
@@ -34,18 +34,14 @@ pub fn unix_client(socket: &Path, user_agent: &str) -> Client {
 /// A client builder, for further settings such as deadlines. It trusts the system's certificates.
 pub fn builder() -> ClientBuilder {
     let builder = Client::builder()
-        .tls_backend_preconfigured(tls::trusting_system())
+        .tls_backend_preconfigured(tls::system_config())
         .connect_timeout(CONNECTED_WITHIN)
         .redirect(Policy::custom(redirect))
         // `reqwest` has no exception for the loopback, so the proxies are set below.
         .no_proxy();
-    proxy::of_environment()
+    proxy::from_environment()
         .into_iter()
         .fold(builder, ClientBuilder::proxy)
-}
-
-pub(crate) fn built(builder: ClientBuilder) -> Client {
-    builder.build().expect("the TLS configuration is valid")
 }
 
 /// Follows only redirects that keep the method, the body and the host. The caller sees the status of others.
@@ -55,10 +51,10 @@ fn redirect(attempt: Attempt<'_>) -> Action {
         StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT
     );
     let previous = attempt.previous();
-    let stays = previous
+    let keeps_origin = previous
         .last()
         .is_some_and(|from| from.origin() == attempt.url().origin());
-    if keeps_request && stays && previous.len() <= REDIRECTS_MAX {
+    if keeps_request && keeps_origin && previous.len() <= REDIRECTS_MAX {
         attempt.follow()
     } else {
         attempt.stop()

@@ -7,17 +7,7 @@ use std::{error::Error, fmt};
 pub struct HttpError(reqwest::Error);
 
 impl HttpError {
-    /// Whether the connection failed.
-    pub fn is_connect(&self) -> bool {
-        self.0.is_connect()
-    }
-
-    /// Whether the request timed out.
-    pub fn is_timeout(&self) -> bool {
-        self.0.is_timeout()
-    }
-
-    /// The cause; the outermost error only says that a request failed.
+    /// The cause; the outermost error only states that a request failed.
     fn inner(&self) -> &(dyn Error + 'static) {
         self.0.source().unwrap_or(&self.0)
     }

@@ -6,18 +6,18 @@
 //! - Responses may be compressed with gzip; other compression is an error ([`body`]).
 //! - A redirect is followed only if it keeps the method, the body and the host.
 //! - The system's certificates are read at the first `https` request.
-//! - [`Pace`] respects `Retry-After`; [`HttpError`] shows no address.
+//! - [`RateLimit`] respects `Retry-After`; [`HttpError`] shows no address.
 //!
 //! Addresses are composed by `readable::NodeUrl`.
 
 mod body;
 mod client;
 mod error;
-mod pace;
 mod proxy;
+mod rate_limit;
 mod tls;
 
 pub use body::{BodyError, body};
 pub use client::{builder, client, unix_client};
 pub use error::HttpError;
-pub use pace::Pace;
+pub use rate_limit::RateLimit;

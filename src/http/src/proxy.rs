@@ -12,7 +12,7 @@ const DIRECT: &str = "localhost,127.0.0.0/8,::1,::ffff:127.0.0.0/104,\
 type MakeProxy = fn(String) -> reqwest::Result<Proxy>;
 
 /// The proxies in the environment. Variable names may be in lower case.
-pub(crate) fn of_environment() -> Vec<Proxy> {
+pub(crate) fn from_environment() -> Vec<Proxy> {
     proxies(|name| env::var(name).ok())
 }
 

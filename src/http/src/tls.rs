@@ -13,7 +13,7 @@ use rustls::{
 };
 
 /// Trusts the system's certificate authorities. They are read at the first `https` request: most nodes use `http`, some machines have no certificates, and reading them is slow.
-pub(crate) fn trusting_system() -> ClientConfig {
+pub(crate) fn system_config() -> ClientConfig {
     // An explicit provider: the process-wide default belongs to the program that uses this crate.
     ClientConfig::builder_with_provider(PROVIDER.clone())
         .with_safe_default_protocol_versions()
@@ -50,7 +50,7 @@ impl ServerCertVerifier for SystemRoots {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let Some(verifier) = &*VERIFIER else {
-            let none = "this system has no certificates of authorities; install ca-certificates";
+            let none = "this system has no CA certificates; install ca-certificates";
             return Err(Error::General(none.to_owned()));
         };
         verifier.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)

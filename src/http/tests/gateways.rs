@@ -83,7 +83,6 @@ async fn errors_show_no_address() {
     let url = format!("http://{}/MY-KEY", listener.local_addr().unwrap());
     drop(listener);
     let error = HttpError::from(client().get(url).send().await.unwrap_err());
-    assert!(error.is_connect() && !error.is_timeout());
     let shown = readable::in_one_line(&error);
     assert!(shown.contains("Connection refused"), "{shown}");
     assert!(

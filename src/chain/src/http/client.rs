@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use node_http::Pace;
+use node_http::RateLimit;
 use readable::NodeUrl;
 use reqwest::{
     Client, Method, Response,
@@ -27,7 +27,7 @@ struct Shared {
     config: HttpConfig,
     authorization: Option<HeaderValue>,
     client: Client,
-    pace: Arc<Pace>,
+    rate_limit: Arc<RateLimit>,
 }
 
 /// The status and body of an answer. 401, 403 and redirects are errors instead.
@@ -68,7 +68,7 @@ impl HttpClient {
         Ok(Self(Arc::new(Shared {
             authorization: authorization(&config.auth)?,
             client: client.build().expect("the TLS configuration is valid"),
-            pace: Pace::of(url.as_str()),
+            rate_limit: RateLimit::of(url.as_str()),
             config,
         })))
     }
@@ -112,7 +112,7 @@ impl HttpClient {
         json: Option<String>,
     ) -> Result<Response, SourceErrorKind> {
         let rate_limited = |retry_after| SourceErrorKind::RateLimited { retry_after };
-        if let Some(left) = self.0.pace.left() {
+        if let Some(left) = self.0.rate_limit.remaining() {
             return Err(rate_limited(left));
         }
         let url = self.0.config.url.at(path).expose();
@@ -132,7 +132,7 @@ impl HttpClient {
         let response =
             response.map_err(|error| SourceErrorKind::Connection(Arc::new(error.into())))?;
         let status = response.status();
-        if let Some(pause) = self.0.pace.note(status, response.headers()) {
+        if let Some(pause) = self.0.rate_limit.record(status, response.headers()) {
             return Err(rate_limited(pause));
         }
         match status.as_u16() {

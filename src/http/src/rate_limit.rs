@@ -16,42 +16,44 @@ const DEFAULT_PAUSE: Duration = Duration::from_secs(10);
 
 /// The time before which a peer rejects requests. Peers may block clients that ignore it.
 #[derive(Debug, Default)]
-pub struct Pace(Mutex<Option<Instant>>);
+pub struct RateLimit(Mutex<Option<Instant>>);
 
-/// The pace of each peer, by address.
-static KNOWN: Mutex<BTreeMap<String, Arc<Pace>>> = Mutex::new(BTreeMap::new());
+/// The rate limit of each peer, by address.
+static BY_ADDRESS: Mutex<BTreeMap<String, Arc<RateLimit>>> = Mutex::new(BTreeMap::new());
 
-impl Pace {
-    /// The pace of the peer at `address`, shared by all clients of this process.
+impl RateLimit {
+    /// The rate limit of the peer at `address`, shared by all clients of this process.
     pub fn of(address: &str) -> Arc<Self> {
-        let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        known.retain(|_, pace| Arc::strong_count(pace) > 1 || pace.left().is_some());
+        let mut known = BY_ADDRESS.lock().unwrap_or_else(PoisonError::into_inner);
+        known.retain(|_, rate_limit| {
+            Arc::strong_count(rate_limit) > 1 || rate_limit.remaining().is_some()
+        });
         Arc::clone(known.entry(address.to_owned()).or_default())
     }
 
     /// The remaining pause, if any.
-    pub fn left(&self) -> Option<Duration> {
+    pub fn remaining(&self) -> Option<Duration> {
         let until = (*self.until())?;
         let left = until.saturating_duration_since(Instant::now());
         (!left.is_zero()).then_some(left)
     }
 
     /// Records a response and returns the pause that the peer requests: `Retry-After` of statuses 429 and 503, or ten seconds after a 429 without it.
-    pub fn note(&self, status: StatusCode, headers: &HeaderMap) -> Option<Duration> {
-        let said = headers.get(RETRY_AFTER).and_then(|value| {
+    pub fn record(&self, status: StatusCode, headers: &HeaderMap) -> Option<Duration> {
+        let retry_after = headers.get(RETRY_AFTER).and_then(|value| {
             let value = value.to_str().ok()?;
             parse(value, SystemTime::now())
         });
         let pause = match status {
-            StatusCode::TOO_MANY_REQUESTS => said.unwrap_or(DEFAULT_PAUSE),
-            StatusCode::SERVICE_UNAVAILABLE => said?,
+            StatusCode::TOO_MANY_REQUESTS => retry_after.unwrap_or(DEFAULT_PAUSE),
+            StatusCode::SERVICE_UNAVAILABLE => retry_after?,
             _ => return None,
         };
         // A pause too long for the clock is limited to one day.
         let until = Instant::now().checked_add(pause);
         let until = until.or_else(|| Instant::now().checked_add(Duration::from_hours(24)));
         *self.until() = until;
-        self.left()
+        self.remaining()
     }
 
     fn until(&self) -> MutexGuard<'_, Option<Instant>> {
@@ -91,23 +93,23 @@ mod tests {
     }
 
     #[test]
-    fn all_clients_of_a_peer_share_its_pace() {
+    fn all_clients_of_a_peer_share_its_rate_limit() {
         let limited = StatusCode::TOO_MANY_REQUESTS;
-        Pace::of("http://pace-1").note(limited, &headers("600"));
-        assert!(Pace::of("http://pace-1").left().is_some());
-        assert!(Pace::of("http://pace-2").left().is_none());
+        RateLimit::of("http://peer-1").record(limited, &headers("600"));
+        assert!(RateLimit::of("http://peer-1").remaining().is_some());
+        assert!(RateLimit::of("http://peer-2").remaining().is_none());
     }
 
     #[test]
     fn the_pause_is_as_long_as_the_peer_requests() {
-        let pace = Pace::default();
+        let rate_limit = RateLimit::default();
         for (status, headers) in [
             (StatusCode::OK, headers("60")),
             (StatusCode::SERVICE_UNAVAILABLE, HeaderMap::new()),
             (StatusCode::TOO_MANY_REQUESTS, headers("0")),
         ] {
-            assert_eq!(pace.note(status, &headers), None);
-            assert_eq!(pace.left(), None);
+            assert_eq!(rate_limit.record(status, &headers), None);
+            assert_eq!(rate_limit.remaining(), None);
         }
         for (status, headers, seconds) in [
             (StatusCode::TOO_MANY_REQUESTS, HeaderMap::new(), 10),
@@ -119,9 +121,12 @@ mod tests {
                 86_400,
             ),
         ] {
-            pace.note(status, &headers).unwrap();
-            let (left, said) = (pace.left().unwrap(), Duration::from_secs(seconds));
-            assert!(left <= said && left + Duration::from_secs(1) > said);
+            rate_limit.record(status, &headers).unwrap();
+            let (left, retry_after) = (
+                rate_limit.remaining().unwrap(),
+                Duration::from_secs(seconds),
+            );
+            assert!(left <= retry_after && left + Duration::from_secs(1) > retry_after);
         }
     }
 }
