@@ -31,29 +31,30 @@ pub fn with_causes(error: &(dyn Error + 'static), separator: &str) -> String {
 
 /// The message of one error, without its causes.
 fn message(error: &(dyn Error + 'static)) -> String {
-    let said = without_address(error.to_string());
+    let text = without_address(error.to_string());
     match error_number(error) {
         Some(Errno::MFILE) => format!(
-            "{said}; this process may open {} files: raise its hard limit (`ulimit -Hn`, `LimitNOFILE` of a service, `--ulimit nofile` of a container), or run fewer scenarios at a time",
+            "{text}; this process may open {} files: raise its hard limit (`ulimit -Hn`, `LimitNOFILE` of a service, `--ulimit nofile` of a container), or run fewer scenarios at a time",
             open_files_max()
         ),
         Some(Errno::NFILE) => format!(
-            "{said}; the limit of the whole machine is reached: raise fs.file-max with sysctl, or stop processes with many open files"
+            "{text}; the limit of the whole machine is reached: raise fs.file-max with sysctl, or stop processes with many open files"
         ),
-        _ => said,
+        _ => text,
     }
 }
 
 /// Removes the address from messages of the HTTP client, because it may contain a key: `error sending request for url (https://host/KEY)`.
-fn without_address(mut said: String) -> String {
-    const BEGINS: &str = " for url (";
-    while let Some(begin) = said.find(BEGINS) {
-        let end = said[begin..]
-            .find(')')
-            .map_or(said.len(), |end| begin + end + 1);
-        said.replace_range(begin..end, "");
+fn without_address(mut text: String) -> String {
+    const PREFIX: &str = " for url (";
+    while let Some(begin) = text.find(PREFIX) {
+        // An address may contain parentheses, but no spaces.
+        let start = begin + PREFIX.len();
+        let address = text[start..].split(' ').next().unwrap_or_default();
+        let end = start + address.rfind(')').map_or(address.len(), |at| at + 1);
+        text.replace_range(begin..end, "");
     }
-    said
+    text
 }
 
 /// The OS error number, also of an `io::Error` inside of an `io::Error`, which `source` does not return.
@@ -63,7 +64,7 @@ fn error_number(error: &(dyn Error + 'static)) -> Option<Errno> {
     }
     let error: &io::Error = error.downcast_ref()?;
     match error.get_ref() {
-        Some(within) => error_number(within),
+        Some(inner) => error_number(inner),
         None => Errno::from_io_error(error),
     }
 }
@@ -115,6 +116,12 @@ mod tests {
         assert_eq!(in_one_line(&error), "error sending request");
         let error = Outer("cut for url (http://h/KEY", error);
         assert_eq!(in_one_line(&error), "cut: error sending request");
+    }
+
+    #[test]
+    fn an_address_with_parentheses_is_removed_completely() {
+        let error = io::Error::other("failed for url (http://h/a(1)/KEY): reset (os error 104)");
+        assert_eq!(in_one_line(&error), "failed: reset (os error 104)");
     }
 
     #[test]

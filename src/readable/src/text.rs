@@ -2,15 +2,15 @@
 
 use std::{borrow::Cow, fmt::Write as _};
 
-/// Escapes control characters in `foreign`, such as `\u{1b}`.
+/// Escapes control characters in `untrusted`, such as `\u{1b}`.
 ///
 /// Keeps line feeds and tabs, and turns CR LF into LF. Also escapes bidirectional controls, because they reorder the shown text.
-pub fn text(foreign: &str) -> Cow<'_, str> {
-    if !foreign.chars().any(is_control) {
-        return Cow::Borrowed(foreign);
+pub fn text(untrusted: &str) -> Cow<'_, str> {
+    if !untrusted.chars().any(is_control) {
+        return Cow::Borrowed(untrusted);
     }
-    let mut shown = String::with_capacity(foreign.len() + 16);
-    for c in foreign.replace("\r\n", "\n").chars() {
+    let mut shown = String::with_capacity(untrusted.len() + 16);
+    for c in untrusted.replace("\r\n", "\n").chars() {
         if is_control(c) {
             shown.extend(c.escape_default());
         } else {
@@ -50,12 +50,12 @@ mod tests {
 
     #[test]
     fn controls_in_json_become_equivalent_escapes() {
-        let said = serde_json::json!({"says": "a\u{9b}1m\u{202e}b\n"});
-        let shown = json(&said.to_string()).into_owned();
+        let value = serde_json::json!({"says": "a\u{9b}1m\u{202e}b\n"});
+        let shown = json(&value.to_string()).into_owned();
         assert_eq!(shown, r#"{"says":"a\u009b1m\u202eb\n"}"#);
         assert_eq!(
             serde_json::from_str::<serde_json::Value>(&shown).unwrap(),
-            said
+            value
         );
     }
 
