@@ -198,7 +198,10 @@ fn an_exited_node_is_reported_with_its_last_log_lines() {
     up.wait_for("  | ");
     let status = trellis.ok(&["status"]);
     assert!(status.contains("exited (killed by signal 9 (SIGKILL))"));
-    assert!(status.contains("NODE_2 logged last:\n  | "), "{status}");
+    assert!(
+        status.contains("last log lines of NODE_2:\n  | "),
+        "{status}"
+    );
     trellis.ok(&["start", "NODE_2"]);
     trellis.ok(&["down"]);
 }

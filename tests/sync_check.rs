@@ -2,7 +2,7 @@
 
 use std::{
     io::{BufRead as _, BufReader, Read as _},
-    process::{Child, Command, Output, Stdio},
+    process::{Child, Command, Stdio},
     sync::atomic::{AtomicU16, Ordering},
     time::{Duration, Instant},
 };
@@ -12,19 +12,12 @@ use serde_json::Value;
 use tests::{
     logos,
     test_folder::{TestFolder, node},
+    trellis_command::Printed,
 };
 use tokio::time::timeout;
 use trellis_bootstrap::in_one_line;
 use trellis_domain::NodeHandle;
 use trellis_runtime::{Cluster, Journal};
-
-/// The output and the exit code of a call.
-#[derive(Debug)]
-struct Printed {
-    code: Option<i32>,
-    out: String,
-    err: String,
-}
 
 fn command(local: &[String], public: &[String], more: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_trellis-command"));
@@ -37,35 +30,24 @@ fn command(local: &[String], public: &[String], more: &[&str]) -> Command {
 async fn check(local: &[String], public: &[String], more: &[&str]) -> Printed {
     let mut command = command(local, public, more);
     let ran = tokio::task::spawn_blocking(move || command.output());
-    let Output {
-        status,
-        stdout,
-        stderr,
-    } = ran.await.unwrap().expect("the command runs");
-    Printed {
-        code: status.code(),
-        out: String::from_utf8(stdout).unwrap(),
-        err: String::from_utf8(stderr).unwrap(),
-    }
+    ran.await.unwrap().expect("the command runs").into()
 }
 
-impl Printed {
-    /// The lines of JSON, with the last one separate.
-    fn json(&self) -> (Vec<Value>, Value) {
-        let line = |line: &str| serde_json::from_str(line).expect("each line is JSON");
-        let mut lines: Vec<Value> = self.out.lines().map(line).collect();
-        let last = lines.pop().expect("there is a last line");
-        (lines, last)
-    }
+/// The lines of JSON, with the last one separate.
+fn json_lines(printed: &Printed) -> (Vec<Value>, Value) {
+    let line = |line: &str| serde_json::from_str(line).expect("each line is JSON");
+    let mut lines: Vec<Value> = printed.out.lines().map(line).collect();
+    let last = lines.pop().expect("there is a last line");
+    (lines, last)
 }
 
 /// The deadline for changes of the network.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A devchain network. The command gets only its addresses.
 struct Network {
     cluster: Cluster,
-    test_folder: Option<TestFolder>,
+    test_folder: TestFolder,
 }
 
 async fn network(nodes: usize) -> Network {
@@ -78,13 +60,13 @@ async fn network(nodes: usize) -> Network {
     let names: Vec<String> = (1..=nodes).map(|number| format!("NODE_{number}")).collect();
     let nodes = names.iter().map(|name| node(name, &[])).collect();
     let mut request = test_folder.request(app, nodes);
-    request.spec.ready_within = PATIENCE;
+    request.spec.ready_within = TIMEOUT;
     request.cluster.network = format!("network-{number}");
     let cluster = Cluster::boot(request, Journal::default()).await;
     let cluster = cluster.unwrap_or_else(|error| panic!("{}", in_one_line(&error)));
     let network = Network {
         cluster,
-        test_folder: Some(test_folder),
+        test_folder,
     };
     // A node without blocks would be close enough to count as synced.
     network.reaches(5).await;
@@ -127,15 +109,15 @@ impl Network {
                     tokio::time::sleep(Duration::from_millis(20)).await;
                 }
             };
-            let reached = timeout(PATIENCE, reached).await;
+            let reached = timeout(TIMEOUT, reached).await;
             reached.unwrap_or_else(|_| panic!("node {index} did not get to height {height}"));
         }
     }
 
     /// Stops all nodes and checks that nothing is left.
-    async fn end(mut self) {
+    async fn end(self) {
         self.cluster.release().await.unwrap();
-        self.test_folder.take().unwrap().assert_clean();
+        self.test_folder.assert_clean();
     }
 }
 
@@ -154,14 +136,14 @@ async fn a_node_that_follows_the_peers_is_synced() {
     let (local, public) = (urls(&network, [3]), urls(&network, 0..3));
 
     let printed = check(&local, &public, &["--json", "--within", "30s"]).await;
-    let (looks, last) = printed.json();
+    let (checks, last) = json_lines(&printed);
     assert_eq!(printed.code, Some(0), "{printed:?}");
     assert_eq!(printed.err, "");
     assert!(
-        looks
+        checks
             .iter()
             .zip(1..)
-            .all(|(look, number)| look["look"] == number),
+            .all(|(line, number)| line["look"] == number),
         "{printed:?}"
     );
     assert_eq!(last["done"], true);
@@ -169,7 +151,7 @@ async fn a_node_that_follows_the_peers_is_synced() {
         (&last["verdict"], &last["exit_code"]),
         (&"synced".into(), &0.into())
     );
-    assert_eq!(last["looks"], looks.len());
+    assert_eq!(last["looks"], checks.len());
     assert_eq!(last["peers"].as_array().map(Vec::len), Some(3));
     assert!(last["target"]["height"].as_u64() > Some(0), "{last}");
 
@@ -191,14 +173,25 @@ async fn a_node_that_follows_the_peers_is_synced() {
     network.end().await;
 }
 
+#[tokio::test]
+async fn a_local_cluster_without_nodes_is_an_error() {
+    let listing = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&listing, "nodes: []\n").unwrap();
+    let empty = format!("static:{}", listing.path().display());
+    let peers = [unused_url(1), unused_url(2)];
+    let printed = check(&[empty, unused_url(3)], &peers, &["--within", "1s"]).await;
+    assert_eq!(printed.code, Some(1), "{printed:?}");
+    assert!(printed.err.contains("has no nodes"), "{printed:?}");
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_of_another_network_fails_at_once_and_such_a_peer_does_not_count() {
-    let (ours, other) = (network(3).await, network(1).await);
+    let (main, other) = (network(3).await, network(1).await);
 
     let begun = Instant::now();
-    let public = urls(&ours, 0..3);
+    let public = urls(&main, 0..3);
     let printed = check(&urls(&other, [0]), &public, &["--json", "--within", "2m"]).await;
-    let (_, last) = printed.json();
+    let (_, last) = json_lines(&printed);
     assert_eq!(printed.code, Some(4), "{printed:?}");
     assert_eq!(last["verdict"], "other_network");
     assert_ne!(
@@ -209,14 +202,14 @@ async fn a_node_of_another_network_fails_at_once_and_such_a_peer_does_not_count(
     assert!(begun.elapsed() < Duration::from_mins(1), "not at once");
 
     // One of three peers is invalid; the other two are still a majority.
-    let public = [urls(&ours, [0, 1]), urls(&other, [0])].concat();
-    let printed = check(&urls(&ours, [2]), &public, &["--json", "--within", "30s"]).await;
-    let (_, last) = printed.json();
+    let public = [urls(&main, [0, 1]), urls(&other, [0])].concat();
+    let printed = check(&urls(&main, [2]), &public, &["--json", "--within", "30s"]).await;
+    let (_, last) = json_lines(&printed);
     assert_eq!(printed.code, Some(0), "{printed:?}");
     assert_eq!(last["peers"][2]["state"], "lying");
     // Keys differ between clusters.
     assert!(!printed.out.contains("the same node"), "{printed:?}");
-    ours.end().await;
+    main.end().await;
     other.end().await;
 }
 
@@ -226,9 +219,9 @@ async fn too_few_peers_are_no_target() {
     let public = [urls(&network, [0]), vec![unused_url(1), unused_url(2)]].concat();
 
     let printed = check(&urls(&network, [1]), &public, &["--json", "--within", "4s"]).await;
-    let (looks, last) = printed.json();
+    let (checks, last) = json_lines(&printed);
     assert_eq!(printed.code, Some(3), "{printed:?}");
-    assert!(looks.len() > 1, "{printed:?}");
+    assert!(checks.len() > 1, "{printed:?}");
     assert_eq!(last["timed_out"], true);
     assert_eq!(last["no_target"]["why"], "too_few");
     assert_eq!(last["no_target"]["usable"], 1);
@@ -260,14 +253,14 @@ async fn a_node_on_the_smaller_branch_of_split_peers_is_forked() {
     let public = urls(&network, [0, 1, 2, 3]);
     let within = ["--json", "--within", "4s"];
     let printed = check(&urls(&network, [4]), &public, &within).await;
-    let (_, last) = printed.json();
+    let (_, last) = json_lines(&printed);
     assert_eq!(printed.code, Some(3), "{printed:?}");
     assert_eq!(last["no_target"]["why"], "split");
     assert_eq!(last["no_target"]["branches"][0]["peers"], 2);
     assert!(printed.err.contains("the peers are split"), "{printed:?}");
 
     let printed = check(&urls(&network, [1]), &urls(&network, [2, 3, 4]), &within).await;
-    let (_, last) = printed.json();
+    let (_, last) = json_lines(&printed);
     assert_eq!(printed.code, Some(1), "{printed:?}");
     assert_eq!(last["verdict"], "forked");
     assert_eq!(last["locals"][0]["state"], "forked");
@@ -302,14 +295,14 @@ async fn peers_without_new_blocks_stall_for_a_node_behind_them_but_not_for_one_a
     let public = urls(&network, 0..3);
     let stall = ["--json", "--within", "6s", "--stall-after", "2s"];
     let printed = check(&urls(&network, [3]), &public, &stall).await;
-    let (looks, last) = printed.json();
+    let (checks, last) = json_lines(&printed);
     assert_eq!(printed.code, Some(3), "{printed:?}");
-    assert_eq!(looks[0]["verdict"], "not_yet");
+    assert_eq!(checks[0]["verdict"], "not_yet");
     assert_eq!(last["no_target"]["why"], "stalled");
     assert!(printed.err.contains("the peers stall at"), "{printed:?}");
 
     let printed = check(&urls(&network, [4]), &public, &stall).await;
-    let (_, last) = printed.json();
+    let (_, last) = json_lines(&printed);
     assert_eq!(printed.code, Some(0), "{printed:?}");
     assert_eq!(last["locals"][0]["state"], "ahead");
     network.end().await;
@@ -320,38 +313,29 @@ async fn an_interrupt_has_its_own_exit_code() {
     let network = network(1).await;
     let public = [urls(&network, [0]), vec![unused_url(1), unused_url(2)]].concat();
     let mut command = command(&[unused_url(3)], &public, &["--json"]);
-    let mut child = command
+    let child = command
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    let ended = tokio::task::spawn_blocking(move || interrupted(&mut child));
+    let ended = tokio::task::spawn_blocking(move || interrupted(child));
     let printed = ended.await.unwrap();
-    let (_, last) = printed.json();
+    let (_, last) = json_lines(&printed);
     assert_eq!(printed.code, Some(130), "{printed:?}");
     assert_eq!(last["verdict"], "interrupted");
     network.end().await;
 }
 
 /// Interrupts a call after its first check.
-fn interrupted(child: &mut Child) -> Printed {
+fn interrupted(mut child: Child) -> Printed {
     let mut out = BufReader::new(child.stdout.take().unwrap());
     let mut text = String::new();
     out.read_line(&mut text).unwrap();
     tests::trellis_command::signal(&child.id().to_string(), "INT");
     out.read_to_string(&mut text).unwrap();
-    let mut err = String::new();
-    child
-        .stderr
-        .take()
-        .unwrap()
-        .read_to_string(&mut err)
-        .unwrap();
-    let code = child.wait().unwrap().code();
     Printed {
-        code,
         out: text,
-        err,
+        ..child.wait_with_output().unwrap().into()
     }
 }
 
@@ -366,7 +350,7 @@ async fn invalid_arguments_are_rejected_before_any_request() {
         (
             &local,
             &peers,
-            &["--public-user-env", "SOMEBODY"],
+            &["--public-user-env", "USER"],
             "--public-password-env",
         ),
         (
@@ -404,7 +388,7 @@ async fn keys_in_addresses_are_not_shown_and_names_are_unique() {
         let all = format!("{}{}", printed.out, printed.err);
         assert!(!all.contains("MY-KEY"), "{all}");
         if more.contains(&"--json") {
-            let (_, last) = printed.json();
+            let (_, last) = json_lines(&printed);
             let names = [0, 1].map(|peer| last["peers"][peer]["name"].clone());
             let name = "127.0.255.1:9/v2/***?apikey=***";
             assert_eq!(names, [name.to_owned(), format!("{name} (2)")]);

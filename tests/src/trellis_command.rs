@@ -4,7 +4,7 @@ use std::{
     fs,
     io::{BufRead, BufReader},
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Child, Command, Output, Stdio},
     sync::mpsc::{self, Receiver},
     thread,
     time::{Duration, Instant},
@@ -31,6 +31,16 @@ pub struct Printed {
     pub out: String,
     /// Standard error.
     pub err: String,
+}
+
+impl From<Output> for Printed {
+    fn from(output: Output) -> Self {
+        Self {
+            code: output.status.code(),
+            out: String::from_utf8_lossy(&output.stdout).into_owned(),
+            err: String::from_utf8_lossy(&output.stderr).into_owned(),
+        }
+    }
 }
 
 impl Printed {
@@ -108,12 +118,7 @@ impl TrellisCommand {
     /// It cannot be started.
     pub fn call(&self, arguments: &[&str]) -> Printed {
         let output = self.command(arguments).output();
-        let output = output.expect("the command can be started");
-        Printed {
-            code: output.status.code(),
-            out: String::from_utf8_lossy(&output.stdout).into_owned(),
-            err: String::from_utf8_lossy(&output.stderr).into_owned(),
-        }
+        output.expect("the command can be started").into()
     }
 
     /// The output of a successful call.

@@ -9,7 +9,7 @@ use trellis_bootstrap::LogTail;
 use trellis_domain::{ClusterName, NodeName};
 
 use crate::{
-    Action, ClientError, ClusterStatus, Done, KnownClusters, Released, known_clusters,
+    Action, ActionReport, ClientError, ClusterStatus, KnownClusters, Released, known_clusters,
     registry::{control_socket, run_folder},
 };
 
@@ -18,7 +18,7 @@ use crate::{
 pub struct ClusterClient {
     name: ClusterName,
     http: reqwest::Client,
-    /// The path of the socket goes through it.
+    /// Kept open, because the socket path refers to its file descriptor.
     _folder: Arc<File>,
 }
 
@@ -49,10 +49,11 @@ impl ClusterClient {
         if matches.next().is_some() {
             return Err(ClientError::Ambiguous { up: names() });
         }
-        let folder = File::open(run_folder(state, run)).map_err(|error| ClientError::NoAnswer {
-            name: name.clone(),
-            source: error.into(),
-        })?;
+        let folder =
+            File::open(run_folder(state, run)).map_err(|error| ClientError::Unreachable {
+                name: name.clone(),
+                source: error.into(),
+            })?;
         let client = format!("{client} (pid {})", process::id());
         Ok(Self {
             name: name.clone(),
@@ -78,7 +79,7 @@ impl ClusterClient {
     ///
     /// # Errors
     /// A refusal or failure, or a supervisor that does not answer.
-    pub async fn act(&self, node: &NodeName, action: &Action) -> Result<Done, ClientError> {
+    pub async fn act(&self, node: &NodeName, action: &Action) -> Result<ActionReport, ClientError> {
         let request = self.http.post(format!("http://supervisor/nodes/{node}"));
         self.send(request.json(action)).await
     }
@@ -102,7 +103,7 @@ impl ClusterClient {
     }
 
     async fn send<T: DeserializeOwned>(&self, request: RequestBuilder) -> Result<T, ClientError> {
-        let failed = |error| ClientError::NoAnswer {
+        let failed = |error| ClientError::Unreachable {
             name: self.name.clone(),
             source: HttpError::from(error).into(),
         };
@@ -110,8 +111,8 @@ impl ClusterClient {
         if response.status().is_success() {
             response.json().await.map_err(failed)
         } else {
-            let why = response.text().await.map_err(failed)?;
-            Err(ClientError::Refused { why })
+            let reason = response.text().await.map_err(failed)?;
+            Err(ClientError::Refused { reason })
         }
     }
 }

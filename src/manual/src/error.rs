@@ -10,7 +10,7 @@ use trellis_domain::{ClusterName, NameError};
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum UpError {
-    /// The name is used.
+    /// A running cluster has this name.
     #[error(
         "a cluster {name} is up already; end it with `trellis down --cluster {name}`, or choose another name with --name"
     )]
@@ -77,17 +77,17 @@ pub enum ClientError {
     },
     /// The supervisor does not answer, or is of another version.
     #[error("the supervisor of {name} did not answer; it may be starting or ending")]
-    NoAnswer {
+    Unreachable {
         /// The name.
         name: ClusterName,
         /// The cause.
         source: DynError,
     },
     /// The supervisor refused a request.
-    #[error("{why}")]
+    #[error("{reason}")]
     Refused {
         /// The reason.
-        why: String,
+        reason: String,
     },
     /// The run ledgers cannot be read.
     #[error(transparent)]

@@ -25,7 +25,7 @@ pub(crate) async fn report_changes(cluster: Cluster, progress: Arc<dyn Progress>
                 before.state == node.state && before.incarnation == node.incarnation
             });
             if !is_known {
-                let mut text = in_words(node);
+                let mut text = describe_state(node);
                 for line in last_lines(&cluster, node).await {
                     text = format!("{text}\n  | {line}");
                 }
@@ -36,7 +36,7 @@ pub(crate) async fn report_changes(cluster: Cluster, progress: Arc<dyn Progress>
     }
 }
 
-fn in_words(node: &NodeHandle) -> String {
+fn describe_state(node: &NodeHandle) -> String {
     match (&node.state, &node.instance) {
         (NodeState::Exited(status), _) => format!("{node} ended by itself: {status}"),
         (state, Some(instance)) if state.is_running() => format!("{node} is {state} ({instance})"),
@@ -44,7 +44,7 @@ fn in_words(node: &NodeHandle) -> String {
     }
 }
 
-/// Probes the borrowed nodes again and again and records whether they are reachable; nothing else is done to them.
+/// Probes the borrowed nodes periodically and records whether they are reachable; nothing else is done to them.
 pub(crate) async fn probe_borrowed(cluster: Cluster, progress: Arc<dyn Progress>) {
     let mut ticks = interval(PROBE_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -70,7 +70,7 @@ async fn probe(cluster: &Cluster, node: &NodeHandle, progress: &dyn Progress) {
         None => NodeState::Running,
         Some(problem) => {
             if node.state == NodeState::Running {
-                progress.note(&format!("{node} is not ready any more: {problem}"));
+                progress.note(&format!("{node} is no longer ready: {problem}"));
             }
             NodeState::Unreachable
         }

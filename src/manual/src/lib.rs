@@ -14,8 +14,8 @@ mod supervisor;
 
 pub use client::ClusterClient;
 pub use error::{ClientError, UpError};
-pub use messages::{Action, ClusterStatus, Done, NodeStatus, Phase, Released};
+pub use messages::{Action, ActionReport, ClusterStatus, NodeStatus, Phase, Released};
 pub use provider::UpClusters;
 pub use registry::{KnownClusters, known_clusters, remove_leftovers};
 pub use spec::{SpecError, UpSpec};
-pub use supervisor::{Ended, UpRequest, up};
+pub use supervisor::{UpRequest, up};

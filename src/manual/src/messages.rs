@@ -55,7 +55,7 @@ impl Action {
 
 /// The result of an [`Action`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Done {
+pub struct ActionReport {
     /// The result as text, such as `NODE_1 started (pid 4711) and ready`.
     pub message: String,
     /// The process of a started node.

@@ -9,7 +9,7 @@ use trellis_bootstrap::{
 };
 use trellis_domain::{Capability, CapabilitySet, NodeName, Operation, Permit};
 
-use crate::{Action, ClientError, ClusterClient, Done, NodeStatus, Phase};
+use crate::{Action, ActionReport, ClientError, ClusterClient, NodeStatus, Phase};
 
 /// Attaches to clusters that `trellis up` keeps. Their nodes are borrowed; only `trellis down` ends them.
 #[derive(Debug, Clone)]
@@ -100,7 +100,7 @@ impl AttachProvider for UpClusters {
 struct UpOperations(ClusterClient);
 
 impl UpOperations {
-    async fn act(&self, permit: &Permit, action: Action) -> Result<Done, ProviderError> {
+    async fn act(&self, permit: &Permit, action: Action) -> Result<ActionReport, ProviderError> {
         let done = self.0.act(permit.name(), &action).await;
         done.map_err(|error| failed(permit.name(), permit.operation(), &error))
     }

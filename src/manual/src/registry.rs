@@ -17,7 +17,7 @@ use trellis_domain::{ClusterName, NameError, RunId};
 /// The clusters of a state folder.
 #[derive(Debug, Default)]
 pub struct KnownClusters {
-    /// Clusters with a living supervisor, and their runs.
+    /// Clusters with a running supervisor, and their runs.
     pub up: Vec<(ClusterName, RunId)>,
     /// Clusters whose supervisor was killed, with the leftovers.
     pub killed: Vec<(ClusterName, AbandonedRun)>,
@@ -68,7 +68,7 @@ pub(crate) fn control_socket(folder: &File) -> PathBuf {
     format!("/proc/self/fd/{}/control.sock", folder.as_raw_fd()).into()
 }
 
-/// Removes the folders of runs without a ledger: logs of failed starts, and remains of killed supervisors after a cleanup.
+/// Removes the folders of runs without a ledger: logs of failed starts, and files of killed supervisors after a cleanup.
 ///
 /// # Errors
 /// A folder that cannot be read or removed.
@@ -77,7 +77,7 @@ pub fn remove_leftovers(state: &Path) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         folders => folders?.collect::<io::Result<Vec<_>>>()?,
     };
-    // After the folders: a ledger is older than its folder.
+    // Read after the folders, because a ledger is created before its folder.
     let runs = known_runs(state).map_err(io::Error::other)?;
     for folder in folders {
         let name = folder.file_name();

@@ -1,6 +1,6 @@
 //! The HTTP interface of a supervisor, on a Unix socket that only its user can open.
 
-use std::{future::Future, process, sync::Arc, time::Instant};
+use std::{process, sync::Arc, time::Instant};
 
 use axum::{
     Json, Router,
@@ -18,7 +18,7 @@ use trellis_domain::{
 use trellis_report::inventory_table;
 use trellis_runtime::{Cluster, OperationError};
 
-use crate::{Action, ClusterStatus, Done, NodeStatus, Phase, Released};
+use crate::{Action, ActionReport, ClusterStatus, NodeStatus, Phase, Released};
 
 /// The number of shown log lines of a node that ended by itself.
 const LAST_LINES: usize = 5;
@@ -29,7 +29,7 @@ pub(crate) struct Supervisor {
     pub(crate) name: ClusterName,
     pub(crate) spec: String,
     pub(crate) app: AppName,
-    pub(crate) begun: Instant,
+    pub(crate) started_at: Instant,
     /// The cluster, once there is one.
     pub(crate) stage: watch::Sender<(Phase, Option<Cluster>)>,
     /// Set when the cluster has been ended.
@@ -40,8 +40,8 @@ pub(crate) struct Supervisor {
 }
 
 type Shared = State<Arc<Supervisor>>;
-/// An answer, or the reason for a refusal.
-type Answer<T> = Result<Json<T>, (StatusCode, String)>;
+/// A response, or the reason for a refusal.
+type ApiResult<T> = Result<Json<T>, (StatusCode, String)>;
 
 pub(crate) fn router(supervisor: Arc<Supervisor>) -> Router {
     Router::new()
@@ -52,8 +52,8 @@ pub(crate) fn router(supervisor: Arc<Supervisor>) -> Router {
         .with_state(supervisor)
 }
 
-fn refuse(why: impl Into<String>) -> (StatusCode, String) {
-    (StatusCode::CONFLICT, why.into())
+fn refuse(reason: impl Into<String>) -> (StatusCode, String) {
+    (StatusCode::CONFLICT, reason.into())
 }
 
 impl Supervisor {
@@ -90,7 +90,7 @@ async fn status(State(supervisor): Shared) -> Json<ClusterStatus> {
         name: supervisor.name.clone(),
         phase,
         pid: process::id(),
-        up_for_seconds: supervisor.begun.elapsed().as_secs(),
+        up_for_seconds: supervisor.started_at.elapsed().as_secs(),
         spec: supervisor.spec.clone(),
         app: supervisor.app.clone(),
         nodes,
@@ -134,7 +134,7 @@ async fn log(
     State(supervisor): Shared,
     Path(node): Path<NodeName>,
     Query(query): Query<LogQuery>,
-) -> Answer<(String, Vec<String>)> {
+) -> ApiResult<(String, Vec<String>)> {
     let cluster = supervisor.cluster()?;
     let tail = cluster
         .log_tail(&node, query.lines.min(LOG_LINES_MAX))
@@ -148,7 +148,7 @@ async fn act(
     Path(node): Path<NodeName>,
     headers: HeaderMap,
     Json(action): Json<Action>,
-) -> Answer<Done> {
+) -> ApiResult<ActionReport> {
     let cluster = supervisor.cluster()?;
     let operation = action.operation();
     let changes = match &action {
@@ -169,9 +169,9 @@ async fn act(
     match result.await {
         Ok(Ok(done)) => Ok(Json(done)),
         Ok(Err(error)) => {
-            let why = in_one_line(&error);
-            supervisor.progress.note(&why);
-            Err(refuse(why))
+            let reason = in_one_line(&error);
+            supervisor.progress.note(&reason);
+            Err(refuse(reason))
         }
         Err(_) => Err(refuse(format!("{} is being ended", supervisor.name))),
     }
@@ -181,55 +181,42 @@ async fn execute(
     cluster: &Cluster,
     node: &NodeName,
     action: Action,
-) -> Result<Done, OperationError> {
-    let done = |what: &str| Done {
-        message: format!("{node} {what}"),
-        ..Done::default()
+) -> Result<ActionReport, OperationError> {
+    let mut report = ActionReport::default();
+    let mut started = |node: NodeHandle, verb: &str| {
+        report.instance.clone_from(&node.instance);
+        let instance = node.instance.as_deref().unwrap_or("unknown process");
+        format!("{verb} ({instance}) and ready")
     };
-    match action {
-        Action::Start => started(cluster.start(node), "started").await,
+    let result = match action {
+        Action::Start => started(cluster.start(node).await?, "started"),
         Action::Restart { with } if with.is_empty() => {
-            started(cluster.restart(node), "restarted").await
+            started(cluster.restart(node).await?, "restarted")
         }
         Action::Restart { with } => {
-            let restart = cluster.restart_with(node, &with);
-            started(restart, "restarted with the new configuration").await
+            let node = cluster.restart_with(node, &with).await?;
+            started(node, "restarted with the new configuration")
         }
         Action::Stop => {
-            let report = cluster.stop(node).await?;
-            let how = if report.forced { "killed" } else { "stopped" };
-            Ok(Done {
-                took: report.took,
-                forced: report.forced,
-                ..done(&format!("{how} after {:?}", report.took))
-            })
+            let stop = cluster.stop(node).await?;
+            (report.took, report.forced) = (stop.took, stop.forced);
+            let verb = if stop.forced { "killed" } else { "stopped" };
+            format!("{verb} after {:?}", stop.took)
         }
-        Action::Kill => cluster.kill(node).await.map(|()| done("killed")),
-        Action::Pause => cluster.pause(node).await.map(|()| done("paused")),
-        Action::Resume => cluster.resume(node).await.map(|()| done("resumed")),
+        Action::Kill => cluster.kill(node).await.map(|()| "killed".into())?,
+        Action::Pause => cluster.pause(node).await.map(|()| "paused".into())?,
+        Action::Resume => cluster.resume(node).await.map(|()| "resumed".into())?,
         Action::SaveData { label } => {
-            let saved = cluster.save_data(node, &label).await;
-            saved.map(|()| done("has its data saved"))
+            cluster.save_data(node, &label).await?;
+            format!("saved as {label:?}")
         }
         Action::RestoreData { label, source } => {
-            let restored = cluster.restore_data(node, &label, &source).await;
-            restored.map(|()| done("has its data restored"))
+            cluster.restore_data(node, &label, &source).await?;
+            format!("restored from {label:?}")
         }
-    }
-}
-
-async fn started(
-    start: impl Future<Output = Result<NodeHandle, OperationError>>,
-    how: &str,
-) -> Result<Done, OperationError> {
-    let node = start.await?;
-    let instance = node.instance.clone();
-    let shown = instance.as_deref().unwrap_or("unknown process");
-    Ok(Done {
-        message: format!("{node} {how} ({shown}) and ready"),
-        instance,
-        ..Done::default()
-    })
+    };
+    report.message = format!("{node} {result}");
+    Ok(report)
 }
 
 async fn down(State(supervisor): Shared, headers: HeaderMap) -> Json<Released> {

@@ -22,8 +22,8 @@ use trellis_settings::{
 };
 
 /// The content of a cluster file.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
 pub struct UpSpec {
     /// The file.
     #[serde(skip)]
@@ -33,14 +33,11 @@ pub struct UpSpec {
     /// The backend for the nodes to start; the command has a default.
     pub on: Option<String>,
     name: Option<ClusterName>,
-    #[serde(default)]
     nodes: Nodes,
     attach: Option<ClusterSettings>,
-    #[serde(default)]
     external: BTreeMap<NodeName, NodeSettings>,
-    #[serde(default)]
-    readiness: Readiness,
-    #[serde(default, deserialize_with = "deserialize_duration")]
+    readiness: Option<Readiness>,
+    #[serde(deserialize_with = "deserialize_duration")]
     ready_within: Option<Duration>,
 }
 
@@ -66,12 +63,6 @@ enum Readiness {
 #[serde(rename_all = "snake_case")]
 enum All {
     All,
-}
-
-impl Default for Readiness {
-    fn default() -> Self {
-        Self::All(All::All)
-    }
 }
 
 impl From<Readiness> for ReadinessPolicy {
@@ -147,11 +138,11 @@ impl<'de> Deserialize<'de> for Nodes {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SpecError {
-    /// It cannot be read, or has a mistake.
+    /// It cannot be read, or is invalid.
     #[error(transparent)]
     Toml(#[from] TomlError),
     /// The file has no name for the cluster, and its own name is not valid for one.
-    #[error("{} has no name for the cluster; add name = \"demo\", or call with --name demo", file.display())]
+    #[error("{} has no name for the cluster; add name = \"demo\", or pass --name demo", file.display())]
     NoName {
         /// The file.
         file: PathBuf,
@@ -170,7 +161,7 @@ pub enum SpecError {
         /// The cause.
         source: CredentialError,
     },
-    /// No nodes, or nodes that do not fit together.
+    /// No nodes, or inconsistent nodes.
     #[error("{} does not describe a cluster", file.display())]
     Sources {
         /// The file.
@@ -189,27 +180,20 @@ impl UpSpec {
     /// Reads the file.
     ///
     /// # Errors
-    /// The first mistake in it.
+    /// The first error in the file.
     pub fn load(file: &Path) -> Result<Self, SpecError> {
-        let file = file.to_owned();
         Ok(Self {
-            file: file.clone(),
-            ..read_toml(&file)?
+            file: file.to_owned(),
+            ..read_toml(file)?
         })
     }
 
-    /// A cluster of so many nodes, with the name of `file`.
+    /// A cluster of `count` nodes, with the name of `file`.
     pub fn of_nodes(file: &Path, count: usize) -> Self {
         Self {
             file: file.to_owned(),
-            app: None,
-            on: None,
-            name: None,
             nodes: Nodes::numbered(count),
-            attach: None,
-            external: BTreeMap::new(),
-            readiness: Readiness::default(),
-            ready_within: None,
+            ..Self::default()
         }
     }
 
@@ -228,7 +212,7 @@ impl UpSpec {
     /// The cluster to bring up, with its credentials.
     ///
     /// # Errors
-    /// Nodes that do not fit together, or a credential that cannot be read.
+    /// Inconsistent nodes, or a credential that cannot be read.
     pub fn scenario(&self, app: AppName) -> Result<ScenarioSpec, SpecError> {
         let file = self.file.clone();
         let folder = file.parent().unwrap_or(Path::new(""));
@@ -261,7 +245,7 @@ impl UpSpec {
         valid.map_err(|source| SpecError::Sources { file, source })?;
         let mut spec = ScenarioSpec::new(app, sources);
         spec.attached_credential = credential;
-        spec.readiness = self.readiness.into();
+        spec.readiness = self.readiness.map_or(ReadinessPolicy::AllReady, Into::into);
         spec.ready_within = self.ready_within.unwrap_or(spec.ready_within);
         Ok(spec)
     }
@@ -298,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn every_key_is_understood() {
+    fn every_key_is_parsed() {
         let text = r#"
             name = "shop"
             app = "kv"
@@ -342,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_explained() {
+    fn errors_are_explained() {
         for (text, expected) in [
             (
                 "nodes = 3\nready_witin = \"3s\"\n",

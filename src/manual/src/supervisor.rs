@@ -25,8 +25,8 @@ use crate::{
     server::{Supervisor, router},
 };
 
-/// How long clients may take to receive their last answer.
-const LAST_ANSWERS_WITHIN: Duration = Duration::from_secs(5);
+/// How long clients may take to receive their last response.
+const DRAIN_WITHIN: Duration = Duration::from_secs(5);
 
 /// The arguments of a supervisor.
 pub struct UpRequest {
@@ -50,22 +50,13 @@ pub struct UpRequest {
     pub end: CancellationToken,
 }
 
-/// How a cluster ended.
-#[derive(Debug)]
-pub enum Ended {
-    /// It was up, and has been ended.
-    Released(Released),
-    /// Its end was requested before it was ready.
-    Interrupted,
-}
-
-/// Brings a cluster up and keeps it until its end is requested.
+/// Starts a cluster and runs it until its end is requested. Returns `None` if that happens before it is ready.
 ///
 /// Two calls for the same name at the same moment can both be refused.
 ///
 /// # Errors
 /// A cluster that did not start. Only its logs remain.
-pub async fn up(request: UpRequest) -> Result<Ended, UpError> {
+pub async fn up(request: UpRequest) -> Result<Option<Released>, UpError> {
     let run = new_run(&request.name)?;
     let folder = run_folder(&request.state, &run);
     let unusable = |source| UpError::Folder {
@@ -75,11 +66,8 @@ pub async fn up(request: UpRequest) -> Result<Ended, UpError> {
     remove_leftovers(&request.state).map_err(unusable)?;
     let ledger = Arc::new(RunLedger::open(&request.state, run.clone())?);
     let known = known_clusters(&request.state)?;
-    if known
-        .up
-        .iter()
-        .any(|(name, other)| *name == request.name && *other != run)
-    {
+    let mut running = known.up.iter();
+    if running.any(|(name, other)| *name == request.name && *other != run) {
         ledger.close()?;
         let name = request.name;
         return Err(UpError::AlreadyUp { name });
@@ -96,7 +84,7 @@ pub async fn up(request: UpRequest) -> Result<Ended, UpError> {
         name: request.name.clone(),
         spec: request.spec_file.clone(),
         app: request.spec.app.clone(),
-        begun: Instant::now(),
+        started_at: Instant::now(),
         stage: watch::Sender::new((Phase::Starting, None)),
         released: watch::Sender::new(None),
         end: request.end.clone(),
@@ -104,29 +92,26 @@ pub async fn up(request: UpRequest) -> Result<Ended, UpError> {
     });
     let stop_serving = CancellationToken::new();
     let serving = serve(&folder, &supervisor, stop_serving.clone()).map_err(unusable)?;
-    let kept = keep(&request, &folder, &ledger, &supervisor).await;
+    let outcome = supervise(&request, &folder, &ledger, &supervisor).await;
     let released = Released {
         left: left_behind(&ledger),
-        ..kept.as_ref().ok().cloned().flatten().unwrap_or_default()
+        ..outcome.as_ref().ok().cloned().flatten().unwrap_or_default()
     };
     match &released.left {
         Some(left) => request.progress.note(left),
-        // Without success the next call does it.
-        None if kept.is_ok() => drop(fs::remove_dir_all(&folder)),
+        // If this fails, the next `trellis up` removes the folder.
+        None if outcome.is_ok() => drop(fs::remove_dir_all(&folder)),
         // The logs show why it did not start.
         None => {}
     }
     supervisor.released.send_replace(Some(released.clone()));
     stop_serving.cancel();
     // A client that reads nothing must not delay the end.
-    let _ = timeout(LAST_ANSWERS_WITHIN, serving).await;
-    Ok(match kept? {
-        Some(_) => Ended::Released(released),
-        None => Ended::Interrupted,
-    })
+    let _ = timeout(DRAIN_WITHIN, serving).await;
+    Ok(outcome?.and(Some(released)))
 }
 
-/// Answers clients until `stop`, then finishes the answers that it has begun.
+/// Serves clients until `stop`, then completes the open requests.
 fn serve(
     folder: &Path,
     supervisor: &Arc<Supervisor>,
@@ -154,7 +139,7 @@ fn left_behind(ledger: &RunLedger) -> Option<String> {
 }
 
 /// Brings the cluster up, keeps it, and releases it. `None` if its end was requested before it was ready.
-async fn keep(
+async fn supervise(
     request: &UpRequest,
     folder: &Path,
     ledger: &Arc<RunLedger>,

@@ -43,9 +43,9 @@ During or after a run: history
 With a cluster that is up: status, logs, start, stop, restart, down
 With nodes of a public chain: sync-check";
 
-/// Tests clusters of real nodes by features in Gherkin.
+/// Tests clusters of real nodes with Gherkin features.
 ///
-/// Exit code: 0 done, 1 failed, 2 the call or a file is wrong, 3 no such cluster is up or there is no such run, 130 interrupted.
+/// Exit code: 0 done, 1 failed, 2 invalid arguments or file, 3 no such cluster is up or there is no such run, 130 interrupted.
 #[derive(Debug, Parser)]
 #[command(
     name = "trellis",
@@ -74,21 +74,25 @@ enum Command {
     Status(cluster::StatusArguments),
     #[command(hide = true)]
     Logs(node::LogsArguments),
+    /// Starts a stopped node on its data, and waits until it is ready.
     #[command(hide = true)]
-    Start(node::StartArguments),
+    Start(node::NodeArguments),
     #[command(hide = true)]
     Stop(node::StopArguments),
     #[command(hide = true)]
     Restart(node::RestartArguments),
+    /// Ends a cluster: stops the nodes that it started, and removes their files. Borrowed nodes are not affected.
+    ///
+    /// If the supervisor of the cluster was killed, this removes its leftovers.
     #[command(hide = true)]
-    Down(cluster::DownArguments),
+    Down(ClusterArguments),
     #[command(hide = true)]
     SyncCheck(sync_check::Arguments),
 }
 
 #[derive(Debug, Args)]
 struct StateArguments {
-    /// Folder with the records of what runs and clusters own [default: as in trellis.toml, else in the user's state folder]
+    /// Folder with the run ledgers [default: as in trellis.toml, else in the user's state folder]
     #[arg(long, env = "TRELLIS_STATE", value_name = "DIR", global = true)]
     state: Option<PathBuf>,
     /// Settings file [default: the nearest trellis.toml in this folder and those above it]
@@ -167,17 +171,43 @@ impl Trellis {
             Command::Clean(arguments) => clean::run(&state, &arguments),
             Command::SyncCheck(arguments) => sync_check::run(&state, &arguments),
         };
-        match done {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(failure) => failure.exit(),
-        }
+        done.map_or_else(Failure::exit, |()| ExitCode::SUCCESS)
+    }
+
+    /// The application called `name`, or the first one.
+    fn find_app(&self, name: Option<&str>) -> Result<&ScenarioApp, Failure> {
+        choose("application", name, &self.apps, |app| {
+            app.application().name().as_str()
+        })
     }
 }
 
-/// The backend called `name`, or the default one.
+/// The backend called `name`, else that of the settings, else the first one.
 fn backend(name: Option<&str>, settings: &RunSettings) -> Result<Arc<dyn Deployer>, Failure> {
-    let (_, make) = up::choose("backend", name, DEPLOYERS, |(name, _)| name)?;
+    let name = name.or(settings.on.as_deref());
+    let (_, make) = choose("backend", name, DEPLOYERS, |(name, _)| name)?;
     Ok(make(settings))
+}
+
+/// The `wanted` entry, or the first one.
+fn choose<'a, T>(
+    kind: &str,
+    wanted: Option<&str>,
+    known: &'a [T],
+    name: impl Fn(&T) -> &str,
+) -> Result<&'a T, Failure> {
+    let mut entries = known.iter();
+    let found = entries.find(|entry| wanted.is_none_or(|wanted| wanted == name(entry)));
+    found.ok_or_else(|| {
+        let wanted = wanted.unwrap_or_default();
+        let known = known.iter().map(name).collect::<Vec<_>>().join(", ");
+        Failure::usage(format!("there is no {kind} {wanted:?}; known: {known}"))
+    })
+}
+
+/// Runs `work` on a new runtime.
+fn block_on<T>(work: impl Future<Output = T>) -> Result<T, Failure> {
+    Ok(tokio::runtime::Runtime::new()?.block_on(work))
 }
 
 #[cfg(test)]

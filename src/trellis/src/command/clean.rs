@@ -6,17 +6,17 @@ use clap::Args;
 use trellis_bootstrap::{AbandonedRun, Resource, known_runs};
 use trellis_manual::remove_leftovers;
 
-use super::{StateArguments, console::print_progress, exit::Failure, up::block_on};
+use super::{StateArguments, block_on, console::print_progress, exit::Failure};
 
 /// Removes the leftovers of killed runs and clusters.
 ///
 /// Running runs and resources without a run ledger are not touched.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// Only shows what would be removed
+    /// Only lists the leftovers
     #[arg(long)]
     dry_run: bool,
-    /// Removes what runs on any machine left on the backend --on, if their last heartbeat is older than this
+    /// Removes the leftovers of runs from any machine on the backend --on, if their last heartbeat is older than this
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, conflicts_with = "images")]
     older_than: Option<Duration>,
     /// Backend for --older-than
@@ -67,8 +67,7 @@ fn clean_stale(
     age: Duration,
 ) -> Result<(), Failure> {
     let settings = state.settings()?;
-    let backend = arguments.on.as_deref().or(settings.on.as_deref());
-    let deployer = super::backend(backend, &settings)?;
+    let deployer = super::backend(arguments.on.as_deref(), &settings)?;
     let stale = block_on(deployer.reap_stale(age, arguments.dry_run))??;
     if stale.is_empty() {
         print_progress("nothing to clean");

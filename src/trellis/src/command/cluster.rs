@@ -8,11 +8,10 @@ use trellis_domain::{ClusterName, NodeName};
 use trellis_manual::{ClientError, ClusterClient, ClusterStatus, Phase, Released, known_clusters};
 
 use super::{
-    ClusterArguments, StateArguments,
+    ClusterArguments, StateArguments, block_on,
     clean::clean_run,
     console::{print_json, print_progress, print_result},
     exit::{FAILED, Failure},
-    up::block_on,
 };
 
 /// Shows the clusters that are up, their nodes, and the last log lines of nodes that ended by themselves.
@@ -26,19 +25,10 @@ pub(crate) struct StatusArguments {
     json: bool,
 }
 
-/// Ends a cluster: the nodes that it started, and their files. Borrowed nodes stay as they are.
-///
-/// If the supervisor of the cluster was killed, this removes its leftovers.
-#[derive(Debug, Args)]
-pub(crate) struct DownArguments {
-    #[command(flatten)]
-    cluster: ClusterArguments,
-}
-
 pub(crate) fn status(state: &StateArguments, arguments: &StatusArguments) -> Result<(), Failure> {
     let state = state.folder()?;
     let names = if let Some(name) = &arguments.cluster {
-        // Its absence is an error.
+        // Fails if the cluster is not up.
         ClusterClient::find(&state, Some(name), "trellis")?;
         vec![name.clone()]
     } else {
@@ -67,9 +57,9 @@ pub(crate) fn status(state: &StateArguments, arguments: &StatusArguments) -> Res
 }
 
 /// A cluster, or why its state is unknown.
-type Shown = (ClusterName, Result<ClusterStatus, ClientError>);
+type StatusEntry = (ClusterName, Result<ClusterStatus, ClientError>);
 
-fn as_json((name, status): &Shown) -> Value {
+fn as_json((name, status): &StatusEntry) -> Value {
     match status {
         Ok(status) => {
             let mut value = json!(status);
@@ -90,7 +80,7 @@ fn as_json((name, status): &Shown) -> Value {
     }
 }
 
-fn as_text((name, status): &Shown) -> String {
+fn as_text((name, status): &StatusEntry) -> String {
     let status = match status {
         Ok(status) => status,
         Err(error) => return format!("{name}: {error}"),
@@ -105,7 +95,7 @@ fn as_text((name, status): &Shown) -> String {
     let mut text = format!("{name} {phase} ({app} from {spec}, for {age}, pid {pid})\n{table}");
     for node in status.nodes.iter().filter(|node| !node.log.is_empty()) {
         text = format!(
-            "{text}\n{} logged last:\n  | {}",
+            "{text}\nlast log lines of {}:\n  | {}",
             node.name,
             node.log.join("\n  | ")
         );
@@ -113,9 +103,9 @@ fn as_text((name, status): &Shown) -> String {
     text.trim_end().to_owned()
 }
 
-pub(crate) fn down(state: &StateArguments, arguments: &DownArguments) -> Result<(), Failure> {
+pub(super) fn down(state: &StateArguments, cluster: &ClusterArguments) -> Result<(), Failure> {
     let folder = state.folder()?;
-    let client = match arguments.cluster.client(&folder) {
+    let client = match cluster.client(&folder) {
         Err(ClientError::Killed { name, run }) => {
             print_progress(format_args!("the supervisor of {name} was killed"));
             clean_run(state, run)?;
@@ -134,13 +124,13 @@ pub(crate) fn report(
     print: impl FnOnce(&str),
 ) -> Result<(), Failure> {
     let mut text = format!("{name} is down");
-    for (what, nodes) in [
+    for (label, nodes) in [
         ("ended", released.ended),
         ("not touched", released.untouched),
     ] {
         if !nodes.is_empty() {
             let nodes: Vec<&str> = nodes.iter().map(NodeName::as_str).collect();
-            text = format!("{text}; {what} {}", nodes.join(", "));
+            text = format!("{text}; {label} {}", nodes.join(", "));
         }
     }
     print(&text);

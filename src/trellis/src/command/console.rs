@@ -1,4 +1,4 @@
-//! Output of commands. A reader such as `head` may close it at any time, which is no error.
+//! Output of commands. A reader such as `head` may close it at any time, which is not an error.
 
 use std::{
     fmt,
@@ -21,7 +21,7 @@ const WAITING_EVERY: Duration = Duration::from_secs(3);
 /// An output that cannot be written, such as a file on a full disk.
 pub(crate) fn print_result(text: impl fmt::Display) -> Result<(), Failure> {
     let mut out = io::stdout().lock();
-    unless_closed(writeln!(out, "{text}").and_then(|()| out.flush()))
+    ignore_broken_pipe(writeln!(out, "{text}").and_then(|()| out.flush()))
 }
 
 /// Prints the result of a command as JSON.
@@ -37,8 +37,8 @@ pub(crate) fn print_progress(text: impl fmt::Display) {
     let _ = print_result(text);
 }
 
-/// Takes a closed output for a success.
-pub(crate) fn unless_closed(printed: io::Result<()>) -> Result<(), Failure> {
+/// Treats a closed output as success.
+pub(crate) fn ignore_broken_pipe(printed: io::Result<()>) -> Result<(), Failure> {
     match printed {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
         _ => Ok(()),

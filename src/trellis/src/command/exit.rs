@@ -7,17 +7,17 @@ use trellis_manual::{ClientError, SpecError};
 use trellis_settings::{RunSettings, TomlError};
 
 pub(crate) const FAILED: u8 = 1;
-pub(crate) const WRONG_CALL: u8 = 2;
+pub(crate) const USAGE: u8 = 2;
 /// There is no such cluster, or no such run.
 pub(crate) const NOT_FOUND: u8 = 3;
 /// There are no peers whose chain could be followed.
 pub(crate) const NO_TARGET: u8 = 3;
 /// A node is on another network than the peers.
 pub(crate) const OTHER_NETWORK: u8 = 4;
-/// As shells have it for Ctrl-C.
+/// The shell convention for Ctrl-C.
 pub(crate) const INTERRUPTED: u8 = 130;
 
-/// Why a command failed. Made from any error by `?`.
+/// Why a command failed. `?` converts any error into it.
 #[derive(Debug)]
 pub(crate) struct Failure {
     code: u8,
@@ -32,9 +32,22 @@ impl Failure {
         }
     }
 
-    /// A wrong option, or a file that cannot be used.
-    pub(crate) fn wrong(text: impl Into<String>) -> Self {
-        Self::new(WRONG_CALL, text)
+    /// An invalid option or file.
+    pub(crate) fn usage(text: impl Into<String>) -> Self {
+        Self::new(USAGE, text)
+    }
+
+    /// An invalid TOML file. Its colors are control sequences, which must not be escaped.
+    fn toml(error: &TomlError, colored: bool) -> Self {
+        let plain = error.render(false);
+        // Control characters that come from the file must be escaped, so such an error has no colors.
+        if !colored || readable::text(&plain) != plain {
+            return Self::usage(plain.trim_end());
+        }
+        Self {
+            code: USAGE,
+            text: error.render(true).trim_end().to_owned(),
+        }
     }
 
     /// Prints the reason and returns the exit code.
@@ -52,15 +65,29 @@ impl<E: Error + 'static> From<E> for Failure {
             _ => error.downcast_ref::<TomlError>(),
         };
         if let Some(toml) = toml {
-            let text = toml.render(RunSettings::default().is_colored());
-            return Self::wrong(text.trim_end());
+            return Self::toml(toml, RunSettings::default().is_colored());
         }
         let code = match error.downcast_ref() {
             Some(ClientError::NotUp { .. } | ClientError::Killed { .. }) => NOT_FOUND,
-            Some(ClientError::Ambiguous { .. }) => WRONG_CALL,
-            _ if error.is::<SpecError>() || error.is::<clap::Error>() => WRONG_CALL,
+            Some(ClientError::Ambiguous { .. }) => USAGE,
+            _ if error.is::<SpecError>() || error.is::<clap::Error>() => USAGE,
             _ => FAILED,
         };
         Self::new(code, in_one_line(error))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn colors_of_a_toml_error_are_kept_and_controls_from_its_file_are_escaped() {
+        let shown = |message| {
+            let error = TomlError::at("a.toml".as_ref(), "a = 1", 0..1, message);
+            Failure::toml(&error, true).text
+        };
+        assert!(shown("unknown key a").contains('\u{1b}'));
+        assert!(!shown("unknown key \u{1b}[2J").contains('\u{1b}'));
     }
 }

@@ -12,7 +12,7 @@ use super::{
     exit::{Failure, NOT_FOUND},
 };
 
-/// Shows what happened in a run.
+/// Shows the history of a run.
 ///
 /// The leaders, the uptime of nodes and the chain heads of a feature run, also while it is running.
 #[derive(Debug, Args)]
@@ -31,18 +31,18 @@ pub(crate) struct Arguments {
     html: bool,
 }
 
-pub(crate) fn run(place: &StateArguments, arguments: &Arguments) -> Result<(), Failure> {
+pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), Failure> {
     let folder = if arguments.run.is_dir() {
         arguments.run.clone()
     } else {
-        let out = place.settings()?.out;
+        let out = state.settings()?.out;
         out.unwrap_or_else(|| OUT.into()).join(&arguments.run)
     };
     if !folder.is_dir() {
         return Err(Failure::new(
             NOT_FOUND,
             format!(
-                "there is no run in {}; give the run folder that the run printed",
+                "there is no run in {}; specify the folder that the run printed",
                 folder.display()
             ),
         ));
@@ -52,10 +52,7 @@ pub(crate) fn run(place: &StateArguments, arguments: &Arguments) -> Result<(), F
     }
     let mut history = History::read(&folder)?;
     if let Some(wanted) = &arguments.scenario {
-        let is_wanted = |title: &str| title.contains(wanted);
-        history
-            .attempts
-            .retain(|attempt| is_wanted(&attempt.title()));
+        history.attempts.retain(|it| it.title().contains(wanted));
     }
     if arguments.json {
         print_json(&json!(history))

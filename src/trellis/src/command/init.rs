@@ -6,8 +6,8 @@ use clap::Args;
 
 use super::{console::print_progress, exit::Failure};
 
-/// Programs whose files come along: the program, the name of the application, and its file.
-const KNOWN: &[(&str, &str, &str)] = &[
+/// Programs with a bundled application file: the program, the name of the application, and its file.
+const BUNDLED: &[(&str, &str, &str)] = &[
     (
         "etcd",
         "etcd",
@@ -38,7 +38,7 @@ apps = "apps"
 
 /// Writes the first files for a program.
 ///
-/// `apps/NAME.toml` describes how a node runs, and `features/NAME.feature` what must be true.
+/// `apps/NAME.toml` describes how a node runs, and `features/NAME.feature` is a first test.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     /// The program that runs a node: a name on `PATH`, or a path
@@ -50,7 +50,7 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let program = &arguments.program;
-    let known = KNOWN.iter().find(|(known, ..)| known == program);
+    let known = BUNDLED.iter().find(|(known, ..)| known == program);
     let file = Path::new(program).file_name().unwrap_or_default();
     let default = known.map_or_else(
         || file.to_string_lossy().into_owned(),
@@ -58,7 +58,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     );
     let name = arguments.name.clone().unwrap_or(default);
     if let Err(error) = name.parse::<trellis_domain::AppName>() {
-        return Err(Failure::wrong(format!(
+        return Err(Failure::usage(format!(
             "{error}; choose a name with --name"
         )));
     }
@@ -68,7 +68,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
             .split_inclusive('\n')
             .skip_while(|line| line.starts_with('#'))
             .collect(),
-        None => described(program),
+        None => template(program),
     };
     let mut files = vec![
         (format!("apps/{name}.toml"), app),
@@ -79,8 +79,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     }
     let existing = files.iter().find(|(path, _)| Path::new(path).exists());
     if let Some((path, _)) = existing {
-        return Err(Failure::wrong(format!(
-            "{path} exists already; choose another name with --name"
+        return Err(Failure::usage(format!(
+            "{path} already exists; choose another name with --name"
         )));
     }
     for (path, text) in &files {
@@ -91,7 +91,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     }
     if known.is_none() {
         print_progress(format_args!(
-            "\nNext, say in apps/{name}.toml how {program} is told where to listen, and run:"
+            "\nNext, edit apps/{name}.toml to pass the listen address to {program}, and run:"
         ));
     } else {
         print_progress("\nNext, run:");
@@ -100,8 +100,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The file of a program that we know nothing of.
-fn described(program: &str) -> String {
+/// An application file with comments, for an unknown program.
+fn template(program: &str) -> String {
     // Paths are relative to the file.
     let is_relative = program.contains('/') && !program.starts_with('/');
     let program = if is_relative {
@@ -113,8 +113,8 @@ fn described(program: &str) -> String {
         r#"# How a node runs. All fields: docs/src/reference/application-file.md
 program = "{program}"
 
-# What the program is called with. Each node has ports and folders of its own:
-# {{{{ node.http.listen }}}} is where it must listen, such as 127.0.0.1:4711; {{{{ node.http.port }}}} is only the port,
+# The arguments of the program. Each node has its own ports and folders:
+# {{{{ node.http.listen }}}} is its listen address, such as 127.0.0.1:4711; {{{{ node.http.port }}}} is only the port,
 # {{{{ node.data }}}} is a folder for its data, and {{{{ node.files }}}} the folder with its [files].
 args = ["--listen", "{{{{ node.http.listen }}}}"]
 
@@ -124,7 +124,7 @@ ports = {{ http = 8080 }}
 # When a node is ready. Without this line: when all of its ports are open.
 # ready = ["GET /health"]
 
-# What features can ask of every node, as in `every node has status/role within 5 seconds`.
+# Values that features can check, as in `every node has status/role within 5 seconds`.
 # watch = {{ status = "GET /status" }}
 
 # [files]
@@ -168,7 +168,7 @@ mod tests {
             ("/opt/server", "/opt/server"),
         ] {
             let file = folder.path().join("app.toml");
-            let text = described(program);
+            let text = template(program);
             assert!(
                 text.contains(&format!("program = \"{expected}\"")),
                 "{text}"

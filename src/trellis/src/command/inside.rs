@@ -17,18 +17,17 @@ use trellis_kubernetes::HarnessJob;
 use trellis_steps::RemoteRun;
 
 use super::{
-    OUT,
+    OUT, block_on,
     console::{Console, print_progress, print_result},
     exit::Failure,
-    signals::Signals,
+    signals::cancel_on_signal,
     test::{APPS, FEATURES},
-    up::block_on,
 };
 
 pub(super) fn run(run: &RemoteRun<'_>, arguments: &[OsString]) -> Result<ExitCode, Failure> {
     let settings = &run.settings.run;
     if settings.on.as_deref() != Some("kubernetes") {
-        return Err(Failure::wrong("--inside needs --on kubernetes"));
+        return Err(Failure::usage("--inside needs --on kubernetes"));
     }
     let job = job(run, arguments)?;
     let id = format!("job-{}-{}", UNIX_EPOCH.elapsed()?.as_secs(), process::id()).parse()?;
@@ -42,7 +41,7 @@ pub(super) fn run(run: &RemoteRun<'_>, arguments: &[OsString]) -> Result<ExitCod
     let ledger = Arc::new(RunLedger::open(&settings.state_folder(), id)?);
     block_on(async {
         let stop = CancellationToken::new();
-        tokio::spawn(Signals::take()?.end(stop.clone(), Arc::new(Console::new(false))));
+        cancel_on_signal(stop.clone(), Arc::new(Console::new(false)))?;
         let code = job
             .run(Arc::clone(&ledger), &out, &stop, |line| {
                 print_progress(line);
@@ -99,7 +98,7 @@ fn files(run: &RemoteRun<'_>) -> Result<Vec<ArtifactFile>, Failure> {
 
 fn read(path: PathBuf) -> Result<ArtifactFile, Failure> {
     let failed = |reason: String| {
-        Failure::wrong(format!(
+        Failure::usage(format!(
             "cannot send {} to the cluster: {reason}",
             path.display()
         ))

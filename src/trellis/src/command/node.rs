@@ -1,7 +1,6 @@
 //! `trellis start`, `stop`, `restart` and `logs`: one node of a cluster that is up.
 
 use std::{
-    collections::BTreeMap,
     fs::File,
     io::{self, Read as _, Seek as _, SeekFrom, Write as _},
     os::unix::fs::MetadataExt as _,
@@ -14,23 +13,15 @@ use trellis_domain::NodeName;
 use trellis_manual::Action;
 
 use super::{
-    ClusterArguments, StateArguments,
-    console::{print_result, unless_closed},
+    ClusterArguments, StateArguments, block_on,
+    console::{ignore_broken_pipe, print_result},
     exit::Failure,
-    up::block_on,
 };
 
 /// Time between two reads of a followed log.
 const READ_EVERY: Duration = Duration::from_millis(200);
 /// How much of the end of a log is searched for its last lines.
 const TAIL_BYTES_MAX: u64 = 4 << 20;
-
-/// Starts a stopped node on its data, and waits until it is ready.
-#[derive(Debug, Args)]
-pub(crate) struct StartArguments {
-    #[command(flatten)]
-    node: NodeArguments,
-}
 
 /// Stops a node; it stays in the cluster and can be started again.
 #[derive(Debug, Args)]
@@ -66,7 +57,7 @@ pub(crate) struct LogsArguments {
 }
 
 #[derive(Debug, Args)]
-struct NodeArguments {
+pub(crate) struct NodeArguments {
     /// Name of the node
     node: NodeName,
     #[command(flatten)]
@@ -80,8 +71,8 @@ fn parse_change(text: &str) -> Result<(String, String), &'static str> {
     }
 }
 
-pub(crate) fn start(state: &StateArguments, arguments: &StartArguments) -> Result<(), Failure> {
-    arguments.node.act(state, &Action::Start)
+pub(crate) fn start(state: &StateArguments, node: &NodeArguments) -> Result<(), Failure> {
+    node.act(state, &Action::Start)
 }
 
 pub(crate) fn stop(state: &StateArguments, arguments: &StopArguments) -> Result<(), Failure> {
@@ -94,7 +85,7 @@ pub(crate) fn stop(state: &StateArguments, arguments: &StopArguments) -> Result<
 }
 
 pub(crate) fn restart(state: &StateArguments, arguments: &RestartArguments) -> Result<(), Failure> {
-    let with: BTreeMap<String, String> = arguments.with.iter().cloned().collect();
+    let with = arguments.with.iter().cloned().collect();
     arguments.node.act(state, &Action::Restart { with })
 }
 
@@ -111,7 +102,7 @@ pub(crate) fn logs(state: &StateArguments, arguments: &LogsArguments) -> Result<
     block_on(async {
         let tail = client.log(&arguments.node.node, arguments.lines).await?;
         if arguments.follow {
-            return unless_closed(follow(&tail.source, arguments.lines).await);
+            return ignore_broken_pipe(follow(&tail.source, arguments.lines).await);
         }
         let mut lines = tail.lines.iter();
         lines.try_for_each(|line| print_result(readable::text(line)))

@@ -18,19 +18,18 @@ use trellis_scenario::{
 };
 
 use super::{
-    StateArguments, Trellis,
+    StateArguments, Trellis, block_on,
     console::{Console, print_json, print_result},
     exit::{FAILED, Failure, INTERRUPTED},
-    signals::Signals,
-    up::{block_on, choose},
+    signals::cancel_on_signal,
 };
 
-/// How often progress is shown where the output is no terminal.
-const SHOWN_EVERY: Duration = Duration::from_secs(10);
+/// How often progress is shown if the output is not a terminal.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Runs a scenario file: workloads and faults on a new cluster, and what must be true.
+/// Runs a scenario file: workloads and faults on a new cluster, with expectations.
 ///
-/// Exit code: 0 passed, 1 failed, 2 the call or the file is wrong, 130 interrupted.
+/// Exit code: 0 passed, 1 failed, 2 invalid arguments or file, 130 interrupted.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     /// Scenario file
@@ -59,7 +58,7 @@ pub(crate) fn run(
 ) -> Result<(), Failure> {
     let settings = state.settings()?;
     if settings.publishes() && !cfg!(feature = "publish") {
-        return Err(Failure::wrong(
+        return Err(Failure::usage(
             "this program cannot publish events; build it with the cargo feature `publish`",
         ));
     }
@@ -71,64 +70,50 @@ pub(crate) fn run(
         ScenarioApp::from(FileApp::load(&path)?)
     } else {
         let name = file.app.as_deref().or(settings.app.as_deref());
-        choose("application", name, &trellis.apps, |app| {
-            app.application().name().as_str()
-        })?
-        .clone()
+        trellis.find_app(name)?.clone()
     };
-    let on = arguments.on.as_deref().or(settings.on.as_deref());
-    let deployer = super::backend(on, &settings)?;
+    let deployer = super::backend(arguments.on.as_deref(), &settings)?;
     let scenario = file.scenario(app).build();
-    let scenario = scenario.map_err(|mistakes| Failure::wrong(mistakes.to_string()))?;
+    let scenario = scenario.map_err(|errors| Failure::usage(errors.to_string()))?;
     let console = Arc::new(Console::new(arguments.json));
     let stop = CancellationToken::new();
+    let failure = |text: String| {
+        let code = if stop.is_cancelled() {
+            INTERRUPTED
+        } else {
+            FAILED
+        };
+        Failure::new(code, text)
+    };
     let result = block_on(async {
-        let signals = Signals::take()?;
-        tokio::spawn(signals.end(stop.clone(), Arc::clone(&console)));
+        cancel_on_signal(stop.clone(), Arc::clone(&console))?;
         let deployed =
             scenario.deploy_on(deployer, &settings, Arc::clone(&console) as _, stop.clone());
-        let runner = deployed.await.map_err(|error| {
-            let code = if stop.is_cancelled() {
-                INTERRUPTED
-            } else {
-                FAILED
-            };
-            Failure::new(code, error.to_string())
-        })?;
+        let runner = deployed.await.map_err(|error| failure(error.to_string()))?;
         console.hide_waits();
-        let progress = (!arguments.json).then(|| show(Arc::clone(runner.context()), file.run_for));
+        let progress = show_progress(Arc::clone(runner.context()), file.run_for);
         #[cfg(feature = "publish")]
         let runner = runner.publishing(|folder| crate::backends::publish(settings.clone(), folder));
-        let running = runner.run();
-        Ok::<_, Failure>(match progress {
-            None => running.await,
-            Some(progress) => tokio::select! {
-                result = running => result,
-                () = progress => unreachable!("progress has no end"),
-            },
-        })
+        tokio::select! {
+            result = runner.run() => Ok::<_, Failure>(result),
+            () = progress, if !arguments.json => unreachable!("the progress loop never ends"),
+        }
     })??;
     let (report, failures) = match result {
         Ok(report) => (report, Vec::new()),
         Err(failed) => (failed.report, failed.failures),
     };
-    let seed = report.seed;
-    print(report, &failures, arguments.json)?;
+    print(&report, &failures, arguments.json)?;
     if failures.is_empty() {
         return Ok(());
     }
-    let code = if stop.is_cancelled() {
-        INTERRUPTED
-    } else {
-        FAILED
-    };
-    Err(Failure::new(
-        code,
-        format!("failed; use --seed {seed} to repeat its random decisions"),
-    ))
+    let seed = report.seed;
+    Err(failure(format!(
+        "failed; use --seed {seed} to repeat its random decisions"
+    )))
 }
 
-fn print(report: Report, failures: &[ScenarioFailure], as_json: bool) -> Result<(), Failure> {
+fn print(report: &Report, failures: &[ScenarioFailure], as_json: bool) -> Result<(), Failure> {
     let Report {
         scenario,
         seed,
@@ -160,7 +145,7 @@ fn print(report: Report, failures: &[ScenarioFailure], as_json: bool) -> Result<
         "{scenario}: {result} after {:.1}s",
         took.as_secs_f64()
     ))?;
-    if requests != RequestSummary::default() {
+    if *requests != RequestSummary::default() {
         print_result(requests)?;
     }
     for failure in failures {
@@ -176,20 +161,20 @@ fn print(report: Report, failures: &[ScenarioFailure], as_json: bool) -> Result<
 }
 
 /// Shows progress until it is dropped: in place on a terminal, else a line from time to time.
-async fn show(context: Arc<Context>, run_for: Duration) {
+async fn show_progress(context: Arc<Context>, run_for: Duration) {
     let is_terminal = stderr().is_terminal();
     let begun = Instant::now();
     let mut shown = 0;
     let mut ticks = interval(if is_terminal {
         Duration::from_secs(1)
     } else {
-        SHOWN_EVERY
+        PROGRESS_INTERVAL
     });
     ticks.tick().await;
     loop {
         ticks.tick().await;
         let lines = progress(&context, begun.elapsed(), run_for);
-        // A closed output is no reason to end the scenario.
+        // A closed output must not end the scenario.
         let _ = if is_terminal {
             // Without line wrapping, so that the lines can be counted and erased.
             let erase = "\x1b[A\x1b[2K".repeat(std::mem::replace(&mut shown, lines.len()));
@@ -215,13 +200,8 @@ fn progress(context: &Context, elapsed: Duration, run_for: Duration) -> Vec<Stri
         parts.extend(chain.last_seen().lines().next().map(str::to_owned));
     }
     if let Some(last) = context.cluster.journal().entries().last() {
-        parts.extend(
-            last.event
-                .to_string()
-                .lines()
-                .next()
-                .map(|event| format!("last: {event}")),
-        );
+        let event = format!("last: {}", last.event);
+        parts.extend(event.lines().next().map(str::to_owned));
     }
     parts
 }

@@ -1,4 +1,4 @@
-//! Signals that end a cluster: the first one in order, the second one at once.
+//! Signals that end a cluster: the first one gracefully, the second one immediately.
 
 use std::{io, sync::Arc};
 
@@ -8,7 +8,21 @@ use trellis_bootstrap::Progress as _;
 
 use super::{console::Console, exit::INTERRUPTED};
 
-/// Ctrl-C, the end of the terminal, and SIGTERM.
+/// Cancels `end` at the first signal, and exits the process at the second. Needs a tokio runtime.
+pub(crate) fn cancel_on_signal(end: CancellationToken, console: Arc<Console>) -> io::Result<()> {
+    let mut signals = Signals::install()?;
+    tokio::spawn(async move {
+        signals.next().await;
+        console.note("ending the cluster; a second signal ends it at once");
+        end.cancel();
+        signals.next().await;
+        console.note("ended at once; `trellis clean` removes the leftovers");
+        std::process::exit(INTERRUPTED.into());
+    });
+    Ok(())
+}
+
+/// SIGINT, SIGTERM and SIGHUP.
 pub(crate) struct Signals {
     interrupt: Signal,
     terminate: Signal,
@@ -16,26 +30,16 @@ pub(crate) struct Signals {
 }
 
 impl Signals {
-    /// Handles the signals from now on, which would end the process otherwise. Call it in a tokio runtime.
+    /// Replaces the default handlers, which would end the process. Needs a tokio runtime.
     ///
     /// # Errors
     /// The system refuses a handler.
-    pub(crate) fn take() -> io::Result<Self> {
+    pub(crate) fn install() -> io::Result<Self> {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
             hangup: signal(SignalKind::hangup())?,
         })
-    }
-
-    /// Cancels `end` at the first signal, and ends the process at the second.
-    pub(crate) async fn end(mut self, end: CancellationToken, console: Arc<Console>) {
-        self.next().await;
-        console.note("ending the cluster; a second signal ends it at once");
-        end.cancel();
-        self.next().await;
-        console.note("ended at once; `trellis clean` removes the leftovers");
-        std::process::exit(INTERRUPTED.into());
     }
 
     /// Waits for the next signal.

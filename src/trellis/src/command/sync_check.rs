@@ -14,11 +14,10 @@ use trellis_chain::sync::{NoTarget, SyncCheck, SyncProgress, SyncReport, Verdict
 
 use self::nodes::{NodeArguments, Wire};
 use super::{
-    StateArguments,
+    StateArguments, block_on,
     console::print_progress,
     exit::{FAILED, Failure, INTERRUPTED, NO_TARGET, OTHER_NETWORK},
     signals::Signals,
-    up::block_on,
 };
 
 /// The default limit for peers without new blocks. Bitcoin has none, because its blocks are rare.
@@ -58,15 +57,15 @@ pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), F
     let mut check = SyncCheck::new(local, public, arguments.within);
     check.interval = Duration::from_millis(arguments.every_ms.get());
     check.lag_max = arguments.lag;
-    let usual = (arguments.nodes.wire == Wire::Logos).then_some(STALL_AFTER);
-    check.stall_after = arguments.stall_after.or(usual);
+    let default = (arguments.nodes.wire == Wire::Logos).then_some(STALL_AFTER);
+    check.stall_after = arguments.stall_after.or(default);
     let mut output = Output {
         json: arguments.json,
-        looks: 0,
+        checks: 0,
         printed: None,
     };
     let report = block_on(async {
-        let mut signals = Signals::take()?;
+        let mut signals = Signals::install()?;
         Ok::<_, Failure>(tokio::select! {
             report = check.run(|progress| output.progress(progress)) => Some(report),
             () = signals.next() => None,
@@ -77,7 +76,7 @@ pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), F
         return Err(Failure::new(INTERRUPTED, "interrupted before a verdict"));
     };
     let code = exit_code(&report.progress.verdict.verdict);
-    let mut line = report::look(&report.progress);
+    let mut line = report::to_json(&report.progress);
     line["timed_out"] = json!(report.timed_out);
     line["says"] = json!(report.progress.verdict.to_string());
     output.last(line, code);
@@ -93,16 +92,16 @@ pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), F
 /// Prints progress as text or as lines of JSON.
 struct Output {
     json: bool,
-    looks: u64,
+    checks: u64,
     printed: Option<Instant>,
 }
 
 impl Output {
     fn progress(&mut self, progress: &SyncProgress) {
-        self.looks += 1;
+        self.checks += 1;
         if self.json {
-            let mut line = report::look(progress);
-            line["look"] = json!(self.looks);
+            let mut line = report::to_json(progress);
+            line["look"] = json!(self.checks);
             print_progress(readable::json(&line.to_string()));
         } else if self
             .printed
@@ -116,7 +115,7 @@ impl Output {
     fn last(&self, mut line: Value, code: u8) {
         if self.json {
             line["done"] = json!(true);
-            line["looks"] = json!(self.looks);
+            line["looks"] = json!(self.checks);
             line["exit_code"] = json!(code);
             print_progress(readable::json(&line.to_string()));
         }

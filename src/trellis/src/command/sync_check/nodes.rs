@@ -16,9 +16,8 @@ use trellis_chain::{
 use trellis_settings::{process_variable, resolve_cell};
 
 use super::super::{
-    StateArguments,
+    StateArguments, block_on,
     exit::{FAILED, Failure},
-    up::block_on,
 };
 
 /// Sources of the local nodes, and of the public peers.
@@ -62,48 +61,18 @@ impl NodeArguments {
     fn local(&self, state: &StateArguments) -> Result<Vec<String>, Failure> {
         let mut urls = Vec::new();
         for local in &self.local {
-            let named = local.split_once(':').filter(|_| !local.contains("://"));
-            let provider = match named {
-                Some((name, _)) => {
-                    let providers = crate::backends::attach_providers(&state.settings()?);
-                    providers
-                        .into_iter()
-                        .find(|provider| provider.name() == name)
-                }
-                None => None,
-            };
-            let (Some(provider), Some((_, cluster))) = (provider, named) else {
-                urls.push(local.clone());
-                continue;
-            };
-            if provider.name() == "kubernetes" {
-                let text = "sync-check cannot forward ports; use `kubectl port-forward`, and name its addresses";
-                return Err(Failure::wrong(text));
-            }
-            let found = block_on(provider.discover(cluster))??;
-            if let Some(missing) = found.missing.first() {
-                return Err(Failure::new(FAILED, format!("{local} lacks {missing}")));
-            }
-            for node in &found.nodes {
-                let mut endpoints = node.endpoints.iter();
-                let http = endpoints.find(|endpoint| endpoint.name().as_str() == "http");
-                let Some(http) = http else {
-                    let text = format!("{} of {local} has no endpoint http", node.name);
-                    return Err(Failure::wrong(text));
-                };
-                urls.push(http.url().expose().to_string());
-            }
+            urls.extend(cluster_urls(local, state)?.unwrap_or_else(|| vec![local.clone()]));
         }
         Ok(urls)
     }
 
     pub(super) fn sources(&self, state: &StateArguments) -> Result<Sources, Failure> {
         let local_urls = self.local(state)?;
-        let local = access(
+        let local = auth(
             self.local_user_env.as_ref(),
             self.local_password_env.as_ref(),
         )?;
-        let public = access(
+        let public = auth(
             self.public_user_env.as_ref(),
             self.public_password_env.as_ref(),
         )?;
@@ -112,14 +81,14 @@ impl NodeArguments {
         let mut addresses = BTreeSet::new();
         let mut names: BTreeMap<String, usize> = BTreeMap::new();
         let mut sources = Vec::new();
-        for (url, access) in nodes {
+        for (url, auth) in nodes {
             let url = address(url)?;
             let shown = url.to_string();
             let name = shown.split_once("://").map_or(&*shown, |(_, name)| name);
             let address = url.expose();
             if !addresses.insert(address.as_str().trim_end_matches('/').to_owned()) {
                 // It would count twice in the majority, or confirm itself.
-                return Err(Failure::wrong(format!("{name} is given twice")));
+                return Err(Failure::usage(format!("{name} is given twice")));
             }
             // Addresses can differ in a key that is not shown.
             let count = names.entry(name.to_owned()).or_default();
@@ -128,34 +97,65 @@ impl NodeArguments {
                 1 => name.into(),
                 count => format!("{name} ({count})").into(),
             };
-            sources.push(self.wire.source(name, url, access.clone())?);
+            sources.push(self.wire.source(name, url, auth.clone())?);
         }
         let public = sources.split_off(local_urls.len());
         Ok((sources, public))
     }
 }
 
-fn access(
-    user: Option<&String>,
-    password: Option<&String>,
-) -> Result<Option<(String, String)>, Failure> {
+/// The addresses of all nodes of `PROVIDER:CLUSTER`; `None` if `local` does not name a provider.
+fn cluster_urls(local: &str, state: &StateArguments) -> Result<Option<Vec<String>>, Failure> {
+    let Some((name, cluster)) = local.split_once(':').filter(|_| !local.contains("://")) else {
+        return Ok(None);
+    };
+    let providers = crate::backends::attach_providers(&state.settings()?);
+    let Some(provider) = providers.iter().find(|it| it.name() == name) else {
+        return Ok(None);
+    };
+    if name == "kubernetes" {
+        let text = "sync-check cannot forward ports; pass the addresses of `kubectl port-forward`";
+        return Err(Failure::usage(text));
+    }
+    let found = block_on(provider.discover(cluster))??;
+    if let Some(missing) = found.missing.first() {
+        return Err(Failure::new(FAILED, format!("{local} lacks {missing}")));
+    }
+    if found.nodes.is_empty() {
+        return Err(Failure::new(FAILED, format!("{local} has no nodes")));
+    }
+    let mut urls = Vec::new();
+    for node in &found.nodes {
+        let mut endpoints = node.endpoints.iter();
+        let Some(http) = endpoints.find(|it| it.name().as_str() == "http") else {
+            let text = format!("{} of {local} has no endpoint http", node.name);
+            return Err(Failure::usage(text));
+        };
+        urls.push(http.url().expose().to_string());
+    }
+    Ok(Some(urls))
+}
+
+/// The credential in the variables `user` and `password`.
+fn auth(user: Option<&String>, password: Option<&String>) -> Result<HttpAuth, Failure> {
     let read = |name: &String| {
         let value = process_variable(name).filter(|value| !value.is_empty());
-        value.ok_or_else(|| Failure::wrong(format!("the variable {name} is not set")))
+        value.ok_or_else(|| Failure::usage(format!("the variable {name} is not set")))
     };
-    match (user, password) {
-        (Some(user), Some(password)) => Ok(Some((read(user)?, read(password)?))),
-        _ => Ok(None),
-    }
+    let Some((user, password)) = user.zip(password) else {
+        return Ok(HttpAuth::None);
+    };
+    let (user, password) = (read(user)?, read(password)?);
+    Ok(HttpAuth::Basic { user, password })
 }
 
 fn address(url: &str) -> Result<NodeUrl, Failure> {
     let url = resolve_cell(url, process_variable);
-    let url = url.map_err(|error| Failure::wrong(error.to_string()))?;
+    let url = url.map_err(|error| Failure::usage(error.to_string()))?;
     url.text().parse().map_err(|error| {
         // The text may contain a password.
-        Failure::wrong(format!(
-            "a node has no valid address: {error}; expected a URL such as http://127.0.0.1:8080"
+        Failure::usage(format!(
+            "invalid node address: {error}; expected a URL such as http://127.0.0.1:8080"
         ))
     })
 }
@@ -165,17 +165,13 @@ impl Wire {
         self,
         name: Arc<str>,
         url: NodeUrl,
-        access: Option<(String, String)>,
+        auth: HttpAuth,
     ) -> Result<Arc<dyn ChainSource>, Failure> {
-        let wrong = |error: HttpConfigError| Failure::wrong(format!("{name}: {error}"));
-        let auth = access.map_or(HttpAuth::None, |(user, password)| HttpAuth::Basic {
-            user,
-            password,
-        });
+        let invalid = |error: HttpConfigError| Failure::usage(format!("{name}: {error}"));
         let config = HttpConfig::new(Arc::clone(&name), url, auth);
         Ok(match self {
-            Self::Logos => Arc::new(LogosSource::new(config).map_err(wrong)?),
-            Self::Bitcoin => Arc::new(BitcoinSource::new(config).map_err(wrong)?),
+            Self::Logos => Arc::new(LogosSource::new(config).map_err(invalid)?),
+            Self::Bitcoin => Arc::new(BitcoinSource::new(config).map_err(invalid)?),
         })
     }
 }

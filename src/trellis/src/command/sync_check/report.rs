@@ -1,4 +1,4 @@
-//! One check as JSON, with words that scripts can rely on.
+//! One check as JSON, with stable names for scripts.
 
 use serde_json::{Value, json};
 use trellis_chain::{
@@ -6,7 +6,7 @@ use trellis_chain::{
     sync::{LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncProgress, Verdict},
 };
 
-pub(super) fn look(progress: &SyncProgress) -> Value {
+pub(super) fn to_json(progress: &SyncProgress) -> Value {
     let verdict = &progress.verdict;
     let locals = verdict.locals.iter().map(local);
     let word = match &verdict.verdict {
@@ -69,8 +69,8 @@ fn peer(status: &PeerStatus) -> Value {
         PeerState::Lying { .. } => "lying",
         PeerState::Undecided => "undecided",
     };
-    let says = status.state.to_string();
-    json!({"name": &*status.name, "height": status.height, "state": state, "says": says})
+    let text = status.state.to_string();
+    json!({"name": &*status.name, "height": status.height, "state": state, "says": text})
 }
 
 fn local(status: &LocalStatus) -> Value {
