@@ -17,14 +17,14 @@ use tokio::time::sleep;
 use trellis_report::{Event, EventReadError, EventReader, RecordedEvent};
 
 pub use otlp::export;
-pub use publisher::{NotStored, OpenError, Publisher};
+pub use publisher::{OpenError, Publisher, StoreError};
 
 /// The stream that the events of all runs are published to.
 pub const STREAM: &str = "trellis";
 /// The subject of an event is this, followed by the run.
 const SUBJECT: &str = "trellis.events";
 
-/// How often the event file is read on, and how soon an event is sent again that was not stored.
+/// The interval for reading new events, and for resending an event that was not stored.
 const INTERVAL: Duration = Duration::from_millis(200);
 
 /// Why events were not published.
@@ -37,7 +37,7 @@ pub enum PublishError {
     /// The events cannot be read.
     #[error(transparent)]
     Events(#[from] EventReadError),
-    /// The OTLP receiver did not take spans or metrics.
+    /// The OTLP receiver did not accept spans or metrics.
     #[error("cannot export to the OTLP/HTTP receiver at {url}: {reason}")]
     Export {
         /// The receiver, without secrets.
@@ -50,7 +50,7 @@ pub enum PublishError {
 /// Publishes the events of the run in `folder` to the server at `url`, and returns after the last event of the run.
 ///
 /// # Errors
-/// A server that cannot be used at first, or events that cannot be read. A server that goes away later is waited for.
+/// A server that cannot be used at first, or events that cannot be read. Later outages of the server are retried.
 pub async fn publish(url: &str, folder: &Path) -> Result<(), PublishError> {
     let publisher = Publisher::open(url, STREAM, &format!("{SUBJECT}.>")).await?;
     let mut events = EventReader::open(folder)?;
@@ -72,7 +72,7 @@ pub async fn publish(url: &str, folder: &Path) -> Result<(), PublishError> {
         let at = began + Duration::from_micros(event.at_us);
         let id = format!("{run}/{}", event.seq);
         let body = envelope(&run, &id, &event, at).to_string();
-        // One after the other, because views depend on the order of events.
+        // Sequentially, because views depend on the order of events.
         while let Err(_not_stored) = publisher
             .publish(format!("{SUBJECT}.{run}"), &id, body.clone().into())
             .await

@@ -32,7 +32,7 @@ const SPANS_MAX: usize = 512;
 /// Exports the run in `folder` to the receiver at `url`, and returns after the last event of the run.
 ///
 /// # Errors
-/// A receiver that does not take everything, or events that cannot be read.
+/// A receiver that rejects data, or events that cannot be read.
 pub async fn export(url: &Url, folder: &Path) -> Result<(), PublishError> {
     let (url, events) = (NodeUrl::from(url), EventReader::open(folder)?);
     let shown = url.to_string();
@@ -97,10 +97,7 @@ fn follow(url: NodeUrl, mut events: EventReader) -> Result<(), HttpError> {
 fn measure(meter: &Meter, event: &Event, mut attributes: Vec<KeyValue>) {
     match event {
         Event::AttemptFinished { status, .. } => {
-            attributes.push(KeyValue::new(
-                "status",
-                format!("{status:?}").to_lowercase(),
-            ));
+            attributes.push(KeyValue::new("status", status.to_string()));
             meter
                 .u64_counter("trellis.scenarios")
                 .build()
@@ -123,7 +120,7 @@ fn measure(meter: &Meter, event: &Event, mut attributes: Vec<KeyValue>) {
     }
 }
 
-/// Our HTTP client for the exporters. They know only paths, so their errors cannot show a key in the address.
+/// The HTTP client of the exporters. They know only paths, so their errors cannot show a key in the address.
 #[derive(Debug, Clone)]
 struct Client {
     url: NodeUrl,

@@ -16,14 +16,14 @@ use thiserror::Error;
 use tokio::time::timeout;
 
 const CONNECTED_WITHIN: Duration = Duration::from_secs(5);
-/// How often a lost connection is tried again.
+/// The interval between attempts to reconnect.
 const RECONNECT_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the server may take to store a message.
 const STORED_WITHIN: Duration = Duration::from_secs(2);
 /// How long the server recognises a message that is sent again; far longer than a restart takes.
 const DUPLICATE_WINDOW: Duration = Duration::from_hours(1);
 
-/// Why there is no publisher.
+/// Why a publisher cannot be opened.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum OpenError {
@@ -43,13 +43,13 @@ pub enum OpenError {
 /// Why a message is not known to be stored. Send it again under the same id.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum NotStored {
+pub enum StoreError {
     /// The connection is lost.
     #[error("the NATS server is not connected")]
     Disconnected,
     /// The server did not answer in time.
     #[error("the NATS server did not store the message within {STORED_WITHIN:?}")]
-    Late,
+    TimedOut,
     /// The server refused it.
     #[error("the NATS server did not store the message")]
     Refused(#[from] PublishError),
@@ -87,22 +87,22 @@ impl Publisher {
     /// Sends a message, and returns its sequence: the first one if a message with this `id` is stored already.
     ///
     /// # Errors
-    /// No acknowledgement. The message may be stored all the same.
+    /// No acknowledgement. The message may still have been stored.
     pub async fn publish(
         &self,
         subject: String,
         id: &str,
         body: Vec<u8>,
-    ) -> Result<u64, NotStored> {
+    ) -> Result<u64, StoreError> {
         // Without a connection, the client would queue the message and each repetition.
         if self.0.client().connection_state() != State::Connected {
-            return Err(NotStored::Disconnected);
+            return Err(StoreError::Disconnected);
         }
         let mut headers = HeaderMap::new();
         headers.insert(NATS_MESSAGE_ID, id);
         let sent = self.0.publish_with_headers(subject, headers, body.into());
         let stored = timeout(STORED_WITHIN, async { sent.await?.await }).await;
-        let acknowledged = stored.map_err(|_| NotStored::Late)??;
+        let acknowledged = stored.map_err(|_| StoreError::TimedOut)??;
         Ok(acknowledged.sequence)
     }
 }

@@ -37,7 +37,7 @@ struct OpenAttempt {
 }
 
 /// A span that has just ended.
-struct Ended {
+struct FinishedSpan {
     id: SpanId,
     parent: SpanId,
     name: String,
@@ -46,7 +46,7 @@ struct Ended {
     error: Option<String>,
 }
 
-impl Ended {
+impl FinishedSpan {
     fn new(kind: &'static str, name: String, parent: SpanId, duration_us: u64) -> Self {
         Self {
             id: new_id(),
@@ -119,7 +119,7 @@ impl Spans {
         self.run.iter().cloned().chain(scenario).collect()
     }
 
-    fn of_run(&mut self, event: &RecordedEvent) -> Option<Ended> {
+    fn of_run(&mut self, event: &RecordedEvent) -> Option<FinishedSpan> {
         match &event.event {
             Event::RunStarted {
                 run,
@@ -138,10 +138,10 @@ impl Spans {
                 self.names.insert(scenario.id(), scenario.name.clone());
             }
             Event::RunFinished { interrupted } => {
-                return Some(Ended {
+                return Some(FinishedSpan {
                     id: self.root,
                     error: interrupted.then(|| "interrupted".to_owned()),
-                    ..Ended::new("run", "run".to_owned(), SpanId::INVALID, event.at_us)
+                    ..FinishedSpan::new("run", "run".to_owned(), SpanId::INVALID, event.at_us)
                 });
             }
             _ => {}
@@ -149,7 +149,7 @@ impl Spans {
         None
     }
 
-    fn of_attempt(&mut self, attempt: &Attempt, event: &RecordedEvent) -> Option<Ended> {
+    fn of_attempt(&mut self, attempt: &Attempt, event: &RecordedEvent) -> Option<FinishedSpan> {
         let now = event.at_us;
         let open = self
             .attempts
@@ -161,17 +161,17 @@ impl Spans {
             });
         let current = if self.has_steps { open.step.0 } else { open.id };
         match &event.event {
-            Event::StepFinished(step) if step.status != Status::Skipped => Some(Ended {
+            Event::StepFinished(step) if step.status != Status::Skipped => Some(FinishedSpan {
                 id: mem::replace(&mut open.step, (new_id(), now)).0,
                 error: step.error.clone(),
-                ..Ended::new("step", step.text.clone(), open.id, step.duration_us)
+                ..FinishedSpan::new("step", step.text.clone(), open.id, step.duration_us)
             }),
             Event::Cluster(ClusterEvent::Operation {
                 operation,
                 node,
                 duration_us,
                 ..
-            }) => Some(Ended::new(
+            }) => Some(FinishedSpan::new(
                 "operation",
                 format!("{operation} {node}"),
                 current,
@@ -188,9 +188,9 @@ impl Spans {
                     since.get_or_insert(now);
                     return None;
                 }
-                Some(Ended {
+                Some(FinishedSpan {
                     error: (state != "running").then(|| state.to_owned()),
-                    ..Ended::new(
+                    ..FinishedSpan::new(
                         "node_start",
                         format!("boot {node}"),
                         open.id,
@@ -205,10 +205,10 @@ impl Spans {
             } => {
                 let name = self.names.get(&attempt.scenario)?.clone();
                 let reason = reason.as_ref().filter(|_| *status != Status::Skipped);
-                Some(Ended {
+                Some(FinishedSpan {
                     id: self.attempts.remove(attempt)?.id,
                     error: reason.map(|reason| reason.message.clone()),
-                    ..Ended::new("scenario", name, self.root, *duration_us)
+                    ..FinishedSpan::new("scenario", name, self.root, *duration_us)
                 })
             }
             _ => None,

@@ -1,4 +1,4 @@
-//! Events of a run, published to a real NATS server and folded by a real projection node with the manifest that ships. With a command of the node, this program is the node.
+//! Events of a run, published to a real NATS server and folded by a real projection node with the bundled manifest. With a command of the node, this program is the node.
 
 use std::{env, path::Path, process::ExitCode, time::Duration};
 
@@ -82,7 +82,7 @@ async fn published_events_are_folded_into_views() {
     log.record(None, Event::RunFinished { interrupted: false });
     let published = tokio::time::timeout(WITHIN, publishing).await;
     let published = published.expect("it ends with the run");
-    published.expect("no panic").expect("the server is there");
+    published.expect("no panic").expect("the server is running");
 
     let settings = json!({
         "nats_url": server.url(),

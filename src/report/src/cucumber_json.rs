@@ -36,7 +36,7 @@ fn element(scenario: &ScenarioResult) -> Value {
         let hooks = hooks.filter(move |(hook, _)| *hook == which);
         hooks.map(|(_, error)| json!({ "result": result(Status::Failed, 0, Some(error)) }))
     };
-    let before = about_attempts(scenario).into_iter();
+    let before = attempts_hook(scenario).into_iter();
     json!({
         "id": selected.id(),
         "keyword": selected.keyword,
@@ -52,7 +52,7 @@ fn element(scenario: &ScenarioResult) -> Value {
 }
 
 /// A hook that reports earlier attempts, or why the scenario was not run.
-fn about_attempts(scenario: &ScenarioResult) -> Option<Value> {
+fn attempts_hook(scenario: &ScenarioResult) -> Option<Value> {
     let failed = |(n, attempt): (usize, &AttemptResult)| {
         format!("attempt {} failed: {}", n + 1, attempt.reason.message)
     };
@@ -66,7 +66,7 @@ fn about_attempts(scenario: &ScenarioResult) -> Option<Value> {
         }
         // Tools count an element without steps as passed.
         ScenarioStatus::NotRun | ScenarioStatus::Skipped | ScenarioStatus::Interrupted => {
-            result(Status::Skipped, 0, Some(scenario.why_not_run()))
+            result(Status::Skipped, 0, Some(scenario.skip_reason()))
         }
     };
     Some(json!({ "result": result, "output": output }))
@@ -91,10 +91,9 @@ fn step(step: &FinishedStep) -> Value {
 
 fn result(status: Status, duration_us: u64, error: Option<&str>) -> Value {
     let status = match status {
-        Status::Passed => "passed",
-        Status::Failed => "failed",
         // The format has no status for an interruption.
-        Status::Skipped | Status::Interrupted => "skipped",
+        Status::Interrupted => Status::Skipped,
+        other => other,
     };
     // The format counts in nanoseconds.
     let mut value = json!({ "status": status, "duration": duration_us.saturating_mul(1_000) });

@@ -38,11 +38,11 @@ pub struct RecordedEvent {
 pub struct Attempt {
     /// The scenario: its feature file and line, such as `features/a.feature:12`.
     pub scenario: String,
-    /// Which attempt it is, from 1.
+    /// The number of the attempt, from 1.
     pub attempt: usize,
 }
 
-/// Something that happened in a run.
+/// An event of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 #[non_exhaustive]
@@ -68,7 +68,7 @@ pub enum Event {
     StepFinished(FinishedStep),
     /// The set-up or the cleanup of an attempt failed.
     HookFailed {
-        /// Which of them.
+        /// The hook that failed.
         hook: Hook,
         /// The reason.
         error: String,
@@ -152,7 +152,7 @@ pub struct FinishedStep {
     /// Its line in the feature file.
     pub line: usize,
     /// Whether it is a step of a background.
-    #[serde(default, skip_serializing_if = "is_false")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub background: bool,
     /// Its doc string.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -169,14 +169,6 @@ pub struct FinishedStep {
     pub error: Option<String>,
 }
 
-#[expect(
-    clippy::trivially_copy_pass_by_ref,
-    reason = "serde passes a reference"
-)]
-fn is_false(value: &bool) -> bool {
-    !value
-}
-
 /// The result of a step or an attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -191,7 +183,18 @@ pub enum Status {
     Interrupted,
 }
 
-/// Work around the steps of an attempt.
+impl fmt::Display for Status {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Passed => "passed",
+            Self::Failed => "failed",
+            Self::Skipped => "skipped",
+            Self::Interrupted => "interrupted",
+        })
+    }
+}
+
+/// The set-up or the cleanup of an attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Hook {
@@ -247,7 +250,7 @@ pub enum ClusterEvent {
     },
     /// A condition that must always be true was false.
     Violated {
-        /// The condition, and what the nodes said.
+        /// The condition, and the values that the nodes reported.
         text: String,
         /// The step that was running.
         step: String,

@@ -111,7 +111,7 @@ impl State {
         let mut line = serde_json::to_vec(event)?;
         line.push(b'\n');
         if let Err(error) = self.file.write_all(&line) {
-            // Remove a partial line, which would spoil the next one. The first error is the useful one.
+            // Remove a partial line, which would corrupt the next one. The first error is the useful one.
             let _ = self.file.set_len(self.length);
             return Err(error);
         }

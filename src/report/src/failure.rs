@@ -80,7 +80,7 @@ impl fmt::Display for FailureReport {
         } else {
             ERROR_LINES_MAX
         };
-        for line in middle_cut(&self.error, lines_max) {
+        for line in elide_middle(&self.error, lines_max) {
             write!(f, "\n  | {line}")?;
         }
         if let Some(nodes) = &self.nodes {
@@ -92,22 +92,17 @@ impl fmt::Display for FailureReport {
             "last events",
             journal.iter().map(|entry| first_line(entry)),
         )?;
-        let lines: Vec<String> = self
-            .log_lines
-            .iter()
-            .take(LOG_LINES_MAX)
-            .map(log_line)
-            .collect();
-        section(f, "logs", lines.iter().map(String::as_str))?;
+        let log_lines = self.log_lines.iter().take(LOG_LINES_MAX);
+        section(f, "logs", log_lines.map(log_line))?;
         write!(f, "\n  bundle:    {}", self.bundle.display())?;
         write!(f, "\n  run again: {}", self.again)
     }
 }
 
-fn section<'a>(
+fn section(
     f: &mut fmt::Formatter<'_>,
     title: &str,
-    lines: impl IntoIterator<Item = &'a str>,
+    lines: impl IntoIterator<Item = impl fmt::Display>,
 ) -> fmt::Result {
     let mut lines = lines.into_iter().peekable();
     if lines.peek().is_some() {
@@ -130,21 +125,14 @@ fn first_line(text: &str) -> &str {
 }
 
 /// The lines of `text`. If there are more than `max`, lines in the middle are left out.
-fn middle_cut(text: &str, max: usize) -> Vec<String> {
-    let lines: Vec<&str> = text.lines().collect();
-    if lines.len() <= max {
-        return lines.into_iter().map(str::to_owned).collect();
+fn elide_middle(text: &str, max: usize) -> Vec<String> {
+    let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
+    if lines.len() > max {
+        let omitted = max / 2..lines.len() - max / 2;
+        let note = format!(".. {} lines are in the bundle ..", omitted.len());
+        lines.splice(omitted, [note]);
     }
-    let half = max / 2;
-    let left_out = lines.len() - 2 * half;
-    let begin = lines[..half].iter().map(|line| (*line).to_owned());
-    let end = lines[lines.len() - half..]
-        .iter()
-        .map(|line| (*line).to_owned());
-    begin
-        .chain([format!(".. {left_out} lines are in the bundle ..")])
-        .chain(end)
-        .collect()
+    lines
 }
 
 #[cfg(test)]
@@ -239,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn the_report_is_written_beside_the_logs() {
+    fn the_report_is_written_to_the_attempt_folder() {
         let root = tempfile::tempdir().unwrap();
         let report = FailureReport {
             error: "line\n".repeat(500),

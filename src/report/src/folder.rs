@@ -25,10 +25,10 @@ const SLUG_CHARS_MAX: usize = 60;
 
 /// A failed operation on a run folder.
 #[derive(Debug, Error)]
-#[error("cannot {doing} the run folder {}", path.display())]
+#[error("cannot {operation} the run folder {}", path.display())]
 pub struct RunFolderError {
     /// The operation.
-    pub doing: &'static str,
+    pub operation: &'static str,
     /// The folder or file.
     pub path: PathBuf,
     /// The cause.
@@ -50,10 +50,10 @@ impl RunFolder {
     /// # Errors
     /// A root that cannot be written. Old runs that cannot be removed are ignored.
     pub fn create(root: &Path) -> Result<Self, RunFolderError> {
-        let fail = |doing, path: &Path| {
+        let fail = |operation, path: &Path| {
             let path = path.to_owned();
             move |source| RunFolderError {
-                doing,
+                operation,
                 path,
                 source,
             }
@@ -63,12 +63,7 @@ impl RunFolder {
         let id = create_new(&root).map_err(fail("create a folder in", &root))?;
         let path = root.join(&id);
         let marker = path.join(MARKER);
-        let mut options = OpenOptions::new();
-        let lock = options
-            .write(true)
-            .create_new(true)
-            .open(&marker)
-            .map_err(fail("mark", &marker))?;
+        let lock = File::create_new(&marker).map_err(fail("mark", &marker))?;
         lock.lock().map_err(fail("lock", &marker))?;
         link_latest(&root, &id).map_err(fail("link to", &path))?;
         remove_oldest(&root);
@@ -112,7 +107,7 @@ impl RunFolder {
         let file = options.append(true).create(true).open(&path);
         let written = file.and_then(|mut file| file.write_all(lines.as_bytes()));
         written.map_err(|source| RunFolderError {
-            doing: "record missing nodes in",
+            operation: "record missing nodes in",
             path,
             source,
         })
@@ -185,14 +180,14 @@ fn remove_oldest(root: &Path) {
             continue;
         };
         // A running run is kept. The next run retries a failed removal.
-        if lock.try_lock().is_ok() && remove_but_marker(run).is_ok() {
+        if lock.try_lock().is_ok() && remove_contents(run).is_ok() {
             let _ = fs::remove_dir_all(run);
         }
     }
 }
 
-/// Removes the marker last, so that the next run can finish a partial removal.
-fn remove_but_marker(run: &Path) -> io::Result<()> {
+/// Keeps the marker, so that the next run can finish a partial removal.
+fn remove_contents(run: &Path) -> io::Result<()> {
     for entry in fs::read_dir(run)? {
         let entry = entry?;
         if entry.file_name() == MARKER {

@@ -1,4 +1,4 @@
-//! The history of a run, computed from its events: the observed values of each attempt over time. It can be read while the run is still going on, and after it was killed.
+//! The history of a run, computed from its events: the observed values of each attempt over time. It can be read during the run, and after it was killed.
 
 mod text;
 
@@ -36,7 +36,7 @@ pub struct AttemptHistory {
     pub name: String,
     /// Its result; none if it has not ended.
     pub status: Option<Status>,
-    /// The end of its history: the end of the attempt, the last event, or now if the run is still going on.
+    /// The end of its history: the end of the attempt, the last event, or now if the run is still running.
     pub until_us: u64,
     /// The values over time, by kind and node, as in [`Fact`](crate::Fact). The node is empty for the whole cluster.
     pub facts: BTreeMap<String, BTreeMap<String, Vec<Span>>>,
@@ -62,17 +62,17 @@ impl History {
         Self::read_each(folder, |_| ())
     }
 
-    /// Reads like [`Self::read`], and passes each event to `see` too.
+    /// Reads like [`Self::read`], and passes each event to `visit` too.
     pub(crate) fn read_each(
         folder: &Path,
-        mut see: impl FnMut(&RecordedEvent),
+        mut visit: impl FnMut(&RecordedEvent),
     ) -> Result<Self, EventReadError> {
         let mut history = Self::default();
         let mut events = EventReader::open(folder)?;
         let mut until_us = 0;
         while let Some(event) = events.next_event()? {
             until_us = event.at_us;
-            see(&event);
+            visit(&event);
             history.apply(event);
         }
         if RunFolder::is_live(folder) {
@@ -92,34 +92,29 @@ impl History {
 
     fn apply(&mut self, recorded: RecordedEvent) {
         let at_us = recorded.at_us;
-        match (recorded.event, recorded.attempt) {
-            (
+        let Some(attempt) = recorded.attempt else {
+            match recorded.event {
                 Event::RunStarted {
                     run, started_at, ..
-                },
-                _,
-            ) => (self.run, self.started_at) = (run, started_at),
-            (Event::ScenarioSelected(scenario), _) => {
-                self.names.insert(scenario.id(), scenario.name);
+                } => (self.run, self.started_at) = (run, started_at),
+                Event::ScenarioSelected(scenario) => {
+                    self.names.insert(scenario.id(), scenario.name);
+                }
+                _ => {}
             }
-            (Event::AttemptStarted, Some(attempt)) => self.attempts.push(AttemptHistory {
-                name: self
-                    .names
-                    .get(&attempt.scenario)
-                    .cloned()
-                    .unwrap_or_default(),
+            return;
+        };
+        if recorded.event == Event::AttemptStarted {
+            let name = self.names.get(&attempt.scenario).cloned();
+            self.attempts.push(AttemptHistory {
+                name: name.unwrap_or_default(),
                 attempt,
                 status: None,
                 until_us: at_us,
                 facts: BTreeMap::new(),
-            }),
-            (event, Some(attempt)) => {
-                let mut attempts = self.attempts.iter_mut().rev();
-                if let Some(history) = attempts.find(|known| known.attempt == attempt) {
-                    history.apply(at_us, event);
-                }
-            }
-            _ => {}
+            });
+        } else if let Some(history) = self.attempts.iter_mut().rfind(|it| it.attempt == attempt) {
+            history.apply(at_us, recorded.event);
         }
     }
 }

@@ -2,10 +2,10 @@
 //!
 //! A scenario that passed at a later attempt is a passed test case with a `flakyFailure` for each failed attempt, as Maven Surefire writes it.
 
-use std::{collections::HashMap, fmt::Write as _};
+use std::collections::HashMap;
 
 use crate::{
-    FinishedStep, Status,
+    FinishedStep,
     results::{AttemptResult, FeatureResult, RunResults, ScenarioResult, ScenarioStatus, Totals},
 };
 
@@ -13,7 +13,7 @@ pub(crate) fn document(results: &RunResults) -> String {
     let scenarios = results.features.iter().flat_map(|of| &of.scenarios);
     format!(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"{}\" {}>{}</testsuites>\n",
-        line(&results.run),
+        attribute(&results.run),
         counts(scenarios),
         results
             .features
@@ -38,9 +38,9 @@ fn suite(started_at: &str, feature: &FeatureResult) -> String {
     });
     format!(
         "\n<testsuite name=\"{}\" file=\"{}\" timestamp=\"{}\" {}>{}</testsuite>",
-        line(&feature.selected.name),
-        line(&feature.selected.file),
-        line(started_at),
+        attribute(&feature.selected.name),
+        attribute(&feature.selected.file),
+        attribute(started_at),
         counts(&feature.scenarios),
         cases.collect::<String>(),
     )
@@ -63,9 +63,9 @@ fn counts<'a>(scenarios: impl IntoIterator<Item = &'a ScenarioResult> + Clone) -
 fn test_case(scenario: &ScenarioResult, name: &str, feature: &str) -> String {
     let mut xml = format!(
         "\n<testcase name=\"{}\" classname=\"{}\" file=\"{}\" line=\"{}\" time=\"{}\">",
-        line(name),
-        line(feature),
-        line(&scenario.selected.file),
+        attribute(name),
+        attribute(feature),
+        attribute(&scenario.selected.file),
         scenario.selected.line,
         seconds(scenario.duration_us()),
     );
@@ -84,16 +84,12 @@ fn test_case(scenario: &ScenarioResult, name: &str, feature: &str) -> String {
             xml += &earlier("rerunFailure");
         }
         ScenarioStatus::NotRun | ScenarioStatus::Skipped | ScenarioStatus::Interrupted => {
-            write!(
-                xml,
-                "<skipped message=\"{}\"/>",
-                line(scenario.why_not_run())
-            )
-            .expect("a String takes any text");
+            let reason = attribute(scenario.skip_reason());
+            xml = format!("{xml}<skipped message=\"{reason}\"/>");
         }
     }
     let steps = last.into_iter().flat_map(|last| &last.steps);
-    let steps: Vec<String> = steps.map(shown_step).collect();
+    let steps: Vec<String> = steps.map(step_line).collect();
     if !steps.is_empty() {
         let steps = text(&steps.join("\n"));
         xml = format!("{xml}<system-out>{steps}</system-out>");
@@ -104,19 +100,13 @@ fn test_case(scenario: &ScenarioResult, name: &str, feature: &str) -> String {
 /// A failed attempt. Its details are between `open` and `close`.
 fn failure(element: &str, attempt: &AttemptResult, open: &str, close: &str) -> String {
     let message = attempt.reason.message.trim_start();
-    let message = line(message.lines().next().unwrap_or_default());
+    let message = attribute(message.lines().next().unwrap_or_default());
     let details = text(attempt.reason.text());
     format!("<{element} message=\"{message}\" type=\"failed\">{open}{details}{close}</{element}>")
 }
 
-fn shown_step(step: &FinishedStep) -> String {
-    let status = match step.status {
-        Status::Passed => "passed",
-        Status::Failed => "failed",
-        Status::Skipped => "skipped",
-        Status::Interrupted => "interrupted",
-    };
-    let seconds = seconds(step.duration_us);
+fn step_line(step: &FinishedStep) -> String {
+    let (status, seconds) = (step.status, seconds(step.duration_us));
     format!("{status:<11} {seconds}s  {} {}", step.keyword, step.text)
 }
 
@@ -134,7 +124,7 @@ fn text(raw: &str) -> String {
 }
 
 /// Escaped text of an attribute, without line breaks.
-fn line(raw: &str) -> String {
+fn attribute(raw: &str) -> String {
     escape(&clean(raw).trim_end().replace(['\n', '\t'], " "))
 }
 

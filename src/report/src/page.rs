@@ -13,9 +13,9 @@ use crate::{
 };
 
 const TEMPLATE: &str = include_str!("page.html");
-/// The mark in the template for the data.
+/// The placeholder in the template for the data.
 const DATA: &str = "/*RUN*/";
-/// The most points of one line in a chart.
+/// The maximum number of points of one line in a chart.
 const POINTS_MAX: u64 = 1_000;
 
 /// A page that could not be written.
@@ -29,7 +29,7 @@ pub enum PageError {
     Write(#[from] ReportError),
 }
 
-/// Writes `run.html` in the run folder `folder` and returns its path. The run may still be going on, or may have been killed.
+/// Writes `run.html` in the run folder `folder` and returns its path. The run may still be running, or may have been killed.
 ///
 /// # Errors
 /// Events that cannot be read, or a folder that cannot be written.
@@ -70,11 +70,9 @@ struct Page {
 struct PageAttempt {
     title: String,
     status: Option<Status>,
-    error: Option<String>,
-    from_us: u64,
     until_us: u64,
-    steps: Vec<StepBar>,
-    events: Vec<Mark>,
+    #[serde(flatten)]
+    actions: Actions,
     /// Texts over time, by title and node.
     states: BTreeMap<&'static str, BTreeMap<String, Vec<Span>>>,
     /// Numbers over time, by title and node.
@@ -102,7 +100,7 @@ struct Mark {
 }
 
 /// The steps and operations of an attempt.
-#[derive(Default)]
+#[derive(Default, Serialize)]
 struct Actions {
     from_us: u64,
     error: Option<String>,
@@ -166,11 +164,8 @@ impl PageAttempt {
         let mut page = Self {
             title: history.title(),
             status: history.status,
-            error: actions.error,
-            from_us,
             until_us,
-            steps: actions.steps,
-            events: actions.events,
+            actions,
             states: BTreeMap::new(),
             charts: BTreeMap::new(),
         };
@@ -204,7 +199,7 @@ impl PageAttempt {
 fn texts(spans: Vec<Span>, field: &str) -> Vec<Span> {
     let mut texts: Vec<Span> = Vec::new();
     for mut span in spans {
-        span.value = span.value[field].take();
+        span.value = span.value[field].clone();
         match texts.last_mut() {
             Some(last) if last.value == span.value => last.to_us = span.to_us,
             _ => texts.push(span),
@@ -256,6 +251,14 @@ mod tests {
     fn text_cannot_end_the_data() {
         let page = page(BEGIN);
         assert_eq!(page["attempts"][0]["title"], "a.feature:3: </script>");
+    }
+
+    #[test]
+    fn a_leader_fact_of_another_format_is_not_drawn() {
+        let fact = r#"{"seq":3,"at_us":20,"scenario":"a.feature:3","attempt":1,"type":"observed","kind":"leader","value":"A"}"#;
+        let page = page(&format!("{BEGIN}{fact}\n"));
+        let span = &page["attempts"][0]["states"]["Leader"][""][0];
+        assert!(span["from_us"] == 20 && span["value"].is_null(), "{span}");
     }
 
     #[test]

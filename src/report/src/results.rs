@@ -213,7 +213,7 @@ impl ScenarioResult {
     }
 
     /// Why it has no result, in one line.
-    pub(crate) fn why_not_run(&self) -> &str {
+    pub(crate) fn skip_reason(&self) -> &str {
         self.attempts
             .last()
             .map_or("the run ended before this scenario did", |last| {

@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 
 use super::{AttemptHistory, History, Span};
 use crate::{
-    ChainFact, LeaderFact, NodeFact, ReorgFact, Status,
+    ChainFact, LeaderFact, NodeFact, ReorgFact,
     table::{EMPTY, table},
 };
 
@@ -19,7 +19,7 @@ const OUTAGES_MAX: usize = 3;
 
 impl fmt::Display for History {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}, began at {}", self.run, self.moment(0))?;
+        write!(f, "{}, began at {}", self.run, self.timestamp(0))?;
         let mut is_empty = true;
         for attempt in &self.attempts {
             let tables = [
@@ -42,18 +42,13 @@ impl fmt::Display for History {
 }
 
 fn heading(attempt: &AttemptHistory) -> String {
-    let again = match attempt.attempt.attempt {
+    let retry = match attempt.attempt.attempt {
         1 => String::new(),
         number => format!(" (attempt {number})"),
     };
-    let status = match attempt.status {
-        None => "not finished",
-        Some(Status::Passed) => "passed",
-        Some(Status::Failed) => "failed",
-        Some(Status::Skipped) => "skipped",
-        Some(Status::Interrupted) => "interrupted",
-    };
-    format!("{}{again}: {status}", attempt.title())
+    let status = attempt.status.map(|status| status.to_string());
+    let status = status.as_deref().unwrap_or("not finished");
+    format!("{}{retry}: {status}", attempt.title())
 }
 
 /// A value and its duration.
@@ -61,7 +56,7 @@ struct Timed<T> {
     value: T,
     from_us: u64,
     to_us: Option<u64>,
-    lasted_us: u64,
+    duration_us: u64,
 }
 
 impl AttemptHistory {
@@ -73,7 +68,7 @@ impl AttemptHistory {
                 value: serde_json::from_value(span.value.clone()).ok()?,
                 from_us: span.from_us,
                 to_us: span.to_us,
-                lasted_us: to_us.saturating_sub(span.from_us),
+                duration_us: to_us.saturating_sub(span.from_us),
             })
         };
         let nodes = self.facts.get(kind).into_iter().flatten();
@@ -92,9 +87,9 @@ impl History {
             Some(vec![
                 number(term.value.term),
                 term.value.leader.clone()?,
-                self.moment(term.from_us),
-                text(term.to_us.map(|to| self.moment(to))),
-                lasted(term.lasted_us),
+                self.timestamp(term.from_us),
+                text(term.to_us.map(|to| self.timestamp(to))),
+                format_duration(term.duration_us),
             ])
         });
         non_empty(&["TERM", "LEADER", "FROM", "TO", "LED"], rows.collect())
@@ -110,7 +105,7 @@ impl History {
             let was_up: Vec<_> = was_up.collect();
             // An outage may have several states, such as stopped and starting.
             for states in was_up.chunk_by(|a, b| (a.value.state == UP) == (b.value.state == UP)) {
-                let total_us: u64 = states.iter().map(|state| state.lasted_us).sum();
+                let total_us: u64 = states.iter().map(|state| state.duration_us).sum();
                 if states[0].value.state == UP {
                     up_us += total_us;
                     continue;
@@ -120,16 +115,16 @@ impl History {
                 outages.push(format!(
                     "\n  {name} {} down for {} from {}: {}",
                     if is_over { "was" } else { "is" },
-                    lasted(total_us),
-                    self.moment(states[0].from_us),
+                    format_duration(total_us),
+                    self.timestamp(states[0].from_us),
                     states[0].value.state
                 ));
             }
             rows.push(vec![
                 name.to_owned(),
                 latest.state.clone(),
-                lasted(up_us),
-                lasted(down_us),
+                format_duration(up_us),
+                format_duration(down_us),
                 outages.len().to_string(),
                 latest.starts.to_string(),
                 percent(up_us, up_us + down_us),
@@ -160,12 +155,12 @@ impl History {
                 (*name).to_owned(),
                 number(latest.height),
                 text(latest.block.as_deref().map(block)),
-                self.moment(heads[heads.len() - 1][0].from_us),
+                self.timestamp(heads[heads.len() - 1][0].from_us),
                 number(latest.final_height),
                 heads.len().to_string(),
                 number(latest.lag),
                 number(chains.iter().filter_map(|chain| chain.value.lag).max()),
-                lasted(behind.map(|chain| chain.lasted_us).sum()),
+                format_duration(behind.map(|chain| chain.duration_us).sum()),
                 text(latest.mode.clone()),
                 text(latest.error.clone()),
             ]
@@ -178,7 +173,7 @@ impl History {
     }
 
     fn reorgs(&self, attempt: &AttemptHistory) -> Option<String> {
-        let place = |(height, id): &(u64, String)| format!("{height} {}", block(id));
+        let position = |(height, id): &(u64, String)| format!("{height} {}", block(id));
         let mut all = Vec::new();
         for (name, reorgs) in attempt.values::<ReorgFact>("reorg") {
             all.extend(
@@ -190,12 +185,12 @@ impl History {
         all.sort_by_key(|(at_us, ..)| *at_us);
         let rows = all.iter().map(|(at_us, name, reorg)| {
             vec![
-                self.moment(*at_us),
+                self.timestamp(*at_us),
                 (*name).to_owned(),
                 reorg.depth.to_string(),
-                place(&reorg.from),
-                place(&reorg.to),
-                place(&reorg.common_ancestor),
+                position(&reorg.from),
+                position(&reorg.to),
+                position(&reorg.common_ancestor),
             ]
         });
         let headings = ["REORG AT", "NODE", "DEPTH", "FROM", "TO", "COMMON ANCESTOR"];
@@ -203,7 +198,7 @@ impl History {
     }
 
     /// Such as `2026-11-21 16:15:00.123Z`.
-    fn moment(&self, at_us: u64) -> String {
+    fn timestamp(&self, at_us: u64) -> String {
         let at = self.began() + Duration::from_micros(at_us);
         let text = humantime::format_rfc3339_millis(at).to_string();
         text.replace('T', " ")
@@ -216,7 +211,7 @@ fn non_empty(headings: &[&str], rows: Vec<Vec<String>>) -> Option<String> {
 }
 
 /// Such as `12.3s` or `2h 5m 7s`.
-fn lasted(us: u64) -> String {
+fn format_duration(us: u64) -> String {
     let duration = Duration::from_micros(us);
     if duration < Duration::from_mins(1) {
         return format!("{:.1}s", duration.as_secs_f64());
