@@ -17,15 +17,15 @@ use crate::{
     mixed, name, request,
 };
 
-/// Calls `ask` with the leader of `foreign`, and retries after a change of the leader.
-async fn by_the_leader<T, F>(foreign: &ForeignCluster, ask: impl Fn(KvClient) -> F)
+/// Calls `call` with the leader of `foreign`, and retries after a change of the leader.
+async fn with_leader<T, F>(foreign: &ForeignCluster, call: impl Fn(KvClient) -> F)
 where
     F: Future<Output = Result<T, ClientError>>,
 {
     let done = async {
         loop {
             for client in (1..=3).map(|id| foreign.client(id)) {
-                if ask(client).await.is_ok() {
+                if call(client).await.is_ok() {
                     return;
                 }
             }
@@ -34,15 +34,15 @@ where
     };
     tokio::time::timeout(READY_WITHIN, done)
         .await
-        .expect("they have a leader");
+        .expect("the foreign cluster has a leader");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_managed_node_can_join_and_leave_a_foreign_raft_cluster() {
     let test_folder = TestFolder::new("joins");
     let mut foreign = ForeignCluster::start(3);
-    let ours = vec![node("OURS_1", &[]), node("OURS_2", &[])];
-    let request = request(&test_folder, mixed(ours, foreign.all()));
+    let managed = vec![node("OURS_1", &[]), node("OURS_2", &[])];
+    let request = request(&test_folder, mixed(managed, foreign.all()));
     let cluster = Cluster::boot(request, Journal::default()).await.unwrap();
     let app = OpenRaftKv::new("");
     let mut ids = BTreeSet::new();
@@ -60,21 +60,21 @@ async fn a_managed_node_can_join_and_leave_a_foreign_raft_cluster() {
         "{ids:?}"
     );
 
-    let ours = cluster.node(&name("OURS_1")).unwrap();
-    let member = &app.member(&ours).await.unwrap();
-    by_the_leader(&foreign, |leader| async move {
+    let managed = cluster.node(&name("OURS_1")).unwrap();
+    let member = &app.member(&managed).await.unwrap();
+    with_leader(&foreign, |leader| async move {
         leader.add_learner(member).await
     })
     .await;
-    by_the_leader(&foreign, |leader| async move {
+    with_leader(&foreign, |leader| async move {
         leader.set_voters([1, 2, 3, member.id]).await
     })
     .await;
-    by_the_leader(&foreign, |leader| async move {
+    with_leader(&foreign, |leader| async move {
         leader.put("colour", "teal").await
     })
     .await;
-    let client = app.client(&ours).unwrap();
+    let client = app.client(&managed).unwrap();
     let replicated = async {
         while client.get_local("colour").await.unwrap().as_deref() != Some("teal") {
             tokio::task::yield_now().await;
@@ -82,9 +82,9 @@ async fn a_managed_node_can_join_and_leave_a_foreign_raft_cluster() {
     };
     tokio::time::timeout(READY_WITHIN, replicated)
         .await
-        .expect("our node has their data");
+        .expect("the managed node has the replicated key");
 
-    by_the_leader(&foreign, |leader| async move {
+    with_leader(&foreign, |leader| async move {
         leader.set_voters([1, 2, 3]).await
     })
     .await;
@@ -93,7 +93,19 @@ async fn a_managed_node_can_join_and_leave_a_foreign_raft_cluster() {
     test_folder.assert_clean();
 }
 
-/// One managed node and two foreign ones, for an application that reports all nodes as ready.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn keys_with_reserved_url_characters_are_distinct() {
+    let foreign = ForeignCluster::start(3);
+    with_leader(&foreign, |leader| async move {
+        leader.put("a?1", "one").await?;
+        leader.put("a?2", "two").await?;
+        assert_eq!(leader.get("a?1").await?.as_deref(), Some("one"));
+        Ok(())
+    })
+    .await;
+}
+
+/// Two managed nodes and two foreign ones, for an application that reports all nodes as ready.
 fn sleepers(test_folder: &TestFolder, app: &Sleeper) -> BootstrapRequest {
     let mut request = test_folder.request(app.clone(), Vec::new());
     let foreign = vec![
@@ -111,9 +123,9 @@ async fn managed_nodes_get_managed_and_foreign_peers() {
     let cluster = Cluster::boot(request, Journal::default()).await.unwrap();
     let kept = tempfile::tempdir().unwrap();
     cluster.collect(kept.path()).await;
-    let told = kept.path().join("OURS_1/config/sleeper.yaml");
+    let config = kept.path().join("OURS_1/config/sleeper.yaml");
     assert_eq!(
-        std::fs::read_to_string(told).unwrap(),
+        std::fs::read_to_string(config).unwrap(),
         "peers: [OURS_2, THEIRS_1, THEIRS_2]\n"
     );
     assert!(!kept.path().join("THEIRS_1").exists());
@@ -123,7 +135,7 @@ async fn managed_nodes_get_managed_and_foreign_peers() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn incomplete_network_identities_are_shown_or_rejected() {
-    let test_folder = TestFolder::new("unsaid");
+    let test_folder = TestFolder::new("unknown-network");
     let app = Sleeper::default();
     app.on_network("THEIRS_1", "red");
     let wanted = r#"network is unknown on OURS_1, OURS_2, THEIRS_2 and "red" on THEIRS_1"#;

@@ -98,7 +98,7 @@ fn view(snapshot: &RaftSnapshot) -> ReplicaView {
         Some((name.parse().ok()?, member))
     });
     ReplicaView {
-        leader: leader.and_then(|leader| leader.name.parse().ok()),
+        leader: leader.and_then(|(name, _)| name.parse().ok()),
         term: terms.max().unwrap_or_default(),
         members: members.collect(),
     }
