@@ -94,8 +94,8 @@ async fn a_node_that_is_never_ready_fails_at_the_deadline() {
         panic!("{error}");
     };
     let log = nodes[1].log.as_ref().expect("B has a log");
-    let is_there = std::path::Path::new(&log.source).exists();
-    assert!(is_there, "{} outlives the cluster", log.source);
+    let exists = std::path::Path::new(&log.source).exists();
+    assert!(exists, "{} outlives the cluster", log.source);
     assert!(took >= Duration::from_secs(2), "it gave up after {took:?}");
     test_folder.assert_clean();
 }

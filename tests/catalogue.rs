@@ -66,7 +66,7 @@ fn every_step_has_a_description_and_one_attribute() {
         let other = owners.insert(expression.clone(), name.clone());
         assert_eq!(other, None, "{expression:?} is defined twice");
     }
-    assert!(owners.len() > 40, "the walk finds our steps");
+    assert!(owners.len() > 40, "too few steps");
 }
 
 /// Editors read the sources as text, and cannot read raw strings. `just editor` tests the extension itself.
@@ -102,7 +102,7 @@ fn the_catalogue_matches_the_step_sources() {
         .find(|(expected, found)| expected != found);
     assert!(
         expected == found,
-        "{CATALOGUE} is not what the step sources say; renew it with: {RENEW}\nthe first difference: {differs:#?}"
+        "{CATALOGUE} differs from the step sources; regenerate it with: {RENEW}\nthe first difference: {differs:#?}"
     );
 }
 
@@ -124,7 +124,7 @@ fn links_are_valid_and_every_page_is_in_the_summary() {
             let page = page.display();
             assert!(
                 target.exists(),
-                "{page} links to {file}, which is not there"
+                "{page} links to {file}, which does not exist"
             );
             assert!(
                 anchor.is_empty() || anchors(&read(&target)).any(|known| known == anchor),
@@ -155,14 +155,14 @@ fn excerpts_match_their_sources() {
                 let part = trimmed(part);
                 assert!(
                     source_lines.contains(&part),
-                    "{} shows what is not in {source}:\n{part}",
+                    "{} has an excerpt that is not in {source}:\n{part}",
                     page.display()
                 );
             }
             count += 1;
         }
     }
-    assert!(count > 5, "the walk finds our excerpts");
+    assert!(count > 5, "too few excerpts");
 }
 
 /// Paths in code font exist, and so does a test that is named after a path.
@@ -179,14 +179,14 @@ fn named_files_and_tests_exist() {
                     assert!(path.exists(), "{} names {code}", page.display());
                     file = path.is_file().then_some(path);
                 } else if let Some(file) = file.as_ref().filter(|_| is_test_name(code)) {
-                    let is_there = read(file).contains(&format!("fn {code}("));
-                    assert!(is_there, "{} has no {code}", file.display());
+                    let exists = read(file).contains(&format!("fn {code}("));
+                    assert!(exists, "{} has no {code}", file.display());
                     tests += 1;
                 }
             }
         }
     }
-    assert!(tests > 10, "the walk finds the tests of the invariants");
+    assert!(tests > 10, "too few tests of the invariants");
 }
 
 fn is_test_name(code: &str) -> bool {
@@ -206,7 +206,7 @@ fn trimmed(text: &str) -> String {
 fn pages() -> Vec<PathBuf> {
     let mut pages = vec![root().join("README.md")];
     collect(&root().join("docs/src"), "md", &mut pages);
-    assert!(pages.len() > 5, "the walk finds our pages");
+    assert!(pages.len() > 5, "too few pages");
     pages
 }
 

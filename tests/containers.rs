@@ -102,9 +102,9 @@ struct Running<'a>(&'a str, &'a str);
 
 impl Running<'_> {
     fn compose(&self, args: &[&str]) -> String {
-        let (done, said) = docker(&[&["compose", "-p", self.0, "-f", self.1], args].concat());
-        assert!(done, "{said}");
-        said
+        let (done, output) = docker(&[&["compose", "-p", self.0, "-f", self.1], args].concat());
+        assert!(done, "{output}");
+        output
     }
 }
 
@@ -140,7 +140,7 @@ fn trellis_up_attaches_to_a_running_project() {
         1,
         &["refused to stop node-1", "borrowed"],
     );
-    // Its nodes are no chain, but they are found.
+    // Its nodes are not chain nodes, but they are found.
     let local = format!("compose:{name}");
     let peers = ["http://127.0.255.1:9", "http://127.0.255.2:9"];
     let check = [

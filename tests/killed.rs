@@ -17,7 +17,7 @@ use std::{
 
 use openraft_kv::OpenRaftKv;
 use rustix::process::{Pid, Signal, kill_process};
-use tests::openraft::OpenRaftPort;
+use tests::{openraft::OpenRaftPort, test_folder::processes_of};
 use trellis::SuiteApp;
 
 #[cfg(feature = "docker")]
@@ -69,9 +69,9 @@ fn main() -> ExitCode {
 }
 
 fn kill_rounds(on: &'static str, rounds: usize, random: &mut fastrand::Rng) {
-    let whole = Round::new(on, random).run(Moment::Never);
+    let whole = Round::new(on, random).run(KillTime::Never);
     for number in 1..=rounds {
-        let moment = Moment::random(on, random, whole);
+        let moment = KillTime::random(on, random, whole);
         print!("round {number}: {moment:?}");
         let took = Round::new(on, random).run(moment);
         println!(", ended after {took:?}");
@@ -88,7 +88,7 @@ fn harness() -> ExitCode {
 
 /// When and how the harness is killed.
 #[derive(Debug, Clone, Copy)]
-enum Moment {
+enum KillTime {
     /// Not at all.
     Never,
     /// This long after its start.
@@ -105,7 +105,7 @@ enum Kill {
     Interrupts(Duration),
 }
 
-impl Moment {
+impl KillTime {
     fn random(on: &str, random: &mut fastrand::Rng, whole: Duration) -> Self {
         let mut within = |longest: Duration| longest.mul_f64(random.f64());
         let (after, removing) = (within(whole), within(Duration::from_millis(50)));
@@ -152,16 +152,16 @@ impl Round {
     }
 
     /// Runs the harness, kills it at this moment, cleans up, and checks that nothing is left. Returns how long the harness ran.
-    fn run(&self, moment: Moment) -> Duration {
+    fn run(&self, moment: KillTime) -> Duration {
         let begun = Instant::now();
         let mut harness = self.start();
         let killed = match moment {
-            Moment::Never => None,
-            Moment::After(time, kill) => {
+            KillTime::Never => None,
+            KillTime::After(time, kill) => {
                 sleep(time);
                 Some(kill)
             }
-            Moment::WhileRemoving(time, kill) => {
+            KillTime::WhileRemoving(time, kill) => {
                 self.wait_for_removal(&mut harness);
                 sleep(time);
                 // Checked before the signal, because the pid of a reaped child may be reused.
@@ -185,7 +185,7 @@ impl Round {
         }
         let status = until("the harness to end", || harness.try_wait().unwrap());
         let took = begun.elapsed();
-        if matches!(moment, Moment::Never) {
+        if matches!(moment, KillTime::Never) {
             let output = fs::read_to_string(self.path("output")).unwrap();
             assert!(status.success() && output.contains("2 passed"), "{output}");
         }
@@ -246,14 +246,14 @@ impl Round {
             .arg(self.path("state"))
             .output()
             .unwrap();
-        let said = String::from_utf8_lossy(&cleaned.stdout);
-        let complained = String::from_utf8_lossy(&cleaned.stderr);
-        assert!(cleaned.status.success(), "\n{said}{complained}");
+        let stdout = String::from_utf8_lossy(&cleaned.stdout);
+        let stderr = String::from_utf8_lossy(&cleaned.stderr);
+        assert!(cleaned.status.success(), "\n{stdout}{stderr}");
     }
 
     fn assert_nothing_is_left(&self) {
         let runs: Vec<String> = names(&self.path("out"));
-        let processes: Vec<String> = runs.iter().flat_map(|run| labelled(run)).collect();
+        let processes: Vec<String> = runs.iter().flat_map(|run| processes_of(run)).collect();
         assert!(processes.is_empty(), "processes are left: {processes:?}");
         #[cfg(feature = "docker")]
         for run in runs.iter().filter(|_| self.on == "docker") {
@@ -298,29 +298,14 @@ fn find(folder: &Path, name: &str) -> Vec<PathBuf> {
     found.collect()
 }
 
-/// The command lines of processes with the label of `run`.
-fn labelled(run: &str) -> Vec<String> {
-    let label = format!("TRELLIS_RUN={run}");
-    let processes = fs::read_dir("/proc").unwrap().flatten();
-    let found = processes.filter_map(|process| {
-        let environ = fs::read(process.path().join("environ")).ok()?;
-        let mut entries = environ.split(|byte| *byte == 0);
-        entries.any(|entry| entry == label.as_bytes()).then(|| {
-            let line = fs::read(process.path().join("cmdline")).unwrap_or_default();
-            String::from_utf8_lossy(&line).replace('\0', " ")
-        })
-    });
-    found.collect()
-}
-
-/// Waits until `look` finds something.
-fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+/// Waits until `check` finds something.
+fn until<T>(goal: &str, mut check: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + SOON;
     loop {
-        if let Some(found) = look() {
+        if let Some(found) = check() {
             return found;
         }
-        assert!(Instant::now() < deadline, "waited {SOON:?} for {what}");
+        assert!(Instant::now() < deadline, "waited {SOON:?} for {goal}");
         sleep(Duration::from_millis(1));
     }
 }

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cargo_metadata::{DependencyKind, MetadataCommand};
+use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
 
 /// Every crate of the workspace, with the workspace crates that it may depend on.
 ///
@@ -225,25 +225,24 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
 ];
 
+/// The folders with sources.
+const ALL: &[&str] = &["src", "steps", "fixtures", "tests"];
+
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
 #[test]
 fn only_listed_dependencies_between_crates_exist() {
-    let metadata = MetadataCommand::new()
-        .manifest_path(root().join("Cargo.toml"))
-        .no_deps()
-        .exec()
-        .expect("cargo describes the workspace");
+    let metadata = metadata();
     let allowed: BTreeMap<&str, BTreeSet<&str>> = ALLOWED
         .iter()
         .map(|(name, edges)| (*name, edges.iter().copied().collect()))
         .collect();
-    let ours: BTreeSet<&str> = metadata.packages.iter().map(|p| p.name.as_str()).collect();
+    let members: BTreeSet<&str> = metadata.packages.iter().map(|p| p.name.as_str()).collect();
     let listed: BTreeSet<&str> = allowed.keys().copied().collect();
     assert_eq!(
-        ours, listed,
+        members, listed,
         "the table names every crate of the workspace and no other"
     );
     for package in &metadata.packages {
@@ -252,7 +251,7 @@ fn only_listed_dependencies_between_crates_exist() {
             .iter()
             .filter(|edge| edge.kind != DependencyKind::Development)
             .map(|edge| edge.name.as_str())
-            .filter(|name| ours.contains(name));
+            .filter(|name| members.contains(name));
         for edge in edges {
             assert!(
                 allowed[package.name.as_str()].contains(edge),
@@ -268,11 +267,7 @@ const DOMAIN_USES: &[&str] = &["readable", "secrecy", "serde", "thiserror", "url
 
 #[test]
 fn the_domain_does_no_io_and_knows_no_async_runtime() {
-    let metadata = MetadataCommand::new()
-        .manifest_path(root().join("Cargo.toml"))
-        .no_deps()
-        .exec()
-        .expect("cargo describes the workspace");
+    let metadata = metadata();
     let domain = metadata
         .packages
         .iter()
@@ -288,60 +283,32 @@ fn the_domain_does_no_io_and_knows_no_async_runtime() {
             edge.name
         );
     }
-    for file in rust_files().filter(|file| file.starts_with(root().join("src/domain"))) {
-        let text = fs::read_to_string(&file).expect("a source file can be read");
-        for word in [
-            "std::fs",
-            "std::net::Tcp",
-            "std::process",
-            "std::thread",
-            "tokio",
-        ] {
-            let code = text
-                .lines()
-                .filter(|line| !line.trim_start().starts_with("//"));
-            assert!(
-                !code.into_iter().any(|line| line.contains(word)),
-                "{} uses {word}",
-                file.display()
-            );
-        }
+    let io = [
+        "std::fs",
+        "std::net::Tcp",
+        "std::process",
+        "std::thread",
+        "tokio",
+    ];
+    for file in rust_files(&["src/domain"]) {
+        assert_absent(&file, &io, "the domain does no I/O");
     }
 }
 
 #[test]
 fn every_file_begins_with_a_description() {
-    for file in rust_files() {
-        let text = fs::read_to_string(&file).expect("a source file can be read");
-        let first = text.lines().next().unwrap_or_default();
-        assert!(
-            first.starts_with("//!"),
-            "{} does not begin with //!",
-            file.display()
-        );
+    for file in rust_files(ALL) {
+        let has_header = read(&file).starts_with("//!");
+        assert!(has_header, "{} does not begin with //!", file.display());
     }
 }
 
 #[test]
 fn steps_do_not_sleep_or_poll() {
-    let rooms = ["steps/src", "src/scenario/src/kv", "src/scenario/src/chain"];
-    let rooms = rooms.map(|room| root().join(room));
-    for file in rust_files().filter(|file| rooms.iter().any(|room| file.starts_with(room))) {
-        let text = fs::read_to_string(&file).expect("a source file can be read");
-        // The harness prints progress.
-        let has_clock = file.components().any(|c| c.as_os_str() == "harness");
-        for word in ["sleep(", "interval("] {
-            // `with_interval(..)` only configures an observer.
-            let found = text
-                .lines()
-                .position(|line| line.replace("with_interval(", "").contains(word));
-            assert!(
-                found.is_none() || has_clock,
-                "{}:{} uses {word}..): wait on an observation instead",
-                file.display(),
-                found.unwrap_or_default() + 1
-            );
-        }
+    let folders = ["steps/src", "src/scenario/src/kv", "src/scenario/src/chain"];
+    // The harness prints progress.
+    for file in rust_files(&folders).filter(|file| !file.starts_with("steps/src/harness")) {
+        assert_absent(&file, &["sleep(", "interval("], "wait on an observation");
     }
 }
 
@@ -354,7 +321,7 @@ fn steps_and_core_crates_name_no_provider_or_application() {
         "trellis_local",
         "LocalDeployer",
     ];
-    let rooms = [
+    let folders = [
         "steps/src",
         "src/domain",
         "src/observation",
@@ -362,22 +329,8 @@ fn steps_and_core_crates_name_no_provider_or_application() {
         "src/runtime",
         "src/scenario",
     ];
-    for file in
-        rust_files().filter(|file| rooms.iter().any(|room| file.starts_with(root().join(room))))
-    {
-        let text = fs::read_to_string(&file).expect("a source file can be read");
-        let code = text
-            .lines()
-            .filter(|line| !line.trim_start().starts_with("//"));
-        for line in code {
-            for word in words {
-                assert!(
-                    !line.contains(word),
-                    "{} names {word}: {line}",
-                    file.display()
-                );
-            }
-        }
+    for file in rust_files(&folders) {
+        assert_absent(&file, &words, "use a port");
     }
 }
 
@@ -389,59 +342,61 @@ fn http_clients_are_built_in_one_place() {
         "Client::builder()",
         "reqwest::Client::new()",
     ];
-    for file in rust_files() {
-        let text = fs::read_to_string(&file).expect("a source file can be read");
-        let is_allowed = file.starts_with(root().join("src/http")) || file.ends_with("layering.rs");
-        let found = builders.iter().find(|builder| text.contains(*builder));
-        assert!(
-            is_allowed || found.is_none(),
-            "{} uses {}: build the client by node_http instead",
-            file.display(),
-            found.unwrap_or(&"")
-        );
+    let is_exempt = |file: &Path| file.starts_with("src/http") || file.ends_with("layering.rs");
+    for file in rust_files(ALL).filter(|file| !is_exempt(file)) {
+        assert_absent(&file, &builders, "build the client with node_http");
     }
 }
 
 /// `println!` and `eprintln!` panic if the output is closed, as in `trellis status | head`.
 #[test]
 fn programs_do_not_panic_when_their_output_is_closed() {
-    let programs = rust_files().filter(|file| {
-        let path = file.strip_prefix(root()).expect("it is below the root");
-        let is_test = |part: &std::ffi::OsStr| {
-            ["tests", "tests.rs", "benches", "simulation.rs"]
-                .iter()
-                .any(|test| part == *test)
-        };
-        !path.iter().any(is_test)
-    });
-    for file in programs {
-        let text = fs::read_to_string(&file).expect("a source file can be read");
-        let code = text
-            .lines()
-            .filter(|line| !line.trim_start().starts_with("//"));
-        for line in code {
-            assert!(
-                !line.contains("println!(") && !line.contains("print!("),
-                "{} prints with a macro that panics: {line}",
-                file.display()
-            );
-        }
+    let tests = ["tests", "tests.rs", "benches", "simulation.rs"];
+    let is_test = |file: &Path| file.iter().any(|part| tests.iter().any(|it| part == *it));
+    for file in rust_files(ALL).filter(|file| !is_test(file)) {
+        assert_absent(&file, &["println!(", "print!("], "use writeln!");
+        let text = read(&file);
         assert_eq!(
             text.matches("tracing_subscriber::fmt()").count(),
             text.matches(".log_internal_errors(false)").count(),
-            "{} logs with complaints on stderr that panic",
+            "{} must turn off log_internal_errors, which panics if stderr is closed",
             file.display()
         );
     }
 }
 
-fn rust_files() -> impl Iterator<Item = PathBuf> {
-    let mut files = Vec::new();
-    for room in ["src", "steps", "fixtures", "tests"] {
-        collect(&root().join(room), &mut files);
+fn metadata() -> Metadata {
+    let mut command = MetadataCommand::new();
+    let command = command.manifest_path(root().join("Cargo.toml")).no_deps();
+    command.exec().expect("cargo describes the workspace")
+}
+
+fn read(file: &Path) -> String {
+    fs::read_to_string(root().join(file)).expect("a source file can be read")
+}
+
+/// Fails if the code of `file` contains one of `words`. Comment lines are ignored.
+fn assert_absent(file: &Path, words: &[&str], advice: &str) {
+    // `with_interval(..)` only configures an observer.
+    let text = read(file).replace("with_interval(", "");
+    for (line, number) in text.lines().zip(1..) {
+        if !line.trim_start().starts_with("//")
+            && let Some(word) = words.iter().find(|word| line.contains(*word))
+        {
+            panic!("{}:{number} uses {word}; {advice}", file.display());
+        }
     }
-    assert!(files.len() > 20, "the walk finds our sources");
-    files.into_iter()
+}
+
+/// The Rust files below `folders`, relative to the root. Each folder must exist.
+fn rust_files(folders: &[&str]) -> impl Iterator<Item = PathBuf> + use<> {
+    let mut files = Vec::new();
+    for folder in folders {
+        collect(&root().join(folder), &mut files);
+    }
+    assert!(!files.is_empty(), "no sources in {folders:?}");
+    let relative = |file: PathBuf| file.strip_prefix(root()).unwrap().to_owned();
+    files.into_iter().map(relative)
 }
 
 fn collect(folder: &Path, files: &mut Vec<PathBuf>) {

@@ -16,7 +16,7 @@ use trellis_chain::{
 use trellis_observation::{ObservedSource, Observer as _};
 use trellis_runtime::{Cluster, Journal};
 
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 struct Node {
     cluster: Cluster,
@@ -30,7 +30,7 @@ impl Node {
         let app = BitcoinApp::litecoin("test".to_owned().into()).with_finality_depth(10);
         let folder = TestFolder::new(name);
         let mut request = folder.request(app.clone(), vec![node(name, &[])]);
-        request.spec.ready_within = PATIENCE;
+        request.spec.ready_within = TIMEOUT;
         let cluster = Cluster::boot(request, Journal::default()).await.unwrap();
         let node = &cluster.running()[0];
         Self {
@@ -61,7 +61,7 @@ async fn eventually(mut is_true: impl AsyncFnMut() -> bool) {
             sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(PATIENCE, waiting).await.expect("it becomes true");
+    timeout(TIMEOUT, waiting).await.expect("it becomes true");
 }
 
 #[tokio::test]

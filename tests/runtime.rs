@@ -5,6 +5,7 @@ use std::{path::Path, time::Duration};
 use tests::{
     sleeper::Sleeper,
     test_folder::{TestFolder, node},
+    trellis_command::{is_alive, signal},
 };
 use trellis_domain::{NodeName, NodeState, Operation, Refusal};
 use trellis_report::{Attempt, ClusterEvent, Event, EventLog, History};
@@ -23,11 +24,11 @@ fn name(text: &str) -> NodeName {
 }
 
 /// Whether a file `file` below `folder` contains `text`.
-fn holds(folder: &Path, file: &str, text: &str) -> bool {
+fn contains(folder: &Path, file: &str, text: &str) -> bool {
     std::fs::read_dir(folder).unwrap().any(|entry| {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            return holds(&path, file, text);
+            return contains(&path, file, text);
         }
         path.ends_with(file) && std::fs::read_to_string(&path).unwrap().contains(text)
     })
@@ -107,11 +108,7 @@ async fn an_exited_node_is_detected_and_can_be_started_again() {
             .clone()
             .unwrap()
             .replace("pid ", "");
-        let killed = std::process::Command::new("kill")
-            .args(["-9", &pid])
-            .status()
-            .unwrap();
-        assert!(killed.success());
+        signal(&pid, "KILL");
         let mut changes = cluster.inventory().watch();
         let exited =
             changes.wait_for(|nodes| matches!(nodes.node(&a).unwrap().state, NodeState::Exited(_)));
@@ -137,22 +134,14 @@ async fn an_exited_node_is_detected_and_can_be_started_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_late_exit_is_an_incident_and_a_stop_is_none() {
-    let test_folder = TestFolder::new("last-look");
+async fn a_late_exit_is_an_incident_and_a_stop_is_not() {
+    let test_folder = TestFolder::new("late-exit");
     let cluster = cluster(&test_folder, &Sleeper::default(), &["A", "B", "C"]).await;
     cluster.kill(&name("B")).await.unwrap();
     let instance = cluster.node(&name("A")).unwrap().instance.clone().unwrap();
     let pid = instance.replace("pid ", "");
-    let killed = std::process::Command::new("kill")
-        .args(["-9", &pid])
-        .status()
-        .unwrap();
-    assert!(killed.success());
-    let runs = || {
-        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"));
-        stat.is_ok_and(|stat| !stat.contains(") Z "))
-    };
-    while runs() {
+    signal(&pid, "KILL");
+    while is_alive(&pid) {
         std::thread::yield_now();
     }
     cluster.halt().await;
@@ -294,7 +283,7 @@ async fn an_invalid_override_leaves_the_node_running() {
     let kept = tempfile::tempdir().unwrap();
     cluster.collect(kept.path()).await;
     assert!(
-        holds(kept.path(), "sleeper.yaml", "X"),
+        contains(kept.path(), "sleeper.yaml", "X"),
         "the override is in the node's configuration"
     );
     cluster.release().await.unwrap();

@@ -95,7 +95,7 @@ fn killed_at_once(app: ScenarioApp, writes_late: bool) -> StepResult<Scenario> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn writes_go_on_while_single_nodes_are_paused() -> StepResult {
+async fn writes_continue_while_single_nodes_are_paused() -> StepResult {
     let scenario = scenario("pauses")
         .topology(Topology::full_mesh(3))
         .application(openraft())
@@ -207,8 +207,8 @@ impl Part {
     fn act(self) -> StepResult {
         match self {
             Self::Idle => Ok(()),
-            Self::Panics => panic!("no more coffee"),
-            Self::Fails => Err(StepError::new("no more tea")),
+            Self::Panics => panic!("injected panic"),
+            Self::Fails => Err(StepError::new("injected error")),
         }
     }
 }
@@ -267,9 +267,9 @@ async fn all_failures_are_reported_with_their_names_and_nothing_is_left() {
     assert_eq!(
         failures,
         [
-            "a part that Panics: it panicked: no more coffee",
-            "a part that Fails: no more tea",
-            "a part that Panics: it panicked: no more coffee",
+            "a part that Panics: it panicked: injected panic",
+            "a part that Fails: injected error",
+            "a part that Panics: it panicked: injected panic",
         ],
         "{text}"
     );

@@ -37,8 +37,8 @@ async fn a_token_is_not_left_in_any_file() {
     for node in cluster.running() {
         assert_eq!(node.network.auth.as_deref(), Some("bearer"), "{node}");
         app.client(&node).unwrap().state().await.unwrap();
-        let stranger = KvClient::new(node.endpoint("http").unwrap().url().expose());
-        let refused = stranger.state().await.unwrap_err();
+        let anonymous = KvClient::new(node.endpoint("http").unwrap().url().expose());
+        let refused = anonymous.state().await.unwrap_err();
         assert_eq!(refused.status().unwrap(), 401, "{refused}");
         assert!(!format!("{node:?}").contains(TOKEN));
     }

@@ -73,7 +73,7 @@ Feature: Wallets on an external network are funded by its faucet
     Then the exit code is 1
     And it prints "1 passed"
     And it prints "round 1 of 3, the faucet at "
-    And it prints "this faucet wants a user and a password (status 401"
+    And it prints "this faucet requires a user and a password (status 401"
 
   Scenario: A URL with a password is rejected
     When I run the harness on this feature:

@@ -16,7 +16,7 @@ use trellis_domain::{Endpoint, ExternalNode};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_openraft-kv-node");
 /// Longer than any wait here.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_EVERY: Duration = Duration::from_millis(10);
 /// The port of all nodes; each cluster has its own addresses.
 const PORT: u16 = 7100;
@@ -90,7 +90,7 @@ impl ForeignCluster {
             .spawn()
             .unwrap();
         let address = self.address(id);
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         let connection = loop {
             if let Ok(connection) = TcpStream::connect(address) {
                 break connection;
@@ -98,11 +98,11 @@ impl ForeignCluster {
             assert!(Instant::now() < deadline, "{address} does not listen");
             std::thread::sleep(POLL_EVERY);
         };
-        connection.set_read_timeout(Some(PATIENCE)).unwrap();
+        connection.set_read_timeout(Some(TIMEOUT)).unwrap();
         let node = &mut self.nodes[usize::from(id) - 1];
         node.process = Some(process);
         node.connection = Some(connection);
-        node.ask(self.token.as_deref());
+        node.check_health(self.token.as_deref());
     }
 
     /// The name of the cluster.
@@ -157,7 +157,7 @@ impl ForeignCluster {
         for node in &mut self.nodes {
             let process = node.process.as_mut().expect("it was started");
             assert!(process.try_wait().unwrap().is_none(), "{} ended", node.id);
-            node.ask(self.token.as_deref());
+            node.check_health(self.token.as_deref());
         }
     }
 
@@ -196,7 +196,7 @@ pub(crate) fn external(name: &str, url: &str) -> ExternalNode {
 
 impl Member {
     /// Sends a request on the open connection and reads the answer.
-    fn ask(&mut self, token: Option<&str>) {
+    fn check_health(&mut self, token: Option<&str>) {
         let bearer = token.map(|token| format!("authorization: Bearer {token}\r\n"));
         let request = format!(
             "GET /health HTTP/1.1\r\nhost: foreign\r\n{}\r\n",

@@ -21,13 +21,13 @@ use crate::{
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_with_two_addresses_is_one_node_with_all_origins() {
-    let test_folder = TestFolder::new("two-doors");
+    let test_folder = TestFolder::new("two-addresses");
     let foreign = ForeignCluster::start(1);
-    let door = second_address(foreign.address(1)).await;
+    let proxy = second_address(foreign.address(1)).await;
     let listing = foreign.listing(&[]);
     let others = vec![
-        foreign.external("SAME_PLACE", 1),
-        external("OTHER_PLACE", &format!("http://{door}")),
+        foreign.external("SAME_ADDRESS", 1),
+        external("OTHER_ADDRESS", &format!("http://{proxy}")),
     ];
     let cluster = bootstrap(request(&test_folder, attached("static", &listing, others)))
         .await
@@ -45,7 +45,7 @@ async fn a_node_with_two_addresses_is_one_node_with_all_origins() {
         one.identity.to_string(),
         format!("peer {}/1", foreign.name())
     );
-    for alias in ["SAME_PLACE", "OTHER_PLACE"] {
+    for alias in ["SAME_ADDRESS", "OTHER_ADDRESS"] {
         assert_eq!(&inventory.node(&name(alias)).unwrap(), one);
     }
     test_folder.assert_clean();
@@ -85,7 +85,7 @@ async fn a_node_gets_only_its_own_credential() {
 }
 
 /// A request for one managed node with a known address: its host has only one port.
-fn one_of_ours(test_folder: &TestFolder, number: u8) -> (BootstrapRequest, (IpAddr, u16)) {
+fn managed_node_request(test_folder: &TestFolder, number: u8) -> (BootstrapRequest, (IpAddr, u16)) {
     let [.., high, low] = std::process::id().to_be_bytes();
     let place = (
         IpAddr::from(Ipv4Addr::new(127, 90 + number, high, low)),
@@ -100,7 +100,7 @@ fn one_of_ours(test_folder: &TestFolder, number: u8) -> (BootstrapRequest, (IpAd
 }
 
 /// Checks that one managed node, which is also listed as external at `url`, is rejected with both origins in the error.
-async fn clashes(test_folder: TestFolder, mut request: BootstrapRequest, url: &str) {
+async fn assert_ownership_clash(test_folder: TestFolder, mut request: BootstrapRequest, url: &str) {
     let listed = external("LISTED", url);
     request.spec.sources = mixed(vec![node("OURS", &[])], vec![listed]);
     let (error, text) = failure(request).await;
@@ -120,24 +120,24 @@ async fn clashes(test_folder: TestFolder, mut request: BootstrapRequest, url: &s
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_managed_node_that_is_also_listed_as_external_is_rejected_before_it_starts() {
     let test_folder = TestFolder::new("clash-early");
-    let (request, (host, port)) = one_of_ours(&test_folder, 1);
-    clashes(test_folder, request, &format!("http://{host}:{port}")).await;
+    let (request, (host, port)) = managed_node_request(&test_folder, 1);
+    assert_ownership_clash(test_folder, request, &format!("http://{host}:{port}")).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_identity_conflict_is_detected_after_the_node_has_started() {
     let test_folder = TestFolder::new("clash-late");
-    let (request, (host, port)) = one_of_ours(&test_folder, 2);
-    let door = second_address((host, port).into()).await;
-    clashes(test_folder, request, &format!("http://{door}")).await;
+    let (request, (host, port)) = managed_node_request(&test_folder, 2);
+    let proxy = second_address((host, port).into()).await;
+    assert_ownership_clash(test_folder, request, &format!("http://{proxy}")).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_adopted_node_is_owned_under_both_names() {
     let test_folder = TestFolder::new("adopted");
-    let (mut request, (host, port)) = one_of_ours(&test_folder, 3);
-    let door = second_address((host, port).into()).await;
-    let listed = external("LISTED", &format!("http://{door}"));
+    let (mut request, (host, port)) = managed_node_request(&test_folder, 3);
+    let proxy = second_address((host, port).into()).await;
+    let listed = external("LISTED", &format!("http://{proxy}"));
     request.spec.sources = mixed(vec![node("OURS", &[])], vec![listed]);
     request.spec.adopted = [name("OURS")].into();
     let cluster = Cluster::boot(request, Journal::default()).await.unwrap();
@@ -156,8 +156,8 @@ async fn nodes_of_two_networks_are_rejected_with_both_values() {
     let test_folder = TestFolder::new("two-networks");
     let (left, right) = (ForeignCluster::start(1), ForeignCluster::start(1));
     let nodes = vec![left.external("LEFT", 1), right.external("RIGHT", 1)];
-    let ours = node("OURS", &[]);
-    for sources in [external_only(nodes.clone()), mixed(vec![ours], nodes)] {
+    let managed = node("OURS", &[]);
+    for sources in [external_only(nodes.clone()), mixed(vec![managed], nodes)] {
         let (_, text) = failure(request(&test_folder, sources)).await;
         let (left, right) = (left.name(), right.name());
         let wanted = format!("network is {left:?} on LEFT and {right:?} on RIGHT");

@@ -151,7 +151,7 @@ async fn an_opt_in_for_an_unknown_node_is_an_error() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_foreign_cluster_is_not_affected_by_the_end_of_ours() {
+async fn teardown_does_not_affect_the_foreign_cluster() {
     let test_folder = TestFolder::new("unnoticed");
     let mut foreign = ForeignCluster::start(3);
     let sources = |test_folder: &TestFolder| {

@@ -36,15 +36,15 @@ async fn main() -> StepResult {
         values.sort_by(f64::total_cmp);
         values[ROUNDS / 2]
     };
-    let (bare, ours) = (median(|it| it.0[0]), median(|it| it.1[0]));
+    let (bare, runner) = (median(|it| it.0[0]), median(|it| it.1[0]));
     println!(
-        "requests/s: bare {bare:.0}, trellis {ours:.0}, ratio {:.2} (goal >= 0.90)",
-        ours / bare
+        "requests/s: bare {bare:.0}, trellis {runner:.0}, ratio {:.2} (goal >= 0.90)",
+        runner / bare
     );
-    let (bare, ours) = (median(|it| it.0[1]), median(|it| it.1[1]));
+    let (bare, runner) = (median(|it| it.0[1]), median(|it| it.1[1]));
     println!(
-        "p99: bare {bare:.1} ms, trellis {ours:.1} ms, ratio {:.2} (goal >= 0.90)",
-        bare / ours
+        "p99: bare {bare:.1} ms, trellis {runner:.1} ms, ratio {:.2} (goal >= 0.90)",
+        bare / runner
     );
     Ok(())
 }

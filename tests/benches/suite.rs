@@ -18,8 +18,12 @@ const ROUNDS: usize = 3;
 const KEPT: [&str; 2] = ["CARGO_HOME", "CARGO_TARGET_DIR"];
 
 fn main() {
-    let looking = std::env::args().any(|argument| argument == "--test");
-    let (scenarios, rounds) = if looking { (2, 1) } else { (SCENARIOS, ROUNDS) };
+    let is_short = std::env::args().any(|argument| argument == "--test");
+    let (scenarios, rounds) = if is_short {
+        (2, 1)
+    } else {
+        (SCENARIOS, ROUNDS)
+    };
     let folder = tempfile::tempdir().expect("a temporary folder can be made");
     let feature = folder.path().join("suite.feature");
     fs::write(&feature, suite(scenarios)).expect("the feature can be written");

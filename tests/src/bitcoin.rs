@@ -28,7 +28,7 @@ use crate::bitcoin_wallets::BitcoinWallets;
 /// The deadline for a connection to close.
 const CLOSED_WITHIN: Duration = Duration::from_secs(10);
 /// The interval of checks for it.
-const ASK_EVERY: Duration = Duration::from_millis(20);
+const POLL_EVERY: Duration = Duration::from_millis(20);
 
 /// Binds the port to a Bitcoin-family application.
 pub struct BitcoinPort {
@@ -83,7 +83,7 @@ impl ChainApp for BitcoinPort {
 
 /// The first setting of the scenario that regtest does not have.
 fn unsupported(options: &ChainOptions) -> Option<&'static str> {
-    let wants = [
+    let settings = [
         (
             !options.resources.is_empty(),
             "wallet resources in the genesis block; mine blocks for a wallet instead",
@@ -103,14 +103,14 @@ fn unsupported(options: &ChainOptions) -> Option<&'static str> {
             "deployment overrides",
         ),
     ];
-    let found = wants.into_iter().find(|(wanted, _)| *wanted);
-    found.map(|(_, what)| what)
+    let found = settings.into_iter().find(|(is_set, _)| *is_set);
+    found.map(|(_, name)| name)
 }
 
 /// The nodes of one scenario.
 struct Bitcoin {
     app: BitcoinApp,
-    /// The peers of each node before it was told to refuse them.
+    /// The peers of each node before it began to refuse them.
     refused: Mutex<BTreeMap<NodeName, BTreeSet<String>>>,
 }
 
@@ -160,9 +160,9 @@ impl ChainDeployment for Bitcoin {
             .iter()
             .map(|other| self.peer_address(other))
             .collect::<StepResult<_>>()?;
-        let kept: Vec<KeptPeer> = rpc.call("getaddednodeinfo", json!([])).await?;
-        let kept = kept.into_iter().map(|kept| kept.addednode);
-        for address in kept.filter(|address| others.contains(address)) {
+        let added: Vec<AddedNode> = rpc.call("getaddednodeinfo", json!([])).await?;
+        let added = added.into_iter().map(|added| added.addednode);
+        for address in added.filter(|address| others.contains(address)) {
             rpc.forget_peer(&address).await?;
             let mut refused = self.lock();
             let refused = refused.entry(node.name().clone()).or_default();
@@ -192,7 +192,7 @@ impl Bitcoin {
 
 /// `getaddednodeinfo`: a configured peer.
 #[derive(Deserialize)]
-struct KeptPeer {
+struct AddedNode {
     addednode: String,
 }
 
@@ -220,6 +220,6 @@ async fn disconnect(name: &NodeName, rpc: &BitcoinRpc, others: &BTreeSet<String>
                 let _ = rpc.call::<()>("disconnectnode", json!(["", id])).await;
             }
         }
-        sleep(ASK_EVERY).await;
+        sleep(POLL_EVERY).await;
     }
 }

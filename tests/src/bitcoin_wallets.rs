@@ -66,12 +66,14 @@ impl ChainWallets for BitcoinWallets {
         _: &[(OutputId, u64)],
     ) -> StepResult<BuiltTransaction> {
         let wallet = self.wallet(from, node).await?;
-        let had = sum(coins.iter().map(|(_, value)| *value))?;
+        let available = sum(coins.iter().map(|(_, value)| *value))?;
         let paid = sum(outputs.iter().map(|(_, value)| *value))?;
-        let change = paid.checked_add(FEE).and_then(|cost| had.checked_sub(cost));
+        let change = paid
+            .checked_add(FEE)
+            .and_then(|cost| available.checked_sub(cost));
         let change = change.ok_or_else(|| {
             StepError::new(format!(
-                "the coins are worth {had}, but {paid} and a fee of {FEE} are needed"
+                "the coins are worth {available}, but {paid} and a fee of {FEE} are needed"
             ))
         })?;
         let mut made = scripts(&wallet, outputs).await?;
@@ -110,8 +112,8 @@ impl ChainWallets for BitcoinWallets {
         let wallet = self.wallet(from, node).await?;
         let (spent, value) = match (defect, coins.first()) {
             (Defect::UnknownInput, _) | (_, None) => {
-                let nowhere = TxId::from_bytes([1; 32]);
-                (OutputId::from(format!("{nowhere}:0")), DUST)
+                let unknown = TxId::from_bytes([1; 32]);
+                (OutputId::from(format!("{unknown}:0")), DUST)
             }
             (Defect::Unbalanced, Some((id, value))) => (id.clone(), value * 2),
             (_, Some((id, value))) => (id.clone(), value.saturating_sub(FEE)),
@@ -161,9 +163,9 @@ async fn script(node: &BitcoinRpc, owner: &Owner) -> StepResult<String> {
     if let Some(hex) = owner.as_str().strip_prefix(SCRIPT) {
         return Ok(hex.to_owned());
     }
-    let asked = node.call::<Validated>("validateaddress", json!([owner.as_str()]));
-    let answered = asked.await;
-    Ok(answered
+    let call = node.call::<Validated>("validateaddress", json!([owner.as_str()]));
+    let validated = call.await;
+    Ok(validated
         .map_err(|error| StepError::from(error).within(format!("{owner} is not an address")))?
         .script)
 }
@@ -185,9 +187,9 @@ async fn script_of_coins(node: &BitcoinRpc, coins: &[(OutputId, u64)]) -> StepRe
     let Some((coin, _)) = coins.first() else {
         return Err(StepError::new("a payment needs coins"));
     };
-    let (txid, place) = place_of(coin)?;
+    let (txid, index) = outpoint(coin)?;
     // Include outputs of pending transactions.
-    let params = json!([txid.to_string(), place, true]);
+    let params = json!([txid.to_string(), index, true]);
     match node
         .call::<Option<UnspentOutput>>("gettxout", params)
         .await?
@@ -200,12 +202,12 @@ async fn script_of_coins(node: &BitcoinRpc, coins: &[(OutputId, u64)]) -> StepRe
     }
 }
 
-fn place_of(output: &OutputId) -> StepResult<(TxId, u32)> {
+fn outpoint(output: &OutputId) -> StepResult<(TxId, u32)> {
     let text = output.to_string();
     let parts = text.rsplit_once(':');
-    let (txid, place) =
+    let (txid, index) =
         parts.ok_or_else(|| StepError::new(format!("{text} is not an output of this chain")))?;
-    Ok((txid.parse()?, place.parse()?))
+    Ok((txid.parse()?, index.parse()?))
 }
 
 /// An unsigned transaction in hexadecimal digits. Built here, because the node's own call rejects duplicate addresses.
@@ -213,10 +215,10 @@ fn unsigned(spent: &[OutputId], made: &[(String, u64)]) -> StepResult<String> {
     let mut bytes = 2u32.to_le_bytes().to_vec();
     bytes.extend(count(spent.len())?);
     for output in spent {
-        let (txid, place) = place_of(output)?;
+        let (txid, index) = outpoint(output)?;
         // Ids are displayed in reverse byte order.
         bytes.extend(txid.as_bytes().iter().rev());
-        bytes.extend(place.to_le_bytes());
+        bytes.extend(index.to_le_bytes());
         bytes.push(0);
         bytes.extend(u32::MAX.to_le_bytes());
     }

@@ -71,7 +71,7 @@ impl RunningFaucet {
             authorization: format!("Basic {}", STANDARD.encode(format!("{USER}:{password}"))),
         };
         let router = Router::new()
-            .route("/guarded/{key}", post(pay_known))
+            .route("/guarded/{key}", post(pay_authorized))
             .route("/open/{key}", post(pay))
             .with_state(Arc::new(faucet));
         let serving = tokio::spawn(async move {
@@ -106,14 +106,14 @@ impl Drop for RunningFaucet {
 
 type Refusal = (StatusCode, String);
 
-async fn pay_known(
+async fn pay_authorized(
     headers: HeaderMap,
     faucet: State<Arc<FaucetState>>,
     key: Path<String>,
 ) -> Result<(), Refusal> {
     let given = headers.get(AUTHORIZATION).map(HeaderValue::as_bytes);
     if given != Some(faucet.authorization.as_bytes()) {
-        let text = "this faucet wants a user and a password".to_owned();
+        let text = "this faucet requires a user and a password".to_owned();
         return Err((StatusCode::UNAUTHORIZED, text));
     }
     pay(faucet, key).await
@@ -167,7 +167,7 @@ impl Faucet for FaucetClient {
         if status.is_success() {
             return Ok(());
         }
-        let words = answer.text().await?;
-        Err(StepError::new(format!("{words} (status {status})")))
+        let message = answer.text().await?;
+        Err(StepError::new(format!("{message} (status {status})")))
     }
 }

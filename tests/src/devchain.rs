@@ -86,7 +86,7 @@ impl DevchainWallets {
         Wallet::new(&self.0, index)
     }
 
-    /// Signs `operation`, or a transfer of `outputs`. `from` pays the fee unless the sponsor has coins.
+    /// Signs `inscription`, or a transfer of `outputs`. `from` pays the fee unless the sponsor has coins.
     fn build(
         &self,
         from: &AccountRef,
@@ -95,7 +95,7 @@ impl DevchainWallets {
         outputs: Vec<Note>,
         sponsor: &[(OutputId, u64)],
     ) -> StepResult<BuiltTransaction> {
-        let (wallet, lender) = (self.wallet(from), self.wallet(&AccountRef::Sponsor));
+        let (wallet, sponsor_wallet) = (self.wallet(from), self.wallet(&AccountRef::Sponsor));
         let mut ops = Vec::new();
         ops.extend(inscription.map(|inscription| (inscription.into(), &wallet)));
         if !coins.is_empty() {
@@ -103,8 +103,8 @@ impl DevchainWallets {
             ops.push((wallet.transfer(&notes(coins)?, outputs, fee)?, &wallet));
         }
         if !sponsor.is_empty() {
-            let pay = lender.transfer(&notes(sponsor)?, Vec::new(), FEE)?;
-            ops.push((pay, &lender));
+            let pay = sponsor_wallet.transfer(&notes(sponsor)?, Vec::new(), FEE)?;
+            ops.push((pay, &sponsor_wallet));
         }
         built(&Wallet::sign(ops))
     }

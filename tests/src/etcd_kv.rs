@@ -18,7 +18,7 @@ use trellis_scenario::kv::{KvError, MemberView, Read, ReplicaView, ReplicatedKv}
 
 /// How long a node may take to answer a poll.
 const POLL_WITHIN: Duration = Duration::from_secs(1);
-/// How many nodes are asked at the same time.
+/// The maximum number of concurrent requests.
 const CONCURRENT_MAX: usize = 16;
 /// Longer than etcd tries to commit a write, which is 7 seconds.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
@@ -50,8 +50,8 @@ impl EtcdPort {
 #[async_trait]
 impl ReplicatedKv for EtcdPort {
     async fn view(&self, nodes: &[ObservedSource<NodeHandle>]) -> ReplicaView {
-        let ask = async |node: NodeHandle| self.gateway(&node)?.state().await;
-        side_by_side(&poll_sources(nodes, CONCURRENT_MAX, POLL_WITHIN, ask).await)
+        let request = async |node: NodeHandle| self.gateway(&node)?.state().await;
+        replica_view(&poll_sources(nodes, CONCURRENT_MAX, POLL_WITHIN, request).await)
     }
 
     async fn put(&self, node: &NodeHandle, key: &str, value: &str) -> Result<(), KvError> {
@@ -68,13 +68,13 @@ impl ReplicatedKv for EtcdPort {
     }
 
     async fn add_learner(&self, _: &NodeHandle, node: &NodeHandle) -> Result<(), KvError> {
-        let why = format!("{node} must be added to etcd before it starts, not after");
-        Err(KvError::Other(why))
+        let reason = format!("{node} must be added to etcd before it starts, not after");
+        Err(KvError::Other(reason))
     }
 
     async fn set_voters(&self, _: &NodeHandle, _: &[NodeHandle]) -> Result<(), KvError> {
-        let why = "etcd changes its members one by one, by their ids";
-        Err(KvError::Other(why.to_owned()))
+        let reason = "etcd changes its members one by one, by their ids";
+        Err(KvError::Other(reason.to_owned()))
     }
 }
 
@@ -96,12 +96,12 @@ impl Gateway {
     /// Writes a key. The write is acknowledged when this returns.
     pub(crate) async fn put(&self, key: &str, value: &str) -> Result<(), KvError> {
         let write = json!({"key": encoded(key), "value": encoded(value)});
-        self.ask("v3/kv/put", write).await.map(drop)
+        self.post("v3/kv/put", write).await.map(drop)
     }
 
     pub(crate) async fn get(&self, key: &str, read: Read) -> Result<Option<String>, KvError> {
-        let question = json!({"key": encoded(key), "serializable": read == Read::Local});
-        let answer = self.ask("v3/kv/range", question).await?;
+        let request = json!({"key": encoded(key), "serializable": read == Read::Local});
+        let answer = self.post("v3/kv/range", request).await?;
         // The gateway omits an empty value; for a missing key it omits the whole entry.
         let Some(entry) = answer.pointer("/kvs/0") else {
             return Ok(None);
@@ -109,24 +109,24 @@ impl Gateway {
         decoded(text(entry, "/value")).map(Some)
     }
 
-    async fn ask(&self, path: &str, question: Value) -> Result<Value, KvError> {
-        let question = self
+    async fn post(&self, path: &str, request: Value) -> Result<Value, KvError> {
+        let request = self
             .http
             .post(self.url.at(path).expose())
             .timeout(ANSWER_WITHIN)
-            .json(&question);
+            .json(&request);
         let unreachable = |error| KvError::Unreachable(in_one_line(&error));
-        let answer = question.send().await.map_err(unreachable)?;
+        let answer = request.send().await.map_err(unreachable)?;
         let is_done = answer.status().is_success();
         let answer: Value = answer.json().await.map_err(unreachable)?;
         if is_done {
             return Ok(answer);
         }
-        let why = text(&answer, "/message").to_owned();
-        if WITHOUT_QUORUM.iter().any(|known| why.contains(known)) {
-            return Err(KvError::NoQuorum(why));
+        let reason = text(&answer, "/message").to_owned();
+        if WITHOUT_QUORUM.iter().any(|known| reason.contains(known)) {
+            return Err(KvError::NoQuorum(reason));
         }
-        Err(KvError::Other(why))
+        Err(KvError::Other(reason))
     }
 
     /// The state of the node and its cluster.
@@ -135,10 +135,10 @@ impl Gateway {
         let every_key =
             json!({"key": "AA==", "range_end": "AA==", "count_only": true, "serializable": true});
         let (status, members, hash, keys) = futures::try_join!(
-            self.ask("v3/maintenance/status", json!({})),
-            self.ask("v3/cluster/member/list", json!({})),
-            self.ask("v3/maintenance/hash", json!({})),
-            self.ask("v3/kv/range", every_key),
+            self.post("v3/maintenance/status", json!({})),
+            self.post("v3/cluster/member/list", json!({})),
+            self.post("v3/maintenance/hash", json!({})),
+            self.post("v3/kv/range", every_key),
         )?;
         let members = members.pointer("/members").and_then(Value::as_array);
         let voters = members
@@ -179,24 +179,24 @@ struct MemberState {
 }
 
 /// The view of one poll of all nodes.
-fn side_by_side(looks: &[SourcePoll<MemberState>]) -> ReplicaView {
-    let states = || looks.iter().filter_map(|look| look.result.as_ref().ok());
-    let names: BTreeMap<u64, NodeName> = looks
+fn replica_view(polls: &[SourcePoll<MemberState>]) -> ReplicaView {
+    let states = || polls.iter().filter_map(|poll| poll.result.as_ref().ok());
+    let names: BTreeMap<u64, NodeName> = polls
         .iter()
-        .filter_map(|look| Some((look.result.as_ref().ok()?.id, look.name.parse().ok()?)))
+        .filter_map(|poll| Some((poll.result.as_ref().ok()?.id, poll.name.parse().ok()?)))
         .collect();
     let leader = states()
         .filter(|state| leads(state, states()))
         .max_by_key(|state| state.term);
-    let members = looks.iter().filter_map(|look| {
-        let member = match &look.result {
+    let members = polls.iter().filter_map(|poll| {
+        let member = match &poll.result {
             Ok(state) => member_view(state, &names),
             Err(failure) => MemberView {
                 role: in_one_line(failure),
                 ..MemberView::default()
             },
         };
-        Some((look.name.parse().ok()?, member))
+        Some((poll.name.parse().ok()?, member))
     });
     ReplicaView {
         leader: leader.and_then(|leader| names.get(&leader.id).cloned()),
@@ -255,7 +255,7 @@ fn encoded(text: &str) -> String {
 }
 
 fn decoded(text: &str) -> Result<String, KvError> {
-    let broken = |why: String| KvError::Other(format!("the value is not text: {why}"));
+    let broken = |reason: String| KvError::Other(format!("the value is not text: {reason}"));
     let bytes = BASE64_STANDARD
         .decode(text)
         .map_err(|error| broken(error.to_string()))?;
@@ -288,13 +288,13 @@ mod tests {
             leads(&leader, [&leader].into_iter().chain(others))
         };
         assert!(agreed(&[state(2, 1, 2)]));
-        assert!(!agreed(&[]), "a lone opinion");
+        assert!(!agreed(&[]), "no followers");
         assert!(!agreed(&[state(2, 1, 1), state(3, 3, 2)]), "an old term");
-        let stranger = MemberState {
+        let foreign = MemberState {
             cluster: 8,
             ..state(2, 1, 2)
         };
-        assert!(!agreed(&[stranger]), "another cluster");
+        assert!(!agreed(&[foreign]), "another cluster");
         assert!(!agreed(&[state(9, 1, 2)]), "no voter");
         assert!(!leads(
             &state(2, 1, 2),

@@ -18,7 +18,7 @@ const HEADER_DIGITS: usize = 160;
 /// The position of a digit in the time of the header.
 const TIME_DIGIT: usize = 140;
 /// The forwarded headers of a request.
-const PASSED: [HeaderName; 2] = [header::AUTHORIZATION, header::CONTENT_TYPE];
+const FORWARDED: [HeaderName; 2] = [header::AUTHORIZATION, header::CONTENT_TYPE];
 
 /// A falsification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,20 +39,20 @@ pub(crate) struct FalsifyingProxy {
 struct Proxy {
     http: reqwest::Client,
     node: String,
-    lie: Falsification,
+    falsification: Falsification,
 }
 
 impl FalsifyingProxy {
     /// Starts a proxy for the node at `node`, an address without a trailing slash.
-    pub(crate) async fn start(node: String, lie: Falsification) -> StepResult<Self> {
+    pub(crate) async fn start(node: String, falsification: Falsification) -> StepResult<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let address = listener.local_addr()?;
         let proxy = Proxy {
             http: node_http::client(),
             node,
-            lie,
+            falsification,
         };
-        let router = Router::new().fallback(pass).with_state(Arc::new(proxy));
+        let router = Router::new().fallback(forward).with_state(Arc::new(proxy));
         let serving = tokio::spawn(async move {
             // It serves until it is aborted.
             let _ = axum::serve(listener, router).await;
@@ -71,7 +71,7 @@ impl Drop for FalsifyingProxy {
     }
 }
 
-async fn pass(
+async fn forward(
     State(proxy): State<Arc<Proxy>>,
     method: Method,
     uri: Uri,
@@ -83,7 +83,7 @@ async fn pass(
         return StatusCode::NOT_FOUND.into_response();
     }
     let mut request = proxy.http.request(method, format!("{}{uri}", proxy.node));
-    for name in PASSED {
+    for name in FORWARDED {
         if let Some(value) = headers.get(&name) {
             request = request.header(name, value);
         }
@@ -94,25 +94,25 @@ async fn pass(
         Ok::<_, reqwest::Error>((status, answer.bytes().await?))
     };
     match answered.await {
-        Ok((status, said)) => (status, Body::from(proxy.lie_about(&said))).into_response(),
+        Ok((status, body)) => (status, Body::from(proxy.falsify(&body))).into_response(),
         Err(_) => StatusCode::BAD_GATEWAY.into_response(),
     }
 }
 
 impl Proxy {
-    fn lie_about(&self, said: &Bytes) -> Bytes {
-        let Ok(mut said_in_json) = serde_json::from_slice::<Value>(said) else {
-            return said.clone();
+    fn falsify(&self, body: &Bytes) -> Bytes {
+        let Ok(mut json) = serde_json::from_slice::<Value>(body) else {
+            return body.clone();
         };
-        change(self.lie, &mut said_in_json);
-        said_in_json.to_string().into()
+        change(self.falsification, &mut json);
+        json.to_string().into()
     }
 }
 
-fn change(lie: Falsification, said: &mut Value) {
-    match said {
+fn change(falsification: Falsification, body: &mut Value) {
+    match body {
         Value::Object(members) => {
-            if let Falsification::HigherBy(blocks) = lie {
+            if let Falsification::HigherBy(blocks) = falsification {
                 let (logos, bitcoin) = (
                     members.contains_key("tip"),
                     members.contains_key("bestblockhash"),
@@ -124,11 +124,15 @@ fn change(lie: Falsification, said: &mut Value) {
                     }
                 }
             }
-            members.values_mut().for_each(|value| change(lie, value));
+            members
+                .values_mut()
+                .for_each(|value| change(falsification, value));
         }
-        Value::Array(items) => items.iter_mut().for_each(|item| change(lie, item)),
+        Value::Array(items) => items
+            .iter_mut()
+            .for_each(|item| change(falsification, item)),
         Value::String(text)
-            if lie == Falsification::ForgedHeaders && text.len() == HEADER_DIGITS =>
+            if falsification == Falsification::ForgedHeaders && text.len() == HEADER_DIGITS =>
         {
             let other = if text[TIME_DIGIT..].starts_with('0') {
                 "1"

@@ -59,9 +59,7 @@ pub fn program(app: &LogosApp) -> Program {
         Some(program) => Program::named(program, format!("see the file in {VARIABLE}")),
         None => Program::named(
             "a Logos node",
-            format!(
-                "set {VARIABLE} to a file that says how one is run; see docs/src/how-to/chains.md"
-            ),
+            format!("set {VARIABLE} to its application file; see docs/src/how-to/chains.md"),
         ),
     }
 }
@@ -231,7 +229,7 @@ impl ChainDeployment for Logos {
 
     async fn refuse_peers(&self, node: &NodeHandle, others: &[NodeHandle]) -> StepResult {
         if !self.is_devchain {
-            let text = format!("{} cannot be told to refuse peers", node.name());
+            let text = format!("{} does not support refusing peers", node.name());
             return Err(StepError::new(text));
         }
         let names = others.iter().map(|other| other.name().to_string());

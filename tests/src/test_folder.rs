@@ -97,13 +97,13 @@ pub fn processes_of(run: &str) -> Vec<String> {
     let label = format!("TRELLIS_RUN={run}");
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.map(|entry| entry.path());
-    let ours = |path: &Path| {
+    let has_label = |path: &Path| {
         let environment = std::fs::read(path.join("environ")).unwrap_or_default();
         environment
             .split(|byte| *byte == 0)
             .any(|variable| variable == label.as_bytes())
     };
-    pids.filter(|path| ours(path))
+    pids.filter(|path| has_label(path))
         .map(|path| path.display().to_string())
         .collect()
 }

@@ -78,34 +78,30 @@ async fn server_starts_again(world: &mut TrellisWorld) -> StepResult {
 
 /// Starts the cfgsync client for a node in the background. It registers, waits up to 60 seconds for its files, and writes them to its own folder.
 #[when(expr = "node {string} asks cfgsync for its files")]
-fn asks(world: &mut TrellisWorld, node: String) -> StepResult {
-    world
-        .extension_mut::<CfgsyncPrograms>()
-        .ask(&node, LOOPBACK, Disk::Usual)
+async fn asks(world: &mut TrellisWorld, node: String) -> StepResult {
+    let programs = world.extension_mut::<CfgsyncPrograms>();
+    programs.start_client(&node, LOOPBACK, Disk::Normal).await
 }
 
 /// Like the phrase without an address, for a node with this address. A running client of the same node is ended first.
 #[when(expr = "node {string} at {word} asks cfgsync for its files")]
-fn asks_at(world: &mut TrellisWorld, node: String, address: String) -> StepResult {
-    world
-        .extension_mut::<CfgsyncPrograms>()
-        .ask(&node, &address, Disk::Usual)
+async fn asks_at(world: &mut TrellisWorld, node: String, address: String) -> StepResult {
+    let programs = world.extension_mut::<CfgsyncPrograms>();
+    programs.start_client(&node, &address, Disk::Normal).await
 }
 
 /// Like the phrase without a disk, but the output folder is a file system with room for two files.
 #[when(expr = "node {string} asks cfgsync for its files with a disk that has room for two files")]
-fn asks_small_disk(world: &mut TrellisWorld, node: String) -> StepResult {
-    world
-        .extension_mut::<CfgsyncPrograms>()
-        .ask(&node, LOOPBACK, Disk::Small)
+async fn asks_small_disk(world: &mut TrellisWorld, node: String) -> StepResult {
+    let programs = world.extension_mut::<CfgsyncPrograms>();
+    programs.start_client(&node, LOOPBACK, Disk::Small).await
 }
 
 /// Like the phrase without a disk, but the output folder is on a read-only file system.
 #[when(expr = "node {string} asks cfgsync for its files with a read-only disk")]
-fn asks_read_only(world: &mut TrellisWorld, node: String) -> StepResult {
-    world
-        .extension_mut::<CfgsyncPrograms>()
-        .ask(&node, LOOPBACK, Disk::ReadOnly)
+async fn asks_read_only(world: &mut TrellisWorld, node: String) -> StepResult {
+    let programs = world.extension_mut::<CfgsyncPrograms>();
+    programs.start_client(&node, LOOPBACK, Disk::ReadOnly).await
 }
 
 /// Waits until the client of the node reports this reason and continues to wait.

@@ -38,7 +38,7 @@ exit $status
 /// A program as a child process.
 pub(crate) struct ChildProcess {
     /// Its name in messages, such as `the harness`.
-    what: String,
+    name: String,
     pid: Pid,
     output: watch::Receiver<Arc<String>>,
     exit: watch::Receiver<Option<Exit>>,
@@ -64,9 +64,9 @@ pub(crate) fn on_another_disk(folder: &Path, options: &str, program: &Path) -> C
 }
 
 impl ChildProcess {
-    /// Starts `command`; messages call it `what`.
-    pub(crate) fn start(what: impl Into<String>, command: &mut Command) -> StepResult<Self> {
-        let what = what.into();
+    /// Starts `command`; messages call it `name`.
+    pub(crate) fn start(name: impl Into<String>, command: &mut Command) -> StepResult<Self> {
+        let name = name.into();
         let child = command
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
@@ -77,20 +77,20 @@ impl ChildProcess {
             .spawn()
             .map_err(|error| {
                 let program = command.as_std().get_program().display().to_string();
-                StepError::from(error).within(format!("cannot start {what} ({program})"))
+                StepError::from(error).within(format!("cannot start {name} ({program})"))
             })?;
         let pid = child
             .id()
             .and_then(|pid| i32::try_from(pid).ok())
             .and_then(Pid::from_raw);
         let pid =
-            pid.ok_or_else(|| StepError::new(format!("{what} ended before it could be watched")))?;
+            pid.ok_or_else(|| StepError::new(format!("{name} ended before it could be watched")))?;
         let begun = Instant::now();
         let (text, output) = watch::channel(Arc::default());
         let (ended, exit) = watch::channel(None);
         tokio::spawn(follow(child, text, ended, begun));
         Ok(Self {
-            what,
+            name,
             pid,
             output,
             exit,
@@ -125,7 +125,9 @@ impl ChildProcess {
         let mut exit = self.exit.clone();
         match timeout(within, exit.wait_for(Option::is_some)).await {
             Ok(_) => Ok(()),
-            Err(_) => Err(self.complaint(&format!("{} did not end within {within:?}", self.what))),
+            Err(_) => {
+                Err(self.error_with_output(&format!("{} did not end within {within:?}", self.name)))
+            }
         }
     }
 
@@ -133,12 +135,15 @@ impl ChildProcess {
     pub(crate) async fn prints(&self, text: &str, within: Duration) -> StepResult {
         let mut output = self.output.clone();
         let wait = output.wait_for(|output| output.contains(text));
-        let what = &self.what;
+        let name = &self.name;
         match timeout(within, wait).await {
             Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) => Err(self.complaint(&format!("{what} ended without printing {text:?}"))),
+            Ok(Err(_)) => {
+                Err(self.error_with_output(&format!("{name} ended without printing {text:?}")))
+            }
             Err(_) => {
-                Err(self.complaint(&format!("{what} did not print {text:?} within {within:?}")))
+                Err(self
+                    .error_with_output(&format!("{name} did not print {text:?} within {within:?}")))
             }
         }
     }
@@ -157,8 +162,8 @@ impl ChildProcess {
             _ => None,
         };
         printed.ok_or_else(|| {
-            let what = &self.what;
-            self.complaint(&format!("{what} did not print {pattern} within {within:?}"))
+            let name = &self.name;
+            self.error_with_output(&format!("{name} did not print {pattern} within {within:?}"))
         })
     }
 
@@ -171,7 +176,7 @@ impl ChildProcess {
     }
 
     /// An error with the end of the output.
-    pub(crate) fn complaint(&self, text: &str) -> StepError {
+    pub(crate) fn error_with_output(&self, text: &str) -> StepError {
         let output = self.output();
         let lines: Vec<&str> = output.lines().collect();
         let shown = lines[lines.len().saturating_sub(LINES_SHOWN)..].join("\n  | ");

@@ -3,7 +3,7 @@
 //! The child is this program, with its own feature, run folder and state folder.
 
 mod child;
-mod kept;
+mod up_clusters;
 
 use std::{
     collections::BTreeMap,
@@ -16,8 +16,8 @@ use async_trait::async_trait;
 use cucumber::{gherkin::Step, given, then, when};
 
 use child::HarnessRun;
-use kept::Kept;
 use trellis_domain::Secret;
+use up_clusters::Supervisors;
 
 use trellis_steps::{
     Effect, Extension, Needs, NodeRef, StepArguments, StepError, StepResult, TrellisWorld, Within,
@@ -65,7 +65,7 @@ pub(crate) struct SelfTest {
     /// Keeps the port taken until the scenario ends.
     taken: Option<TcpListener>,
     run: Option<HarnessRun>,
-    kept: Kept,
+    up_clusters: Supervisors,
 }
 
 #[async_trait]
@@ -74,7 +74,7 @@ impl Extension for SelfTest {
         if let Some(run) = self.run {
             run.end().await;
         }
-        self.kept.end().await;
+        self.up_clusters.end().await;
     }
 }
 
@@ -97,7 +97,9 @@ fn run_of(world: &TrellisWorld) -> StepResult<&HarnessRun> {
         .extension()
         .and_then(|test: &SelfTest| test.run.as_ref());
     run.ok_or_else(|| {
-        StepError::new("the harness was not run yet; say `I run the harness on this feature:`")
+        StepError::new(
+            "the harness was not run yet; add the step `I run the harness on this feature:`",
+        )
     })
 }
 
@@ -110,7 +112,7 @@ fn called_with(world: &mut TrellisWorld, arguments: String) {
         .extend(arguments.split_whitespace().map(str::to_owned));
 }
 
-/// Writes the doc string into a file beside the features of the harness runs that follow in this scenario. `env(THEIRS_1_URL)` and the like are replaced by the addresses of foreign nodes. A file called `trellis.toml` has the settings of those runs.
+/// Writes the doc string into a file next to the features of the harness runs that follow in this scenario. `env(THEIRS_1_URL)` and the like are replaced by the addresses of foreign nodes. A file called `trellis.toml` has the settings of those runs.
 #[given(expr = "the harness finds the file {string}:")]
 async fn finds_file(world: &mut TrellisWorld, name: String, step: &Step) -> StepResult {
     let text = step.docstring.clone().unwrap_or_default();
@@ -189,17 +191,7 @@ fn only_port(world: &mut TrellisWorld, variable: String) -> StepResult {
 #[when(expr = "I run the harness on this feature:")]
 async fn run_harness(world: &mut TrellisWorld, step: &Step) -> StepResult {
     start_child(world, step).await?;
-    let run = run_of(world)?;
-    let end = run.ended(RUN_WITHIN);
-    world
-        .watched(
-            Needs::Nothing,
-            "the harness to end",
-            RUN_WITHIN,
-            || run.last_line(),
-            end,
-        )
-        .await?
+    wait_for_end(world, RUN_WITHIN).await
 }
 
 /// Starts this program as a child process with the feature in the doc string and its own folders, without waiting.
@@ -241,15 +233,14 @@ fn interrupt(world: &mut TrellisWorld) -> StepResult {
 /// Waits until the child has ended, with any exit code.
 #[then(expr = "the harness ends within {duration}")]
 async fn ends(world: &mut TrellisWorld, within: Within) -> StepResult {
+    wait_for_end(world, *within).await
+}
+
+async fn wait_for_end(world: &TrellisWorld, within: Duration) -> StepResult {
     let run = run_of(world)?;
+    let (goal, end) = ("the harness to end", run.ended(within));
     world
-        .watched(
-            Needs::Nothing,
-            "the harness to end",
-            *within,
-            || run.last_line(),
-            run.ended(*within),
-        )
+        .watched(Needs::Nothing, goal, within, || run.last_line(), end)
         .await?
 }
 
@@ -259,7 +250,7 @@ fn exit_code(world: &mut TrellisWorld, code: i32) -> StepResult {
     let run = run_of(world)?;
     match run.exit_code() {
         Some(found) if found == code => Ok(()),
-        found => Err(run.complaint(&format!("the exit code is {found:?}, not {code}"))),
+        found => Err(run.error_with_output(&format!("the exit code is {found:?}, not {code}"))),
     }
 }
 
@@ -286,7 +277,7 @@ fn prints(world: &mut TrellisWorld, text: String) -> StepResult {
     if run.output().contains(&text) {
         return Ok(());
     }
-    Err(run.complaint(&format!("the harness did not print {text:?}")))
+    Err(run.error_with_output(&format!("the harness did not print {text:?}")))
 }
 
 /// Checks that the child has not printed this text.
@@ -294,42 +285,49 @@ fn prints(world: &mut TrellisWorld, text: String) -> StepResult {
 fn does_not_print(world: &mut TrellisWorld, text: String) -> StepResult {
     let run = run_of(world)?;
     if run.output().contains(&text) {
-        return Err(run.complaint(&format!("the harness printed {text:?}")));
+        return Err(run.error_with_output(&format!("the harness printed {text:?}")));
     }
     Ok(())
 }
 
 /// Checks that neither the files of the harness run nor its output contain this text.
 #[then(expr = "no file of the harness run contains {string}")]
-fn nothing_left_says(world: &mut TrellisWorld, text: String) -> StepResult {
+fn no_file_contains(world: &mut TrellisWorld, text: String) -> StepResult {
     check_absent(&written(world)?, &text)
 }
 
 /// Fails if one of these files contains `text`.
 pub(super) fn check_absent(written: &[(String, Vec<u8>)], text: &str) -> StepResult {
-    let found = written.iter().filter(|(_, written)| says(written, text));
-    let found: Vec<&str> = found.map(|(what, _)| what.as_str()).collect();
+    let found = written
+        .iter()
+        .filter(|(_, written)| contains(written, text));
+    let found: Vec<&str> = found.map(|(name, _)| name.as_str()).collect();
     if found.is_empty() {
         return Ok(());
     }
-    Err(StepError::new(format!("it is in {}", found.join(", "))))
+    Err(StepError::new(format!(
+        "the text was found in {}",
+        found.join(", ")
+    )))
 }
 
 /// Checks that the child left a file with this name and text.
 #[then(expr = "the harness run has a file {string} that contains {string}")]
-fn left_file_says(world: &mut TrellisWorld, file: String, text: String) -> StepResult {
+fn file_contains(world: &mut TrellisWorld, file: String, text: String) -> StepResult {
     let written = written(world)?;
     let mut left = written
         .iter()
-        .filter(|(what, _)| Path::new(what).ends_with(&file));
-    if left.any(|(_, written)| says(written, &text)) {
+        .filter(|(name, _)| Path::new(name).ends_with(&file));
+    if left.any(|(_, written)| contains(written, &text)) {
         return Ok(());
     }
     let run = run_of(world)?;
-    Err(run.complaint(&format!("the harness left no {file} that says {text:?}")))
+    Err(run.error_with_output(&format!(
+        "the harness left no {file} that contains {text:?}"
+    )))
 }
 
-fn says(written: &[u8], text: &str) -> bool {
+fn contains(written: &[u8], text: &str) -> bool {
     String::from_utf8_lossy(written).contains(text)
 }
 
@@ -341,7 +339,7 @@ fn took(world: &mut TrellisWorld, within: Within) -> StepResult {
     if took < *within {
         return Ok(());
     }
-    Err(run.complaint(&format!(
+    Err(run.error_with_output(&format!(
         "the harness took {took:?}, not less than {within}"
     )))
 }
@@ -352,16 +350,16 @@ async fn no_process_left(world: &mut TrellisWorld, count: usize, within: Within)
     let run = run_of(world)?;
     let pids = run.pids();
     if pids.len() != count {
-        return Err(run.complaint(&format!(
+        return Err(run.error_with_output(&format!(
             "the harness showed {} processes, not {count}",
             pids.len()
         )));
     }
-    let gone = child::gone(&pids, *within);
+    let gone = child::wait_for_exit(&pids, *within);
     match world.interruptible(gone).await? {
         Ok(()) => Ok(()),
-        Err(left) => Err(run.complaint(&format!(
-            "processes are still there after {within}: {left:?}"
+        Err(left) => Err(run.error_with_output(&format!(
+            "processes are still running after {within}: {left:?}"
         ))),
     }
 }
@@ -383,15 +381,15 @@ fn nothing_left(world: &mut TrellisWorld) -> StepResult {
     if left.is_empty() {
         return Ok(());
     }
-    Err(run.complaint(&format!(
-        "something of the run is left: {}",
+    Err(run.error_with_output(&format!(
+        "resources of the run are left: {}",
         left.join(", ")
     )))
 }
 
 /// Kills the process of a node without the harness, also of a foreign node.
 #[when(expr = "{node} is killed from outside")]
-async fn killed_by_others(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
+async fn killed_from_outside(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     if let NodeRef::Named(name) = &node
         && world.extension_mut::<ForeignClusters>().kill(name).await?
     {

@@ -21,7 +21,7 @@ use crate::steps::{
 };
 
 /// The deadline of a client, in seconds.
-const CLIENT_WAITS: &str = "60";
+const CLIENT_DEADLINE_SECS: &str = "60";
 /// The exit code of a client without files.
 const NOT_FETCHED: i32 = 1;
 /// The exit code of a client that cannot write its files.
@@ -39,7 +39,7 @@ pub(crate) enum Mode {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Disk {
     /// The scenario's folder.
-    Usual,
+    Normal,
     /// A file system with room for two files.
     Small,
     /// A read-only file system.
@@ -122,14 +122,22 @@ impl CfgsyncPrograms {
         Ok(())
     }
 
-    /// Starts a client for `node` with the address `address`.
-    pub(crate) fn ask(&mut self, node: &str, address: &str, disk: Disk) -> StepResult {
+    /// Starts a client for `node` with the address `address`, after ending an earlier one.
+    pub(crate) async fn start_client(
+        &mut self,
+        node: &str,
+        address: &str,
+        disk: Disk,
+    ) -> StepResult {
+        if let Some(earlier) = self.clients.remove(node) {
+            earlier.process.end().await;
+        }
         let server = format!("http://127.0.0.1:{}", self.server()?.port);
         let output = self.folder.join("nodes").join(node);
         fs::create_dir_all(&output)?;
         let client = &Programs::get()?.cfgsync_client;
         let mut command = match disk {
-            Disk::Usual => Command::new(client),
+            Disk::Normal => Command::new(client),
             // One inode is for the folder itself.
             Disk::Small => on_another_disk(&output, "nr_inodes=3", client),
             Disk::ReadOnly => on_another_disk(&output, "ro", client),
@@ -139,11 +147,10 @@ impl CfgsyncPrograms {
             .env("CFGSYNC_IDENTIFIER", node)
             .env("CFGSYNC_IP", address)
             .env("CFGSYNC_OUTPUT_DIR", &output)
-            .env("CFGSYNC_DEADLINE_SECS", CLIENT_WAITS);
-        let what = format!("the cfgsync client of {node}");
-        let process = ChildProcess::start(what, &mut command)?;
+            .env("CFGSYNC_DEADLINE_SECS", CLIENT_DEADLINE_SECS);
+        let name = format!("the cfgsync client of {node}");
+        let process = ChildProcess::start(name, &mut command)?;
         let client = Client { process, output };
-        // Dropping an earlier client of this node kills it.
         self.clients.insert(node.to_owned(), client);
         Ok(())
     }
@@ -152,7 +159,7 @@ impl CfgsyncPrograms {
     pub(crate) fn client(&self, node: &str) -> StepResult<&Client> {
         self.clients.get(node).ok_or_else(|| {
             StepError::new(format!(
-                "no step had {node} ask for its files; say `node {node:?} asks cfgsync for its files`"
+                "{node} has no cfgsync client; add the step `node {node:?} asks cfgsync for its files`"
             ))
         })
     }
@@ -190,8 +197,8 @@ impl Client {
         self.process.prints(reason, within).await?;
         match self.process.exit_code() {
             None => Ok(()),
-            Some(code) => Err(self.process.complaint(&format!(
-                "it does not wait any more, it has ended with exit code {code}"
+            Some(code) => Err(self.process.error_with_output(&format!(
+                "the client is not waiting, it ended with exit code {code}"
             ))),
         }
     }
@@ -203,7 +210,7 @@ impl Client {
             Some(0) => Ok(()),
             code => Err(self
                 .process
-                .complaint(&format!("it failed with exit code {code:?}"))),
+                .error_with_output(&format!("it failed with exit code {code:?}"))),
         }
     }
 
@@ -212,7 +219,7 @@ impl Client {
         self.process.ended(within).await?;
         let code = self.process.exit_code();
         if !matches!(code, Some(NOT_FETCHED | NOT_WRITTEN)) {
-            return Err(self.process.complaint(&format!(
+            return Err(self.process.error_with_output(&format!(
                 "it ended with exit code {code:?}, not with {NOT_FETCHED} (not fetched) or {NOT_WRITTEN} (not written)"
             )));
         }
@@ -222,41 +229,41 @@ impl Client {
         if errors.any(|line| line.contains(reason)) {
             return Ok(());
         }
-        Err(self
-            .process
-            .complaint(&format!("it failed, but its error does not say {reason:?}")))
+        Err(self.process.error_with_output(&format!(
+            "it failed, but its error does not contain {reason:?}"
+        )))
     }
 
     /// Checks the files in its folder: path, content, mode.
     pub(crate) fn has_exactly(&self, rows: &[[String; 3]]) -> StepResult {
-        let mut there = files_below(&self.output)?;
-        let mut wrong = Vec::new();
+        let mut unmatched = files_below(&self.output)?;
+        let mut differences = Vec::new();
         for [path, content, mode] in rows {
-            if !there.remove(Path::new(path)) {
-                wrong.push(format!("{path} is not there"));
+            if !unmatched.remove(Path::new(path)) {
+                differences.push(format!("{path} is missing"));
                 continue;
             }
             let file = self.output.join(path);
             let found = fs::read_to_string(&file)?;
             if found.trim_end() != content {
-                wrong.push(format!("{path} has {found:?}, not {content:?}"));
+                differences.push(format!("{path} has {found:?}, not {content:?}"));
             }
             let bits = fs::metadata(&file)?.permissions().mode() & 0o777;
             if format!("{bits:04o}") != *mode {
-                wrong.push(format!("{path} has the mode {bits:04o}, not {mode}"));
+                differences.push(format!("{path} has the mode {bits:04o}, not {mode}"));
             }
         }
-        wrong.extend(
-            there
+        differences.extend(
+            unmatched
                 .iter()
-                .map(|path| format!("{} is there, too", path.display())),
+                .map(|path| format!("{} is unexpected", path.display())),
         );
-        if wrong.is_empty() {
+        if differences.is_empty() {
             Ok(())
         } else {
             Err(StepError::new(format!(
-                "the files are others: {}",
-                wrong.join("; ")
+                "the files differ: {}",
+                differences.join("; ")
             )))
         }
     }
@@ -267,7 +274,7 @@ impl Client {
         if !left.is_empty() || self.process.output().contains("left behind:") {
             return Err(self
                 .process
-                .complaint(&format!("it left something: {left:?}")));
+                .error_with_output(&format!("the client left files: {left:?}")));
         }
         Ok(())
     }

@@ -9,17 +9,20 @@ use std::{
 };
 
 use regex::Regex;
-use rustix::{
-    event::{PollFd, PollFlags, Timespec, poll},
-    process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open},
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::{
+    process::Command,
+    time::{Instant, sleep},
 };
-use tokio::process::Command;
 use trellis_bootstrap::known_runs;
 use trellis_domain::Secret;
 
 use trellis_steps::{StepError, StepResult};
 
-use crate::steps::child::{ChildProcess, on_another_disk};
+use crate::{
+    steps::child::{ChildProcess, on_another_disk},
+    trellis_command::is_alive,
+};
 
 /// The harness as a child process.
 pub(crate) struct HarnessRun {
@@ -167,29 +170,17 @@ fn clusters(folder: &Path, left: &mut Vec<String>) -> StepResult {
 ///
 /// # Errors
 /// The remaining processes.
-pub(super) async fn gone(pids: &BTreeSet<u32>, within: Duration) -> Result<(), Vec<u32>> {
-    let waits = pids.iter().map(|pid| {
-        tokio::task::spawn_blocking({
-            let pid = *pid;
-            move || (pid, has_ended(pid, within))
-        })
-    });
-    let waited = futures::future::join_all(waits).await;
-    let left: Vec<u32> = waited
-        .into_iter()
-        .flatten()
-        .filter(|(_, ended)| !ended)
-        .map(|(pid, _)| pid)
-        .collect();
-    if left.is_empty() { Ok(()) } else { Err(left) }
-}
-
-/// Blocks until the process has ended, up to `within`. Its pidfd becomes readable then.
-fn has_ended(pid: u32, within: Duration) -> bool {
-    let pid = i32::try_from(pid).ok().and_then(Pid::from_raw);
-    let Some(Ok(fd)) = pid.map(|pid| pidfd_open(pid, PidfdFlags::empty())) else {
-        return true;
-    };
-    let within = Timespec::try_from(within).ok();
-    poll(&mut [PollFd::new(&fd, PollFlags::IN)], within.as_ref()).is_ok_and(|ready| ready > 0)
+pub(super) async fn wait_for_exit(pids: &BTreeSet<u32>, within: Duration) -> Result<(), Vec<u32>> {
+    let deadline = Instant::now() + within;
+    let mut left: Vec<u32> = pids.iter().copied().collect();
+    loop {
+        left.retain(|pid| is_alive(&pid.to_string()));
+        if left.is_empty() {
+            return Ok(());
+        }
+        if Instant::now() >= deadline {
+            return Err(left);
+        }
+        sleep(Duration::from_millis(10)).await;
+    }
 }

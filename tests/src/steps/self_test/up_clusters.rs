@@ -15,9 +15,9 @@ const WITHIN: Duration = Duration::from_secs(40);
 
 /// The running clusters, by name.
 #[derive(Default)]
-pub(crate) struct Kept(BTreeMap<String, ChildProcess>);
+pub(crate) struct Supervisors(BTreeMap<String, ChildProcess>);
 
-impl Kept {
+impl Supervisors {
     /// Ends the remaining clusters.
     pub(crate) async fn end(self) {
         for (_, cluster) in self.0 {
@@ -36,14 +36,18 @@ async fn keep(world: &mut TrellisWorld, name: String, count: Count) -> StepResul
     let mut command = trellis(world)?;
     command.arg("up").arg(&spec);
     let up = ChildProcess::start("trellis up", &mut command)?;
-    let last = format!("NODE_{}", *count);
-    let printed = up.prints(&last, WITHIN);
+    let is_up = format!("{name} is up\n");
+    let printed = up.prints(&is_up, WITHIN);
     let goal = format!("{name} to be up");
     let awaited = world
         .watched(Needs::Nothing, &goal, WITHIN, || up.last_line(), printed)
         .await
         .and_then(|printed| printed);
-    world.extension_mut::<SelfTest>().kept.0.insert(name, up);
+    world
+        .extension_mut::<SelfTest>()
+        .up_clusters
+        .0
+        .insert(name, up);
     awaited
 }
 
@@ -51,13 +55,20 @@ async fn keep(world: &mut TrellisWorld, name: String, count: Count) -> StepResul
 #[given(expr = "trellis down ends the cluster {string}")]
 async fn down(world: &mut TrellisWorld, name: String) -> StepResult {
     run(world, &["down", "--cluster", &name]).await?;
-    let Some(up) = world.extension_mut::<SelfTest>().kept.0.remove(&name) else {
-        return Err(StepError::new(format!("no cluster {name:?} was kept here")));
+    let Some(up) = world
+        .extension_mut::<SelfTest>()
+        .up_clusters
+        .0
+        .remove(&name)
+    else {
+        return Err(StepError::new(format!(
+            "no step started the cluster {name:?}"
+        )));
     };
     up.ended(WITHIN).await?;
     match up.exit_code() {
         Some(0) => Ok(()),
-        code => Err(up.complaint(&format!("trellis up ended with {code:?}"))),
+        code => Err(up.error_with_output(&format!("trellis up ended with {code:?}"))),
     }
 }
 
