@@ -1,6 +1,6 @@
-//! The document: what a feature file contains, each part with its location.
+//! The syntax tree of a feature file, with the location of each part.
 
-/// A place in a feature file.
+/// A position in a feature file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Location {
     /// The line, from 1.

@@ -23,25 +23,15 @@ static LANGUAGES: LazyLock<HashMap<&'static str, Language>> = LazyLock::new(|| {
 pub(crate) struct Keywords<'a> {
     #[serde(borrow)]
     pub(crate) feature: Vec<&'a str>,
-    #[serde(borrow)]
     pub(crate) background: Vec<&'a str>,
-    #[serde(borrow)]
     pub(crate) rule: Vec<&'a str>,
-    #[serde(borrow)]
     pub(crate) scenario: Vec<&'a str>,
-    #[serde(borrow)]
     pub(crate) scenario_outline: Vec<&'a str>,
-    #[serde(borrow)]
     pub(crate) examples: Vec<&'a str>,
-    #[serde(borrow)]
     given: Vec<&'a str>,
-    #[serde(borrow)]
     when: Vec<&'a str>,
-    #[serde(borrow)]
     then: Vec<&'a str>,
-    #[serde(borrow)]
     and: Vec<&'a str>,
-    #[serde(borrow)]
     but: Vec<&'a str>,
 }
 

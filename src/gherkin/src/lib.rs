@@ -1,7 +1,7 @@
 //! Reads Gherkin feature files as the reference parser does, in all of its languages.
 //!
-//! [`parse`] gives a [`Document`] with every location, or all errors of a file at once.
-//! [`Document::pickles`] gives the scenarios to run: outlines expanded, each with the line of its example row.
+//! [`parse`] returns a [`Document`] with every location, or all errors of a file at once.
+//! [`Document::pickles`] returns the scenarios to run: outlines expanded, each with the line of its example row.
 //! Pickles borrow from the document, so thousands of example rows cost little more than their text.
 //!
 //! ```
@@ -22,10 +22,10 @@
 //! # Ok::<(), trellis_gherkin::ParseErrors>(())
 //! ```
 //!
-//! The reference drops some text silently, such as what follows the last `|` of a table row.
+//! The reference drops some text silently, such as the text after the last `|` of a table row.
 //! The document keeps it in [`TableRow::ignored`] and [`DocString::ignored`], so that callers can refuse it.
 //!
-//! The keywords of all languages are data of the Cucumber project, in `languages/`, under the MIT licence beside them.
+//! The keywords of all languages are data of the Cucumber project, in `languages/`, under the MIT licence in that folder.
 
 mod document;
 mod error;

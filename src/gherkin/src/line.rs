@@ -97,7 +97,7 @@ impl<'s> Line<'s> {
     }
 
     fn cell(&self, start: usize, text: &str) -> Cell {
-        // A line break can only come from an escape, so it is meant.
+        // A line break can only come from an escape, so it is kept.
         let is_blank = |character: char| character.is_whitespace() && character != '\n';
         let unindented = text.trim_start_matches(is_blank);
         let indent = text[..text.len() - unindented.len()].chars().count();

@@ -79,7 +79,7 @@ impl<'s> Parser<'s> {
         self.error(error);
     }
 
-    /// A line that is wrong in itself is no token, and an error once, however often it is looked at.
+    /// Reads a line as a token of `kind`. A malformed line is reported only once.
     fn read(&mut self, kind: TokenKind, index: usize) -> Option<Token<'s>> {
         let line = self.lines.get(index);
         let token = Token::read(kind, line, self.language, self.builder.open_delimiter());

@@ -53,7 +53,7 @@ pub struct PickleDocString<'a> {
 impl Document {
     /// The scenarios to run, in the order of the file.
     ///
-    /// A scenario with examples is one for each row, which is none if they have no rows.
+    /// A scenario with examples yields one pickle for each row, so none without rows.
     pub fn pickles(&self) -> impl Iterator<Item = Pickle<'_>> {
         self.scenarios().flat_map(|written| {
             let examples = examples(written.scenario);

@@ -63,7 +63,7 @@ impl fmt::Display for TokenKind {
     }
 }
 
-/// A line that is understood.
+/// A parsed line.
 #[derive(Debug)]
 pub(crate) enum Token<'s> {
     End,
@@ -95,7 +95,7 @@ pub(crate) struct Title<'s> {
 }
 
 impl<'s> Token<'s> {
-    /// Reads `line` as a token of `kind`; `None` where it is none. There is no line at the end of the file.
+    /// Reads `line` as a token of `kind`; `None` if it is of another kind. `line` is `None` at the end of the file.
     ///
     /// `open` is the delimiter of the doc string that the line is in.
     pub(crate) fn read(

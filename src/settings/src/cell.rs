@@ -37,11 +37,11 @@ pub enum CellError {
     },
     /// A literal where a secret is expected.
     #[error(
-        "a feature must not contain a {what}; write env(NAME) instead, and set the variable NAME"
+        "a feature must not contain a {kind}; write env(NAME) instead, and set the variable NAME"
     )]
     Literal {
         /// `password` or `token`.
-        what: String,
+        kind: String,
     },
 }
 
@@ -79,14 +79,14 @@ impl Cell {
         }
     }
 
-    /// The secret; `what` is `password` or `token`.
+    /// The secret; `kind` is `password` or `token`.
     ///
     /// # Errors
     /// [`CellError::Literal`]
-    pub fn into_secret(self, what: &str) -> Result<Secret, CellError> {
+    pub fn into_secret(self, kind: &str) -> Result<Secret, CellError> {
         match self {
             Self::Literal(_) => Err(CellError::Literal {
-                what: what.to_owned(),
+                kind: kind.to_owned(),
             }),
             Self::Variable { value, .. } => Ok(value),
         }

@@ -19,7 +19,7 @@ pub fn process_variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
-/// Where the credential for a node or a cluster is.
+/// The location of the credential for a node or a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "snake_case")]
 pub enum CredentialSource {
@@ -46,24 +46,24 @@ pub enum CredentialSource {
 #[non_exhaustive]
 pub enum CredentialError {
     /// Neither a variable nor a file, or both.
-    #[error("give {what}_env = \"VARIABLE\" or {what}_file = \"path\" for the {what}")]
-    NoPlace {
+    #[error("set {kind}_env = \"VARIABLE\" or {kind}_file = \"path\" for the {kind}")]
+    NoSource {
         /// `password` or `token`.
-        what: &'static str,
+        kind: &'static str,
     },
     /// The variable is not set, or empty.
-    #[error("the variable {variable} with the {what} is not set")]
+    #[error("the variable {variable} with the {kind} is not set")]
     NotSet {
         /// `password` or `token`.
-        what: &'static str,
+        kind: &'static str,
         /// The name of the variable.
         variable: String,
     },
     /// The file cannot be read, or is empty.
-    #[error("cannot read the {what} in {}", file.display())]
+    #[error("cannot read the {kind} in {}", file.display())]
     Unreadable {
         /// `password` or `token`.
-        what: &'static str,
+        kind: &'static str,
         /// The file.
         file: PathBuf,
         /// The cause.
@@ -75,28 +75,28 @@ impl CredentialSource {
     /// Reads the credential. Relative paths begin at `folder`.
     ///
     /// # Errors
-    /// The secret is not where it should be.
+    /// The variable or the file is missing or empty.
     pub fn read(&self, folder: &Path, variables: Variables) -> Result<Credential, CredentialError> {
-        let read = |what, variable: &Option<String>, file: &Option<PathBuf>| match (variable, file)
+        let read = |kind, variable: &Option<String>, file: &Option<PathBuf>| match (variable, file)
         {
             (Some(name), None) if is_variable_name(name) => {
                 let value = variables(name).filter(|value| !value.is_empty());
                 value
                     .map(Secret::from)
                     .ok_or_else(|| CredentialError::NotSet {
-                        what,
+                        kind,
                         variable: name.clone(),
                     })
             }
             (None, Some(file)) => {
                 let file = folder.join(file);
                 read_secret(&file).map_err(|source| CredentialError::Unreadable {
-                    what,
+                    kind,
                     file,
                     source,
                 })
             }
-            _ => Err(CredentialError::NoPlace { what }),
+            _ => Err(CredentialError::NoSource { kind }),
         };
         Ok(match self {
             Self::Basic {
@@ -124,7 +124,7 @@ fn read_secret(file: &Path) -> io::Result<Secret> {
     }
 }
 
-/// Whether `text` can name a variable. A secret in the wrong place mostly cannot, and errors repeat names.
+/// Whether `text` can name a variable. Errors show variable names, so a secret that was entered by mistake must not pass for one.
 pub(crate) fn is_variable_name(text: &str) -> bool {
     let mut characters = text.chars();
     !text.is_empty() && characters.all(|c| c.is_ascii_alphanumeric() || c == '_')

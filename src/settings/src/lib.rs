@@ -1,6 +1,6 @@
 //! Settings of runs, clusters and external nodes from the command line, the environment and `trellis.toml`.
 //!
-//! Other TOML files that people write are read by [`read_toml`] too, so that mistakes look the same everywhere.
+//! Other TOML files are read by [`read_toml`] too, so that all errors have the same format.
 //!
 //! Suggested order of reading: [`Settings`], [`RunSettings`], [`NodeSettings`] and [`ClusterSettings`], [`CredentialSource`], [`read_toml`].
 

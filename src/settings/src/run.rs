@@ -74,7 +74,7 @@ pub struct RunSettings {
     /// Registry that built images are pushed to for Kubernetes
     #[arg(long, value_name = "HOST/PATH")]
     pub registry: Option<String>,
-    /// NATS server that gets the events of the run, such as nats://127.0.0.1:4222
+    /// NATS server that receives the events of the run, such as nats://127.0.0.1:4222
     #[arg(long, value_name = "URL")]
     pub publish: Option<String>,
     /// OTLP/HTTP receiver for the spans and metrics of the run
@@ -93,7 +93,7 @@ pub struct RunSettings {
         value_name = "URL"
     )]
     pub metrics_query_url: Option<Url>,
-    /// Folder that gets the Prometheus scrape targets of each cluster
+    /// Folder for the Prometheus scrape targets of each cluster
     #[arg(long, env = "TRELLIS_SCRAPE_TARGETS", value_name = "DIR")]
     pub scrape_targets: Option<PathBuf>,
     /// Grafana server or dashboard that reports link to
@@ -104,10 +104,10 @@ pub struct RunSettings {
         value_name = "URL"
     )]
     pub grafana_url: Option<Url>,
-    /// Folder that gets a folder for each run
+    /// Parent folder of the run folders
     #[arg(long, env = "TRELLIS_OUT", value_name = "DIR")]
     pub out: Option<PathBuf>,
-    /// Folder with the records of what runs own, for `trellis clean`
+    /// Folder with the run ledgers, for `trellis clean`
     #[arg(long, env = "TRELLIS_STATE", value_name = "DIR")]
     pub state: Option<PathBuf>,
     /// Keeps logs and configurations of scenarios that passed, too
@@ -138,7 +138,7 @@ impl RunSettings {
     /// The settings of the environment, for a command without options for them.
     ///
     /// # Errors
-    /// A variable with a wrong value.
+    /// A variable with an invalid value.
     pub fn from_environment() -> Result<Self, clap::Error> {
         let command = Self::augment_args(Command::new("trellis"));
         let matches = ignore_empty_variables(command).try_get_matches_from(["trellis"])?;
@@ -193,7 +193,7 @@ impl RunSettings {
         }
     }
 
-    /// The folder with the records of what runs own.
+    /// The folder with the run ledgers.
     pub fn state_folder(&self) -> PathBuf {
         let folder = self.state.clone();
         folder.unwrap_or_else(|| default_state_folder(process_variable))

@@ -66,7 +66,7 @@ impl Settings {
     /// Reads `file`, or else the nearest `trellis.toml` in `folder` and the folders above it.
     ///
     /// # Errors
-    /// A given file that cannot be read, or the first mistake in the file.
+    /// A given file that cannot be read, or the first error in the file.
     pub fn load(file: Option<&Path>, folder: &Path) -> Result<Self, TomlError> {
         let Some(file) = file.map(Path::to_owned).or_else(|| nearest_file(folder)) else {
             return Ok(Self::empty(process_variable));

@@ -1,4 +1,4 @@
-//! Reads TOML files with serde. Errors show the place in the file.
+//! Reads TOML files with serde. Errors show the location in the file.
 //!
 //! No error shows a value, because any value may be a secret.
 
@@ -63,7 +63,7 @@ impl TomlError {
 /// Reads the TOML file `file`.
 ///
 /// # Errors
-/// A file that cannot be read, or its first mistake.
+/// A file that cannot be read, or its first error.
 pub fn read_toml<T: DeserializeOwned>(file: &Path) -> Result<T, TomlError> {
     parse_toml(file, &read_text(file)?)
 }
@@ -84,7 +84,7 @@ pub fn read_text(file: &Path) -> Result<String, TomlError> {
 /// Parses `text`, the content of the TOML file `file`.
 ///
 /// # Errors
-/// The first mistake.
+/// The first error.
 pub fn parse_toml<T: DeserializeOwned>(file: &Path, text: &str) -> Result<T, TomlError> {
     let at = |span: Option<Range<usize>>, message| {
         TomlError::at(file, text, span.unwrap_or_default(), message)
@@ -142,7 +142,7 @@ pub fn suggest<'a>(wrong: &str, known: impl Iterator<Item = &'a str>) -> String 
     }
 }
 
-/// A line of a file with `*` for every letter and digit that is not in a key or heading. Each byte keeps its place.
+/// A line of a file with `*` for every letter and digit that is not in a key or heading. Byte offsets are unchanged.
 fn hide_value(line: &str) -> String {
     let is_key = |text: &str| {
         let mut text = text.chars();

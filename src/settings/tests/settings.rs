@@ -167,11 +167,11 @@ fn a_credential_is_read_from_a_variable_or_a_file_when_it_is_used() {
         cause("C"),
         "the variable NO_SUCH_VARIABLE with the token is not set"
     );
-    assert!(cause("D").starts_with("give token_env"));
+    assert!(cause("D").starts_with("set token_env"));
 }
 
 #[test]
-fn a_mistake_is_shown_with_its_line_and_the_nearest_key() {
+fn an_error_is_shown_with_its_line_and_the_nearest_key() {
     for (text, expected) in [
         (
             "[run]\nretry = 1\nconcurency = 2\n",

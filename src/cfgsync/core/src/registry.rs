@@ -71,7 +71,7 @@ impl<D: Deployment> Registry<D> {
     pub fn register(&self, identifier: impl Into<String>, node: D::Node) {
         self.nodes.send_if_modified(|nodes| {
             nodes.insert(identifier.into(), node);
-            // Earlier registrations would wake every waiting request for nothing.
+            // Earlier registrations would wake every waiting request needlessly.
             nodes.len() >= self.deployment.expected()
         });
     }

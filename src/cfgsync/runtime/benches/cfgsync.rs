@@ -51,18 +51,22 @@ async fn compare(count: usize, rounds: usize) -> Outcome {
             connect(&clients, url).await?;
         }
         let measure = async |url: &str| register_and_fetch(&clients, url, &requests).await;
-        let (ours, theirs) = if round % 2 == 0 {
-            let ours = measure(&cfgsync).await?;
-            (ours, measure(&bare).await?)
+        let (cfgsync_time, bare_time) = if round % 2 == 0 {
+            let cfgsync_time = measure(&cfgsync).await?;
+            (cfgsync_time, measure(&bare).await?)
         } else {
-            let theirs = measure(&bare).await?;
-            (measure(&cfgsync).await?, theirs)
+            let bare_time = measure(&bare).await?;
+            (measure(&cfgsync).await?, bare_time)
         };
-        results.push((theirs.as_secs_f64() / ours.as_secs_f64(), ours, theirs));
+        results.push((
+            bare_time.as_secs_f64() / cfgsync_time.as_secs_f64(),
+            cfgsync_time,
+            bare_time,
+        ));
     }
     results.sort_by(|a, b| a.0.total_cmp(&b.0));
-    let (ratio, ours, theirs) = results[rounds / 2];
-    println!("{count:>5}   {ours:>7.2?}   {theirs:>7.2?}   {ratio:.2}");
+    let (ratio, cfgsync_time, bare_time) = results[rounds / 2];
+    println!("{count:>5}   {cfgsync_time:>7.2?}   {bare_time:>7.2?}   {ratio:.2}");
     Ok(())
 }
 

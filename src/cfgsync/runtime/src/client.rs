@@ -13,7 +13,7 @@ use tracing::info;
 
 use crate::protocol::{ErrorBody, NodeFiles, authorization};
 
-/// The longest response.
+/// The maximum size of a response.
 const BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// How long the server may take for a response, in addition to the requested wait.
 const RESPONSE_WITHIN: Duration = Duration::from_secs(10);
@@ -110,7 +110,7 @@ impl CfgsyncClient {
     /// Registers the node and waits for its files, until `within` is over. The server may start later than the node, and may restart.
     ///
     /// # Errors
-    /// A refusal that waiting does not change, or [`ClientError::TimedOut`].
+    /// A permanent refusal, or [`ClientError::TimedOut`].
     pub async fn fetch_node_config(
         &self,
         node: &NodeRegistration,

@@ -53,7 +53,7 @@ struct ServerArguments {
     listen: SocketAddr,
 }
 
-/// Registers a node, waits for its files, writes them, and then runs PROGRAM in its own place.
+/// Registers a node, waits for its files, writes them, and then replaces itself with PROGRAM.
 ///
 /// If the server needs a token, it is read from CFGSYNC_TOKEN.
 ///
@@ -127,7 +127,7 @@ fn read_bundle(arguments: &ServerArguments) -> Result<Bundle, Box<dyn Error>> {
 
 async fn serve(address: SocketAddr, bundle: Bundle) -> io::Result<()> {
     let listener = TcpListener::bind(address).await?;
-    // A closed output is no reason to end.
+    // A closed output must not end the server.
     let _ = writeln!(io::stdout(), "serving on http://{}", listener.local_addr()?);
     serve_cfgsync(listener, bundle, token().as_deref()).await
 }
@@ -154,7 +154,7 @@ pub fn client_main() -> ExitCode {
 
 /// Fetches and writes the files of the node. A signal ends the wait at once, but not the writing.
 async fn write_files(arguments: &ClientArguments) -> Result<(), ExitCode> {
-    let invalid = |error: Box<dyn Error>| fail(EXIT_USAGE, format_args!("{error}"));
+    let invalid = |error: Box<dyn Error>| fail(EXIT_USAGE, error);
     let server: NodeUrl = arguments
         .server
         .parse()
@@ -181,11 +181,10 @@ async fn write_files(arguments: &ClientArguments) -> Result<(), ExitCode> {
         files = client.fetch_node_config(&node, within) => files,
         code = &mut signal => return Err(code.into()),
     };
-    let files =
-        files.map_err(|error| fail(EXIT_FAILED, format_args!("{}", in_one_line(&error))))?;
+    let files = files.map_err(|error| fail(EXIT_FAILED, in_one_line(&error)))?;
     let written = outputs
         .write(&files)
-        .map_err(|error| fail(EXIT_NOT_WRITTEN, format_args!("{}", in_one_line(&error))))?;
+        .map_err(|error| fail(EXIT_NOT_WRITTEN, in_one_line(&error)))?;
     for target in written {
         print(format_args!("wrote {}", target.display()));
     }
@@ -254,7 +253,7 @@ fn in_runtime<T>(program: impl Future<Output = T>) -> T {
     result
 }
 
-fn fail(code: u8, message: fmt::Arguments<'_>) -> ExitCode {
+fn fail(code: u8, message: impl fmt::Display) -> ExitCode {
     print(format_args!("error: {message}"));
     code.into()
 }

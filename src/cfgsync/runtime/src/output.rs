@@ -61,9 +61,9 @@ impl ArtifactOutputMap {
         self
     }
 
-    /// Writes all files, or none, and returns where they are. Blocks until the disk has them.
+    /// Writes all files, or none, and returns their paths. Blocks the thread.
     ///
-    /// Each file is written to a temporary file beside its target. When all are complete, they are renamed.
+    /// Each file is written to a temporary file next to its target. When all are complete, they are renamed.
     /// A process that is killed between two renames leaves old and new files, each of them complete.
     ///
     /// # Errors

@@ -16,7 +16,7 @@ use tokio::{net::TcpListener, time::timeout};
 
 use crate::protocol::{ErrorBody, NodeFiles, authorization};
 
-/// The longest registration.
+/// The maximum size of a registration.
 const BODY_BYTES_MAX: usize = 64 * 1024;
 /// The longest time for which a request can wait for other nodes.
 const WAIT_MAX: Duration = Duration::from_mins(1);
@@ -95,7 +95,7 @@ where
     let node = check(&registry, registration)?;
     registry.register(node.identifier.clone(), node.clone());
     let wait = preferred_wait(&headers).min(WAIT_MAX);
-    // `missing` below tells whether the wait was successful.
+    // `missing` below shows whether the wait was successful.
     let _ = timeout(wait, registry.complete()).await;
     if let Some(missing) = registry.missing() {
         let message = format!("not ready: {missing}");

@@ -18,7 +18,7 @@ fn files(paths: &[&str]) -> Vec<ArtifactFile> {
     files.map(|path| ArtifactFile::new(*path, "new")).collect()
 }
 
-/// A folder `root` with links in it, beside files that must not change.
+/// A folder `root` with links in it, next to files that must not change.
 fn folder_with_links() -> TempDir {
     let around = TempDir::new().unwrap();
     let at = |name: &str| around.path().join(name);

@@ -28,7 +28,7 @@ struct OpenDocString<'s> {
     lines: Vec<&'s str>,
 }
 
-const BEGUN: &str = "the states allow this only below its title";
+const HAS_TITLE: &str = "the states allow this only below its title";
 
 impl<'s> Builder<'s> {
     pub(super) fn finish(self) -> Option<Feature> {
@@ -53,11 +53,12 @@ impl<'s> Builder<'s> {
         } = title;
         let name = name.to_owned();
         let description = String::new();
+        let tags = std::mem::take(&mut self.tags);
         match block {
             Block::Feature => {
                 self.feature = Some(Feature {
                     location,
-                    tags: std::mem::take(&mut self.tags),
+                    tags,
                     language,
                     keyword,
                     name,
@@ -68,7 +69,6 @@ impl<'s> Builder<'s> {
                 });
             }
             Block::Rule => {
-                let tags = std::mem::take(&mut self.tags);
                 self.feature().rules.push(Rule {
                     location,
                     tags,
@@ -89,7 +89,6 @@ impl<'s> Builder<'s> {
                 });
             }
             Block::Scenario => {
-                let tags = std::mem::take(&mut self.tags);
                 self.scope().1.push(Scenario {
                     location,
                     tags,
@@ -102,7 +101,6 @@ impl<'s> Builder<'s> {
                 });
             }
             Block::Examples => {
-                let tags = std::mem::take(&mut self.tags);
                 self.scenario().examples.push(Examples {
                     location,
                     tags,
@@ -134,9 +132,9 @@ impl<'s> Builder<'s> {
             Block::Feature => &mut self.feature().description,
             Block::Rule => {
                 let rules = &mut self.feature().rules;
-                &mut rules.last_mut().expect(BEGUN).description
+                &mut rules.last_mut().expect(HAS_TITLE).description
             }
-            Block::Background => &mut self.scope().0.as_mut().expect(BEGUN).description,
+            Block::Background => &mut self.scope().0.as_mut().expect(HAS_TITLE).description,
             Block::Scenario => &mut self.scenario().description,
             Block::Examples => &mut self.examples().description,
         } = description;
@@ -157,11 +155,7 @@ impl<'s> Builder<'s> {
             doc_string: None,
             table: Vec::new(),
         };
-        let (background, scenarios) = self.scope();
-        match scenarios.last_mut() {
-            Some(scenario) => scenario.steps.push(step),
-            None => background.as_mut().expect(BEGUN).steps.push(step),
-        }
+        self.steps().push(step);
     }
 
     /// Begins or ends a doc string; `rest` follows the delimiter.
@@ -220,12 +214,12 @@ impl<'s> Builder<'s> {
     }
 
     fn feature(&mut self) -> &mut Feature {
-        self.feature.as_mut().expect(BEGUN)
+        self.feature.as_mut().expect(HAS_TITLE)
     }
 
     /// The background and the scenarios of the last rule, or of the feature before its first one.
     fn scope(&mut self) -> (&mut Option<Background>, &mut Vec<Scenario>) {
-        let feature = self.feature.as_mut().expect(BEGUN);
+        let feature = self.feature.as_mut().expect(HAS_TITLE);
         match feature.rules.last_mut() {
             Some(rule) => (&mut rule.background, &mut rule.scenarios),
             None => (&mut feature.background, &mut feature.scenarios),
@@ -233,19 +227,22 @@ impl<'s> Builder<'s> {
     }
 
     fn scenario(&mut self) -> &mut Scenario {
-        self.scope().1.last_mut().expect(BEGUN)
+        self.scope().1.last_mut().expect(HAS_TITLE)
     }
 
     fn examples(&mut self) -> &mut Examples {
-        self.scenario().examples.last_mut().expect(BEGUN)
+        self.scenario().examples.last_mut().expect(HAS_TITLE)
+    }
+
+    fn steps(&mut self) -> &mut Vec<Step> {
+        let (background, scenarios) = self.scope();
+        match scenarios.last_mut() {
+            Some(scenario) => &mut scenario.steps,
+            None => &mut background.as_mut().expect(HAS_TITLE).steps,
+        }
     }
 
     fn last_step(&mut self) -> &mut Step {
-        let (background, scenarios) = self.scope();
-        let steps = match scenarios.last_mut() {
-            Some(scenario) => &mut scenario.steps,
-            None => &mut background.as_mut().expect(BEGUN).steps,
-        };
-        steps.last_mut().expect(BEGUN)
+        self.steps().last_mut().expect(HAS_TITLE)
     }
 }

@@ -109,10 +109,10 @@ async fn a_secret_comes_from_a_variable_or_a_file_only() {
             "basic: { user: u, password: correct-horse }",
             "unknown key password; did you mean password_env?",
         ),
-        ("bearer: {}", "A: give token_env"),
+        ("bearer: {}", "A: set token_env"),
         (
             "bearer: { token_env: A, token_file: password }",
-            "A: give token_env",
+            "A: set token_env",
         ),
         (
             "bearer: { token_env: NO_SUCH_VARIABLE }",
