@@ -74,6 +74,26 @@ impl Drop for Prometheus {
 }
 
 #[test]
+fn a_query_fails_if_a_running_node_is_not_scraped() {
+    if !has(&["prometheus", "--version"], "apt-get install prometheus") {
+        return;
+    }
+    let trellis = TrellisCommand::new(env!("CARGO_BIN_EXE_trellis-command"));
+    let app = concat!(include_str!("src/sleeper.toml"), "ready = []");
+    trellis.write("apps/sleeper.toml", app);
+    let feature = r#"Feature: Metrics
+        Scenario: The node serves no metrics
+          Given a cluster of 1 node
+          When the cluster runs for 25 seconds
+          Then the query "errors_total or vector(0)" stays below 1"#;
+    trellis.write("features/a.feature", feature);
+    let (_server, url) = Prometheus::start(&trellis);
+    let settings = format!("[run]\nmetrics_query_url = {url:?}\nscrape_targets = 'targets'");
+    trellis.write("trellis.toml", &settings);
+    trellis.call(&["test"]).assert(1, &["NODE_1 was not scraped"]);
+}
+
+#[test]
 fn queries_are_judged_by_a_prometheus_that_scrapes_the_nodes() {
     if !has_etcd() || !has(&["prometheus", "--version"], "apt-get install prometheus") {
         return;

@@ -205,4 +205,11 @@ mod tests {
         assert!(later.check(&nodes));
         assert_eq!(later.shown(), "A logged \"ready\"");
     }
+
+#[test]
+fn no_claim_holds_without_a_log() {
+let since = LogMarks::default();
+let mut search = LogSearch::new("panic".to_owned(), Quantifier::No, PathBuf::new(), since);
+assert!(!search.check(&[]));
+}
 }

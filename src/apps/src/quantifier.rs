@@ -193,7 +193,7 @@ mod tests {
         for (quantifier, is_fine) in [
             ("no node", false),
             ("at most 1 node", false),
-            ("exactly 0 nodes", true),
+            ("at least 0 nodes", false), ("exactly 0 nodes", true),
             ("NODE_1", true),
         ] {
             let quantifier: Quantifier = quantifier.parse().unwrap();

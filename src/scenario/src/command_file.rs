@@ -66,4 +66,21 @@ mod tests {
         fs::write(&path, "# first\nONE\r\nTWO").await.unwrap();
         assert_eq!(file.next().await.unwrap(), (3, "TWO".to_owned()));
     }
+
+#[tokio::test]
+async fn a_rewritten_file_is_read_from_its_first_changed_command() {
+let folder = tempfile::tempdir().unwrap();
+let path = folder.path().join("commands");
+let mut file = CommandFile::new(path.clone());
+for (text, expected) in [
+("ONE\nTWO\n", &["ONE", "TWO"][..]),
+("ONE\nFIXED\n", &["FIXED"]),
+("# comment\nONE\nFIXED\nTHREE\n", &["THREE"]),
+("NEW\nFIXED\n", &["NEW", "FIXED"]),
+] {
+fs::write(&path, text).await.unwrap();
+for command in expected {
+let next = timeout(Duration::from_secs(10), file.next()).await;
+assert_eq!(next.unwrap().unwrap().1, *command);
+}}}
 }

@@ -284,3 +284,16 @@ async fn guarded(work: impl Future<Output = StepResult>) -> StepResult {
         Err(StepError::new(text))
     })
 }
+
+#[cfg(test)]
+mod tests {
+use super::*;
+
+#[tokio::test]
+async fn a_hanging_task_stays_listed_when_one_with_the_same_name_ends() {
+let mut group = Group::default();
+group.spawn("writes".to_owned(), std::future::pending());
+group.spawn("writes".to_owned(), async { Ok(()) });
+group.next().await.unwrap().unwrap();
+assert_eq!(group.running.len(), 1);
+}}

@@ -130,3 +130,11 @@ fn the_first_watch_needs_no_name() {
     assert_eq!(question("metric up").unwrap().text(), "GET /metrics");
     assert!(question("b/x").unwrap_err().contains("known: z, a"));
 }
+
+#[test]
+fn the_leader_condition_can_use_only_the_node_name() {
+    let file = "image = 'i'\nports = { http = 80 }\nwatch = { a = 'GET /a' }\nroles.leader = ";
+    assert_eq!(mistake(&format!("{file}'/x = {{{{ node.name }}}}'")), "");
+    let error = mistake(&format!("{file}'/x = {{{{ node.http.port }}}}'"));
+    assert!(error.contains("only `node.name`"), "{error}");
+}

@@ -311,3 +311,18 @@ async fn a_transaction_of_a_lost_branch_is_pending_until_it_is_included_again() 
     assert!(!view.graph.contains(&block.id), "it was pruned");
     assert_eq!(state(&view, "NODE_2"), Inclusion::Finalised { block });
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_transaction_is_not_final_while_a_node_does_not_answer() {
+let [one, two, _] = three();
+let id = TxId::from_bytes([7; 32]);
+let transaction = Transaction { id, inputs: Vec::new(), outputs: Vec::new() };
+one.take(child_of(one.tip(), 1, vec![transaction]));
+one.grow(10, 1);
+two.trouble(Trouble::Refuses);
+
+let view = Watched::start(from_genesis(), &[&one, &two]).look().await;
+
+let state = view.inclusion(&id, &["NODE_1"]).unwrap();
+assert!(matches!(state, Inclusion::Included { .. }), "{state}");
+}
