@@ -223,7 +223,7 @@ fn reading(file: &AppFile, value: &ValueRef) -> Result<Reading, String> {
 }
 
 /// The condition of a template that can use `node.name`.
-fn condition_for(name: &str, template: &str) -> Option<Condition> {
+pub(crate) fn condition_for(name: &str, template: &str) -> Option<Condition> {
     let node = Variables::from([("name".to_owned(), name.into())]);
     let names = Variables::from([("node".to_owned(), node.into())]);
     template::render(template, &names).ok()?.parse().ok()

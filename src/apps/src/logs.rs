@@ -86,7 +86,7 @@ impl LogSearch {
                 tally.no += 1;
             }
         }
-        self.nodes.evaluate(tally) == Some(true)
+        !nodes.is_empty() && self.nodes.evaluate(tally) == Some(true)
     }
 
     /// Waits until the claim is true. Bounded by the caller.
@@ -124,7 +124,8 @@ impl LogSearch {
         let found = self.found.iter().filter(|(_, found)| **found);
         let names: Vec<&str> = found.map(|(node, _)| node.as_str()).collect();
         match names[..] {
-            [] => format!("no node logged {:?}", self.text),
+            [] if self.found.is_empty() => "logs exist only for managed nodes".to_owned(),
+[] => format!("no node logged {:?}", self.text),
             _ => format!("{} logged {:?}", names.join(", "), self.text),
         }
     }

@@ -71,7 +71,8 @@ impl Quantifier {
     pub fn check_awaitable(&self) -> Result<(), String> {
         let instead = match self {
             Self::No | Self::AtMost(0) => "to wait for an end, write `exactly 0 nodes`",
-            Self::AtMost(_) => "to wait for a number, write `exactly`",
+            Self::AtLeast(0) => return Err(format!("`{self}` is always true")),
+Self::AtMost(_) => "to wait for a number, write `exactly`",
             _ => return Ok(()),
         };
         Err(format!(

@@ -157,7 +157,9 @@ impl ChainView {
     pub fn inclusion(&self, transaction: &TxId, nodes: &[&str]) -> Option<Inclusion> {
         let head = self.majority_head(nodes)?;
         if let Some(block) = self.inclusions.on_chain(transaction, &self.graph, &head) {
-            let is_final = self
+            // `common_final` ignores nodes that do not answer.
+let mut observed = self.nodes.values().filter(|node| node.observed);
+let is_final = observed.all(NodeView::is_running) && self
                 .common_final
                 .is_some_and(|last| block.height <= last.height);
             return Some(if is_final {

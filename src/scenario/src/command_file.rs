@@ -6,11 +6,14 @@ use tokio::{fs, time::sleep};
 
 const READ_EVERY: Duration = Duration::from_millis(200);
 
-/// Reads each line of a file once. The file may be missing for a while, or be replaced by an editor.
+/// Reads each command of a file once. The file may be missing for a while, or be replaced by an editor.
+///
+/// If commands that were already read change, reading continues at the first difference.
 #[derive(Debug)]
 pub struct CommandFile {
     path: PathBuf,
-    lines_read: usize,
+    /// The commands that were returned.
+read: Vec<String>,
 }
 
 impl CommandFile {
@@ -18,7 +21,7 @@ impl CommandFile {
     pub fn new(path: PathBuf) -> Self {
         Self {
             path,
-            lines_read: 0,
+            read: Vec::new(),
         }
     }
 
@@ -26,26 +29,33 @@ impl CommandFile {
     ///
     /// Cancel-safe.
     pub async fn next(&mut self) -> io::Result<(usize, String)> {
-        let mut previous = String::new();
-        loop {
-            let text = match fs::read_to_string(&self.path).await {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
-                text => text?,
-            };
-            let mut lines = (1..).zip(text.split_inclusive('\n')).skip(self.lines_read);
-            let found =
-                lines.find(|(_, line)| !line.trim().is_empty() && !line.trim().starts_with('#'));
-            // A line without a line break is complete when it no longer grows.
-            if let Some((number, line)) = found
-                && (line.ends_with('\n') || text == previous)
-            {
-                self.lines_read = number;
-                return Ok((number, line.trim().to_owned()));
-            }
-            previous = text;
-            sleep(READ_EVERY).await;
-        }
-    }
+        let mut previous = None;
+loop {
+let text = match fs::read_to_string(&self.path).await {
+Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+text => Some(text?),
+};
+// The file may be half written. Unless a whole line was appended, two reads must agree.
+let is_stable = text == previous;
+if let Some(text) = &text && let Some(command) = self.next_in(text, is_stable) {
+return Ok(command);
+}
+previous = text;
+sleep(READ_EVERY).await;
+}
+}
+
+fn next_in(&mut self, text: &str, is_stable: bool) -> Option<(usize, String)> {
+let lines = (1..).zip(text.lines().map(str::trim));
+let mut commands = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
+let pairs = commands.clone().zip(&self.read);
+let unchanged = pairs.take_while(|((_, line), read)| *line == read.as_str()).count();
+if !is_stable && (unchanged < self.read.len() || !text.ends_with('\n')) { return None; }
+self.read.truncate(unchanged);
+let (number, line) = commands.nth(unchanged)?;
+self.read.push(line.to_owned());
+Some((number, line.to_owned()))
+}
 }
 
 #[cfg(test)]

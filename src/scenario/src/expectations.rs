@@ -55,8 +55,7 @@ impl Expectation for Liveness {
             "a block after the workloads",
             self.0,
             |view| {
-                let best = view.best_head().map_or(0, |best| best.height);
-                best > *first.get_or_insert(best)
+                view.best_head().is_some_and(|best| best.height > *first.get_or_insert(best.height))
             },
         );
         grown.await

@@ -1,7 +1,7 @@
 //! Runner: the workloads of a deployed scenario run side by side, then its expectations are evaluated, and everything is released.
 
 use std::{
-    collections::BTreeSet,
+    
     fmt,
     panic::AssertUnwindSafe,
     path::{Path, PathBuf},
@@ -249,19 +249,21 @@ impl Failure {
 #[derive(Default)]
 struct Group {
     tasks: JoinSet<(String, StepResult)>,
-    running: BTreeSet<String>,
+    /// Several tasks may have the same name.
+running: Vec<String>,
 }
 
 impl Group {
     fn spawn(&mut self, name: String, work: impl Future<Output = StepResult> + Send + 'static) {
-        self.running.insert(name.clone());
+        self.running.push(name.clone());
         self.tasks.spawn(async move { (name, guarded(work).await) });
     }
 
     /// The result of the next task that ends; `None` when all have ended.
     async fn next(&mut self) -> Option<Result<(), Failure>> {
         let (name, result) = self.tasks.join_next().await?.expect("tasks are guarded");
-        self.running.remove(&name);
+        let index = self.running.iter().position(|running| *running == name);
+self.running.remove(index.expect("spawn listed the task"));
         Some(result.map_err(|error| Failure::new(name, error)))
     }
 

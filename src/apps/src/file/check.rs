@@ -18,7 +18,7 @@ use super::{
     sample,
     vocabulary::{Place, Vocabulary},
 };
-use crate::{
+use crate::{claim::condition_for, 
     condition::Condition,
     ready::Ready,
     request::Request,
@@ -381,9 +381,10 @@ impl<'a> Checker<'a> {
         };
         if let Some(text) = &raw.roles.leader {
             known(
-                &self.condition(text.get_ref(), &text.span())?.value,
-                text.span(),
-            )?;
+                &self.condition(text.get_ref(), &text.span())?.value, text.span())?;
+if condition_for("NODE_1", text.get_ref()).is_none() {
+return Err(self.at(text.span(), "a role can use only `node.name`"));
+}
         }
         let identity = [&raw.identity.node, &raw.identity.network];
         for text in identity.into_iter().flatten() {
