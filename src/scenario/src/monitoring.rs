@@ -1,5 +1,7 @@
 //! Prometheus and Grafana for one cluster: its scrape targets, PromQL expectations, and the link to its dashboard.
 
+mod gaps;
+mod prometheus;
 mod query;
 
 use std::{
@@ -9,11 +11,13 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use trellis_domain::NodeInventory;
+use tokio::sync::watch;
+use trellis_domain::{Endpoint, NodeHandle, NodeInventory, NodeState};
 use trellis_runtime::Cluster;
 use trellis_settings::RunSettings;
 use url::Url;
 
+use gaps::Uptimes;
 pub use query::Query;
 
 /// The time before and after a scenario that its dashboard shows.
@@ -26,6 +30,7 @@ pub struct Monitoring {
     prometheus: Option<Url>,
     grafana: Option<Url>,
     has_targets: bool,
+uptimes: watch::Receiver<Uptimes>,
     /// The time since 1970 at which the cluster was ready.
     began: Duration,
 }
@@ -33,11 +38,12 @@ pub struct Monitoring {
 impl Monitoring {
     /// Keeps the scrape targets of `cluster` up to date until it is released.
     pub fn start(cluster: &Cluster, settings: &RunSettings) -> Self {
-        if let Some(folder) = &settings.scrape_targets {
+        let (sender, uptimes) = watch::channel(Uptimes::new());
+if let Some(folder) = &settings.scrape_targets {
             let file = folder.join(format!("{}.json", cluster.id()));
             cluster
                 .tasks()
-                .spawn_to_end("scrape targets", keep_targets(cluster.clone(), file));
+                .spawn_to_end("scrape targets", keep_targets(cluster.clone(), file, sender));
         }
         Self {
             cluster: cluster.clone(),
@@ -45,7 +51,7 @@ impl Monitoring {
             grafana: settings.grafana_url.clone(),
             has_targets: settings.scrape_targets.is_some()
                 && !targets(cluster.id(), &cluster.inventory().snapshot()).is_empty(),
-            began: now(),
+            uptimes, began: now(),
         }
     }
 
@@ -74,10 +80,12 @@ fn now() -> Duration {
     UNIX_EPOCH.elapsed().unwrap_or_default()
 }
 
-async fn keep_targets(cluster: Cluster, file: PathBuf) {
+async fn keep_targets(cluster: Cluster, file: PathBuf, uptimes: watch::Sender<Uptimes>) {
     let mut changes = cluster.inventory().watch();
     loop {
-        let targets = targets(cluster.id(), &changes.borrow_and_update());
+        let nodes = changes.borrow_and_update().clone();
+uptimes.send_modify(|uptimes| record_uptimes(uptimes, &nodes));
+let targets = targets(cluster.id(), &nodes);
         if let Err(error) = replace(&file, &json!(targets).to_string()) {
             let text = format!(
                 "cannot write the scrape targets {}: {error}",
@@ -98,11 +106,24 @@ async fn keep_targets(cluster: Cluster, file: PathBuf) {
     let _ = fs::remove_file(file);
 }
 
+fn record_uptimes(uptimes: &mut Uptimes, nodes: &NodeInventory) {
+for node in nodes.nodes().filter(|it| metrics_endpoint(it).is_some()) {
+let changes = uptimes.entry(node.name().clone()).or_default();
+let was_running = changes.len() % 2 == 1;
+if was_running != (node.state == NodeState::Running) { changes.push(now()); }
+}
+}
+
+/// Only managed nodes are scraped.
+fn metrics_endpoint(node: &NodeHandle) -> Option<&Endpoint> {
+let endpoint = node.endpoint("metrics").or_else(|| node.endpoint("http"));
+endpoint.filter(|_| node.is_managed())
+}
+
 /// The managed nodes in the format of `file_sd_configs`.
 fn targets(cluster: &str, nodes: &NodeInventory) -> Vec<Value> {
-    let managed = nodes.nodes().filter(|node| node.is_managed());
-    let targets = managed.filter_map(|node| {
-        let endpoint = node.endpoint("metrics").or_else(|| node.endpoint("http"))?;
+    let targets = nodes.nodes().filter_map(|node| {
+let endpoint = metrics_endpoint(node)?;
         let labels = json!({ "cluster": cluster, "node": node.name() });
         Some(json!({ "targets": [endpoint.address().to_string()], "labels": labels }))
     });

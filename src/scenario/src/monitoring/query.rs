@@ -3,25 +3,13 @@
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 use async_trait::async_trait;
-use node_http::HttpError;
-use readable::NodeUrl;
-use serde::Deserialize;
-use tokio::time::{Instant, sleep};
 
-use super::{Monitoring, now};
+use super::{Monitoring, gaps::{self, ScrapeGap}, prometheus::{Prometheus, Series, Window}};
 use crate::{Context, Expectation, Plan, StepError, StepResult};
-
-/// The deadline for the next scrape of all targets: twice the default interval of Prometheus.
-const SCRAPED_WITHIN: Duration = Duration::from_mins(2);
-const ASK_EVERY: Duration = Duration::from_millis(250);
-const ANSWER_WITHIN: Duration = Duration::from_secs(30);
-const ANSWER_BYTES_MAX: usize = 64 << 20;
-/// Prometheus refuses more than 11,000 points in a series.
-const POINTS_MAX: u64 = 10_000;
 
 /// All series of a PromQL query stay below a threshold, from the start of the cluster on.
 ///
-/// `$cluster` in the query is the value of the label `cluster` of the nodes. A query without data fails.
+/// `$cluster` in the query is the value of the label `cluster` of the nodes. A query without data fails, and time in which a running node was not scraped counts as a breach.
 #[derive(Debug, Clone)]
 pub struct Query {
     text: String,
@@ -67,13 +55,20 @@ impl Query {
         };
         server.await_scrape(&targets).await?;
         let query = self.text.replace("$cluster", cluster);
-        self.judge(
-            &server.range(&query, monitoring.began).await?,
-            monitoring.began,
-        )
-    }
+        let window = Window::since(monitoring.began);
+let series = server.range(&query, &window).await?;
+let mut gaps = Vec::new();
+if monitoring.has_targets {
+let scrapes = format!("timestamp({targets})");
+let attempts = server.range(&scrapes, &window).await?;
+let successes = format!("{scrapes} and {targets} == 1");
+let successes = server.range(&successes, &window).await?;
+gaps = gaps::find(&monitoring.uptimes.borrow(), &attempts, &successes, window.end);
+}
+self.judge(&series, &gaps, &window)
+}
 
-    fn judge(&self, series: &[Series], began: Duration) -> StepResult {
+fn judge(&self, series: &[Series], gaps: &[ScrapeGap], window: &Window) -> StepResult {
         // The highest value at each time.
         let mut peaks = BTreeMap::<Duration, (f64, &Series)>::new();
         for one in series {
@@ -92,17 +87,26 @@ impl Query {
                 "the query has no data; check its names, or add `or vector(0)` if no data means zero",
             ));
         };
-        let below = peaks.values().filter(|(value, _)| *value < self.threshold);
-        #[expect(clippy::cast_precision_loss, reason = "there are few points")]
-        let percent = 100.0 * below.count() as f64 / peaks.len() as f64;
+        let in_gap = |time: &Duration| gaps.iter().any(|gap| gap.times.contains(time));
+let observed = peaks.iter().filter(|(time, _)| !in_gap(time));
+let points = observed.clone().count() + window.times().filter(in_gap).count();
+let below = observed.filter(|(_, (value, _))| *value < self.threshold);
+#[expect(clippy::cast_precision_loss, reason = "there are few points")]
+let percent = 100.0 * below.count() as f64 / points as f64;
         if percent >= self.percent {
             return Ok(());
         }
-        Err(StepError::new(format!(
+        let seconds = |time: Duration| time.saturating_sub(window.start).as_secs();
+        let mut lines = vec![format!(
             "the query was below {} for only {percent:.1} % of the time; its highest value was {value} at {}s, in {metric:?}",
             self.threshold,
-            time.saturating_sub(began).as_secs()
-        )))
+            seconds(*time)
+        )];
+lines.extend(gaps.iter().map(|ScrapeGap { node, times }| {
+let (start, end) = (seconds(*times.start()), seconds(*times.end()));
+format!("{node} was not scraped from {start}s to {end}s, which counts as a breach")
+}));
+Err(StepError::new(lines.join("\n")))
     }
 }
 
@@ -129,93 +133,14 @@ impl Expectation for Query {
     }
 }
 
-struct Prometheus {
-    url: NodeUrl,
-    http: reqwest::Client,
-}
-
-#[derive(Deserialize)]
-#[serde(tag = "status", rename_all = "lowercase")]
-enum Response {
-    Success { data: Matrix },
-    Error { error: String },
-}
-
-#[derive(Deserialize)]
-struct Matrix {
-    result: Vec<Series>,
-}
-
-#[derive(Deserialize)]
-struct Series {
-    metric: BTreeMap<String, String>,
-    /// Seconds since 1970, and the value.
-    values: Vec<(f64, String)>,
-}
-
-impl Series {
-    /// `NaN`, such as the quantile of no requests, counts as no data.
-    fn numbers(&self) -> impl Iterator<Item = (Duration, f64)> {
-        self.values.iter().filter_map(|(time, value)| {
-            let value = value.parse().ok().filter(|value: &f64| !value.is_nan());
-            Duration::try_from_secs_f64(*time).ok().zip(value)
-        })
-    }
-}
-
-impl Prometheus {
-    /// Without this wait, a breach in the last seconds would not be seen.
-    async fn await_scrape(&self, targets: &str) -> StepResult {
-        let deadline = Instant::now() + SCRAPED_WITHIN;
-        let scraped = format!("min(timestamp({targets})) >= {}", now().as_secs_f64());
-        while self.range(&scraped, now()).await?.is_empty() {
-            if Instant::now() >= deadline {
-                return Err(StepError::new(format!(
-                    "Prometheus at {} did not scrape {targets} within {SCRAPED_WITHIN:?}; check its targets",
-                    self.url
-                )));
-            }
-            sleep(ASK_EVERY).await;
-        }
-        Ok(())
-    }
-
-    /// The values of `query` since `began`. The last point is now.
-    async fn range(&self, query: &str, began: Duration) -> StepResult<Vec<Series>> {
-        let end = now();
-        let seconds = end.saturating_sub(began).as_secs();
-        let step = seconds.div_ceil(POINTS_MAX).max(1);
-        let start = end.saturating_sub(Duration::from_secs(seconds / step * step));
-        let time = |time: Duration| format!("{}.{:03}", time.as_secs(), time.subsec_millis());
-        let mut url = self.url.at("/api/v1/query_range").expose();
-        url.query_pairs_mut()
-            .append_pair("query", query)
-            .append_pair("start", &time(start))
-            .append_pair("end", &time(end))
-            .append_pair("step", &step.to_string());
-        let series = self.get(url).await;
-        series.map_err(|error| error.within(format!("cannot query Prometheus at {}", self.url)))
-    }
-
-    async fn get(&self, url: url::Url) -> StepResult<Vec<Series>> {
-        let response = self.http.get(url).timeout(ANSWER_WITHIN).send().await;
-        let response = response.map_err(HttpError::from)?;
-        let status = response.status();
-        match serde_json::from_slice(&node_http::body(response, ANSWER_BYTES_MAX).await?) {
-            Ok(Response::Success { data }) => Ok(data.result),
-            Ok(Response::Error { error }) => Err(StepError::new(error)),
-            Err(_) => Err(StepError::new(format!(
-                "not a Prometheus response ({status})"
-            ))),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn holds(percent: f64, series: &[&[&str]]) -> bool {
+    fn holds(percent: f64, series: &[&[&str]]) -> bool { holds_with_gaps(percent, series, &[]) }
+
+fn holds_with_gaps(percent: f64, series: &[&[&str]], gaps: &[ScrapeGap]) -> bool {
+let [start, step, end] = [0, 1, 3].map(Duration::from_secs);
         let series = series.iter().map(|values| Series {
             metric: BTreeMap::new(),
             values: (0..)
@@ -225,7 +150,7 @@ mod tests {
         });
         let query = Query::stays_below("q", 5.0).for_percent(percent);
         query
-            .judge(&series.collect::<Vec<_>>(), Duration::ZERO)
+            .judge(&series.collect::<Vec<_>>(), gaps, &Window { start, end, step })
             .is_ok()
     }
 
@@ -240,4 +165,12 @@ mod tests {
         assert!(!holds(1.0, &[]) && !holds(1.0, &[&["NaN"]]));
         assert!(holds(100.0, &[&["NaN", "4.9"]]));
     }
+
+#[test]
+fn a_scrape_gap_counts_as_a_breach_with_or_without_data() {
+let gaps = [ScrapeGap { node: "A".parse().unwrap(), times: Duration::from_secs(2)..=Duration::from_secs(3) }];
+for values in [&["1"; 2][..], &["1"; 4]] {
+assert!(holds_with_gaps(50.0, &[values], &gaps));
+assert!(!holds_with_gaps(51.0, &[values], &gaps));
+}}
 }
