@@ -3,13 +3,13 @@
 //! Each cycle
 //! 1. requests the head of every node,
 //! 2. fetches the blocks between new heads and the graph,
-//! 3. updates the nodes' positions in the graph, and derives events.
+//! 3. updates the nodes' positions in the graph, and detects reorgs.
 //!
 //! A node that fails, hangs or reports a false height delays the others at most once: nodes that
 //! did not serve their blocks are asked last in the next cycle.
 
 mod config;
-mod event;
+mod reorg;
 mod fetch;
 mod state;
 
@@ -21,7 +21,7 @@ use trellis_observation::{DynError, ObservedSource, Observer, PollFailure, poll_
 
 pub use self::{
     config::{ChainObserverConfig, StartAt},
-    event::{ChainEvent, Reorg},
+    reorg::Reorg,
     state::ChainState,
 };
 use crate::{source::ChainSource, view::ChainView};
@@ -73,7 +73,7 @@ impl Observer for ChainObserver {
     type Source = Arc<dyn ChainSource>;
     type State = ChainState;
     type Snapshot = ChainView;
-    type Event = ChainEvent;
+    type Event = Reorg;
 
     async fn init(&self, _: &[ObservedSource<Self::Source>]) -> Result<ChainState, DynError> {
         Ok(ChainState::new(self.config.ledger.clone()))
@@ -83,16 +83,16 @@ impl Observer for ChainObserver {
         &self,
         sources: &[ObservedSource<Self::Source>],
         state: &mut ChainState,
-    ) -> Result<Vec<ChainEvent>, PollFailure<ChainEvent>> {
+    ) -> Result<Vec<Reorg>, PollFailure<Reorg>> {
         state.observe_only(sources.iter().map(|source| source.name.as_str()));
         self.ask_heads(sources, state).await;
         let fetched = fetch::new_blocks(self.config.start, sources, state);
         if timeout(FETCH_WITHIN, fetched).await.is_err() {
             tracing::debug!("the next cycle continues to fetch blocks");
         }
-        state.update_nodes();
+        let reorgs = state.update_nodes();
         state.prune();
-        Ok(std::mem::take(&mut state.events))
+        Ok(reorgs)
     }
 
     fn snapshot(&self, state: &ChainState) -> ChainView {

@@ -1,14 +1,11 @@
 //! The state of the observer between cycles.
-//!
-//! Each change is written together with its event, without an await in between, so that an
-//! interrupted cycle loses nothing.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
     sync::Arc,
 };
 
-use super::event::{ChainEvent, Reorg};
+use super::reorg::Reorg;
 use crate::{
     agreement::agreed,
     graph::{BlockRef, Entry, Graph},
@@ -29,7 +26,6 @@ const BELOW_HEAD: u64 = 20_000;
 pub struct ChainState {
     pub(super) graph: Graph,
     pub(super) nodes: BTreeMap<Arc<str>, NodeView>,
-    pub(super) events: Vec<ChainEvent>,
     /// Nodes that did not serve their blocks in the last cycle.
     pub(super) slow: BTreeSet<Arc<str>>,
     /// The newest block that was fetched in a batch.
@@ -44,7 +40,6 @@ impl ChainState {
         Self {
             graph: Graph::default(),
             nodes: BTreeMap::new(),
-            events: Vec::new(),
             slow: BTreeSet::new(),
             last_batch: None,
             common_final: None,
@@ -79,29 +74,12 @@ impl ChainState {
         let Some(node) = self.nodes.get_mut(name) else {
             return;
         };
-        if node.failing.take().is_some() {
-            let node = Arc::clone(&node.name);
-            self.events.push(ChainEvent::Found { node });
-        }
-        if node.mode() != Some(&head.mode) {
-            self.events.push(ChainEvent::ModeChanged {
-                node: Arc::clone(&node.name),
-                from: node.mode().cloned(),
-                to: head.mode.clone(),
-            });
-        }
-        node.reported = Some(head);
+        node.failing = None;
+node.reported = Some(head);
         node.mempool = mempool.map(|ids| Arc::new(ids.into_iter().collect()));
     }
 
-    pub(super) fn failed(&mut self, name: &str, why: Arc<str>) {
-        let Some(node) = self.nodes.get_mut(name) else {
-            return;
-        };
-        if node.failing.replace(Arc::clone(&why)).is_none() {
-            let node = Arc::clone(&node.name);
-            self.events.push(ChainEvent::Lost { node, why });
-        }
+    pub(super) fn failed(&mut self, name: &str, error: Arc<str>) { if let Some(node) = self.nodes.get_mut(name) { node.failing = Some(error); }
     }
 
     /// The head of a node, if the graph lacks it and can reach it.
@@ -142,28 +120,22 @@ impl ChainState {
     }
 
     /// Updates heads and final blocks to the reported ones, if the graph contains them.
-    pub(super) fn update_nodes(&mut self) {
+pub(super) fn update_nodes(&mut self) -> Vec<Reorg> { let mut reorgs = Vec::new();
         for node in self.nodes.values_mut().filter(|node| node.is_running()) {
             let Some(reported) = &node.reported else {
                 continue;
             };
             let head = self.graph.block_ref(&reported.tip);
             let finalised = self.graph.block_ref(&reported.finalised);
-            if let Some(to) = head.filter(|to| node.head != Some(*to)) {
-                let (from, node) = (node.head.replace(to), Arc::clone(&node.name));
-                let reorg = from.and_then(|from| reorg(&self.graph, &node, from, to));
-                self.events.push(ChainEvent::HeadMoved { node, from, to });
-                self.events.extend(reorg.map(ChainEvent::Reorg));
-            }
-            if let Some(to) = finalised.filter(|to| node.finalised != Some(*to)) {
-                let (from, node) = (node.finalised.replace(to), Arc::clone(&node.name));
-                self.events.push(ChainEvent::Finalised { node, from, to });
-            }
+            if let Some((from, to)) = node.head.zip(head) { reorgs.extend(reorg(&self.graph, &node.name, from, to)); }
+node.head = head.or(node.head);
+node.finalised = finalised.or(node.finalised);
         }
         let running = self.nodes.values().filter(|node| node.is_running());
         let finals: Option<Vec<_>> = running.map(|node| Some(node.finalised?.id)).collect();
         let finals = finals.filter(|finals| !finals.is_empty());
         self.common_final = finals.and_then(|ids| agreed(&self.graph, &ids, ids.len()));
+reorgs
     }
 
     /// Removes old blocks to limit memory.
@@ -219,6 +191,5 @@ fn reorg(graph: &Graph, node: &Arc<str>, from: BlockRef, to: BlockRef) -> Option
         to,
         common_ancestor,
         blocks_out: graph.path(&common_ancestor, &from.id),
-        blocks_in: graph.path(&common_ancestor, &to.id),
     })
 }

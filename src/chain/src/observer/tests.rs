@@ -49,7 +49,7 @@ impl Watched {
     }
 
     /// The events since the last call.
-    fn events(&mut self) -> Vec<ChainEvent> {
+    fn events(&mut self) -> Vec<Reorg> {
         let backlog = self.handle.events_since(self.seen);
         self.seen = self.handle.cursor();
         backlog.events().cloned().collect()
@@ -99,7 +99,7 @@ async fn a_long_chain_is_fetched_from_the_genesis_or_the_lib() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reorg_event_has_the_blocks_of_both_branches() {
+async fn a_reorg_event_has_both_heads_and_the_removed_blocks() {
     let [one, two, _] = three();
     let fork = one.grow(3, 1);
     two.follow(&one);
@@ -112,14 +112,9 @@ async fn a_reorg_event_has_the_blocks_of_both_branches() {
     one.follow(&two);
     assert!(watched.look().await.converged(0));
 
-    let events = watched.events();
-    let reorgs = events.iter().filter_map(|event| match event {
-        ChainEvent::Reorg(reorg) => Some(reorg),
-        _ => None,
-    });
-    let reorgs: Vec<&Reorg> = reorgs.collect();
+    let reorgs = watched.events();
     assert_eq!(reorgs.len(), 1);
-    let reorg = reorgs[0];
+    let reorg = &reorgs[0];
     assert_eq!((&*reorg.node, reorg.depth()), ("NODE_1", 2));
     assert_eq!((reorg.from.id, reorg.to.id), (lost, won));
     assert_eq!(
@@ -130,11 +125,11 @@ async fn a_reorg_event_has_the_blocks_of_both_branches() {
         }
     );
     assert_eq!(reorg.blocks_out.last(), Some(&lost));
-    assert_eq!(reorg.blocks_in.len(), 3);
+    
 }
 
 #[tokio::test(start_paused = true)]
-async fn random_moves_can_be_replayed_from_the_events() {
+async fn random_moves_update_the_heads_and_report_each_reorg() {
     for seed in 1..30_u64 {
         let nodes = three();
         let mut watched = Watched::start(from_genesis(), &nodes.each_ref());
@@ -158,20 +153,20 @@ async fn random_moves_can_be_replayed_from_the_events() {
                 }
             }
             let view = watched.look().await;
-            for event in watched.events() {
-                if let ChainEvent::HeadMoved { node, from, to } = event {
-                    assert_eq!(heads.insert(node, to.id), from.map(|from| from.id));
-                }
-            }
-            for node in view.running() {
-                assert_eq!(heads[&node.name], node.reported.as_ref().unwrap().tip);
-            }
+            let mut expected = Vec::new();
+for node in view.running() {
+let tip = node.current_tip().unwrap();
+if let Some(from) = heads.insert(Arc::clone(&node.name), tip) && view.graph.is_on_chain_of(&from, &tip) == Some(false) { expected.push((from, tip)); }
+}
+let reorgs = watched.events().into_iter();
+let moves: Vec<_> = reorgs.map(|reorg| (reorg.from.id, reorg.to.id)).collect();
+assert_eq!(moves, expected);
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_event_is_lost_while_a_node_is_unreachable() {
+async fn no_change_is_lost_while_a_node_is_unreachable() {
     let [one, two, _] = three();
     two.set_mode(Mode::Bootstrapping);
     let mut watched = Watched::start(from_genesis(), &[&one, &two]);
@@ -190,18 +185,12 @@ async fn no_event_is_lost_while_a_node_is_unreachable() {
     let view = watched.look().await;
 
     assert!(view.converged(0));
-    let shown: Vec<String> = watched.events().iter().map(ToString::to_string).collect();
-    let tip = view.best_head().unwrap();
-    for expected in [
-        "NODE_2 does not answer: ".to_owned(),
-        "NODE_2 answers again".to_owned(),
-        "NODE_2 is online".to_owned(),
-        format!("NODE_2 is at {tip}"),
-        "NODE_2 finalised ".to_owned(),
-    ] {
-        let found = shown.iter().filter(|event| event.starts_with(&expected));
-        assert_eq!(found.count(), 1, "{expected:?} in {shown:?}");
-    }
+    let node = view.node("NODE_2").unwrap();
+assert!(node.is_running());
+assert_eq!(node.mode(), Some(&Mode::Online));
+assert_eq!(node.head, view.best_head());
+assert_eq!(node.finalised.unwrap().height, 46);
+assert!(watched.events().is_empty());
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,15 +1,15 @@
 //! Facts about the observed chain, for the record of the run.
 
-use trellis_chain::{BlockRef, ChainEvent, ChainView, NodeView, Reorg};
+use trellis_chain::{BlockRef,  ChainView, NodeView, Reorg};
 use trellis_observation::Backlog;
 use trellis_report::{ChainFact, Fact, ReorgFact};
 
-use super::session::reorgs;
+
 
 /// The chain of each node, and the reorgs since the last poll.
-pub(super) fn facts(view: &ChainView, events: &Backlog<ChainEvent>) -> Vec<Fact> {
+pub(super) fn facts(view: &ChainView, events: &Backlog<Reorg>) -> Vec<Fact> {
     let chains = view.nodes.values().map(|node| chain(view, node));
-    chains.chain(reorgs(events).map(reorg)).collect()
+    chains.chain(events.events().map(reorg)).collect()
 }
 
 fn chain(view: &ChainView, node: &NodeView) -> Fact {

@@ -6,9 +6,9 @@ use std::{
     time::Duration,
 };
 
-use trellis_chain::{ChainEvent, ChainObserver, ChainSource, ChainView, Owner, Reorg, Submitted};
+use trellis_chain::{ ChainObserver, ChainSource, ChainView, Owner, Reorg, Submitted};
 use trellis_domain::{NodeHandle, NodeName};
-use trellis_observation::{Backlog, Cursor, ObservationConfig, ObservationHandle};
+use trellis_observation::{ Cursor, ObservationConfig, ObservationHandle};
 use trellis_runtime::{Cluster, NodeSources};
 
 use super::{
@@ -167,7 +167,7 @@ impl ChainSession {
     pub async fn reorg(&self, predicate: impl Fn(&Reorg) -> bool) -> Option<Reorg> {
         let mut events = self.0.chain.subscribe_from(self.0.begun);
         while let Some(backlog) = events.next().await {
-            if let Some(reorg) = reorgs(&backlog).find(|reorg| predicate(reorg)) {
+            if let Some(reorg) = backlog.events().find(|reorg| predicate(reorg)) {
                 return Some(reorg.clone());
             }
         }
@@ -175,9 +175,9 @@ impl ChainSession {
     }
 
     /// The deepest reorg so far.
-    pub fn deepest_reorg(&self) -> Option<Reorg> {
+    pub(super) fn deepest_reorg(&self) -> Option<Reorg> {
         let backlog = self.0.chain.events_since(self.0.begun);
-        reorgs(&backlog).max_by_key(|reorg| reorg.depth()).cloned()
+        backlog.events().max_by_key(|reorg| reorg.depth()).cloned()
     }
 
     /// The accounts of the chain.
@@ -257,13 +257,6 @@ impl ChainSession {
         let nodes = self.0.cluster.inventory().snapshot();
         nodes.nodes().map(|node| node.name().clone()).collect()
     }
-}
-
-pub(super) fn reorgs(backlog: &Backlog<ChainEvent>) -> impl Iterator<Item = &Reorg> {
-    backlog.events().filter_map(|event| match event {
-        ChainEvent::Reorg(reorg) => Some(reorg),
-        _ => None,
-    })
 }
 
 fn observation(name: &str) -> ObservationConfig {

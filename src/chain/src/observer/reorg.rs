@@ -1,0 +1,29 @@
+//! The event that the observer reports.
+
+use std::sync::Arc;
+
+use crate::{graph::BlockRef, id::BlockId};
+
+/// A switch of a node to another branch.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reorg {
+    /// The node.
+    pub node: Arc<str>,
+    /// Its head before.
+    pub from: BlockRef,
+    /// Its head now.
+    pub to: BlockRef,
+    /// The last common block.
+    pub common_ancestor: BlockRef,
+    /// The removed blocks, oldest first.
+    pub blocks_out: Vec<BlockId>,
+    
+}
+
+impl Reorg {
+    /// The number of removed blocks.
+    pub fn depth(&self) -> u64 {
+        self.from.height - self.common_ancestor.height
+    }
+}
+
