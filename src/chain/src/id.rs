@@ -1,6 +1,6 @@
 //! Ids of blocks, transactions, outputs and owners, the same for all kinds of nodes.
 
-use std::{convert::Infallible, fmt, str::FromStr, sync::Arc};
+use std::{ fmt, str::FromStr, sync::Arc};
 
 use serde::{Deserialize, Deserializer, de::Error as _};
 use thiserror::Error;
@@ -117,14 +117,6 @@ macro_rules! shared_text {
         impl<T: Into<Arc<str>>> From<T> for $text {
             fn from(text: T) -> Self {
                 Self(text.into())
-            }
-        }
-
-        impl FromStr for $text {
-            type Err = Infallible;
-
-            fn from_str(text: &str) -> Result<Self, Infallible> {
-                Ok(Self(text.into()))
             }
         }
 

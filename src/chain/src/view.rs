@@ -145,7 +145,7 @@ impl ChainView {
     }
 
     /// The highest block that a majority of these nodes has. Nodes that are not running have none.
-    pub fn majority_head(&self, nodes: &[&str]) -> Option<BlockRef> {
+    fn majority_head(&self, nodes: &[&str]) -> Option<BlockRef> {
         let running = nodes.iter().filter_map(|name| self.node(name));
         let running = running.filter(|node| node.is_running());
         let heads: Vec<_> = running.filter_map(|node| Some(node.head?.id)).collect();

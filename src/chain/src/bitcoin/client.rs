@@ -34,11 +34,8 @@ pub struct BitcoinRpc {
 /// An answer in the style of JSON-RPC 1 (both keys, one of them null) or 2 (one key).
 #[derive(Deserialize)]
 struct Reply {
-    #[serde(default)]
     result: Option<Box<RawValue>>,
-    #[serde(default)]
     error: Option<Failure>,
-    #[serde(default)]
     id: Option<usize>,
 }
 

@@ -45,7 +45,6 @@ pub(super) struct BlockHeader {
     /// `-1` for a block that is not on the best chain.
     pub(super) confirmations: i64,
     pub(super) height: u64,
-    #[serde(default)]
     pub(super) previousblockhash: Option<BlockId>,
 }
 
@@ -53,7 +52,6 @@ pub(super) struct BlockHeader {
 #[derive(Deserialize)]
 pub(super) struct RawBlock {
     hash: BlockId,
-    #[serde(default)]
     previousblockhash: Option<BlockId>,
     tx: Vec<RawTransaction>,
 }
@@ -69,9 +67,7 @@ pub struct RawTransaction {
 /// A coinbase has neither key, and neither have the extension blocks of Litecoin.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq)]
 struct Input {
-    #[serde(default)]
     txid: Option<TxId>,
-    #[serde(default)]
     vout: Option<u32>,
 }
 
@@ -87,7 +83,6 @@ struct RawOutput {
 struct Script {
     hex: String,
     /// From version 22 on.
-    #[serde(default)]
     address: Option<String>,
     /// Before version 22.
     #[serde(default)]

@@ -2,12 +2,11 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use node_http::RateLimit;
 use readable::NodeUrl;
 use reqwest::{
-    Client, Method, Response,
-    header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue, LOCATION},
+    Client, Response,
+    header::{CONTENT_TYPE, LOCATION},
 };
 use tokio::time::timeout;
 
@@ -25,7 +24,6 @@ pub(crate) struct HttpClient(Arc<Shared>);
 
 struct Shared {
     config: HttpConfig,
-    authorization: Option<HeaderValue>,
     client: Client,
     rate_limit: Arc<RateLimit>,
 }
@@ -66,7 +64,7 @@ impl HttpClient {
         }
         let client = node_http::builder().pool_max_idle_per_host(idle_max);
         Ok(Self(Arc::new(Shared {
-            authorization: authorization(&config.auth)?,
+            
             client: client.build().expect("the TLS configuration is valid"),
             rate_limit: RateLimit::of(url.as_str()),
             config,
@@ -116,19 +114,17 @@ impl HttpClient {
             return Err(rate_limited(left));
         }
         let url = self.0.config.url.at(path).expose();
-        let method = if json.is_some() {
-            Method::POST
-        } else {
-            Method::GET
-        };
-        let mut request = self.0.client.request(method, url);
-        if let Some(header) = &self.0.authorization {
-            request = request.header(AUTHORIZATION, header);
-        }
-        if let Some(json) = json {
-            request = request.header(CONTENT_TYPE, "application/json").body(json);
-        }
-        let response = request.send().await;
+        let client = &self.0.client;
+let request = match json {
+Some(json) => client.post(url).header(CONTENT_TYPE, "application/json").body(json),
+None => client.get(url),
+};
+let request = match &self.0.config.auth {
+HttpAuth::None => request,
+HttpAuth::Basic { user, password } => request.basic_auth(user, Some(password)),
+HttpAuth::Bearer(token) => request.bearer_auth(token),
+};
+let response = request.send().await;
         let response =
             response.map_err(|error| SourceErrorKind::Connection(Arc::new(error.into())))?;
         let status = response.status();
@@ -149,19 +145,6 @@ fn redirected(status: u16, response: &Response) -> SourceErrorKind {
     let to = to.map(|to| NodeUrl::from(to).to_string());
     let to = to.unwrap_or_else(|| "an unknown address".to_owned());
     SourceErrorKind::Redirected { status, to }
-}
-
-fn authorization(auth: &HttpAuth) -> Result<Option<HeaderValue>, HttpConfigError> {
-    let value = match auth {
-        HttpAuth::None => return Ok(None),
-        HttpAuth::Basic { user, password } => {
-            format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))
-        }
-        HttpAuth::Bearer(token) => format!("Bearer {token}"),
-    };
-    let mut header = HeaderValue::try_from(value).map_err(|_| HttpConfigError::Credential)?;
-    header.set_sensitive(true);
-    Ok(Some(header))
 }
 
 impl fmt::Debug for HttpClient {

@@ -70,9 +70,7 @@ pub enum HttpConfigError {
     /// A user or a password in the address, where it would be shown.
     #[error("the address contains a credential; set it separately")]
     CredentialInUrl,
-    /// Characters that are not allowed in an HTTP header.
-    #[error("the credential contains characters that HTTP cannot send")]
-    Credential,
+    
 }
 
 #[cfg(test)]

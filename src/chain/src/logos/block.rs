@@ -27,7 +27,6 @@ pub(super) struct RawBlock {
 #[derive(Deserialize)]
 pub(super) struct Header {
     /// Old nodes leave it out.
-    #[serde(default)]
     pub(super) id: Option<BlockId>,
     pub(super) parent_block: BlockId,
     slot: u64,
@@ -41,11 +40,9 @@ struct RawTransaction {
 #[derive(Deserialize)]
 struct MantleTx {
     /// The oldest nodes leave it out.
-    #[serde(default)]
     hash: Option<TxId>,
     #[serde(default)]
     ops: Vec<Op>,
-    #[serde(default)]
     ledger_tx: Option<Moves>,
 }
 

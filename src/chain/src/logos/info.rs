@@ -38,7 +38,6 @@ pub struct LogosInfo {
 #[derive(Deserialize)]
 struct Chain {
     lib: BlockId,
-    #[serde(default)]
     lib_slot: Option<u64>,
     tip: BlockId,
     slot: u64,
@@ -50,10 +49,8 @@ struct Chain {
 #[derive(Deserialize)]
 struct Nested {
     cryptarchia_info: Chain,
-    #[serde(default)]
     phase: Option<String>,
     /// A mode, or `{"Started": mode}`.
-    #[serde(default)]
     mode: Option<Value>,
 }
 

@@ -26,7 +26,6 @@ pub struct LogosSource {
 #[derive(Deserialize)]
 struct NetworkInfo {
     /// Nodes of 2025 leave it out.
-    #[serde(default)]
     peer_id: Option<String>,
     n_peers: usize,
     /// From 0.2.1 on.
@@ -44,11 +43,7 @@ impl LogosSource {
     /// The state of the node's chain.
     pub async fn info(&self) -> Result<LogosInfo, SourceError> {
         let call = "/cryptarchia/info";
-        let answer = self
-            .ask(call, None)
-            .await?
-            .ok_or(SourceErrorKind::Unsupported);
-        let info = answer.and_then(|answer| LogosInfo::read(&answer.body));
+        let info = LogosInfo::read(&self.send(call, None).await?.body);
         info.map_err(|kind| self.http.error(format!("GET {call}"), kind))
     }
 
@@ -58,7 +53,7 @@ impl LogosSource {
         struct TimeInfo {
             genesis_time_unix_ms: u64,
         }
-        let time = self.get_if_supported::<TimeInfo>("/time/info").await?;
+        let time = if_supported(self.get::<TimeInfo>("/time/info").await)?;
         Ok(time.map(|time| time.genesis_time_unix_ms))
     }
 
@@ -90,49 +85,30 @@ impl LogosSource {
     }
 
     async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, SourceError> {
-        let found = self.get_if_supported(path).await?;
-        let unsupported = || {
-            let call = format!("GET {path}");
-            self.http.error(call, SourceErrorKind::Unsupported)
-        };
-        found.ok_or_else(unsupported)
-    }
+        let answer = self.send(path, None).await?;
+decode(&answer.body).map_err(|kind| self.http.error(format!("GET {path}"), kind))
+}
 
-    async fn get_if_supported<T: DeserializeOwned>(
-        &self,
-        path: &str,
-    ) -> Result<Option<T>, SourceError> {
-        let answer = self.ask(path, None).await?;
-        let value = answer.map(|answer| decode(&answer.body)).transpose();
-        value.map_err(|kind| self.http.error(format!("GET {path}"), kind))
-    }
-
-    async fn post(&self, path: &str, json: String) -> Result<HttpAnswer, SourceError> {
-        let answer = self.ask(path, Some(json)).await?;
-        let unsupported = || {
-            let call = format!("POST {path}");
-            self.http.error(call, SourceErrorKind::Unsupported)
-        };
-        answer.ok_or_else(unsupported)
-    }
-
-    /// Sends a request. `None` if the node has no such call: 404 without a body, or 405.
-    async fn ask(
-        &self,
-        path: &str,
-        json: Option<String>,
-    ) -> Result<Option<HttpAnswer>, SourceError> {
+/// Sends a GET request, or a POST request with `json`.
+async fn send(&self, path: &str, json: Option<String>) -> Result<HttpAnswer, SourceError> {
         let method = if json.is_some() { "POST" } else { "GET" };
         let error = |kind| self.http.error(format!("{method} {path}"), kind);
         let within = self.http.config().within;
         let answer = self.http.send(path, json, within).await.map_err(error)?;
         match answer.status {
-            404 if answer.body.trim_ascii().is_empty() => Ok(None),
-            405 => Ok(None),
-            _ if answer.is_success() => Ok(Some(answer)),
+            404 if answer.body.trim_ascii().is_empty() => Err(error(SourceErrorKind::Unsupported)), 405 => Err(error(SourceErrorKind::Unsupported)),
+            _ if answer.is_success() => Ok(answer),
             _ => Err(error(answer.failure())),
         }
     }
+}
+
+/// `None` if the node has no such call.
+fn if_supported<T>(result: Result<T, SourceError>) -> Result<Option<T>, SourceError> {
+match result {
+Err(error) if matches!(error.kind, SourceErrorKind::Unsupported) => Ok(None),
+result => result.map(Some),
+}
 }
 
 #[async_trait]
@@ -174,9 +150,9 @@ impl ChainSource for LogosSource {
 
     async fn block(&self, id: BlockId) -> Result<Option<Block>, SourceError> {
         let path = format!("/cryptarchia/blocks/{id}");
-        let found = match self.ask(&path, None).await {
+        let found = match if_supported(self.send(&path, None).await) {
             // Nodes before 0.2.1 have another call, which answers null for unknown blocks.
-            Ok(None) => self.post("/storage/block", format!("\"{id}\"")).await?,
+            Ok(None) => self.send("/storage/block", Some(format!("\"{id}\""))).await?,
             Ok(Some(found)) => found,
             Err(error) if matches!(error.kind, SourceErrorKind::Node { code: 404, .. }) => {
                 return Ok(None);
@@ -217,7 +193,7 @@ impl ChainSource for LogosSource {
     }
 
     async fn submit(&self, transaction: &str) -> Result<(), SourceError> {
-        let accepted = self.post("/mempool/add/tx", transaction.to_owned());
+        let accepted = self.send("/mempool/add/tx", Some(transaction.to_owned()));
         accepted.await.map(drop)
     }
 
@@ -231,6 +207,6 @@ impl ChainSource for LogosSource {
 
     async fn connect(&self, address: &str) -> Result<(), SourceError> {
         let body = json!({ "addr": address }).to_string();
-        self.post("/network/dial_peer", body).await.map(drop)
+        self.send("/network/dial_peer", Some(body)).await.map(drop)
     }
 }
