@@ -28,7 +28,7 @@ use crate::{
     AppFile,
     client::NodeClient,
     file::Content,
-    template::{self, Variables},
+    template::{self, rendered, Variables},
     value::ValueRef,
 };
 
@@ -177,10 +177,6 @@ pub fn nodes_variable<'a>(nodes: impl IntoIterator<Item = &'a NodeHandle>) -> Va
     Variables::from([("nodes".to_owned(), Value::from(nodes))])
 }
 
-fn rendered(text: &str, names: &Variables) -> Result<String, DynError> {
-    template::render(text, names).map_err(|error| template::explain(&error).into())
-}
-
 #[async_trait]
 impl Application for FileApp {
     fn name(&self) -> &AppName {
@@ -272,8 +268,7 @@ impl Application for FileApp {
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
         let client = self.client(node);
-        let mut names = self.file.names_of(node.name());
-        names.insert("node".to_owned(), template::of_handle(node));
+        let names = client.names(&Variables::new());
         let access = if node.is_managed() {
             self.access
         } else {

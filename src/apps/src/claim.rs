@@ -30,6 +30,8 @@ pub struct Claim {
     readings: Vec<Reading>,
     /// How many nodes the cluster has, stopped ones included.
     cluster: usize,
+/// The first or highest value of each node, with its incarnation, for comparisons over time.
+baselines: BTreeMap<NodeName, (u32, BigDecimal)>,
 }
 
 #[derive(Debug)]
@@ -40,14 +42,7 @@ enum Kind {
     Leads(String),
     /// The status is this one; any success if there is none.
     Answers(Quantifier, Option<i32>),
-    Agree,
-    Differ,
-    Spread(BigDecimal),
-    Sum(BigDecimal),
-    /// With the value that each node had first.
-    Rises(Quantifier, BigDecimal, BTreeMap<NodeName, BigDecimal>),
-    /// With the highest value of each node, and the start that it is from.
-    NeverFalls(BTreeMap<NodeName, (u32, BigDecimal)>),
+    Compares(Comparison),
 }
 
 /// A comparison of one value across all nodes.
@@ -68,6 +63,10 @@ pub enum Comparison {
 }
 
 impl Claim {
+fn new(text: String, kind: Kind, readings: Vec<Reading>, cluster: usize) -> Self {
+Self { text, kind, readings, cluster, baselines: BTreeMap::new() }
+}
+
     /// `nodes` have all `conditions`, in one look.
     ///
     /// # Errors
@@ -82,12 +81,10 @@ impl Claim {
         let values = conditions
             .iter()
             .map(|condition| reading(file, &condition.value));
-        Ok(Self {
-            text: format!("{nodes} to have {}", shown.join(" and ")),
-            readings: values.collect::<Result<_, _>>()?,
-            kind: Kind::Has(nodes, conditions),
-            cluster,
-        })
+        let readings = values.collect::<Result<_, _>>()?;
+let text = format!("{nodes} to have {}", shown.join(" and "));
+let kind = Kind::Has(nodes, conditions);
+Ok(Self::new(text, kind, readings, cluster))
     }
 
     /// One node is the leader, as the file of the application says; `None` if it does not say.
@@ -95,12 +92,9 @@ impl Claim {
         let template = file.leader.clone()?;
         // It was checked when the file was read, and names the same value for every node.
         let condition = condition_for("NODE_1", &template)?;
-        Some(Self {
-            text: format!("one node to lead ({template})"),
-            readings: vec![reading(file, &condition.value).ok()?],
-            kind: Kind::Leads(template),
-            cluster: 0,
-        })
+        let text = format!("one node to lead ({template})");
+let readings = vec![reading(file, &condition.value).ok()?];
+Some(Self::new(text, Kind::Leads(template), readings, 0))
     }
 
     /// `nodes` answer `question` with `status`, or with any success.
@@ -120,12 +114,7 @@ impl Claim {
             names,
             value: None,
         };
-        Self {
-            text,
-            kind: Kind::Answers(nodes, status),
-            readings: vec![reading],
-            cluster,
-        }
+        Self::new(text, Kind::Answers(nodes, status), vec![reading], cluster)
     }
 
     /// Compares `value` between nodes, or with earlier looks.
@@ -138,36 +127,16 @@ impl Claim {
         comparison: Comparison,
         cluster: usize,
     ) -> Result<Self, String> {
-        let number = |number: usize| BigDecimal::from(number as u64);
-        let (text, kind) = match comparison {
-            Comparison::Same => (format!("the nodes to agree on {value}"), Kind::Agree),
-            Comparison::Different => (
-                format!("every node to have a different {value}"),
-                Kind::Differ,
-            ),
-            Comparison::Within(most) => (
-                format!("{value} to differ by at most {most} between nodes"),
-                Kind::Spread(number(most)),
-            ),
-            Comparison::AddsUpTo(sum) => (
-                format!("{value} to add up to {sum} over all nodes"),
-                Kind::Sum(number(sum)),
-            ),
-            Comparison::RisesBy(by, nodes) => (
-                format!("{value} to rise by {by} on {nodes}"),
-                Kind::Rises(nodes, number(by), BTreeMap::new()),
-            ),
-            Comparison::NeverFalls => (
-                format!("{value} never to fall on any node"),
-                Kind::NeverFalls(BTreeMap::new()),
-            ),
-        };
-        Ok(Self {
-            text,
-            kind,
-            readings: vec![reading(file, value)?],
-            cluster,
-        })
+        let text = match &comparison {
+Comparison::Same => format!("the nodes to agree on {value}"),
+Comparison::Different => format!("every node to have a different {value}"),
+Comparison::Within(max) => format!("{value} to differ by at most {max} between nodes"),
+Comparison::AddsUpTo(sum) => format!("{value} to add up to {sum} over all nodes"),
+Comparison::RisesBy(by, nodes) => format!("{value} to rise by {by} on {nodes}"),
+Comparison::NeverFalls => format!("{value} never to fall on any node"),
+};
+let kind = Kind::Compares(comparison);
+Ok(Self::new(text, kind, vec![reading(file, value)?], cluster))
     }
 
     /// The values that it reads from each node.
@@ -180,7 +149,7 @@ impl Claim {
         match &self.kind {
             Kind::Has(Quantifier::Node(name), _)
             | Kind::Answers(Quantifier::Node(name), _)
-            | Kind::Rises(Quantifier::Node(name), ..) => Some(name),
+            | Kind::Compares(Comparison::RisesBy(_, Quantifier::Node(name))) => Some(name),
             _ => None,
         }
     }

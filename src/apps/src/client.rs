@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use reqwest::{Client, Method, header::CONTENT_TYPE};
+use reqwest::{Client, header::CONTENT_TYPE};
 use serde_json::Value;
 use thiserror::Error;
 use tokio::{io::AsyncReadExt as _, process::Command, time::timeout};
@@ -16,7 +16,7 @@ use trellis_domain::{Credential, NodeHandle};
 use url::Url;
 
 use crate::{
-    AppFile,
+    AppFile, file::program_path,
     request::{Request, RequestKind},
     template::{self, Variables},
     value::shaped,
@@ -93,15 +93,15 @@ pub enum RequestError {
 /// Asks one node.
 #[derive(Clone)]
 pub struct NodeClient {
-    node: Arc<NodeHandle>,
+    node: NodeHandle,
     file: Arc<AppFile>,
     http: Client,
 }
 
 impl NodeClient {
     /// The client of `node`, which runs the application of `file`.
-    pub fn new(file: Arc<AppFile>, http: Client, node: &NodeHandle) -> Self {
-        let node = Arc::new(node.clone());
+    pub(crate) fn new(file: Arc<AppFile>, http: Client, node: &NodeHandle) -> Self {
+        let node = node.clone();
         Self { node, file, http }
     }
 
@@ -157,47 +157,33 @@ impl NodeClient {
                 headers,
                 body,
             } => {
-                let method = method.parse().unwrap_or(Method::GET);
-                let mut request = self.http.request(method, self.url(port, &render(path)?)?);
+                let mut builder = self.http.request(method.clone(), self.url(port, &render(path)?)?);
                 for (name, value) in headers {
-                    request = request.header(name, render(value)?);
+                    builder = builder.header(name, render(value)?);
                 }
-                request = match &self.node.credential {
-                    None => request,
+                builder = match &self.node.credential {
+                    None => builder,
                     Some(Credential::Basic { user, password }) => {
-                        request.basic_auth(user, Some(password.expose()))
+                        builder.basic_auth(user, Some(password.expose()))
                     }
-                    Some(Credential::Bearer(token)) => request.bearer_auth(token.expose()),
+                    Some(Credential::Bearer(token)) => builder.bearer_auth(token.expose()),
                 };
                 if let Some(body) = body {
                     let has_type = headers
                         .keys()
                         .any(|name| name.eq_ignore_ascii_case("content-type"));
                     if !has_type {
-                        request = request.header(CONTENT_TYPE, "application/json");
+                        builder = builder.header(CONTENT_TYPE, "application/json");
                     }
-                    request = request.body(render(body)?);
+                    builder = builder.body(render(body)?);
                 }
-                let response = request.send().await;
-                let response = response.map_err(|error| RequestError::Http(error.into()))?;
-                let is_success = response.status().is_success();
-                let status = i32::from(response.status().as_u16());
-                let body = node_http::body(response, BYTES_MAX).await?;
-                let text = String::from_utf8_lossy(&body).into_owned();
-                let value = serde_json::from_str(&text);
-                let value = value.unwrap_or_else(|_| Value::from(text.as_str()));
-                Ok(Answer {
-                    status,
-                    is_success,
-                    value,
-                    text,
-                })
+                fetch(builder).await
             }
         }
     }
 
-    fn names(&self, more: &Variables) -> Variables {
-        let mut names = self.file.names_of(self.node.name());
+    pub(crate) fn names(&self, more: &Variables) -> Variables {
+        let mut names = self.file.names_with(Some(self.node.name()), &Variables::new());
         names.insert("node".to_owned(), template::of_handle(&self.node));
         names.extend(more.clone());
         names
@@ -222,6 +208,15 @@ impl NodeClient {
     }
 }
 
+async fn fetch(builder: reqwest::RequestBuilder) -> Result<Answer, RequestError> {
+let response = builder.send().await;
+let response = response.map_err(|error| RequestError::Http(error.into()))?;
+let status = response.status();
+let body = node_http::body(response, BYTES_MAX).await?;
+let text = String::from_utf8_lossy(&body).into_owned();
+Ok(Answer { status: status.as_u16().into(), is_success: status.is_success(), value: serde_json::from_str(&text).unwrap_or_else(|_| text.as_str().into()), text })
+}
+
 /// Runs a command. A path to a program begins at `folder`.
 async fn run(command: &str, folder: &Path) -> Result<Answer, RequestError> {
     let mut words = shlex::split(command).unwrap_or_default().into_iter();
@@ -230,13 +225,7 @@ async fn run(command: &str, folder: &Path) -> Result<Answer, RequestError> {
         program: program.clone(),
         source,
     };
-    let is_path = program.contains('/');
-    let path = if is_path {
-        folder.join(&program)
-    } else {
-        program.clone().into()
-    };
-    let mut child = Command::new(path)
+    let mut child = Command::new(program_path(folder, &program))
         .args(words)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
@@ -270,9 +259,15 @@ impl fmt::Display for Answer {
             Value::String(_) => self.text.trim().to_owned(),
             json => json.to_string(),
         };
-        let cut = text.char_indices().nth(SHOWN_CHARS_MAX);
-        let shown = cut.map_or(text.as_str(), |(end, _)| &text[..end]);
-        let rest = if cut.is_some() { " .." } else { "" };
-        write!(f, "{}: {}{rest}", self.status, readable::text(shown))
-    }
+        let text = shortened(&text, SHOWN_CHARS_MAX);
+write!(f, "{}: {}", self.status, readable::text(&text))
+}
+}
+
+/// The first `chars_max` characters of `text`, with a mark if there are more.
+pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
+match text.char_indices().nth(chars_max) {
+Some((end, _)) => format!("{} ..", &text[..end]),
+None => text.to_owned(),
+}
 }

@@ -86,7 +86,9 @@ impl AppFile {
     pub fn parse(file: &Path, text: &str) -> Result<Self, TomlError> {
         let raw: RawFile =
             parse_toml(file, text).map_err(|error| error.showing_values(file, text))?;
-        Checker::new(file, text, &raw).check(&raw)
+        let checker = Checker::new(file, text, &raw);
+if raw.program.is_none() && raw.image.is_none() { return Err(checker.at(0..0, "set `program` or `image`")); }
+checker.check(&raw)
     }
 
     /// Whether `file` describes an application, and nothing else.
@@ -98,37 +100,13 @@ impl AppFile {
 
     /// An application of which no file says anything: requests and metrics go to the port `http`.
     pub fn without_file(name: AppName) -> Self {
-        Self {
-            name,
-            folder: PathBuf::new(),
-            program: None,
-            image: None,
-            install: None,
-            args: Vec::new(),
-            env: BTreeMap::new(),
-            ports: Vec::new(),
-            files: BTreeMap::new(),
-            ready: Vec::new(),
-            watch: Vec::new(),
-            requests: BTreeMap::new(),
-            leader: None,
-            node_identity: None,
-            network_identity: None,
-            alarms: LogAlarms::default(),
-            values: Variables::new(),
-            node_values: BTreeMap::new(),
-            secrets: BTreeMap::new(),
-            needs: BTreeMap::new(),
-            known: Vocabulary::default(),
-        }
+        let raw = RawFile::default();
+let empty = Checker::new(Path::new("app"), "", &raw).check(&raw);
+Self { name, ..empty.expect("an empty file is valid") }
     }
 
     /// The names that every template for `node` can use: `values` and `secrets`.
-    pub(crate) fn names_of(&self, node: &NodeName) -> Variables {
-        self.names_with(Some(node), &Variables::new())
-    }
-
-    /// The same with `replaced` values. Those of the node itself take precedence.
+    /// `replaced` overrides the values of the file, but not those of the node.
     pub(crate) fn names_with(&self, node: Option<&NodeName>, replaced: &Variables) -> Variables {
         let mut values = self.values.clone();
         values.extend(replaced.clone());
@@ -263,4 +241,9 @@ impl AppFile {
     pub fn has_leader(&self) -> bool {
         self.leader.is_some()
     }
+}
+
+/// A program with a slash is relative to `folder`; any other is searched on `PATH`.
+pub(crate) fn program_path(folder: &Path, program: &str) -> PathBuf {
+if program.contains('/') { folder.join(program) } else { program.into() }
 }

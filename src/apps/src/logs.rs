@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::time::{Instant, sleep};
 use trellis_bootstrap::log_file;
 use trellis_domain::NodeName;
 
@@ -52,7 +52,7 @@ pub struct LogSearch {
     /// The folder with the logs.
     pub logs: PathBuf,
     /// Earlier lines are ignored.
-    pub since: LogMarks,
+    since: LogMarks,
     found: BTreeMap<NodeName, bool>,
 }
 
@@ -91,10 +91,8 @@ impl LogSearch {
 
     /// Waits until the claim is true. Bounded by the caller.
     pub async fn until_true(&mut self, nodes: impl Fn() -> Vec<NodeName>) {
-        let mut ticks = interval(READ_EVERY);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while !self.check(&nodes()) {
-            ticks.tick().await;
+            sleep(READ_EVERY).await;
         }
     }
 
@@ -105,8 +103,6 @@ impl LogSearch {
         nodes: impl Fn() -> Vec<NodeName>,
     ) -> bool {
         let end = Instant::now() + duration;
-        let mut ticks = interval(READ_EVERY);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let is_last = Instant::now() >= end;
             if !self.check(&nodes()) {
@@ -115,7 +111,7 @@ impl LogSearch {
             if is_last {
                 return true;
             }
-            ticks.tick().await;
+            sleep(READ_EVERY).await;
         }
     }
 

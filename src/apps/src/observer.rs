@@ -105,7 +105,7 @@ impl ValuesObserver {
         let state = self.state();
         let readings = state.interests.values().flatten();
         readings
-            .map(|reading| (reading.question.key().to_owned(), reading.clone()))
+            .map(|reading| (reading.question.key(), reading.clone()))
             .collect()
     }
 
@@ -143,24 +143,17 @@ impl Observer for ValuesObserver {
     ) -> Result<Vec<()>, PollFailure<()>> {
         let questions = &self.questions();
         let ask = |client: NodeClient| async move {
-            let answers = questions.values().map(|reading| {
-                let client = &client;
-                async move {
-                    client
-                        .send(&reading.question, &reading.names, ANSWER_WITHIN)
-                        .await
-                }
-            });
+            let answers = questions.values().map(|reading| client.send(&reading.question, &reading.names, ANSWER_WITHIN));
             let answers = join_all(answers).await;
-            Ok::<_, Infallible>((client.node().clone(), answers))
+            Ok::<_, Infallible>(answers)
         };
         // Each answer has its own time.
         let within = 2 * ANSWER_WITHIN;
         let mut look = ValuesView::default();
-        for poll in poll_sources(sources, ASKED_AT_ONCE_MAX, within, ask).await {
-            let Ok((node, answers)) = poll.result else {
-                continue;
-            };
+        let polls = poll_sources(sources, ASKED_AT_ONCE_MAX, within, ask).await;
+for (source, poll) in sources.iter().zip(polls) {
+// A node without answers stays in the view, so that it counts as unknown.
+let (node, answers) = (source.source.node(), poll.result.unwrap_or_default());
             let before = last.nodes.get(node.name());
             let answers = questions.keys().zip(answers).map(|(question, answer)| {
                 let before = before.and_then(|node| node.answers.get(question));

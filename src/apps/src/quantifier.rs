@@ -25,20 +25,20 @@ pub enum Quantifier {
 
 /// How many nodes do as claimed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Tally {
+pub(crate) struct Tally {
     /// Nodes that do.
-    pub yes: usize,
+    pub(crate) yes: usize,
     /// Nodes that do not.
-    pub no: usize,
+    pub(crate) no: usize,
     /// Nodes that did not answer.
-    pub unknown: usize,
+    pub(crate) unknown: usize,
     /// All nodes of the cluster, stopped ones included.
-    pub cluster: usize,
+    pub(crate) cluster: usize,
 }
 
 impl Quantifier {
     /// Whether the claim is true, whatever the nodes that did not answer would say; `None` if it depends on them.
-    pub fn evaluate(&self, tally: Tally) -> Option<bool> {
+    pub(crate) fn evaluate(&self, tally: Tally) -> Option<bool> {
         let asked = tally.yes + tally.no + tally.unknown;
         let mut possible = (tally.yes..=tally.yes + tally.unknown)
             .map(|count| self.holds(count, asked, tally.cluster));
@@ -60,7 +60,7 @@ impl Quantifier {
     }
 
     /// Whether the claim is for `node`.
-    pub fn concerns(&self, node: &NodeName) -> bool {
+    pub(crate) fn concerns(&self, node: &NodeName) -> bool {
         !matches!(self, Self::Node(name) if name != node)
     }
 

@@ -79,18 +79,13 @@ impl Ready {
         access: PortAccess,
     ) -> Result<Probe, DynError> {
         let node = client.node();
-        let endpoint = |port: &str| {
-            let endpoint = node.endpoint(port);
-            endpoint.ok_or_else(|| format!("it has no port {port:?}"))
-        };
-        let (is_ready, seen) = match self {
+        let endpoint = |port: &str| node.required_endpoint(port);
+let (is_ready, seen) = match self {
             Self::Answers(question, condition) => {
                 let answer = client.send(question, names, ANSWER_WITHIN).await?;
                 let holds = match condition {
                     Some(condition) => {
-                        let condition = template::render(condition, names);
-                        let condition = condition.map_err(|error| template::explain(&error))?;
-                        let condition: Condition = condition.parse()?;
+                        let condition: Condition = template::rendered(condition, names)?.parse()?;
                         condition.holds(condition.value.find(&answer.value).as_ref())
                     }
                     None => true,
@@ -108,7 +103,7 @@ impl Ready {
             }
             Self::Logged(text) => {
                 let text =
-                    &template::render(text, names).map_err(|error| template::explain(&error))?;
+                    &template::rendered(text, names)?;
                 let logs = logs.ok_or("its log cannot be read")?;
                 let log = log_file(logs, node.name());
                 (

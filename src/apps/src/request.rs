@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use crate::filter::Filter;
 
 /// The port of a request that names none.
-pub(crate) const HTTP: &str = "http";
+const HTTP: &str = "http";
 /// The methods of requests.
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
@@ -17,14 +17,13 @@ pub struct Request {
     pub(crate) ask: RequestKind,
     pub(crate) filter: Option<Arc<Filter>>,
     text: String,
-    /// Its identity: text, headers and body.
-    key: String,
+    
 }
 
 #[derive(Debug, Clone)]
 pub(crate) enum RequestKind {
     Http {
-        method: String,
+        method: reqwest::Method,
         /// The name of the port.
         port: String,
         path: String,
@@ -63,7 +62,7 @@ impl Request {
                 _ => return Err(wrong()),
             };
             RequestKind::Http {
-                method: first.to_owned(),
+                method: first.parse().map_err(|_| wrong())?,
                 port: port.to_owned(),
                 path: path.to_owned(),
                 headers: BTreeMap::new(),
@@ -80,7 +79,7 @@ impl Request {
             ask,
             filter,
             text: text.to_owned(),
-            key: text.to_owned(),
+            
         }
     }
 
@@ -97,9 +96,7 @@ impl Request {
     #[must_use]
     pub fn with_body(mut self, text: impl Into<String>) -> Self {
         if let RequestKind::Http { body, .. } = &mut self.ask {
-            let text = text.into();
-            self.key = format!("{}\n{text}", self.key);
-            *body = Some(text);
+            *body = Some(text.into());
         }
         self
     }
@@ -108,7 +105,7 @@ impl Request {
     #[must_use]
     pub fn with_headers(mut self, more: BTreeMap<String, String>) -> Self {
         if let RequestKind::Http { headers, .. } = &mut self.ask {
-            self.key = format!("{}\n{more:?}", self.key);
+            
             headers.extend(more);
         }
         self
@@ -123,7 +120,7 @@ impl Request {
     }
 
     /// The name of the port that it asks, for a request.
-    pub fn port(&self) -> Option<&str> {
+    pub(crate) fn port(&self) -> Option<&str> {
         match &self.ask {
             RequestKind::Http { port, .. } => Some(port),
             RequestKind::Command(_) => None,
@@ -155,8 +152,7 @@ impl Request {
     }
 
     /// Its identity: text, headers and body.
-    pub(crate) fn key(&self) -> &str {
-        &self.key
+    pub(crate) fn key(&self) -> String { format!("{} {:?}", self.text, self.ask)
     }
 }
 
@@ -181,8 +177,8 @@ mod tests {
             assert!(Request::parse(wrong).is_err(), "{wrong:?}");
         }
     }
-    #[test]
-    fn questions_with_different_bodies_are_not_the_same() {
+
+#[test] fn requests_with_different_bodies_are_not_the_same() {
         let question = |body: &str| Request::parse("POST /").unwrap().with_body(body);
         assert_ne!(question("getinfo").key(), question("getpeers").key());
         assert_eq!(question("getinfo").text(), "POST /");

@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use minijinja::{AutoEscape, Environment, UndefinedBehavior, Value, syntax::SyntaxConfig};
-use trellis_bootstrap::{Address, NodePlan, PeerPlan};
+use trellis_bootstrap::{Address, DynError, NodePlan, PeerPlan};
 use trellis_domain::NodeHandle;
 
 /// The names that a template can use.
@@ -34,6 +34,11 @@ pub(crate) fn render(text: &str, names: &Variables) -> Result<String, minijinja:
         return Ok(text.to_owned());
     }
     ENGINE.render_str(text, Value::from(names.clone()))
+}
+
+/// Like [`render`], with the expression and the reason as the error.
+pub(crate) fn rendered(text: &str, names: &Variables) -> Result<String, DynError> {
+render(text, names).map_err(|error| explain(&error).into())
 }
 
 /// The names that `text` takes from outside, with what it reads of them: `node.http.listen`.

@@ -93,7 +93,7 @@ impl fmt::Display for ValueRef {
 }
 
 /// A number, or a string of digits, as an exact decimal: some systems write large numbers as text.
-pub fn decimal(value: &Value) -> Option<BigDecimal> {
+pub(crate) fn decimal(value: &Value) -> Option<BigDecimal> {
     match value {
         Value::Number(number) => number.to_string().parse().ok(),
         Value::String(text) => {

@@ -5,9 +5,9 @@ use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Instant};
 use serde_json::Value;
 use trellis_domain::NodeName;
 
-use crate::{client::Answer, request::Request, template::Variables, value::ValueRef};
+use crate::{client::{Answer, shortened}, request::Request, template::Variables, value::ValueRef};
 
-/// How much of a value is shown.
+/// The number of characters of a value in a message.
 const SHOWN_CHARS_MAX: usize = 300;
 
 /// The answers of all running nodes.
@@ -49,22 +49,20 @@ pub struct Reading {
 }
 
 impl NodeLook {
+/// The answer in this poll, if there was one.
+pub(crate) fn answer(&self, reading: &Reading) -> Option<&Answer> {
+let seen = self.answers.get(&reading.question.key())?;
+let (answer, _) = seen.answer.as_ref().filter(|_| seen.error.is_none())?;
+Some(answer)
+}
+
     /// The value in the node's answer, if it has one.
     ///
     /// # Errors
     /// No answer, or an error instead of one.
     pub(crate) fn read(&self, reading: &Reading) -> Result<Option<Value>, Silent> {
-        let seen = self.answers.get(reading.question.key()).ok_or(Silent)?;
-        if seen.error.is_some() {
-            return Err(Silent);
-        }
-        let (answer, _) = seen.answer.as_ref().ok_or(Silent)?;
-        match &reading.value {
-            None => Ok(Some(Value::from(answer.status))),
-            // An error is no statement about the value.
-            Some(_) if !answer.is_success => Err(Silent),
-            Some(value) => Ok(value.find(&answer.value)),
-        }
+        let answer = self.answer(reading).filter(|answer| answer.is_success).ok_or(Silent)?;
+Ok(reading.value.as_ref().and_then(|it| it.find(&answer.value)))
     }
 
     /// The same in words.
@@ -73,7 +71,7 @@ impl NodeLook {
             Some(value) => value.to_string(),
             None => reading.question.text().to_owned(),
         };
-        let Some(seen) = self.answers.get(reading.question.key()) else {
+        let Some(seen) = self.answers.get(&reading.question.key()) else {
             return format!("{what} was not asked yet");
         };
         let before = seen.answer.as_ref().map(|(answer, at)| {
@@ -88,9 +86,7 @@ impl NodeLook {
                 Some(None) if answer.is_success => "missing".to_owned(),
                 _ => answer.to_string(),
             };
-            let cut = shown.char_indices().nth(SHOWN_CHARS_MAX);
-            let shown = cut.map_or(shown.clone(), |(end, _)| format!("{} ..", &shown[..end]));
-            (shown, at.elapsed().as_secs_f64())
+            (shortened(&shown, SHOWN_CHARS_MAX), at.elapsed().as_secs_f64())
         });
         match (&seen.error, before) {
             (None, Some((value, age))) => format!("{what} is {value} ({age:.1} s ago)"),

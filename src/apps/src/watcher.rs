@@ -54,16 +54,11 @@ impl Watcher {
     pub async fn check(&self, claim: &mut Claim) -> Result<Arc<ValuesView>, Unmet> {
         let _interest = self.watch.add(claim.readings());
         let look = self.handle.refresh().await;
-        let unmet = |problem: &str, claim: &Claim| Unmet {
-            problem: problem.to_owned(),
-            claim: claim.to_string(),
-            seen: self.describe(claim.readings()),
-        };
-        let look = look.map_err(|_| unmet("the nodes could not be asked for", claim))?;
+        let look = look.map_err(|_| self.unmet("cannot poll the nodes; expected", claim))?;
         match claim.evaluate(&look.snapshot) {
             Some(true) => Ok(Arc::clone(&look.snapshot)),
-            Some(false) => Err(unmet("expected", claim)),
-            None => Err(unmet("not every node answers; expected", claim)),
+            Some(false) => Err(self.unmet("expected", claim)),
+            None => Err(self.unmet("not every node answers; expected", claim)),
         }
     }
 
@@ -85,23 +80,20 @@ impl Watcher {
         let waited = self.handle.wait_from_now(goal, within, is_true).await;
         match waited {
             Ok(look) => Ok(Arc::clone(&look.snapshot)),
-            Err(_) => Err(Unmet {
-                problem: format!("waited {within:?} for"),
-                claim: claim.to_string(),
-                seen: self.describe(claim.readings()),
-            }),
-        }
-    }
+            Err(_) => Err(self.unmet(&format!("waited {within:?} for"), claim)), } }
+
+fn unmet(&self, problem: &str, claim: &Claim) -> Unmet {
+Unmet { problem: problem.to_owned(), claim: claim.to_string(), seen: self.describe(claim.readings()) }
+}
 
     /// Judges a claim by every look from now on, until the guard is dropped.
     pub fn guard(&self, claim: Claim) -> Guard {
-        let text = claim.to_string();
+        let (text, readings) = (claim.to_string(), claim.readings().to_vec());
         let (interest, state) = self.watch.guard(claim);
         Guard {
             _interest: interest,
             watcher: self.clone(),
-            state,
-            text,
+            state, text, readings,
         }
     }
 }
@@ -110,8 +102,7 @@ impl Watcher {
 pub struct Guard {
     _interest: Interest,
     watcher: Watcher,
-    state: watch::Receiver<GuardState>,
-    text: String,
+    state: watch::Receiver<GuardState>, text: String, readings: Vec<Reading>,
 }
 
 impl Guard {
@@ -154,7 +145,7 @@ impl Guard {
             return Err(Unmet {
                 problem: "too few nodes ever reported the value; expected".to_owned(),
                 claim: self.text.clone(),
-                seen: self.watcher.describe(&[]),
+                seen: self.watcher.describe(&self.readings),
             });
         }
         Ok(())

@@ -4,7 +4,7 @@ use bigdecimal::BigDecimal;
 use serde_json::Value;
 use trellis_domain::NodeName;
 
-use super::{Claim, Kind};
+use super::{Claim, Comparison, Kind};
 use crate::{
     quantifier::{Quantifier, Tally},
     value::{ValueRef, decimal, is_same},
@@ -14,67 +14,51 @@ use crate::{
 impl Claim {
     /// Whether it is true of `look`, whatever silent nodes would say; `None` if it depends on them.
     pub fn evaluate(&mut self, look: &ValuesView) -> Option<bool> {
-        if let Kind::Leads(template) = &self.kind {
-            let evaluate = |name: &NodeName, node: &NodeLook| self.leads_as(template, name, node);
-            return tally(&Quantifier::Exactly(1), look, self.cluster, evaluate);
-        }
-        let readings = &self.readings;
-        let cluster = self.cluster;
-        let first = &readings[0];
-        let values = || look.nodes.values().map(move |node| node.read(first));
-        match &mut self.kind {
-            Kind::Leads(_) => None,
-            Kind::Has(nodes, conditions) => tally(nodes, look, cluster, |_, node| {
-                let both = readings.iter().zip(conditions.iter());
-                let results = both.map(|(reading, condition)| {
-                    let found = node.read(reading).ok()?;
-                    Some(condition.holds(found.as_ref()))
-                });
-                all(results)
-            }),
-            Kind::Answers(nodes, wanted) => tally(nodes, look, cluster, |_, node| {
-                let seen = node.answers.get(readings[0].question.key())?;
-                let (answer, _) = seen.answer.as_ref().filter(|_| seen.error.is_none())?;
-                Some(wanted.map_or(answer.is_success, |status| answer.status == status))
-            }),
-            Kind::Agree => pairs(values().collect(), is_same),
-            Kind::Differ => pairs(values().collect(), |one, other| !is_same(one, other)),
-            Kind::Spread(most) => {
-                let (numbers, is_complete) = numbers(values())?;
-                let spread = numbers.iter().max()? - numbers.iter().min()?;
-                let is_fine = spread <= *most;
-                (is_complete || !is_fine).then_some(is_fine)
-            }
-            Kind::Sum(sum) => {
-                let (numbers, is_complete) = numbers(values())?;
-                is_complete.then(|| numbers.iter().sum::<BigDecimal>() == *sum)
-            }
-            Kind::Rises(nodes, by, before) => tally(nodes, look, cluster, |name, node| {
-                let found = node.read(&readings[0]).ok()?.as_ref().and_then(decimal);
-                let Some(number) = found else {
-                    return Some(false);
-                };
-                let before = before.entry(name.clone()).or_insert_with(|| number.clone());
-                Some(number - &*before >= *by)
-            }),
-            Kind::NeverFalls(highest) => {
-                let is_metric = matches!(readings[0].value, Some(ValueRef::Metric { .. }));
-                let results = look.nodes.iter().map(|(name, node)| {
-                    let number = decimal(node.read(&readings[0]).ok()?.as_ref()?)?;
-                    let known = highest.get(name);
-                    let known = known.filter(|(start, _)| !is_metric || *start == node.incarnation);
-                    if known.is_some_and(|(_, known)| number < *known) {
-                        return Some(false);
-                    }
-                    highest.insert(name.clone(), (node.incarnation, number));
-                    Some(true)
-                });
-                // All nodes are looked at, so that each is remembered.
-                let results: Vec<Option<bool>> = results.collect();
-                all(results.into_iter())
-            }
-        }
-    }
+        match &self.kind {
+Kind::Leads(template) => tally(&Quantifier::Exactly(1), look, self.cluster, |name, node| self.leads_as(template, name, node)),
+Kind::Has(nodes, conditions) => tally(nodes, look, self.cluster, |_, node| {
+let pairs = self.readings.iter().zip(conditions);
+all(pairs.map(|(reading, condition)| Some(condition.holds(node.read(reading).ok()?.as_ref()))))
+}),
+Kind::Answers(nodes, expected) => tally(nodes, look, self.cluster, |_, node| {
+let answer = node.answer(&self.readings[0])?;
+Some(expected.map_or(answer.is_success, |status| answer.status == status))
+}),
+Kind::Compares(comparison) => self.compare(comparison.clone(), look),
+}
+}
+
+fn compare(&mut self, comparison: Comparison, look: &ValuesView) -> Option<bool> {
+let reading = &self.readings[0];
+let values = look.nodes.values().map(|node| node.read(reading));
+let exact = |count: usize| BigDecimal::from(count as u64);
+match comparison {
+Comparison::Same => pairs(values.collect(), is_same),
+Comparison::Different => pairs(values.collect(), |one, other| !is_same(one, other)),
+Comparison::Within(max) => {
+let (numbers, is_complete) = numbers(values)?;
+let holds = numbers.iter().max()? - numbers.iter().min()? <= exact(max);
+(is_complete || !holds).then_some(holds)
+}
+Comparison::AddsUpTo(sum) => {
+let (numbers, is_complete) = numbers(values)?;
+is_complete.then(|| numbers.iter().sum::<BigDecimal>() == exact(sum))
+}
+Comparison::RisesBy(by, nodes) => tally(&nodes, look, self.cluster, |name, node| {
+let Some(number) = node.read(reading).ok()?.as_ref().and_then(decimal) else { return Some(false); };
+let baseline = self.baselines.entry(name.clone());
+let (_, first) = baseline.or_insert_with(|| (node.incarnation, number.clone()));
+Some(number - &*first >= exact(by))
+}),
+Comparison::NeverFalls => tally(&Quantifier::Every, look, self.cluster, |name, node| {
+let number = decimal(&node.read(reading).ok()??)?;
+let is_metric = matches!(reading.value, Some(ValueRef::Metric { .. }));
+if let Some((incarnation, highest)) = self.baselines.get(name) && (!is_metric || *incarnation == node.incarnation) && number < *highest { return Some(false); }
+self.baselines.insert(name.clone(), (node.incarnation, number));
+Some(true)
+}),
+}
+}
 }
 
 /// False if one is, true if all are, else unknown.

@@ -31,7 +31,7 @@ fn look_at_start(incarnation: u32, values: &[Option<Value>]) -> ValuesView {
             (Arc::new(answer), Instant::now())
         });
         let error = answer.is_none().then(|| "connection refused".to_owned());
-        let answers = BTreeMap::from([("GET /x".to_owned(), Seen { answer, error })]);
+        let answers = BTreeMap::from([(reading().question.key(), Seen { answer, error })]);
         let name = format!("NODE_{}", place + 1).parse().unwrap();
         (
             name,
@@ -55,21 +55,12 @@ fn reading() -> Reading {
 }
 
 fn has(nodes: &str, condition: &str) -> Claim {
-    Claim {
-        text: String::new(),
-        kind: Kind::Has(nodes.parse().unwrap(), vec![condition.parse().unwrap()]),
-        readings: vec![reading()],
-        cluster: 3,
-    }
+    let kind = Kind::Has(nodes.parse().unwrap(), vec![condition.parse().unwrap()]);
+Claim::new(String::new(), kind, vec![reading()], 3)
 }
 
-fn of(kind: Kind) -> Claim {
-    Claim {
-        text: String::new(),
-        kind,
-        readings: vec![reading()],
-        cluster: 3,
-    }
+fn compares(comparison: Comparison) -> Claim {
+Claim::new(String::new(), Kind::Compares(comparison), vec![reading()], 3)
 }
 
 #[test]
@@ -103,7 +94,7 @@ fn silent_nodes_decide_nothing() {
 
 #[test]
 fn a_number_is_compared_with_those_of_earlier_looks() {
-    let mut rises = of(Kind::Rises(Quantifier::Every, 2.into(), BTreeMap::new()));
+    let mut rises = compares(Comparison::RisesBy(2, Quantifier::Every));
     assert_eq!(
         rises.evaluate(&look(&[Some(json!("9")), Some(json!(1))])),
         Some(false)
@@ -117,7 +108,8 @@ fn a_number_is_compared_with_those_of_earlier_looks() {
         Some(true)
     );
 
-    let mut falls = of(Kind::NeverFalls(BTreeMap::new()));
+    let mut falls = compares(Comparison::NeverFalls);
+assert_eq!(falls.evaluate(&look(&[])), None);
     assert_eq!(falls.evaluate(&look(&[Some(json!(5)), None])), None);
     assert_eq!(
         falls.evaluate(&look(&[Some(json!(5)), Some(json!(1))])),
@@ -139,16 +131,10 @@ proptest! {
         let value = |number: u8| if number == 0 { Value::Null } else { json!(number) };
         let complete: Vec<_> = values.iter().map(|(number, _)| Some(value(*number))).collect();
         let partial: Vec<_> = values.iter().map(|(number, known)| known.then(|| value(*number))).collect();
-        let kinds: [fn() -> Kind; 4] = [
-            || Kind::Agree,
-            || Kind::Differ,
-            || Kind::Spread(1.into()),
-            || Kind::Sum(4.into()),
-        ];
-        for kind in kinds {
-            let early = of(kind()).evaluate(&look(&partial));
+        for kind in [Comparison::Same, Comparison::Different, Comparison::Within(1), Comparison::AddsUpTo(4)] {
+            let early = compares(kind.clone()).evaluate(&look(&partial));
             if early.is_some() {
-                prop_assert_eq!(early, of(kind()).evaluate(&look(&complete)), "{:?}", kind());
+                prop_assert_eq!(early, compares(kind.clone()).evaluate(&look(&complete)), "{:?}", kind);
             }
         }
     }

@@ -13,7 +13,7 @@ use trellis_domain::AppName;
 use trellis_settings::{TomlError, parse_toml, read_text, suggest};
 
 use super::{
-    AppFile, Content,
+    AppFile, Content, program_path,
     raw::{RawContent, RawFile, RawPort, RawRequest, Text},
     sample,
     vocabulary::{Place, Vocabulary},
@@ -48,7 +48,7 @@ impl<'a> Checker<'a> {
         }
     }
 
-    fn at(&self, span: Range<usize>, message: impl Into<String>) -> TomlError {
+    pub(super) fn at(&self, span: Range<usize>, message: impl Into<String>) -> TomlError {
         TomlError::at(self.file, self.text, span, message).showing_values(self.file, self.text)
     }
 
@@ -67,13 +67,6 @@ impl<'a> Checker<'a> {
         let needed = needs.iter();
         let needed = needed.map(|(name, file)| Ok((name.clone(), ports_of(file)?)));
         self.names = sample::names(raw, &ports, &needed.collect::<Checked<_>>()?);
-        if raw.program.is_none() && raw.image.is_none() {
-            let message = "neither program nor image says what a node runs";
-            return Err(self.at(0..0, message));
-        }
-        let texts = |texts: &[Text]| -> Vec<String> {
-            texts.iter().map(|text| text.get_ref().clone()).collect()
-        };
         for text in &raw.args {
             self.template(text.get_ref(), &text.span(), Place::Arguments)?;
         }
@@ -82,21 +75,18 @@ impl<'a> Checker<'a> {
         }
         let env = raw.env.iter();
         let env = env.map(|(name, text)| (name.clone(), text.get_ref().clone()));
-        let app = AppFile {
+        let nodes = raw.nodes.iter();
+let node_values = nodes.map(|(node, own)| (node.clone(), sample::table(&own.values)));
+let folder = self.folder();
+let app = AppFile {
             name: self.name()?,
-            folder: self.folder(),
-            program: raw
-                .program
-                .as_ref()
-                .map(|program| self.path(program.get_ref())),
-            image: raw.image.as_ref().map(|image| image.get_ref().clone()),
-            install: raw.install.clone(),
-            args: texts(&raw.args),
+            program: raw.program.as_ref().map(|it| program_path(&folder, it)), folder, image: raw.image.clone(), install: raw.install.clone(),
+            args: raw.args.iter().map(|text| text.get_ref().clone()).collect(),
             env: env.collect(),
             files: self.files(raw)?,
             ready: self.ready(raw)?,
-            watch: self.watch(raw)?,
-            requests: self.requests(raw)?,
+            watch: self.requests(&raw.watch)?,
+            requests: self.requests(&raw.requests)?.into_iter().collect(),
             leader: raw.roles.leader.as_ref().map(|text| text.get_ref().clone()),
             node_identity: self.value(raw.identity.node.as_ref())?,
             network_identity: self.value(raw.identity.network.as_ref())?,
@@ -105,12 +95,7 @@ impl<'a> Checker<'a> {
                 allows: self.patterns(&raw.alarms.allow)?,
             },
             values: sample::table(&raw.values),
-            node_values: {
-                let nodes = raw.nodes.iter();
-                nodes
-                    .map(|(node, own)| (node.clone(), sample::table(&own.values)))
-                    .collect()
-            },
+            node_values: node_values.collect(),
             secrets: self.secrets(raw)?,
             needs,
             ports,
@@ -126,15 +111,6 @@ impl<'a> Checker<'a> {
             let message = format!("the name of the file is the name of the application: {error}");
             self.at(0..0, message)
         })
-    }
-
-    /// A program with a slash, or a file, as seen from the folder of this file.
-    fn path(&self, path: &str) -> PathBuf {
-        if path.contains('/') {
-            self.folder().join(path)
-        } else {
-            path.into()
-        }
     }
 
     /// Where paths in the file begin.
@@ -248,7 +224,7 @@ impl<'a> Checker<'a> {
     }
 
     /// Checks the templates of a question and the port that it asks.
-    fn question(&self, question: &Request, span: &Range<usize>) -> Checked {
+    fn check_request(&self, question: &Request, span: &Range<usize>) -> Checked {
         let place = if question.port().is_some() {
             Place::Request
         } else {
@@ -281,7 +257,7 @@ impl<'a> Checker<'a> {
                 Ready::parse(text.get_ref()).map_err(|error| self.at(span.clone(), error))?;
             match &ready {
                 Ready::Answers(question, condition) => {
-                    self.question(question, &span)?;
+                    self.check_request(question, &span)?;
                     if let Some(condition) = condition {
                         self.condition(condition, &span)?;
                     }
@@ -300,10 +276,10 @@ impl<'a> Checker<'a> {
         condition.map_err(|error| self.at(span.clone(), error))
     }
 
-    fn request(&self, request: &toml::Spanned<RawRequest>) -> Checked<Request> {
+    fn request(&self, raw: &toml::Spanned<RawRequest>) -> Checked<Request> {
         let parse =
-            |text: &str| Request::parse(text).map_err(|error| self.at(request.span(), error));
-        let question = match request.get_ref() {
+            |text: &str| Request::parse(text).map_err(|error| self.at(raw.span(), error));
+        let question = match raw.get_ref() {
             RawRequest::Short(text) => parse(text)?,
             RawRequest::Long {
                 request,
@@ -317,27 +293,18 @@ impl<'a> Checker<'a> {
                 }
             }
         };
-        self.question(&question, &request.span())?;
+        self.check_request(&question, &raw.span())?;
         Ok(question)
     }
 
-    fn watch(&self, raw: &RawFile) -> Checked<Vec<(String, Request)>> {
-        let mut in_order: Vec<_> = raw.watch.iter().collect();
-        in_order.sort_by_key(|(_, request)| request.span().start);
-        let watch = in_order.into_iter();
-        watch
-            .map(|(name, request)| Ok((name.clone(), self.request(request)?)))
-            .collect()
-    }
+    /// Named requests, in the order of the file.
+fn requests(&self, raw: &BTreeMap<String, toml::Spanned<RawRequest>>) -> Checked<Vec<(String, Request)>> {
+let mut entries: Vec<_> = raw.iter().collect();
+entries.sort_by_key(|(_, raw)| raw.span().start);
+entries.into_iter().map(|(name, raw)| Ok((name.clone(), self.request(raw)?))).collect()
+}
 
-    fn requests(&self, raw: &RawFile) -> Checked<BTreeMap<String, Request>> {
-        let requests = raw.requests.iter();
-        requests
-            .map(|(name, request)| Ok((name.clone(), self.request(request)?)))
-            .collect()
-    }
-
-    fn value(&self, text: Option<&Text>) -> Checked<Option<ValueRef>> {
+fn value(&self, text: Option<&Text>) -> Checked<Option<ValueRef>> {
         let parse = |text: &Text| {
             let value = text.get_ref().parse::<ValueRef>();
             value.map_err(|error| self.at(text.span(), error))

@@ -9,38 +9,25 @@ use trellis_domain::NodeName;
 /// A text with its place.
 pub(super) type Text = Spanned<String>;
 
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
 pub(super) struct RawFile {
-    pub(super) program: Option<Text>,
-    pub(super) image: Option<Text>,
+    pub(super) program: Option<String>,
+    pub(super) image: Option<String>,
     pub(super) install: Option<String>,
-    #[serde(default)]
     pub(super) args: Vec<Text>,
-    #[serde(default)]
     pub(super) env: BTreeMap<String, Text>,
-    #[serde(default)]
     pub(super) ports: BTreeMap<String, Spanned<RawPort>>,
-    #[serde(default)]
     pub(super) files: BTreeMap<String, Spanned<RawContent>>,
-    #[serde(default)]
     pub(super) values: Table,
-    #[serde(default)]
     pub(super) nodes: BTreeMap<NodeName, RawNode>,
-    #[serde(default)]
     pub(super) secrets: BTreeMap<String, Text>,
     pub(super) ready: Option<Vec<Text>>,
-    #[serde(default)]
     pub(super) needs: BTreeMap<String, Text>,
-    #[serde(default)]
     pub(super) requests: BTreeMap<String, Spanned<RawRequest>>,
-    #[serde(default)]
     pub(super) watch: BTreeMap<String, Spanned<RawRequest>>,
-    #[serde(default)]
     pub(super) roles: RawRoles,
-    #[serde(default)]
     pub(super) identity: RawIdentity,
-    #[serde(default)]
     pub(super) alarms: RawAlarms,
 }
 

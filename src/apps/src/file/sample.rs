@@ -7,7 +7,7 @@ use std::{
 
 use minijinja::{Value, value::Serde};
 use toml::Table;
-use trellis_bootstrap::{Address, NodePlan, NodePort, PortSpec};
+use trellis_bootstrap::{ NodePlan, NodePort, PortSpec};
 
 use super::raw::RawFile;
 use crate::template::{self, Variables};
@@ -53,12 +53,7 @@ fn node(index: u16, ports: &[PortSpec]) -> NodePlan {
     let numbers = index * 1000 + 1..;
     let ports = ports.iter().zip(numbers).map(|(port, number)| {
         let listen = SocketAddr::from((Ipv4Addr::LOCALHOST, number));
-        let address = Address {
-            host: listen.ip().to_string(),
-            port: number,
-            scheme: port.scheme.into(),
-        };
-        (port.endpoint.clone(), NodePort { listen, address })
+        (port.endpoint.clone(), NodePort::at(listen, port.scheme))
     });
     NodePlan {
         name: format!("NODE_{index}").parse().expect("it is a node name"),
