@@ -8,7 +8,7 @@ use std::{
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
-    Application, BootstrapRequest, ClusterRequest, Deployer, Progress, RunLedger, Silent,
+     BootstrapRequest, ClusterRequest, Deployer, Progress, RunLedger, Silent,
     raise_open_files,
 };
 use trellis_domain::{ScenarioSources, ScenarioSpec};
@@ -106,12 +106,26 @@ impl Deployment {
             Some(chain) => chain.application(),
             None => Arc::clone(&scenario.app.application),
         };
-        let request = BootstrapRequest {
-            progress,
-            cancel: stop.clone(),
-            ..request(&scenario, app, deployer, &folder, Arc::clone(&ledger))
-        };
-        let journal = Journal::new(record.log.clone(), record.attempt.clone());
+        let sources = ScenarioSources::Managed { nodes: scenario.nodes.clone(), external: Vec::new() };
+let request = BootstrapRequest {
+        spec: ScenarioSpec::new(app.name().clone(), sources),
+        app,
+        deployer,
+        attach: Vec::new(),
+        cluster: ClusterRequest {
+            network: folder.id().to_owned(),
+            reaches: Vec::new(),
+            folder: folder.path().join("cluster"),
+            logs: folder.path().join(NODES),
+            ledger: Arc::clone(&ledger),
+        },
+        planned: scenario.plan.operations.clone(),
+        keep_on_failure: Some(folder.path().join(NODES)),
+        progress,
+        cancel: stop.clone(),
+    }
+;
+let journal = Journal::new(record.log.clone(), record.attempt.clone());
         let cluster = match Cluster::boot(request, journal).await {
             Ok(cluster) => cluster,
             Err(error) => {
@@ -146,12 +160,8 @@ impl Deployment {
         }
         let left = cluster.release().await.err();
         failures.extend(left.map(|error| Failure::new("cleanup", error)));
-        failures.extend(
-            self.ledger
-                .close()
-                .err()
-                .map(|error| Failure::new("cleanup", error)),
-        );
+        let unclosed = self.ledger.close().err();
+failures.extend(unclosed.map(|error| Failure::new("cleanup", error)));
         let panics = cluster.tasks().panics().into_iter();
         failures.extend(panics.map(|panic| Failure::new("background tasks", panic)));
         self.is_released = true;
@@ -185,37 +195,6 @@ impl Drop for Deployment {
                 let _ = ledger.close();
             });
         }
-    }
-}
-
-fn request(
-    scenario: &Scenario,
-    app: Arc<dyn Application>,
-    deployer: Arc<dyn Deployer>,
-    folder: &RunFolder,
-    ledger: Arc<RunLedger>,
-) -> BootstrapRequest {
-    let sources = ScenarioSources::Managed {
-        nodes: scenario.nodes.clone(),
-        external: Vec::new(),
-    };
-    let nodes = folder.path().join(NODES);
-    BootstrapRequest {
-        spec: ScenarioSpec::new(app.name().clone(), sources),
-        app,
-        deployer,
-        attach: Vec::new(),
-        cluster: ClusterRequest {
-            network: folder.id().to_owned(),
-            reaches: Vec::new(),
-            folder: folder.path().join("cluster"),
-            logs: nodes.clone(),
-            ledger,
-        },
-        planned: scenario.plan.operations.clone(),
-        keep_on_failure: Some(nodes),
-        progress: Arc::new(Silent),
-        cancel: CancellationToken::new(),
     }
 }
 

@@ -7,7 +7,7 @@ use std::{fmt, time::Duration};
 use async_trait::async_trait;
 use trellis_chain::Inclusion;
 
-use crate::{Context, Expectation, Needs, Plan, StepError, StepResult, values::Statement};
+use crate::{Context, Expectation, Needs, Plan, StepError, StepResult, values::parse_statement};
 
 /// The chain gets new blocks all the time, also during faults.
 #[derive(Debug, Clone, Copy)]
@@ -223,9 +223,7 @@ impl fmt::Display for Finally {
 impl Expectation for Finally {
     fn plan(&self, plan: &mut Plan) {
         plan.require_statement(self, &self.statement);
-        let statement = self.statement.parse::<Statement>();
-        let awaited = statement.map(|statement| statement.nodes.check_awaitable());
-        if let Ok(Err(problem)) = awaited {
+        if let Ok((nodes, _)) = parse_statement(&self.statement) && let Err(problem) = nodes.check_awaitable() {
             plan.refuse(format!("{self}: {problem}"));
         }
     }

@@ -25,7 +25,7 @@ pub struct ScenarioFile {
     /// The application: its name, or its file relative to this one, such as `apps/etcd.toml`.
     pub app: Option<String>,
     /// How many nodes the cluster begins with.
-    #[serde(default = "three")]
+    #[serde(default = "default_nodes")]
     pub nodes: usize,
     /// How long the workloads run.
     #[serde(deserialize_with = "duration")]
@@ -33,7 +33,7 @@ pub struct ScenarioFile {
     /// The seed of all random decisions.
     pub seed: Option<u64>,
     #[serde(default)]
-    topology: TopologyName,
+    topology: Shape,
     #[serde(default)]
     overrides: Scalars,
     #[serde(default, rename = "workload")]
@@ -42,15 +42,7 @@ pub struct ScenarioFile {
     expectations: Vec<ExpectTable>,
 }
 
-#[derive(Debug, Clone, Copy, Default, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum TopologyName {
-    #[default]
-    FullMesh,
-    Star,
-    Line,
-    Ring,
-}
+
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
@@ -67,9 +59,9 @@ enum WorkloadTable {
     Transfers {
         per_second: Option<u32>,
         per_block: Option<u32>,
-        #[serde(default = "two")]
+        #[serde(default = "default_wallets")]
         wallets: u64,
-        #[serde(default = "million")]
+        #[serde(default = "default_funds")]
         funds: u64,
     },
     Restarts(FaultTable),
@@ -158,13 +150,7 @@ impl ScenarioFile {
         let stem = self.path.file_stem().unwrap_or_default();
         let name = self.name.clone();
         let name = name.unwrap_or_else(|| stem.to_string_lossy().into_owned());
-        let shape = match self.topology {
-            TopologyName::FullMesh => Shape::FullMesh,
-            TopologyName::Star => Shape::Star,
-            TopologyName::Line => Shape::Line,
-            TopologyName::Ring => Shape::Ring,
-        };
-        let nodes = self.nodes;
+        let (nodes, shape) = (self.nodes, self.topology.clone());
         let mut scenario = Scenario::builder(name)
             .described_in(self.path.display().to_string())
             .topology(Topology { nodes, shape })
@@ -259,15 +245,15 @@ impl ExpectTable {
     }
 }
 
-fn three() -> usize {
+fn default_nodes() -> usize {
     3
 }
 
-fn two() -> u64 {
+fn default_wallets() -> u64 {
     2
 }
 
-fn million() -> u64 {
+fn default_funds() -> u64 {
     1_000_000
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use serde::Deserialize;
 use trellis_domain::{ManagedNode, NodeName};
 
 /// The nodes `NODE_1`, `NODE_2` and so on, and the peers of each. Connections are symmetric.
@@ -14,10 +15,12 @@ pub struct Topology {
 }
 
 /// Which nodes of a [`Topology`] are connected.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Shape {
     /// All nodes with each other.
-    FullMesh,
+    #[default]
+FullMesh,
     /// `NODE_1` with all others.
     Star,
     /// Each node with the next one.
@@ -25,7 +28,8 @@ pub enum Shape {
     /// Each node with the next one, and the last with the first.
     Ring,
     /// All nodes of a group with each other, and the first node of each group with one of the group before, which the seed selects. The numbers are the sizes of the groups.
-    Groups(Vec<usize>),
+    #[serde(skip)]
+Groups(Vec<usize>),
 }
 
 impl Topology {
@@ -69,7 +73,7 @@ impl Topology {
     }
 
     /// The nodes, each with those of its peers that start before it.
-    pub fn managed_nodes(&self, seed: u64) -> Vec<ManagedNode> {
+    pub(crate) fn managed_nodes(&self, seed: u64) -> Vec<ManagedNode> {
         let connections = self.connections(seed);
         let node = |number| {
             let earlier = connections.iter().filter(|(_, later)| *later == number);

@@ -1,6 +1,6 @@
 //! Watched values: what the nodes of a running cluster say of themselves, for steps and expectations.
 
-use std::str::FromStr;
+
 
 use trellis_apps::{
     AppFile, Claim, Condition, FileApp, NodeClient, Quantifier, ValuesObserver, Variables, Watcher,
@@ -69,9 +69,7 @@ impl NodeValues {
 
     /// Parses a statement such as `at most 1 node has status/role = leader`.
     pub(crate) fn claim(&self, statement: &str) -> StepResult<Claim> {
-        let statement = statement.parse::<Statement>();
-        let claim = statement.and_then(|statement| statement.claim(self.file(), self.size()));
-        claim.map_err(StepError::new)
+        parse_claim(statement, self.file(), self.size()).map_err(StepError::new)
     }
 
     /// The number of nodes, stopped ones included.
@@ -80,32 +78,16 @@ impl NodeValues {
     }
 }
 
-/// A statement about nodes, such as `at most 1 node has status/role = leader`.
-#[derive(Debug, Clone)]
-pub(crate) struct Statement {
-    pub(crate) nodes: Quantifier,
-    condition: Condition,
+/// The claim of a statement, for a cluster of `size` nodes.
+pub(crate) fn parse_claim(text: &str, file: &AppFile, size: usize) -> Result<Claim, String> {
+let (nodes, condition) = parse_statement(text)?;
+Claim::has(file, nodes, vec![condition], size)
 }
 
-impl Statement {
-    pub(crate) fn claim(self, file: &AppFile, size: usize) -> Result<Claim, String> {
-        Claim::has(file, self.nodes, vec![self.condition], size)
-    }
-}
-
-impl FromStr for Statement {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let parts = text
-            .split_once(" has ")
-            .or_else(|| text.split_once(" have "));
-        let (nodes, condition) = parts.ok_or_else(|| {
-            format!("{text:?} is not a statement such as \"every node has status/height >= 10\"")
-        })?;
-        Ok(Self {
-            nodes: nodes.trim().parse()?,
-            condition: condition.trim().parse()?,
-        })
-    }
+pub(crate) fn parse_statement(text: &str) -> Result<(Quantifier, Condition), String> {
+let parts = text.split_once(" has ").or_else(|| text.split_once(" have "));
+let (nodes, condition) = parts.ok_or_else(|| {
+format!("{text:?} is not a statement such as \"every node has status/height >= 10\"")
+})?;
+Ok((nodes.trim().parse()?, condition.parse()?))
 }

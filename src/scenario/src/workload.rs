@@ -20,7 +20,7 @@ use crate::{
     Latencies, Monitoring, NodeValues, StepError, StepResult,
     chain::{ChainOptions, ChainSession},
     kv::KvSession,
-    values::Statement,
+    values::parse_claim,
 };
 
 /// Activity during a scenario. Its [`Display`](fmt::Display) is its name in reports.
@@ -128,9 +128,7 @@ impl Plan {
 
     /// Requires values that the application shows.
     pub(crate) fn require_statement(&mut self, name: &dyn fmt::Display, statement: &str) {
-        let claim = statement.parse::<Statement>();
-        let claim = claim.and_then(|statement| statement.claim(&self.file, self.nodes.len()));
-        if let Err(problem) = claim {
+        if let Err(problem) = parse_claim(statement, &self.file, self.nodes.len()) {
             self.refuse(format!("{name}: {problem}"));
         }
     }
@@ -165,7 +163,7 @@ pub struct Context {
     pub(crate) file: FileApp,
     pub(crate) monitoring: Monitoring,
     values: OnceLock<NodeValues>,
-    latencies: OnceLock<Latencies>,
+    latencies: Latencies,
 }
 
 impl Context {
@@ -186,7 +184,7 @@ impl Context {
             seed,
             file: without_file(),
             values: OnceLock::new(),
-            latencies: OnceLock::new(),
+            latencies: Latencies::default(),
         }
     }
 
@@ -213,7 +211,7 @@ impl Context {
 
     /// The measurements of all requests.
     pub fn latencies(&self) -> &Latencies {
-        self.latencies.get_or_init(Latencies::default)
+        &self.latencies
     }
 
     /// The key-value side of the cluster.
@@ -245,10 +243,8 @@ impl Context {
 
     /// Pauses a workload; returns whether it is to go on.
     pub async fn pause(&self, duration: Duration) -> bool {
-        tokio::select! {
-            () = sleep(duration) => true,
-            () = self.stop.cancelled() => false,
-        }
+        let paused = self.stop.run_until_cancelled(sleep(duration));
+paused.await.is_some()
     }
 }
 

@@ -1,6 +1,6 @@
 //! The peers of nodes, observed while a step waits for them.
 
-use std::{collections::BTreeMap, convert::Infallible, fmt::Write as _, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, convert::Infallible,  sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use trellis_chain::{ChainSource, Peers};
@@ -50,18 +50,9 @@ impl Observer for PeersObserver {
 
 /// One line for each node.
 pub fn describe_peers(view: &PeersView) -> String {
-    let mut text = String::from("peers:");
-    for (name, answer) in &**view {
-        match answer {
-            Ok(peers) => write!(
-                text,
-                "\n  {name}: {} ({})",
-                peers.count,
-                peers.ids.join(", ")
-            ),
-            Err(why) => write!(text, "\n  {name}: no answer ({why})"),
-        }
-        .expect("a String takes any text");
-    }
-    text
+    let lines = view.iter().map(|(name, answer)| match answer {
+Ok(peers) => format!("\n  {name}: {} ({})", peers.count, peers.ids.join(", ")),
+Err(error) => format!("\n  {name}: no answer ({error})"),
+});
+format!("peers:{}", lines.collect::<String>())
 }

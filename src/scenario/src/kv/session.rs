@@ -143,15 +143,6 @@ impl KvSession {
         format!("key-{:05}", state.keys_used)
     }
 
-    /// Writes a new key once.
-    ///
-    /// # Errors
-    /// As for [`KvSession::put`].
-    pub async fn put_new(&self) -> Result<(), KvError> {
-        let key = self.next_key();
-        self.put(&key, &format!("value of {key}")).await
-    }
-
     /// Writes a key once, through the leader, or through any running node where no leader is known.
     ///
     /// # Errors

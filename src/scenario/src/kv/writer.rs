@@ -45,15 +45,13 @@ impl KvSession {
     /// Writes new keys, one after the other, until `stop` is cancelled; the current write is finished. After a failure it waits for a leader.
     pub async fn write_until(&self, stop: &CancellationToken, counts: &watch::Sender<WriteCounts>) {
         while !stop.is_cancelled() {
-            if self.put_new().await.is_ok() {
+            let key = self.next_key();
+if self.put(&key, &format!("value of {key}")).await.is_ok() {
                 counts.send_modify(|counts| counts.acknowledged += 1);
                 continue;
             }
             counts.send_modify(|counts| counts.failed += 1);
-            tokio::select! {
-                () = self.await_leader() => {}
-                () = stop.cancelled() => {}
-            }
+            stop.run_until_cancelled(self.await_leader()).await;
         }
     }
 }

@@ -141,8 +141,10 @@ impl Workload for Transfers {
 struct Schedule {
     rate: Rate,
     next: Instant,
-    /// The height of the last block that was paid for, and how many payments are left for it.
-    block: (u64, u32),
+    /// The height of the last block that triggered payments.
+height: u64,
+/// The number of payments that remain for that block.
+remaining: u32,
 }
 
 impl Schedule {
@@ -150,7 +152,7 @@ impl Schedule {
         Self {
             rate,
             next: Instant::now(),
-            block: (0, 0),
+            height: 0, remaining: 0,
         }
     }
 
@@ -163,27 +165,23 @@ impl Schedule {
                 stopped.is_err()
             }
             Rate::PerBlock(rate) => {
-                let (height, left) = &mut self.block;
-                if *left == 0 {
-                    let mut views = chain.chain().snapshots();
-                    let grown = async {
-                        while let Some(seen) = views.changed().await {
-                            let best = seen.snapshot.best_head().map_or(0, |best| best.height);
-                            if best > *height {
-                                return best;
-                            }
-                        }
-                        std::future::pending().await
-                    };
-                    let grown = tokio::select! {
-                        best = grown => best,
-                        () = context.stop.cancelled() => return false,
-                    };
-                    (*height, *left) = (grown, rate);
-                }
-                *left -= 1;
+                if self.remaining == 0 {
+let grown = height_above(chain, self.height);
+let Some(height) = context.stop.run_until_cancelled(grown).await else { return false; };
+(self.height, self.remaining) = (height, rate);
+}
+self.remaining -= 1;
                 !context.stop.is_cancelled()
             }
         }
     }
+}
+
+/// Waits until the best head is above `height`, and returns its height.
+async fn height_above(chain: &ChainSession, height: u64) -> u64 {
+let mut views = chain.chain().snapshots();
+while let Some(seen) = views.changed().await {
+if let Some(best) = seen.snapshot.best_head().filter(|it| it.height > height) { return best.height; }
+}
+std::future::pending().await
 }
