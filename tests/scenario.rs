@@ -310,7 +310,7 @@ fn all_mistakes_are_found_before_anything_starts() {
         .unwrap_err();
     let text = invalid.to_string();
     for mistake in [
-        "the workloads have no time",
+        "the workloads have no duration",
         "no chain port",
         "it needs a rate",
         "may end before the first fault",

@@ -90,7 +90,9 @@ fn a_query_fails_if_a_running_node_is_not_scraped() {
     let (_server, url) = Prometheus::start(&trellis);
     let settings = format!("[run]\nmetrics_query_url = {url:?}\nscrape_targets = 'targets'");
     trellis.write("trellis.toml", &settings);
-    trellis.call(&["test"]).assert(1, &["NODE_1 was not scraped"]);
+    trellis
+        .call(&["test"])
+        .assert(1, &["NODE_1 was not scraped"]);
 }
 
 #[test]

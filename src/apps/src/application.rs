@@ -1,4 +1,4 @@
-//! The application of a file, as the harness runs it.
+//! The [`Application`] that an application file describes.
 
 #[cfg(test)]
 mod tests;
@@ -28,11 +28,11 @@ use crate::{
     AppFile,
     client::NodeClient,
     file::Content,
-    template::{self, rendered, Variables},
+    template::{self, Variables, rendered},
     value::ValueRef,
 };
 
-/// How long a node may take to say who it is.
+/// The deadline for an identity request.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
 /// An application that a file describes. Cheap to clone.
@@ -48,15 +48,15 @@ pub struct FileApp {
     needs: Variables,
     /// Values that replace those of the file.
     values: Variables,
-    /// The names that the files of each node were last rendered with, for its command.
-    last_names: Arc<Mutex<BTreeMap<NodeName, Variables>>>,
+    /// The variables that each node's files were last rendered with; its command uses the same.
+    last_variables: Arc<Mutex<BTreeMap<NodeName, Variables>>>,
 }
 
 impl FileApp {
     /// Reads and checks `file`.
     ///
     /// # Errors
-    /// Its first mistake, with the line.
+    /// The first error in the file, with its line.
     pub fn load(file: &Path) -> Result<Self, TomlError> {
         Ok(Self::new(AppFile::load(file)?))
     }
@@ -75,7 +75,7 @@ impl FileApp {
             access: PortAccess::Proxy,
             needs: Variables::new(),
             values: Variables::new(),
-            last_names: Arc::default(),
+            last_variables: Arc::default(),
         }
     }
 
@@ -84,7 +84,7 @@ impl FileApp {
         &self.file
     }
 
-    /// The same application beside nodes of others, by the names under which the file needs them.
+    /// Adds the nodes of the applications in `needs`, by their names in the file.
     #[must_use]
     pub fn with_needs(&self, needed: impl IntoIterator<Item = (String, NodeHandle)>) -> Self {
         let needed = needed.into_iter();
@@ -110,7 +110,7 @@ impl FileApp {
         Self {
             access,
             logs: Some(logs.to_owned()),
-            last_names: Arc::default(),
+            last_variables: Arc::default(),
             ..self.clone()
         }
     }
@@ -120,10 +120,10 @@ impl FileApp {
     /// # Errors
     /// There is no such file, or it depends on the node.
     pub fn shared_file(&self, path: &str, cluster: &str) -> Result<String, DynError> {
-        let mut names = self.file.names_with(None, &self.values);
-        names.insert("cluster".to_owned(), Value::from(cluster));
+        let mut variables = self.file.variables(None, &self.values);
+        variables.insert("cluster".to_owned(), Value::from(cluster));
         match self.file.files.get(path) {
-            Some(Content::Template(text)) => rendered(text, &names),
+            Some(Content::Template(text)) => rendered(text, &variables),
             Some(Content::Bytes(bytes)) => Ok(String::from_utf8(bytes.clone())?),
             None => Err(format!("the application {} has no such file", self.file.name).into()),
         }
@@ -134,9 +134,9 @@ impl FileApp {
         NodeClient::new(Arc::clone(&self.file), self.http.clone(), node)
     }
 
-    /// The template names for `node` among `peers`.
-    fn names(&self, node: &NodePlan, peers: &[PeerPlan]) -> Variables {
-        let mut names = self.file.names_with(Some(&node.name), &self.values);
+    /// The template variables of `node`.
+    fn variables(&self, node: &NodePlan, peers: &[PeerPlan]) -> Variables {
+        let mut variables = self.file.variables(Some(&node.name), &self.values);
         // A borrowed node may be known by one of its ports only.
         let peers = peers
             .iter()
@@ -144,34 +144,34 @@ impl FileApp {
         let mut nodes: Vec<PeerPlan> = peers.cloned().chain([node.as_peer()]).collect();
         nodes.sort_by_key(|node| (node.index.is_none(), node.index));
         let nodes: Vec<Value> = nodes.iter().map(template::of_peer).collect();
-        names.insert("node".to_owned(), template::of_plan(node));
-        names.insert("nodes".to_owned(), Value::from(nodes));
-        names.insert("cluster".to_owned(), Value::from(node.network.as_str()));
-        names.insert("needs".to_owned(), Value::from(self.needs.clone()));
-        names
+        variables.insert("node".to_owned(), template::of_plan(node));
+        variables.insert("nodes".to_owned(), Value::from(nodes));
+        variables.insert("cluster".to_owned(), Value::from(node.network.as_str()));
+        variables.insert("needs".to_owned(), Value::from(self.needs.clone()));
+        variables
     }
 
-    fn last_names(&self) -> MutexGuard<'_, BTreeMap<NodeName, Variables>> {
-        self.last_names
+    fn last_variables(&self) -> MutexGuard<'_, BTreeMap<NodeName, Variables>> {
+        self.last_variables
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn value_of(&self, node: &NodeHandle, value: &ValueRef) -> Result<String, DynError> {
-        let question = self.file.request_for(value)?;
+        let request = self.file.request_for(value)?;
         let client = self.client(node);
         let answer = client
-            .send(&question, &Variables::new(), ANSWER_WITHIN)
+            .send(&request, &Variables::new(), ANSWER_WITHIN)
             .await?;
         match value.find(&answer.value) {
             Some(serde_json::Value::String(text)) => Ok(text),
             Some(other) => Ok(other.to_string()),
-            None => Err(format!("{} gives no {value}: {answer}", question.text()).into()),
+            None => Err(format!("{} returned no {value}: {answer}", request.text()).into()),
         }
     }
 }
 
-/// `nodes` for the templates of a question: where we reach each node.
+/// The template variable `nodes` for commands, with the addresses that the harness uses.
 pub fn nodes_variable<'a>(nodes: impl IntoIterator<Item = &'a NodeHandle>) -> Variables {
     let nodes: Vec<Value> = nodes.into_iter().map(template::of_handle).collect();
     Variables::from([("nodes".to_owned(), Value::from(nodes))])
@@ -193,17 +193,17 @@ impl Application for FileApp {
 
     fn ports(&self) -> Vec<PortSpec> {
         if self.file.ports.is_empty() {
-            // The inventory tells nodes apart by their addresses.
+            // The inventory identifies nodes by their addresses.
             return vec![PortSpec::tcp("unused", "tcp")];
         }
         self.file.ports.clone()
     }
 
     fn command(&self, node: &NodePlan) -> NodeCommand {
-        let names = self.last_names().get(&node.name).cloned();
-        let names = names.unwrap_or_else(|| self.names(node, &[]));
+        let variables = self.last_variables().get(&node.name).cloned();
+        let variables = variables.unwrap_or_else(|| self.variables(node, &[]));
         // `artifacts` has rendered them for this node before.
-        let text = |text: &String| template::render(text, &names).unwrap_or_default();
+        let text = |text: &String| template::render(text, &variables).unwrap_or_default();
         let env = self.file.env.iter();
         NodeCommand {
             program: self.file.program.clone(),
@@ -221,17 +221,18 @@ impl Application for FileApp {
         peers: &[PeerPlan],
     ) -> Result<Vec<ArtifactFile>, DynError> {
         self.file.check_secrets()?;
-        let names = self.names(node, peers);
-        self.last_names().insert(node.name.clone(), names.clone());
+        let variables = self.variables(node, peers);
+        self.last_variables()
+            .insert(node.name.clone(), variables.clone());
         for text in self.file.args.iter().chain(self.file.env.values()) {
-            rendered(text, &names)?;
+            rendered(text, &variables)?;
         }
         let mut files = Vec::new();
         for (path, content) in &self.file.files {
             files.push(match content {
                 Content::Bytes(bytes) => ArtifactFile::new(path, bytes.clone()),
                 Content::Template(text) => {
-                    let file = ArtifactFile::new(path, rendered(text, &names)?);
+                    let file = ArtifactFile::new(path, rendered(text, &variables)?);
                     let is_secret = text.contains("secrets");
                     file.with_mode(if is_secret {
                         FileMode::PRIVATE
@@ -268,7 +269,7 @@ impl Application for FileApp {
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
         let client = self.client(node);
-        let names = client.names(&Variables::new());
+        let variables = client.variables(&Variables::new());
         let access = if node.is_managed() {
             self.access
         } else {
@@ -278,7 +279,7 @@ impl Application for FileApp {
             .file
             .ready
             .iter()
-            .map(|ready| ready.probe(&client, &names, self.logs.as_deref(), access));
+            .map(|ready| ready.probe(&client, &variables, self.logs.as_deref(), access));
         let mut probes = join_all(probes).await.into_iter();
         probes
             .find(|probe| !matches!(probe, Ok(Probe::Ready)))
@@ -291,7 +292,7 @@ impl Application for FileApp {
             None => None,
         };
         let peer_id = match &self.file.node_identity {
-            // The id of a node may mean nothing on another network.
+            // A node id is unique only within its network.
             Some(value) => {
                 let id = self.value_of(node, value).await?;
                 let network = network.iter().map(|network| format!("{network}/"));

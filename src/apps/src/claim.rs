@@ -1,6 +1,6 @@
-//! Claims: what a phrase says of the values of several nodes, judged by one look at all of them.
+//! Claims: statements about the values of several nodes, evaluated on one poll of all of them.
 //!
-//! A node that did not answer could say anything. A claim is true or false only if that makes no difference.
+//! The values of a node that did not answer are unknown. A claim is true or false only if they cannot change the result.
 
 mod evaluate;
 #[cfg(test)]
@@ -19,10 +19,10 @@ use crate::{
     request::Request,
     template::{self, Variables},
     value::ValueRef,
-    view::{NodeLook, Reading, ValuesView},
+    view::{NodeAnswers, Reading, ValuesView},
 };
 
-/// A statement about the values of nodes. It remembers earlier looks where it refers to changes.
+/// A statement about the values of nodes. Comparisons over time keep state between polls.
 #[derive(Debug)]
 pub struct Claim {
     text: String,
@@ -30,8 +30,8 @@ pub struct Claim {
     readings: Vec<Reading>,
     /// How many nodes the cluster has, stopped ones included.
     cluster: usize,
-/// The first or highest value of each node, with its incarnation, for comparisons over time.
-baselines: BTreeMap<NodeName, (u32, BigDecimal)>,
+    /// The first or highest value of each node, with its incarnation, for comparisons over time.
+    baselines: BTreeMap<NodeName, (u32, BigDecimal)>,
 }
 
 #[derive(Debug)]
@@ -40,7 +40,7 @@ enum Kind {
     Has(Quantifier, Vec<Condition>),
     /// One node meets the condition, a template that can use `node.name`.
     Leads(String),
-    /// The status is this one; any success if there is none.
+    /// The expected status; `None` accepts any success.
     Answers(Quantifier, Option<i32>),
     Compares(Comparison),
 }
@@ -48,26 +48,32 @@ enum Kind {
 /// A comparison of one value across all nodes.
 #[derive(Debug, Clone)]
 pub enum Comparison {
-    /// All nodes have the same.
+    /// All values are equal.
     Same,
-    /// No two nodes have the same.
+    /// No two values are equal.
     Different,
-    /// The highest is at most so much more than the lowest.
+    /// The maximum difference between the highest and the lowest value.
     Within(usize),
-    /// The sum is this.
+    /// The expected sum.
     AddsUpTo(usize),
-    /// It rises by so much, counted from the first look.
+    /// The minimum increase since the first poll.
     RisesBy(usize, Quantifier),
-    /// It does not fall. A metric may begin anew when its node restarts.
+    /// The value never decreases. A metric may reset when its node restarts.
     NeverFalls,
 }
 
 impl Claim {
-fn new(text: String, kind: Kind, readings: Vec<Reading>, cluster: usize) -> Self {
-Self { text, kind, readings, cluster, baselines: BTreeMap::new() }
-}
+    fn new(text: String, kind: Kind, readings: Vec<Reading>, cluster: usize) -> Self {
+        Self {
+            text,
+            kind,
+            readings,
+            cluster,
+            baselines: BTreeMap::new(),
+        }
+    }
 
-    /// `nodes` have all `conditions`, in one look.
+    /// `nodes` have all `conditions`, in one poll.
     ///
     /// # Errors
     /// A value that the application does not watch.
@@ -82,42 +88,42 @@ Self { text, kind, readings, cluster, baselines: BTreeMap::new() }
             .iter()
             .map(|condition| reading(file, &condition.value));
         let readings = values.collect::<Result<_, _>>()?;
-let text = format!("{nodes} to have {}", shown.join(" and "));
-let kind = Kind::Has(nodes, conditions);
-Ok(Self::new(text, kind, readings, cluster))
+        let text = format!("{nodes} to have {}", shown.join(" and "));
+        let kind = Kind::Has(nodes, conditions);
+        Ok(Self::new(text, kind, readings, cluster))
     }
 
-    /// One node is the leader, as the file of the application says; `None` if it does not say.
+    /// Exactly one node meets `roles.leader`; `None` if the file does not define that role.
     pub fn leads(file: &AppFile) -> Option<Self> {
         let template = file.leader.clone()?;
-        // It was checked when the file was read, and names the same value for every node.
-        let condition = condition_for("NODE_1", &template)?;
+        // The template was validated with the file, and refers to the same value for every node.
+        let condition = leader_condition("NODE_1", &template)?;
         let text = format!("one node to lead ({template})");
-let readings = vec![reading(file, &condition.value).ok()?];
-Some(Self::new(text, Kind::Leads(template), readings, 0))
+        let readings = vec![reading(file, &condition.value).ok()?];
+        Some(Self::new(text, Kind::Leads(template), readings, 0))
     }
 
-    /// `nodes` answer `question` with `status`, or with any success.
+    /// `nodes` answer `request` with `status`, or with any success.
     pub fn answers(
         nodes: Quantifier,
-        question: Request,
-        names: Variables,
+        request: Request,
+        variables: Variables,
         status: Option<i32>,
         cluster: usize,
     ) -> Self {
         let text = match status {
-            Some(status) => format!("{nodes} to answer {} with {status}", question.text()),
-            None => format!("{:?} to succeed on {nodes}", question.text()),
+            Some(status) => format!("{nodes} to answer {} with {status}", request.text()),
+            None => format!("{:?} to succeed on {nodes}", request.text()),
         };
         let reading = Reading {
-            question,
-            names,
+            request,
+            variables,
             value: None,
         };
         Self::new(text, Kind::Answers(nodes, status), vec![reading], cluster)
     }
 
-    /// Compares `value` between nodes, or with earlier looks.
+    /// Compares `value` between nodes, or with earlier polls.
     ///
     /// # Errors
     /// A value that the application does not watch.
@@ -128,15 +134,15 @@ Some(Self::new(text, Kind::Leads(template), readings, 0))
         cluster: usize,
     ) -> Result<Self, String> {
         let text = match &comparison {
-Comparison::Same => format!("the nodes to agree on {value}"),
-Comparison::Different => format!("every node to have a different {value}"),
-Comparison::Within(max) => format!("{value} to differ by at most {max} between nodes"),
-Comparison::AddsUpTo(sum) => format!("{value} to add up to {sum} over all nodes"),
-Comparison::RisesBy(by, nodes) => format!("{value} to rise by {by} on {nodes}"),
-Comparison::NeverFalls => format!("{value} never to fall on any node"),
-};
-let kind = Kind::Compares(comparison);
-Ok(Self::new(text, kind, vec![reading(file, value)?], cluster))
+            Comparison::Same => format!("the nodes to agree on {value}"),
+            Comparison::Different => format!("every node to have a different {value}"),
+            Comparison::Within(max) => format!("{value} to differ by at most {max} between nodes"),
+            Comparison::AddsUpTo(sum) => format!("{value} to add up to {sum} over all nodes"),
+            Comparison::RisesBy(by, nodes) => format!("{value} to rise by {by} on {nodes}"),
+            Comparison::NeverFalls => format!("{value} never to fall on any node"),
+        };
+        let kind = Kind::Compares(comparison);
+        Ok(Self::new(text, kind, vec![reading(file, value)?], cluster))
     }
 
     /// The values that it reads from each node.
@@ -154,25 +160,25 @@ Ok(Self::new(text, kind, vec![reading(file, value)?], cluster))
         }
     }
 
-    /// The node that leads in `look`.
-    pub fn leader_in(&self, look: &ValuesView) -> Option<NodeName> {
+    /// The node that leads in `view`.
+    pub fn leader_in(&self, view: &ValuesView) -> Option<NodeName> {
         let Kind::Leads(template) = &self.kind else {
             return None;
         };
-        let mut nodes = look.nodes.iter();
-        let leader = nodes.find(|(name, node)| self.leads_as(template, name, node) == Some(true));
+        let mut nodes = view.nodes.iter();
+        let leader = nodes.find(|(name, node)| self.is_leader(template, name, node) == Some(true));
         leader.map(|(name, _)| name.clone())
     }
 
-    fn leads_as(&self, template: &str, name: &NodeName, node: &NodeLook) -> Option<bool> {
+    fn is_leader(&self, template: &str, name: &NodeName, node: &NodeAnswers) -> Option<bool> {
         let found = node.read(&self.readings[0]).ok()?;
-        let condition = condition_for(name.as_str(), template)?;
+        let condition = leader_condition(name.as_str(), template)?;
         Some(condition.holds(found.as_ref()))
     }
 
-    /// The value that `node` has in `look`.
-    pub fn value_of(&self, node: &NodeName, look: &ValuesView) -> Option<Value> {
-        look.nodes.get(node)?.read(&self.readings[0]).ok()?
+    /// The value that `node` has in `view`.
+    pub fn value_of(&self, node: &NodeName, view: &ValuesView) -> Option<Value> {
+        view.nodes.get(node)?.read(&self.readings[0]).ok()?
     }
 }
 
@@ -185,15 +191,15 @@ impl fmt::Display for Claim {
 
 fn reading(file: &AppFile, value: &ValueRef) -> Result<Reading, String> {
     Ok(Reading {
-        question: file.request_for(value)?,
-        names: Variables::new(),
+        request: file.request_for(value)?,
+        variables: Variables::new(),
         value: Some(value.clone()),
     })
 }
 
 /// The condition of a template that can use `node.name`.
-pub(crate) fn condition_for(name: &str, template: &str) -> Option<Condition> {
+pub(crate) fn leader_condition(name: &str, template: &str) -> Option<Condition> {
     let node = Variables::from([("name".to_owned(), name.into())]);
-    let names = Variables::from([("node".to_owned(), node.into())]);
-    template::render(template, &names).ok()?.parse().ok()
+    let variables = Variables::from([("node".to_owned(), node.into())]);
+    template::render(template, &variables).ok()?.parse().ok()
 }

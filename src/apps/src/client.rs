@@ -1,4 +1,4 @@
-//! The client of one node: asks it a question, over HTTP or by a command of this machine.
+//! Sends HTTP requests to one node, and runs local commands against it.
 
 use std::{
     fmt,
@@ -16,15 +16,16 @@ use trellis_domain::{Credential, NodeHandle};
 use url::Url;
 
 use crate::{
-    AppFile, file::program_path,
+    AppFile,
+    file::program_path,
     request::{Request, RequestKind},
     template::{self, Variables},
-    value::shaped,
+    value::parse_output,
 };
 
-/// The most that is read of an answer.
+/// The size limit of an answer.
 const BYTES_MAX: usize = 16 << 20;
-/// How much of an answer a message shows.
+/// The number of characters of an answer in a message.
 const SHOWN_CHARS_MAX: usize = 4_000;
 
 /// The response of a node, or the output of a command.
@@ -36,33 +37,33 @@ pub struct Answer {
     pub is_success: bool,
     /// The answer as JSON; a string if it is something else.
     pub value: Value,
-    /// The answer as it came, with what a command printed as an error.
+    /// The raw body, or stdout followed by stderr.
     pub text: String,
 }
 
-/// Why there is no answer.
+/// A request or command that produced no answer.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum RequestError {
-    /// The question has a template that cannot be rendered.
-    #[error("cannot render {question:?}: {problem}")]
+    /// The request has a template that cannot be rendered.
+    #[error("cannot render {request:?}: {problem}")]
     Template {
-        /// The question.
-        question: String,
+        /// The request.
+        request: String,
         /// The reason.
         problem: String,
     },
     /// The node has no such port.
-    #[error("it has no port {port:?}; known: {known}")]
-    NoPort {
+    #[error("unknown port {port:?}; known: {known}")]
+    UnknownPort {
         /// The port.
         port: String,
         /// The ports that it has.
         known: String,
     },
     /// A path that does not fit into a URL.
-    #[error("{0:?} is not the path of a URL")]
-    NoUrl(String),
+    #[error("{0:?} is not a valid URL path")]
+    InvalidPath(String),
     /// The node does not answer.
     #[error("no answer")]
     Http(#[source] node_http::HttpError),
@@ -77,20 +78,20 @@ pub enum RequestError {
         /// The cause.
         source: std::io::Error,
     },
-    /// The answer is not what the filter takes.
-    #[error("the filter of {question:?} fails: {problem}")]
+    /// The jq filter failed on the answer.
+    #[error("the filter of {request:?} failed: {problem}")]
     Filter {
-        /// The question.
-        question: String,
+        /// The request.
+        request: String,
         /// The reason.
         problem: String,
     },
-    /// It took too long.
+    /// The deadline passed.
     #[error("no answer within {0:?}")]
-    TooLate(Duration),
+    TimedOut(Duration),
 }
 
-/// Asks one node.
+/// The client of one node.
 #[derive(Clone)]
 pub struct NodeClient {
     node: NodeHandle,
@@ -110,45 +111,45 @@ impl NodeClient {
         &self.node
     }
 
-    /// Asks `question`, whose templates can use `names` beside those of the node.
+    /// Sends `request`. Its templates can use `variables` in addition to those of the node.
     ///
     /// # Errors
-    /// Whatever keeps an answer from coming `within` the time; a status that is an error is an answer.
+    /// No answer in time. An error status counts as an answer.
     pub async fn send(
         &self,
-        question: &Request,
-        names: &Variables,
+        request: &Request,
+        variables: &Variables,
         within: Duration,
     ) -> Result<Answer, RequestError> {
-        let answer = timeout(within, self.ask_unbounded(question, names));
-        let mut answer = answer.await.map_err(|_| RequestError::TooLate(within))??;
-        if let Some(filter) = &question.filter {
-            let shaped = filter.apply(&answer.value);
-            answer.value = shaped.map_err(|problem| RequestError::Filter {
-                question: question.text().to_owned(),
+        let answer = timeout(within, self.send_without_deadline(request, variables));
+        let mut answer = answer.await.map_err(|_| RequestError::TimedOut(within))??;
+        if let Some(filter) = &request.filter {
+            let filtered = filter.apply(&answer.value);
+            answer.value = filtered.map_err(|problem| RequestError::Filter {
+                request: request.text().to_owned(),
                 problem,
             })?;
         }
         Ok(answer)
     }
 
-    async fn ask_unbounded(
+    async fn send_without_deadline(
         &self,
-        question: &Request,
-        names: &Variables,
+        request: &Request,
+        variables: &Variables,
     ) -> Result<Answer, RequestError> {
         // Most requests have no template, and a workload sends thousands a second.
-        let names = LazyLock::new(|| self.names(names));
+        let variables = LazyLock::new(|| self.variables(variables));
         let render = |text: &str| {
             if !text.contains('{') {
                 return Ok(text.to_owned());
             }
-            template::render(text, &names).map_err(|error| RequestError::Template {
-                question: question.text().to_owned(),
+            template::render(text, &variables).map_err(|error| RequestError::Template {
+                request: request.text().to_owned(),
                 problem: template::explain(&error),
             })
         };
-        match &question.ask {
+        match &request.kind {
             RequestKind::Command(command) => run(&render(command)?, &self.file.folder).await,
             RequestKind::Http {
                 method,
@@ -157,7 +158,9 @@ impl NodeClient {
                 headers,
                 body,
             } => {
-                let mut builder = self.http.request(method.clone(), self.url(port, &render(path)?)?);
+                let mut builder = self
+                    .http
+                    .request(method.clone(), self.url(port, &render(path)?)?);
                 for (name, value) in headers {
                     builder = builder.header(name, render(value)?);
                 }
@@ -182,18 +185,20 @@ impl NodeClient {
         }
     }
 
-    pub(crate) fn names(&self, more: &Variables) -> Variables {
-        let mut names = self.file.names_with(Some(self.node.name()), &Variables::new());
-        names.insert("node".to_owned(), template::of_handle(&self.node));
-        names.extend(more.clone());
-        names
+    pub(crate) fn variables(&self, more: &Variables) -> Variables {
+        let mut variables = self
+            .file
+            .variables(Some(self.node.name()), &Variables::new());
+        variables.insert("node".to_owned(), template::of_handle(&self.node));
+        variables.extend(more.clone());
+        variables
     }
 
     fn url(&self, port: &str, path: &str) -> Result<Url, RequestError> {
         let Some(endpoint) = self.node.endpoint(port) else {
             let known = self.node.endpoints.iter();
             let known: Vec<&str> = known.map(|endpoint| endpoint.name().as_str()).collect();
-            return Err(RequestError::NoPort {
+            return Err(RequestError::UnknownPort {
                 port: port.to_owned(),
                 known: known.join(", "),
             });
@@ -202,22 +207,27 @@ impl NodeClient {
         if base.scheme().starts_with("http") {
             return Ok(endpoint.url().at(path).expose());
         }
-        // Which ports speak HTTP is the feature's to know.
+        // A feature may send HTTP to a port that the file does not use for HTTP.
         let url = Url::parse(&format!("http://{}{path}", endpoint.address()));
-        url.map_err(|_| RequestError::NoUrl(path.to_owned()))
+        url.map_err(|_| RequestError::InvalidPath(path.to_owned()))
     }
 }
 
 async fn fetch(builder: reqwest::RequestBuilder) -> Result<Answer, RequestError> {
-let response = builder.send().await;
-let response = response.map_err(|error| RequestError::Http(error.into()))?;
-let status = response.status();
-let body = node_http::body(response, BYTES_MAX).await?;
-let text = String::from_utf8_lossy(&body).into_owned();
-Ok(Answer { status: status.as_u16().into(), is_success: status.is_success(), value: serde_json::from_str(&text).unwrap_or_else(|_| text.as_str().into()), text })
+    let response = builder.send().await;
+    let response = response.map_err(|error| RequestError::Http(error.into()))?;
+    let status = response.status();
+    let body = node_http::body(response, BYTES_MAX).await?;
+    let text = String::from_utf8_lossy(&body).into_owned();
+    Ok(Answer {
+        status: status.as_u16().into(),
+        is_success: status.is_success(),
+        value: serde_json::from_str(&text).unwrap_or_else(|_| text.as_str().into()),
+        text,
+    })
 }
 
-/// Runs a command. A path to a program begins at `folder`.
+/// Runs a command. Program paths are relative to `folder`.
 async fn run(command: &str, folder: &Path) -> Result<Answer, RequestError> {
     let mut words = shlex::split(command).unwrap_or_default().into_iter();
     let program = words.next().unwrap_or_default();
@@ -247,12 +257,12 @@ async fn run(command: &str, folder: &Path) -> Result<Answer, RequestError> {
         // Ended by a signal.
         status: status.code().unwrap_or(-1),
         is_success: status.success(),
-        value: shaped(&output),
+        value: parse_output(&output),
         text: format!("{output}{errors}"),
     })
 }
 
-/// The status and the answer, for people.
+/// The status and the shortened body.
 impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = match &self.value {
@@ -260,14 +270,14 @@ impl fmt::Display for Answer {
             json => json.to_string(),
         };
         let text = shortened(&text, SHOWN_CHARS_MAX);
-write!(f, "{}: {}", self.status, readable::text(&text))
-}
+        write!(f, "{}: {}", self.status, readable::text(&text))
+    }
 }
 
 /// The first `chars_max` characters of `text`, with a mark if there are more.
 pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
-match text.char_indices().nth(chars_max) {
-Some((end, _)) => format!("{} ..", &text[..end]),
-None => text.to_owned(),
-}
+    match text.char_indices().nth(chars_max) {
+        Some((end, _)) => format!("{} ..", &text[..end]),
+        None => text.to_owned(),
+    }
 }

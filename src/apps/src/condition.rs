@@ -1,4 +1,4 @@
-//! Conditions: what a value must be, as features write it: `status/leader = "n1"`.
+//! Conditions on a value, such as `status/leader = "n1"`.
 
 use std::{cmp::Ordering, fmt, str::FromStr};
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::value::{ValueRef, decimal, is_same, literal};
 
-/// A value and what it must be.
+/// A value and the test that it must pass.
 #[derive(Debug, Clone)]
 pub struct Condition {
     /// The value.
@@ -21,17 +21,17 @@ enum Test {
     Exists,
     Equals(Value),
     Differs(Value),
-    /// One of the orders is the one that value and literal have.
+    /// The accepted results of comparing the value with the literal.
     Ordered(&'static [Ordering], Value),
     Contains(Value),
     Matches(Regex),
 }
 
-/// The operators, longer ones first.
+/// The operators, for error messages.
 const OPERATORS: &str = "=, !=, <, <=, >, >=, containing, matching";
 
 impl Condition {
-    /// Whether `found` is as it must be. A missing value is never, not even with `!=`.
+    /// Whether `found` passes the test. A missing value fails every test, even `!=`.
     pub fn holds(&self, found: Option<&Value>) -> bool {
         let Some(found) = found else {
             return false;
@@ -77,43 +77,42 @@ impl FromStr for Condition {
         let (operator, wanted) = rest.trim().split_once(' ').unwrap_or((rest.trim(), ""));
         let wanted = wanted.trim();
         if !operator.is_empty() && wanted.is_empty() {
-            return Err(format!("{text:?} compares with nothing"));
+            return Err(format!("{text:?} needs a value after the operator"));
         }
         let ordered = |orders: &'static [Ordering]| {
             let value = literal(wanted)?;
             match decimal(&value) {
                 Some(_) => Ok(Test::Ordered(orders, value)),
                 None => Err(format!(
-                    "{wanted} is not a number, so nothing is {operator} it"
+                    "{wanted} is not a number, which {operator} requires"
                 )),
             }
         };
-        let test = match operator {
-            "" => Test::Exists,
-            "=" => Test::Equals(literal(wanted)?),
-            "!=" => Test::Differs(literal(wanted)?),
-            "<" => ordered(&[Ordering::Less])?,
-            "<=" => ordered(&[Ordering::Less, Ordering::Equal])?,
-            ">" => ordered(&[Ordering::Greater])?,
-            ">=" => ordered(&[Ordering::Greater, Ordering::Equal])?,
-            "containing" => Test::Contains(literal(wanted)?),
-            "matching" => {
-                let quoted = wanted
-                    .starts_with('"')
-                    .then(|| literal(wanted))
-                    .transpose()?;
-                let pattern = quoted.as_ref().and_then(Value::as_str).unwrap_or(wanted);
-                let regex = Regex::new(pattern);
-                Test::Matches(
-                    regex.map_err(|error| format!("{pattern:?} is not a pattern: {error}"))?,
-                )
-            }
-            other => {
-                return Err(format!(
-                    "there is no operator {other:?}; known: {OPERATORS}"
-                ));
-            }
-        };
+        let test =
+            match operator {
+                "" => Test::Exists,
+                "=" => Test::Equals(literal(wanted)?),
+                "!=" => Test::Differs(literal(wanted)?),
+                "<" => ordered(&[Ordering::Less])?,
+                "<=" => ordered(&[Ordering::Less, Ordering::Equal])?,
+                ">" => ordered(&[Ordering::Greater])?,
+                ">=" => ordered(&[Ordering::Greater, Ordering::Equal])?,
+                "containing" => Test::Contains(literal(wanted)?),
+                "matching" => {
+                    let quoted = wanted
+                        .starts_with('"')
+                        .then(|| literal(wanted))
+                        .transpose()?;
+                    let pattern = quoted.as_ref().and_then(Value::as_str).unwrap_or(wanted);
+                    let regex = Regex::new(pattern);
+                    Test::Matches(regex.map_err(|error| {
+                        format!("{pattern:?} is not a regular expression: {error}")
+                    })?)
+                }
+                other => {
+                    return Err(format!("unknown operator {other:?}; known: {OPERATORS}"));
+                }
+            };
         Ok(Self {
             value: value.parse()?,
             test,
@@ -122,7 +121,7 @@ impl FromStr for Condition {
     }
 }
 
-/// As it was written.
+/// The source text.
 impl fmt::Display for Condition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)
@@ -192,11 +191,11 @@ mod tests {
     #[test]
     fn malformed_conditions_are_explained() {
         for (condition, expected) in [
-            ("/a is 3", "there is no operator \"is\""),
-            ("/a =", "compares with nothing"),
+            ("/a is 3", "unknown operator \"is\""),
+            ("/a =", "needs a value after the operator"),
             ("/a > many", "many is not a number"),
             ("/a = \"x", "not valid JSON"),
-            ("/a matching (", "not a pattern"),
+            ("/a matching (", "not a regular expression"),
         ] {
             let error = condition.parse::<Condition>().unwrap_err();
             assert!(error.contains(expected), "{error}");

@@ -1,4 +1,4 @@
-//! The file that describes an application, checked as a whole: what it says is right for every node, before one starts.
+//! Application files, validated before any node starts.
 
 mod check;
 mod raw;
@@ -26,20 +26,20 @@ use crate::{
 
 use check::Checker;
 use raw::RawFile;
-use vocabulary::{Place, Vocabulary};
+use vocabulary::{Scope, Vocabulary};
 
 /// An application as its file describes it.
 #[derive(Debug)]
 pub struct AppFile {
     /// The name of the file, which features use.
     pub name: AppName,
-    /// Where paths in it begin.
+    /// The base of relative paths.
     pub(crate) folder: PathBuf,
     /// Runs nodes as processes: a path, or a name to be found on `PATH`.
     pub program: Option<PathBuf>,
     /// Runs nodes in containers.
     pub image: Option<String>,
-    /// The command that installs the program, for people.
+    /// The installation command, shown if the program is missing.
     pub install: Option<String>,
     pub(crate) args: Vec<String>,
     pub(crate) env: BTreeMap<String, String>,
@@ -56,9 +56,9 @@ pub struct AppFile {
     pub(crate) alarms: LogAlarms,
     values: Variables,
     node_values: BTreeMap<NodeName, Variables>,
-    /// The variable of each secret.
+    /// The environment variable of each secret.
     secrets: BTreeMap<String, String>,
-    /// The files of other applications, of each of which a node runs beside.
+    /// The files of required applications; one node of each starts first.
     pub needs: BTreeMap<String, PathBuf>,
     known: Vocabulary,
 }
@@ -74,7 +74,7 @@ impl AppFile {
     /// Reads and checks `file`.
     ///
     /// # Errors
-    /// Its first mistake, with the line.
+    /// The first error in the file, with its line.
     pub fn load(file: &Path) -> Result<Self, TomlError> {
         Self::parse(file, &read_text(file)?)
     }
@@ -82,32 +82,37 @@ impl AppFile {
     /// Checks `text` as the content of `file`.
     ///
     /// # Errors
-    /// Its first mistake, with the line.
+    /// The first error in the file, with its line.
     pub fn parse(file: &Path, text: &str) -> Result<Self, TomlError> {
         let raw: RawFile =
             parse_toml(file, text).map_err(|error| error.showing_values(file, text))?;
         let checker = Checker::new(file, text, &raw);
-if raw.program.is_none() && raw.image.is_none() { return Err(checker.at(0..0, "set `program` or `image`")); }
-checker.check(&raw)
+        if raw.program.is_none() && raw.image.is_none() {
+            return Err(checker.at(0..0, "set `program` or `image`"));
+        }
+        checker.check(&raw)
     }
 
-    /// Whether `file` describes an application, and nothing else.
+    /// Whether `file` is an application file rather than another TOML file.
     pub fn is_app_file(file: &Path) -> bool {
         let text = read_text(file).unwrap_or_default();
         let table = text.parse::<toml::Table>().unwrap_or_default();
         table.contains_key("program") || table.contains_key("image")
     }
 
-    /// An application of which no file says anything: requests and metrics go to the port `http`.
+    /// The defaults for an application without a file: requests and metrics use the port `http`.
     pub fn without_file(name: AppName) -> Self {
         let raw = RawFile::default();
-let empty = Checker::new(Path::new("app"), "", &raw).check(&raw);
-Self { name, ..empty.expect("an empty file is valid") }
+        let empty = Checker::new(Path::new("app"), "", &raw).check(&raw);
+        Self {
+            name,
+            ..empty.expect("an empty file is valid")
+        }
     }
 
-    /// The names that every template for `node` can use: `values` and `secrets`.
+    /// The variables of all templates: `values` and `secrets`.
     /// `replaced` overrides the values of the file, but not those of the node.
-    pub(crate) fn names_with(&self, node: Option<&NodeName>, replaced: &Variables) -> Variables {
+    pub(crate) fn variables(&self, node: Option<&NodeName>, replaced: &Variables) -> Variables {
         let mut values = self.values.clone();
         values.extend(replaced.clone());
         let own = node.and_then(|node| self.node_values.get(node));
@@ -122,7 +127,7 @@ Self { name, ..empty.expect("an empty file is valid") }
         ])
     }
 
-    /// Checks that every secret is there.
+    /// Checks that the environment variable of every secret is set.
     ///
     /// # Errors
     /// The first variable that is not set.
@@ -134,7 +139,7 @@ Self { name, ..empty.expect("an empty file is valid") }
         })
     }
 
-    /// The question that shows `value`: a watch, or the metrics of the node.
+    /// The request that returns `value`: a watch, or the metrics of the node.
     ///
     /// # Errors
     /// An unknown watch, with the nearest known one.
@@ -143,7 +148,7 @@ Self { name, ..empty.expect("an empty file is valid") }
         let name = match value {
             ValueRef::Metric { .. } => {
                 return Ok(match named("metrics") {
-                    Some((_, question)) => question.clone(),
+                    Some((_, request)) => request.clone(),
                     None => Request::parse("GET /metrics").expect("it is a request"),
                 });
             }
@@ -153,7 +158,7 @@ Self { name, ..empty.expect("an empty file is valid") }
             Some(name) => named(name),
             None => self.watch.first(),
         };
-        found.map(|(_, question)| question.clone()).ok_or_else(|| {
+        found.map(|(_, request)| request.clone()).ok_or_else(|| {
             let known = self.watch.iter().map(|(name, _)| name.as_str());
             let wanted = name.map_or("any watch".to_owned(), |name| format!("the watch {name:?}"));
             let help = suggest(name.unwrap_or_default(), known);
@@ -181,30 +186,30 @@ Self { name, ..empty.expect("an empty file is valid") }
         })
     }
 
-    /// The same for one that is sent again and again.
+    /// Like [`AppFile::request`], for a request that is polled.
     ///
     /// # Errors
-    /// Any request but GET and HEAD, too.
+    /// Also a method other than GET and HEAD.
     pub fn repeatable_request(&self, text: &str) -> Result<Request, String> {
-        let question = self.request(text)?;
-        if question.is_repeatable() {
-            return Ok(question);
+        let request = self.request(text)?;
+        if request.is_repeatable() {
+            return Ok(request);
         }
-        let text = question.text();
+        let text = request.text();
         Err(format!(
-            "{text} is not repeated, only GET and HEAD are; send it once with `I send`"
+            "{text} cannot be repeated, only GET and HEAD can; send it once with `I send`"
         ))
     }
 
-    /// Checks the names in a command of a feature, as far as they belong to nodes and to this file.
+    /// Checks the template variables in a step's command, except recorded values.
     ///
     /// # Errors
     /// The first unknown one, with the nearest known one.
     pub fn check_command(&self, text: &str) -> Result<(), String> {
-        let names = template::names_in(text).map_err(|error| template::explain(&error))?;
+        let names = template::variables_in(text).map_err(|error| template::explain(&error))?;
         // Variables without a dot are recorded values. A file without ports leaves them to the application.
         let names = names.iter().filter(|name| name.contains('.'));
-        let mut unknown = names.filter_map(|name| self.known.unknown(name, Place::Step));
+        let mut unknown = names.filter_map(|name| self.known.unknown(name, Scope::Step));
         match unknown.next() {
             Some(unknown) if !self.ports.is_empty() => {
                 Err(format!("{}; {}", unknown.message, unknown.help))
@@ -213,7 +218,7 @@ Self { name, ..empty.expect("an empty file is valid") }
         }
     }
 
-    /// The texts of its secrets, as far as their variables are set.
+    /// The values of all secrets that are set.
     pub fn secrets(&self) -> Vec<String> {
         let variables = self.secrets.values();
         variables
@@ -233,11 +238,11 @@ Self { name, ..empty.expect("an empty file is valid") }
             Content::Bytes(_) => None,
         });
         let texts = files.chain(&self.args).chain(self.env.values());
-        let mut used = texts.flat_map(|text| template::names_in(text).unwrap_or_default());
+        let mut used = texts.flat_map(|text| template::variables_in(text).unwrap_or_default());
         used.any(|used| used.strip_prefix("values.") == Some(name))
     }
 
-    /// Whether it says which node leads.
+    /// Whether it defines `roles.leader`.
     pub fn has_leader(&self) -> bool {
         self.leader.is_some()
     }
@@ -245,5 +250,9 @@ Self { name, ..empty.expect("an empty file is valid") }
 
 /// A program with a slash is relative to `folder`; any other is searched on `PATH`.
 pub(crate) fn program_path(folder: &Path, program: &str) -> PathBuf {
-if program.contains('/') { folder.join(program) } else { program.into() }
+    if program.contains('/') {
+        folder.join(program)
+    } else {
+        program.into()
+    }
 }

@@ -1,4 +1,4 @@
-//! Filters in the language of jq, which shape what a watch shows.
+//! jq filters, which transform answers.
 
 use std::fmt;
 
@@ -27,15 +27,15 @@ impl Filter {
             .chain(jaq_std::funs())
             .chain(jaq_json::funs());
         let arena = Arena::default();
-        let wrong = || format!("{code:?} is not a jq filter");
+        let invalid = || format!("{code:?} is not a jq filter");
         let modules = Loader::new(definitions)
             .load(&arena, File { path: (), code })
-            .map_err(|_| wrong())?;
+            .map_err(|_| invalid())?;
         let compiler = Compiler::default().with_funs(functions);
         let filter = compiler.compile(modules).map_err(|errors| {
             let names = errors.into_iter().flat_map(|(_, errors)| errors);
             let names: Vec<&str> = names.map(|(name, _)| name).collect();
-            format!("{}: unknown {}", wrong(), names.join(", "))
+            format!("{}: unknown {}", invalid(), names.join(", "))
         })?;
         Ok(Self(filter))
     }
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_is_shaped() {
+    fn a_filter_transforms_an_answer() {
         let peers = json!([{"id": "a", "up": true}, {"id": "b", "up": false}]);
         for (code, expected) in [
             ("length", json!(2)),

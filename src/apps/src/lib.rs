@@ -1,10 +1,10 @@
 //! Applications that a TOML file describes, and the values that features watch on their nodes.
 //!
-//! A file says how a node runs, when it is ready, and what to watch; [`FileApp`] is the [`Application`](trellis_bootstrap::Application) that it describes.
-//! Phrases refer to [`Condition`]s for a [`Quantifier`] of nodes. Together they are a [`Claim`], which the [`Watcher`] judges by looks at all running nodes.
+//! A file defines how a node runs, when it is ready, and which values are watched; [`FileApp`] is its [`Application`](trellis_bootstrap::Application).
+//! A [`Claim`] combines [`Condition`]s with a [`Quantifier`] of nodes. The [`Watcher`] evaluates it on polls of all running nodes.
 //!
 //! Suggested order of reading: [`AppFile`], [`FileApp`], [`Request`], [`Claim`], [`Watcher`].
-//! Not here: the phrases themselves, and anything of a cluster.
+//! The phrases are in `trellis-steps`. This crate does not manage clusters.
 
 mod application;
 mod claim;
@@ -33,6 +33,6 @@ pub use observer::ValuesObserver;
 pub use quantifier::Quantifier;
 pub use request::Request;
 pub use template::Variables;
-pub use value::{ValueRef,  is_same, is_same_in_any_order, literal};
+pub use value::{ValueRef, is_same, is_same_in_any_order, literal};
 pub use view::{Reading, ValuesView};
 pub use watcher::{Guard, Unmet, Watcher};

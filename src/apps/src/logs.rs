@@ -1,4 +1,4 @@
-//! Logs of nodes: whether a text was logged, from some point on.
+//! Searches the logs of nodes for a text.
 
 use std::{
     collections::BTreeMap,
@@ -16,7 +16,7 @@ use crate::quantifier::{Quantifier, Tally};
 
 /// The line that a backend writes before the output of each start but the first: `--- start 2 ---`.
 const START: &str = "--- start ";
-/// How often logs are read on.
+/// The interval between two reads.
 const READ_EVERY: Duration = Duration::from_millis(100);
 
 /// Whether `log` has `text` in it since the last start of its node.
@@ -27,7 +27,7 @@ pub(crate) fn has_since_start(log: &Path, text: &str) -> bool {
     all[start..].contains(text)
 }
 
-/// Where the logs of nodes end now, for a later look at what follows. A log that is not listed begins with its first line.
+/// An offset in the log of each node; 0 for nodes that are not listed.
 #[derive(Debug, Clone, Default)]
 pub struct LogMarks(BTreeMap<NodeName, u64>);
 
@@ -42,12 +42,12 @@ impl LogMarks {
     }
 }
 
-/// Looks for a text in the logs of nodes.
+/// An incremental search in the logs of nodes.
 #[derive(Debug)]
 pub struct LogSearch {
     /// The text.
     pub text: String,
-    /// For how many nodes it is claimed.
+    /// The nodes that must have logged it.
     pub nodes: Quantifier,
     /// The folder with the logs.
     pub logs: PathBuf,
@@ -68,7 +68,7 @@ impl LogSearch {
         }
     }
 
-    /// Reads on, and says whether the claim is true of `nodes` so far. Stopped nodes count: what they logged is there.
+    /// Reads new output, and returns whether the claim holds for `nodes`, including stopped ones. False without nodes.
     pub fn check(&mut self, nodes: &[NodeName]) -> bool {
         let mut tally = Tally {
             cluster: nodes.len(),
@@ -78,7 +78,7 @@ impl LogSearch {
             let found = self.found.entry(node.clone()).or_default();
             if !*found {
                 let position = self.since.0.entry(node.clone()).or_default();
-                *found = read_on(&log_file(&self.logs, node), position, &self.text);
+                *found = search_from(&log_file(&self.logs, node), position, &self.text);
             }
             if *found {
                 tally.yes += 1;
@@ -89,14 +89,14 @@ impl LogSearch {
         !nodes.is_empty() && self.nodes.evaluate(tally) == Some(true)
     }
 
-    /// Waits until the claim is true. Bounded by the caller.
+    /// Waits until the claim is true. The caller sets the deadline.
     pub async fn until_true(&mut self, nodes: impl Fn() -> Vec<NodeName>) {
         while !self.check(&nodes()) {
             sleep(READ_EVERY).await;
         }
     }
 
-    /// Looks for as long as `duration`, and says whether the claim was true all the time.
+    /// Returns whether the claim stays true for `duration`.
     pub async fn holds_for(
         &mut self,
         duration: Duration,
@@ -115,21 +115,21 @@ impl LogSearch {
         }
     }
 
-    /// The nodes that logged the text, for people.
+    /// The nodes that logged the text, for messages.
     pub fn shown(&self) -> String {
         let found = self.found.iter().filter(|(_, found)| **found);
         let names: Vec<&str> = found.map(|(node, _)| node.as_str()).collect();
         match names[..] {
             [] if self.found.is_empty() => "logs exist only for managed nodes".to_owned(),
-[] => format!("no node logged {:?}", self.text),
+            [] => format!("no node logged {:?}", self.text),
             _ => format!("{} logged {:?}", names.join(", "), self.text),
         }
     }
 }
 
-/// Looks for `text` after `position`, which it moves to where the text could still begin.
-fn read_on(log: &Path, position: &mut u64, text: &str) -> bool {
-    // A log that was emptied begins anew.
+/// Searches from `position`, and advances it to the earliest possible start of a later match.
+fn search_from(log: &Path, position: &mut u64, text: &str) -> bool {
+    // The log was truncated.
     let length = log.metadata().map_or(0, |metadata| metadata.len());
     if length < *position {
         *position = 0;
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_found_after_the_mark_also_if_it_comes_in_pieces() {
+    fn a_text_after_the_mark_is_found_across_reads() {
         let logs = tempfile::tempdir().unwrap();
         let folder = logs.path().to_owned();
         let nodes = ["A", "B"].map(|name| write(&folder, name, "ready\n"));
@@ -203,10 +203,10 @@ mod tests {
         assert_eq!(later.shown(), "A logged \"ready\"");
     }
 
-#[test]
-fn no_claim_holds_without_a_log() {
-let since = LogMarks::default();
-let mut search = LogSearch::new("panic".to_owned(), Quantifier::No, PathBuf::new(), since);
-assert!(!search.check(&[]));
-}
+    #[test]
+    fn no_claim_holds_without_a_log() {
+        let since = LogMarks::default();
+        let mut search = LogSearch::new("panic".to_owned(), Quantifier::No, PathBuf::new(), since);
+        assert!(!search.check(&[]));
+    }
 }

@@ -10,7 +10,7 @@ pub(crate) fn sum(text: &str, name: &str, labels: &BTreeMap<String, String>) -> 
             Some(rest) => parse_labels(rest)?,
             None => (BTreeMap::new(), rest),
         };
-        // A longer name begins the same, and has no blank here.
+        // The space rules out a longer name with the same prefix.
         let value = rest.strip_prefix([' ', '\t'])?.split_whitespace().next()?;
         let is_wanted = labels
             .iter()
@@ -20,7 +20,7 @@ pub(crate) fn sum(text: &str, name: &str, labels: &BTreeMap<String, String>) -> 
     values.reduce(|sum, value| sum + value)
 }
 
-/// Reads `a="b",c="d"}`, and gives what follows it.
+/// Parses `a="b",c="d"}`, and returns the labels and the remaining text.
 pub(crate) fn parse_labels(mut text: &str) -> Option<(BTreeMap<String, String>, &str)> {
     let mut labels = BTreeMap::new();
     loop {

@@ -1,6 +1,6 @@
-//! The observer of watched values: asks all running nodes, for all phrases of a scenario.
+//! The observer of watched values, shared by all steps of a scenario.
 //!
-//! It repeats the questions that claims need for as long as there are any. The number of requests does not depend on how many wait.
+//! Each poll sends the requests that active claims need, once for each node, regardless of the number of claims.
 
 use std::{
     collections::BTreeMap,
@@ -19,17 +19,17 @@ use trellis_observation::{
 use crate::{
     Claim,
     client::{Answer, NodeClient, RequestError},
-    view::{NodeLook, Reading, Seen, ValuesView},
+    view::{LastResult, NodeAnswers, Reading, ValuesView},
 };
 
-/// How often nodes are asked.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// The interval between two polls.
+const POLL_EVERY: Duration = Duration::from_millis(200);
 /// How long a node may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// How many nodes are asked at the same time.
-const ASKED_AT_ONCE_MAX: usize = 64;
+/// The number of nodes that are polled concurrently.
+const CONCURRENT_MAX: usize = 64;
 
-/// Asks all running nodes, and judges what must always be true.
+/// Polls all running nodes and evaluates the invariants.
 #[derive(Clone, Default)]
 pub struct ValuesObserver(Arc<Mutex<State>>);
 
@@ -37,7 +37,7 @@ pub struct ValuesObserver(Arc<Mutex<State>>);
 struct State {
     next: u64,
     /// The readings of each subscriber.
-    interests: BTreeMap<u64, Vec<Reading>>,
+    subscriptions: BTreeMap<u64, Vec<Reading>>,
     guards: BTreeMap<u64, GuardedClaim>,
 }
 
@@ -49,74 +49,74 @@ struct GuardedClaim {
 /// The state of a claim that must always be true.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct GuardState {
-    /// It was true in a look.
+    /// The claim was true in at least one poll.
     pub(crate) was_true: bool,
     /// The values of the nodes at the breach.
     pub(crate) breach: Option<String>,
 }
 
-/// Keeps questions being asked until it is dropped.
-pub(crate) struct Interest {
-    watch: ValuesObserver,
+/// Keeps requests in the polls until it is dropped.
+pub(crate) struct Subscription {
+    observer: ValuesObserver,
     id: u64,
 }
 
-impl Drop for Interest {
+impl Drop for Subscription {
     fn drop(&mut self) {
-        let mut state = self.watch.state();
-        state.interests.remove(&self.id);
+        let mut state = self.observer.state();
+        state.subscriptions.remove(&self.id);
         state.guards.remove(&self.id);
     }
 }
 
 impl ValuesObserver {
-    /// How the observation of it is to be run.
+    /// The configuration of its observation.
     pub fn config() -> ObservationConfig {
         ObservationConfig::default()
             .with_name("watched values")
-            .with_interval(LOOK_EVERY)
+            .with_interval(POLL_EVERY)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Asks what `readings` need.
-    pub(crate) fn add(&self, readings: &[Reading]) -> Interest {
+    /// Adds the requests of `readings` to the polls.
+    pub(crate) fn add(&self, readings: &[Reading]) -> Subscription {
         let mut state = self.state();
         state.next += 1;
         let id = state.next;
-        state.interests.insert(id, readings.to_vec());
-        let watch = self.clone();
-        Interest { watch, id }
+        state.subscriptions.insert(id, readings.to_vec());
+        let observer = self.clone();
+        Subscription { observer, id }
     }
 
-    /// Asks what `claim` needs, and judges it by every look.
-    pub(crate) fn guard(&self, claim: Claim) -> (Interest, watch::Receiver<GuardState>) {
-        let interest = self.add(claim.readings());
+    /// Evaluates `claim` in every poll.
+    pub(crate) fn guard(&self, claim: Claim) -> (Subscription, watch::Receiver<GuardState>) {
+        let subscription = self.add(claim.readings());
         let (state, receiver) = watch::channel(GuardState::default());
         let guarded = GuardedClaim { claim, state };
-        self.state().guards.insert(interest.id, guarded);
-        (interest, receiver)
+        self.state().guards.insert(subscription.id, guarded);
+        (subscription, receiver)
     }
 
-    /// The questions of all subscribers, without duplicates.
-    fn questions(&self) -> BTreeMap<String, Reading> {
+    /// The requests of all subscribers, without duplicates.
+    fn requests(&self) -> BTreeMap<String, Reading> {
         let state = self.state();
-        let readings = state.interests.values().flatten();
+        let readings = state.subscriptions.values().flatten();
         readings
-            .map(|reading| (reading.question.key(), reading.clone()))
+            .map(|reading| (reading.request.key(), reading.clone()))
             .collect()
     }
 
-    /// Judges every guarded claim by this look.
-    fn judge_guards(&self, look: &ValuesView) {
+    /// Evaluates all invariants.
+    fn evaluate_guards(&self, view: &ValuesView) {
         for guarded in self.state().guards.values_mut() {
-            let verdict = guarded.claim.evaluate(look);
+            let verdict = guarded.claim.evaluate(view);
             guarded.state.send_if_modified(|state| {
                 let is_first = verdict == Some(false) && state.breach.is_none();
                 if is_first {
-                    state.breach = Some(look.describe(guarded.claim.readings()));
+                    state.breach = Some(view.describe(guarded.claim.readings()));
                 }
                 state.was_true |= verdict == Some(true);
                 is_first
@@ -141,47 +141,49 @@ impl Observer for ValuesObserver {
         sources: &[ObservedSource<NodeClient>],
         last: &mut Arc<ValuesView>,
     ) -> Result<Vec<()>, PollFailure<()>> {
-        let questions = &self.questions();
-        let ask = |client: NodeClient| async move {
-            let answers = questions.values().map(|reading| client.send(&reading.question, &reading.names, ANSWER_WITHIN));
+        let requests = &self.requests();
+        let send = |client: NodeClient| async move {
+            let answers = requests
+                .values()
+                .map(|reading| client.send(&reading.request, &reading.variables, ANSWER_WITHIN));
             let answers = join_all(answers).await;
             Ok::<_, Infallible>(answers)
         };
-        // Each answer has its own time.
+        // Longer than the deadline of each request.
         let within = 2 * ANSWER_WITHIN;
-        let mut look = ValuesView::default();
-        let polls = poll_sources(sources, ASKED_AT_ONCE_MAX, within, ask).await;
-for (source, poll) in sources.iter().zip(polls) {
-// A node without answers stays in the view, so that it counts as unknown.
-let (node, answers) = (source.source.node(), poll.result.unwrap_or_default());
+        let mut view = ValuesView::default();
+        let polls = poll_sources(sources, CONCURRENT_MAX, within, send).await;
+        for (source, poll) in sources.iter().zip(polls) {
+            // A node without answers stays in the view, so that it counts as unknown.
+            let (node, answers) = (source.source.node(), poll.result.unwrap_or_default());
             let before = last.nodes.get(node.name());
-            let answers = questions.keys().zip(answers).map(|(question, answer)| {
-                let before = before.and_then(|node| node.answers.get(question));
-                (question.clone(), seen(answer, before))
+            let answers = requests.keys().zip(answers).map(|(request, answer)| {
+                let before = before.and_then(|node| node.answers.get(request));
+                (request.clone(), seen(answer, before))
             });
-            let seen = NodeLook {
+            let seen = NodeAnswers {
                 incarnation: node.incarnation,
                 answers: answers.collect(),
             };
-            look.nodes.insert(node.name().clone(), seen);
+            view.nodes.insert(node.name().clone(), seen);
         }
-        self.judge_guards(&look);
-        *last = Arc::new(look);
+        self.evaluate_guards(&view);
+        *last = Arc::new(view);
         Ok(Vec::new())
     }
 
-    fn snapshot(&self, look: &Arc<ValuesView>) -> Arc<ValuesView> {
-        Arc::clone(look)
+    fn snapshot(&self, view: &Arc<ValuesView>) -> Arc<ValuesView> {
+        Arc::clone(view)
     }
 }
 
-fn seen(answer: Result<Answer, RequestError>, before: Option<&Seen>) -> Seen {
+fn seen(answer: Result<Answer, RequestError>, before: Option<&LastResult>) -> LastResult {
     match answer {
-        Ok(answer) => Seen {
+        Ok(answer) => LastResult {
             answer: Some((Arc::new(answer), Instant::now())),
             error: None,
         },
-        Err(error) => Seen {
+        Err(error) => LastResult {
             answer: before.and_then(|before| before.answer.clone()),
             error: Some(readable::in_one_line(&error)),
         },

@@ -1,10 +1,10 @@
-//! Quantifiers: for how many nodes something is claimed, and what can be said while some of them do not answer.
+//! Quantifiers, such as `every node`, and their evaluation while some nodes do not answer.
 
 use std::{fmt, str::FromStr};
 
 use trellis_domain::NodeName;
 
-/// For how many nodes something is claimed.
+/// The nodes that must meet a condition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Quantifier {
     /// `every node`
@@ -23,10 +23,10 @@ pub enum Quantifier {
     Node(NodeName),
 }
 
-/// How many nodes do as claimed.
+/// The number of nodes for each result of a condition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Tally {
-    /// Nodes that do.
+    /// Nodes that meet it.
     pub(crate) yes: usize,
     /// Nodes that do not.
     pub(crate) no: usize,
@@ -37,20 +37,20 @@ pub(crate) struct Tally {
 }
 
 impl Quantifier {
-    /// Whether the claim is true, whatever the nodes that did not answer would say; `None` if it depends on them.
+    /// Whether the claim holds; `None` if that depends on nodes that did not answer.
     pub(crate) fn evaluate(&self, tally: Tally) -> Option<bool> {
-        let asked = tally.yes + tally.no + tally.unknown;
+        let polled = tally.yes + tally.no + tally.unknown;
         let mut possible = (tally.yes..=tally.yes + tally.unknown)
-            .map(|count| self.holds(count, asked, tally.cluster));
+            .map(|count| self.holds(count, polled, tally.cluster));
         let first = possible.next()?;
         possible.all(|other| other == first).then_some(first)
     }
 
-    /// Whether the claim is true if `count` of the `asked` nodes do as claimed.
-    fn holds(&self, count: usize, asked: usize, cluster: usize) -> bool {
+    /// Whether the claim holds if `count` of the `polled` nodes meet the condition.
+    fn holds(&self, count: usize, polled: usize, cluster: usize) -> bool {
         match self {
-            // Without a node there is nothing that could be true of it.
-            Self::Every | Self::Node(_) => asked > 0 && count == asked,
+            // An empty cluster must not pass.
+            Self::Every | Self::Node(_) => polled > 0 && count == polled,
             Self::No => count == 0,
             Self::Exactly(wanted) => count == *wanted,
             Self::AtLeast(wanted) => count >= *wanted,
@@ -64,7 +64,7 @@ impl Quantifier {
         !matches!(self, Self::Node(name) if name != node)
     }
 
-    /// Refuses quantifiers that are true before anything has happened, for phrases that wait.
+    /// Rejects quantifiers with which a wait would pass before anything has happened.
     ///
     /// # Errors
     /// A quantifier that would pass at once, with advice.
@@ -72,7 +72,7 @@ impl Quantifier {
         let instead = match self {
             Self::No | Self::AtMost(0) => "to wait for an end, write `exactly 0 nodes`",
             Self::AtLeast(0) => return Err(format!("`{self}` is always true")),
-Self::AtMost(_) => "to wait for a number, write `exactly`",
+            Self::AtMost(_) => "to wait for a number, write `exactly`",
             _ => return Ok(()),
         };
         Err(format!(
@@ -146,7 +146,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_verdict_holds_whatever_silent_nodes_would_say(
+        fn a_verdict_holds_for_all_possible_missing_answers(
             quantifier in quantifiers(),
             seen in prop::collection::vec(prop::option::of(any::<bool>()), 0..5),
             stopped in 0..3_usize,
@@ -169,18 +169,18 @@ mod tests {
         }
 
         #[test]
-        fn a_quantifier_is_read_as_it_is_shown(quantifier in quantifiers()) {
+        fn quantifiers_round_trip_through_text(quantifier in quantifiers()) {
             prop_assert_eq!(quantifier.to_string().parse(), Ok(quantifier));
         }
     }
 
     #[test]
-    fn nothing_is_true_of_every_node_without_a_node() {
+    fn every_node_is_false_without_nodes() {
         assert_eq!(Quantifier::Every.evaluate(Tally::default()), Some(false));
     }
 
     #[test]
-    fn a_majority_is_one_of_all_nodes() {
+    fn a_majority_counts_stopped_nodes() {
         let two_of_five = Tally {
             yes: 2,
             cluster: 5,
@@ -190,17 +190,18 @@ mod tests {
     }
 
     #[test]
-    fn what_would_pass_at_once_cannot_be_awaited() {
-        for (quantifier, is_fine) in [
+    fn trivially_true_quantifiers_cannot_be_awaited() {
+        for (quantifier, is_valid) in [
             ("no node", false),
             ("at most 1 node", false),
-            ("at least 0 nodes", false), ("exactly 0 nodes", true),
+            ("at least 0 nodes", false),
+            ("exactly 0 nodes", true),
             ("NODE_1", true),
         ] {
             let quantifier: Quantifier = quantifier.parse().unwrap();
             assert_eq!(
                 quantifier.check_awaitable().is_ok(),
-                is_fine,
+                is_valid,
                 "{quantifier}"
             );
         }

@@ -1,4 +1,4 @@
-//! Readiness: what a file says of a node that is ready, and how it is found out from outside of the node.
+//! The readiness probes of an application file. They run outside the node.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -18,15 +18,15 @@ use crate::{
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// How long a connection must stay open: proxies of containers accept before the program listens, and then close.
 const OPEN_FOR: Duration = Duration::from_millis(50);
-/// The same for a port-forward, which asks the cluster before it closes.
+/// The same for a port-forward, which closes only after a round trip to the cluster.
 const FORWARD_OPEN_FOR: Duration = Duration::from_secs(1);
 /// The state of a listening socket in `/proc/net/tcp`.
 const LISTENING: &str = "0A";
 
-/// One thing that must be true of a node that is ready.
+/// One entry of `ready`.
 #[derive(Debug, Clone)]
 pub(crate) enum Ready {
-    /// `GET /health has /ok = true`, `run check --now`: it succeeds, and the answer is as it must be.
+    /// `GET /health has /ok = true`, `run check --now`: it succeeds, and the answer meets the condition.
     Answers(Request, Option<String>),
     /// `tcp peer`: the port accepts connections.
     Connects(String),
@@ -49,14 +49,14 @@ impl Ready {
             "port" if !rest.is_empty() => Ok(Self::Bound(rest)),
             "log" if !rest.is_empty() => Ok(Self::Logged(rest)),
             _ => {
-                let (question, condition) = match text.split_once(" has ") {
-                    Some((question, condition)) => (question, Some(condition.to_owned())),
+                let (request, condition) = match text.split_once(" has ") {
+                    Some((request, condition)) => (request, Some(condition.to_owned())),
                     None => (text, None),
                 };
-                let question = Request::parse(question).map_err(|error| {
+                let request = Request::parse(request).map_err(|error| {
                     format!("{error}; other kinds: `tcp PORT`, `port PORT`, `log TEXT`")
                 })?;
-                Ok(Self::Answers(question, condition))
+                Ok(Self::Answers(request, condition))
             }
         }
     }
@@ -64,34 +64,35 @@ impl Ready {
     /// The name of the port that it refers to.
     pub(crate) fn port(&self) -> Option<&str> {
         match self {
-            Self::Answers(question, _) => question.port(),
+            Self::Answers(request, _) => request.port(),
             Self::Connects(port) | Self::Bound(port) => Some(port),
             Self::Logged(_) => None,
         }
     }
 
-    /// Looks once. `logs` is the folder with the logs of the nodes.
+    /// Probes once. `logs` is the folder with the logs of the nodes.
     pub(crate) async fn probe(
         &self,
         client: &NodeClient,
-        names: &Variables,
+        variables: &Variables,
         logs: Option<&Path>,
         access: PortAccess,
     ) -> Result<Probe, DynError> {
         let node = client.node();
         let endpoint = |port: &str| node.required_endpoint(port);
-let (is_ready, seen) = match self {
-            Self::Answers(question, condition) => {
-                let answer = client.send(question, names, ANSWER_WITHIN).await?;
+        let (is_ready, seen) = match self {
+            Self::Answers(request, condition) => {
+                let answer = client.send(request, variables, ANSWER_WITHIN).await?;
                 let holds = match condition {
                     Some(condition) => {
-                        let condition: Condition = template::rendered(condition, names)?.parse()?;
+                        let condition: Condition =
+                            template::rendered(condition, variables)?.parse()?;
                         condition.holds(condition.value.find(&answer.value).as_ref())
                     }
                     None => true,
                 };
                 let is_ready = answer.is_success && holds;
-                (is_ready, format!("{} gives {answer}", question.text()))
+                (is_ready, format!("{} returned {answer}", request.text()))
             }
             Self::Connects(port) => {
                 let connects = connects(endpoint(port)?, access).await;
@@ -102,9 +103,8 @@ let (is_ready, seen) = match self {
                 (is_bound, format!("no process listens on port {port}"))
             }
             Self::Logged(text) => {
-                let text =
-                    &template::rendered(text, names)?;
-                let logs = logs.ok_or("its log cannot be read")?;
+                let text = &template::rendered(text, variables)?;
+                let logs = logs.ok_or("cannot read the log of the node")?;
                 let log = log_file(logs, node.name());
                 (
                     logs::has_since_start(&log, text),
@@ -126,19 +126,19 @@ async fn connects(endpoint: &Endpoint, access: PortAccess) -> bool {
         PortAccess::PortForward => FORWARD_OPEN_FOR,
         PortAccess::Local | PortAccess::Proxy => OPEN_FOR,
     };
-    let place = endpoint.address();
-    let address = (place.host(), place.port());
+    let address = endpoint.address();
+    let address = (address.host(), address.port());
     let Ok(Ok(mut stream)) = timeout(ANSWER_WITHIN, TcpStream::connect(address)).await else {
         return false;
     };
     match timeout(open_for, stream.read(&mut [0])).await {
-        // Still open, with nothing to say.
+        // Still open, without data.
         Err(_) => true,
         Ok(read) => read.is_ok_and(|bytes| bytes > 0),
     }
 }
 
-/// Whether a process has bound the port: by the sockets of this machine for our processes, else by a connection. A UDP port elsewhere cannot be looked at, and counts as bound.
+/// Whether the port is bound: by the socket table for local nodes, otherwise by connecting. A remote UDP port cannot be checked and counts as bound.
 async fn is_bound(endpoint: &Endpoint, access: PortAccess) -> bool {
     let is_udp = endpoint.url().expose().scheme() == "udp";
     if access == PortAccess::Local {
@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_is_read() {
+    fn every_kind_of_probe_is_parsed() {
         for (text, port) in [
             ("GET /health", Some("http")),
             ("GET admin:/health has /ok = true", Some("admin")),
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn listening_sockets_are_told_from_others() {
+    fn only_listening_tcp_sockets_count() {
         let sockets = "  sl  local_address rem_address   st\n   0: 0100007F:1F90 00000000:0000 0A 0\n   1: 0100007F:1F91 0100007F:1F90 01 0\n";
         assert!(has_socket(sockets, ":1F90", false));
         assert!(!has_socket(sockets, ":1F91", false) && has_socket(sockets, ":1F91", true));

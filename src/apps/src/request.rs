@@ -1,4 +1,4 @@
-//! Questions: what a node is asked, as files and features write it.
+//! Requests and commands, in the syntax of application files and features.
 //!
 //! `GET /health`, `GET admin:/peers | length`, `run redis-cli -p {{ node.client.port }} info`.
 
@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use crate::filter::Filter;
 
-/// The port of a request that names none.
+/// The default port.
 const HTTP: &str = "http";
 /// The methods of requests.
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
@@ -14,10 +14,9 @@ const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OP
 /// An HTTP request to a node, or a command that is run against it. Its texts may be templates.
 #[derive(Debug, Clone)]
 pub struct Request {
-    pub(crate) ask: RequestKind,
+    pub(crate) kind: RequestKind,
     pub(crate) filter: Option<Arc<Filter>>,
     text: String,
-    
 }
 
 #[derive(Debug, Clone)]
@@ -30,56 +29,55 @@ pub(crate) enum RequestKind {
         headers: BTreeMap<String, String>,
         body: Option<String>,
     },
-    /// A program of this machine with its arguments; there is no shell.
+    /// A local program with its arguments, run without a shell.
     Command(String),
 }
 
 impl Request {
-    /// Reads a question.
+    /// Parses a request or a command.
     ///
     /// # Errors
     /// Invalid text, with the expected syntax.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let (ask, filter) = match text.split_once(" | ") {
-            Some((ask, filter)) => (ask.trim(), Some(Arc::new(Filter::new(filter.trim())?))),
+        let (call, filter) = match text.split_once(" | ") {
+            Some((call, filter)) => (call.trim(), Some(Arc::new(Filter::new(filter.trim())?))),
             None => (text.trim(), None),
         };
-        let (first, rest) = ask.split_once(' ').unwrap_or((ask, ""));
+        let (first, rest) = call.split_once(' ').unwrap_or((call, ""));
         let rest = rest.trim();
-        let wrong = || {
+        let invalid = || {
             format!(
-                "{ask:?} is neither a request such as `GET /health` or `GET admin:/health` nor a command such as `run check --now`"
+                "{call:?} is neither a request such as `GET /health` or `GET admin:/health` nor a command such as `run check --now`"
             )
         };
-        let ask = if first == "run" && !rest.is_empty() {
+        let kind = if first == "run" && !rest.is_empty() {
             RequestKind::Command(rest.to_owned())
         } else if METHODS.contains(&first) {
-            let slash = rest.find('/').ok_or_else(wrong)?;
+            let slash = rest.find('/').ok_or_else(invalid)?;
             let (port, path) = rest.split_at(slash);
             let port = match port.strip_suffix(':') {
                 Some(port) if !port.is_empty() => port,
                 None if port.is_empty() => HTTP,
-                _ => return Err(wrong()),
+                _ => return Err(invalid()),
             };
             RequestKind::Http {
-                method: first.parse().map_err(|_| wrong())?,
+                method: first.parse().map_err(|_| invalid())?,
                 port: port.to_owned(),
                 path: path.to_owned(),
                 headers: BTreeMap::new(),
                 body: None,
             }
         } else {
-            return Err(wrong());
+            return Err(invalid());
         };
-        Ok(Self::new(ask, filter, text.trim()))
+        Ok(Self::new(kind, filter, text.trim()))
     }
 
-    fn new(ask: RequestKind, filter: Option<Arc<Filter>>, text: &str) -> Self {
+    fn new(kind: RequestKind, filter: Option<Arc<Filter>>, text: &str) -> Self {
         Self {
-            ask,
+            kind,
             filter,
             text: text.to_owned(),
-            
         }
     }
 
@@ -95,7 +93,7 @@ impl Request {
     /// The same request with a body.
     #[must_use]
     pub fn with_body(mut self, text: impl Into<String>) -> Self {
-        if let RequestKind::Http { body, .. } = &mut self.ask {
+        if let RequestKind::Http { body, .. } = &mut self.kind {
             *body = Some(text.into());
         }
         self
@@ -104,24 +102,23 @@ impl Request {
     /// The same request with more headers.
     #[must_use]
     pub fn with_headers(mut self, more: BTreeMap<String, String>) -> Self {
-        if let RequestKind::Http { headers, .. } = &mut self.ask {
-            
+        if let RequestKind::Http { headers, .. } = &mut self.kind {
             headers.extend(more);
         }
         self
     }
 
-    /// Whether asking it again and again changes nothing.
+    /// Whether it is safe to poll.
     pub(crate) fn is_repeatable(&self) -> bool {
-        match &self.ask {
+        match &self.kind {
             RequestKind::Http { method, .. } => method == "GET" || method == "HEAD",
             RequestKind::Command(_) => true,
         }
     }
 
-    /// The name of the port that it asks, for a request.
+    /// The name of its port; `None` for a command.
     pub(crate) fn port(&self) -> Option<&str> {
-        match &self.ask {
+        match &self.kind {
             RequestKind::Http { port, .. } => Some(port),
             RequestKind::Command(_) => None,
         }
@@ -129,7 +126,7 @@ impl Request {
 
     /// Every text that may be a template.
     pub(crate) fn templates(&self) -> Vec<&str> {
-        match &self.ask {
+        match &self.kind {
             RequestKind::Http {
                 path,
                 headers,
@@ -146,13 +143,14 @@ impl Request {
         }
     }
 
-    /// As it was written.
+    /// The source text.
     pub fn text(&self) -> &str {
         &self.text
     }
 
     /// Its identity: text, headers and body.
-    pub(crate) fn key(&self) -> String { format!("{} {:?}", self.text, self.ask)
+    pub(crate) fn key(&self) -> String {
+        format!("{} {:?}", self.text, self.kind)
     }
 }
 
@@ -161,12 +159,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn requests_and_commands_are_told_apart() {
+    fn requests_and_commands_are_parsed() {
         let port = |text| Request::parse(text).unwrap().port().map(str::to_owned);
         assert_eq!(port("GET /health").as_deref(), Some("http"));
         assert_eq!(port("POST admin:/a/{{ b }} | .c").as_deref(), Some("admin"));
         assert_eq!(port("run check --now"), None);
-        for wrong in [
+        for invalid in [
             "GET health",
             "get /health",
             "run",
@@ -174,13 +172,14 @@ mod tests {
             "GET :/x",
             "",
         ] {
-            assert!(Request::parse(wrong).is_err(), "{wrong:?}");
+            assert!(Request::parse(invalid).is_err(), "{invalid:?}");
         }
     }
 
-#[test] fn requests_with_different_bodies_are_not_the_same() {
-        let question = |body: &str| Request::parse("POST /").unwrap().with_body(body);
-        assert_ne!(question("getinfo").key(), question("getpeers").key());
-        assert_eq!(question("getinfo").text(), "POST /");
+    #[test]
+    fn requests_with_different_bodies_are_not_the_same() {
+        let request = |body: &str| Request::parse("POST /").unwrap().with_body(body);
+        assert_ne!(request("getinfo").key(), request("getpeers").key());
+        assert_eq!(request("getinfo").text(), "POST /");
     }
 }

@@ -1,4 +1,4 @@
-//! Templates in the syntax of Jinja, and the names that they can use.
+//! Jinja templates and their variables.
 //!
 //! Unknown names are errors, and nothing is escaped.
 
@@ -8,7 +8,7 @@ use minijinja::{AutoEscape, Environment, UndefinedBehavior, Value, syntax::Synta
 use trellis_bootstrap::{Address, DynError, NodePlan, PeerPlan};
 use trellis_domain::NodeHandle;
 
-/// The names that a template can use.
+/// The variables of a template.
 pub type Variables = BTreeMap<String, Value>;
 
 static ENGINE: LazyLock<Environment<'static>> = LazyLock::new(|| {
@@ -23,26 +23,27 @@ static ENGINE: LazyLock<Environment<'static>> = LazyLock::new(|| {
 });
 
 /// The members of a port in templates.
-pub(crate) const OF_PORT: [&str; 6] = ["listen", "listen_ip", "address", "url", "host", "port"];
+pub(crate) const PORT_MEMBERS: [&str; 6] =
+    ["listen", "listen_ip", "address", "url", "host", "port"];
 /// The members of a node in templates, except its ports.
-pub(crate) const OF_NODE: [&str; 4] = ["name", "index", "data", "files"];
+pub(crate) const NODE_MEMBERS: [&str; 4] = ["name", "index", "data", "files"];
 
-/// Renders `text` with `names`.
-pub(crate) fn render(text: &str, names: &Variables) -> Result<String, minijinja::Error> {
-    // Most texts are no templates.
+/// Renders `text` with `variables`.
+pub(crate) fn render(text: &str, variables: &Variables) -> Result<String, minijinja::Error> {
+    // Most texts are not templates.
     if !text.contains('{') {
         return Ok(text.to_owned());
     }
-    ENGINE.render_str(text, Value::from(names.clone()))
+    ENGINE.render_str(text, Value::from(variables.clone()))
 }
 
 /// Like [`render`], with the expression and the reason as the error.
-pub(crate) fn rendered(text: &str, names: &Variables) -> Result<String, DynError> {
-render(text, names).map_err(|error| explain(&error).into())
+pub(crate) fn rendered(text: &str, variables: &Variables) -> Result<String, DynError> {
+    render(text, variables).map_err(|error| explain(&error).into())
 }
 
-/// The names that `text` takes from outside, with what it reads of them: `node.http.listen`.
-pub(crate) fn names_in(text: &str) -> Result<Vec<String>, minijinja::Error> {
+/// The free variables of `text`, with their attributes: `node.http.listen`.
+pub(crate) fn variables_in(text: &str) -> Result<Vec<String>, minijinja::Error> {
     let template = ENGINE.template_from_str(text)?;
     let globals: Vec<&str> = ENGINE.globals().map(|(name, _)| name).collect();
     let names = template.undeclared_variables(true).into_iter();
@@ -109,26 +110,26 @@ pub(crate) fn of_peer(node: &PeerPlan) -> Value {
     table(ports.chain(own).chain(index))
 }
 
-/// `node` in what is asked of a running node: its ports are where we reach it.
+/// `node` in requests and commands, with the addresses that the harness uses.
 pub(crate) fn of_handle(node: &NodeHandle) -> Value {
     of_running(node, false)
 }
 
-/// An entry of `needs`: its ports are where other nodes reach it.
+/// An entry of `needs`, with the addresses that other nodes use.
 pub(crate) fn of_needed(node: &NodeHandle) -> Value {
     of_running(node, true)
 }
 
 fn of_running(node: &NodeHandle, for_peers: bool) -> Value {
     let ports = node.endpoints.iter().map(|endpoint| {
-        let place = if for_peers {
+        let address = if for_peers {
             endpoint.peer_address()
         } else {
             endpoint.address()
         };
         let address = Address {
-            host: place.host().to_owned(),
-            port: place.port(),
+            host: address.host().to_owned(),
+            port: address.port(),
             scheme: "http".into(),
         };
         (endpoint.name().to_string(), table(of_address(&address)))
@@ -154,10 +155,10 @@ mod tests {
     }
 
     #[test]
-    fn names_from_outside_are_found_in_every_branch() {
+    fn free_variables_are_found_in_every_branch() {
         let text = "{% for it in nodes %}{{ it.x }}{% endfor %}{% if cluster %}{{ node.http.url }}{% endif %}{{ range(3) }}";
         assert_eq!(
-            names_in(text).unwrap(),
+            variables_in(text).unwrap(),
             ["cluster", "node.http.url", "nodes"]
         );
     }

@@ -1,4 +1,4 @@
-//! Values: which part of a node's answer a phrase refers to, and how values compare.
+//! References to a part of an answer, and comparisons of JSON values.
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
@@ -10,7 +10,7 @@ use crate::metrics;
 /// A value of a node, as features write it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ValueRef {
-    /// `status/leader`: a JSON Pointer into what a `watch` shows, the first one unless it is named.
+    /// `status/leader`: a JSON Pointer into the answer of a `watch`, by default the first one.
     Watched {
         /// The name of the watch.
         watch: Option<String>,
@@ -132,10 +132,10 @@ pub fn is_same_in_any_order(one: &Value, other: &Value) -> bool {
         (Value::Array(one), Value::Array(other)) => {
             let mut left: Vec<&Value> = other.iter().collect();
             let mut take = |value| {
-                let place = left
+                let index = left
                     .iter()
                     .position(|found| is_same_in_any_order(value, found));
-                place.map(|place| left.swap_remove(place)).is_some()
+                index.map(|index| left.swap_remove(index)).is_some()
             };
             one.len() == other.len() && one.iter().all(&mut take)
         }
@@ -165,7 +165,7 @@ pub fn literal(text: &str) -> Result<Value, String> {
 }
 
 /// Parses a text as JSON, else as lines such as `role:master`, else as a string.
-pub(crate) fn shaped(text: &str) -> Value {
+pub(crate) fn parse_output(text: &str) -> Value {
     let text = text.trim();
     if let Ok(value) = serde_json::from_str(text) {
         return value;
@@ -192,7 +192,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_are_read_as_they_are_shown() {
+    fn value_references_round_trip_through_text() {
         for text in [
             "status/leader",
             "/leader",
@@ -223,17 +223,17 @@ mod tests {
     }
 
     #[test]
-    fn a_text_becomes_what_it_shows() {
-        assert_eq!(shaped("{\"a\": 1}\n"), json!({"a": 1}));
+    fn output_is_parsed_as_json_or_pairs_or_text() {
+        assert_eq!(parse_output("{\"a\": 1}\n"), json!({"a": 1}));
         let info = "# Replication\r\nrole:master\r\nconnected_slaves:2\r\nid:00ff\r\n";
         let expected = json!({"role": "master", "connected_slaves": 2, "id": "00ff"});
-        assert_eq!(shaped(info), expected);
-        assert_eq!(shaped("PONG\n"), json!("PONG"));
-        assert_eq!(shaped("a: 1\nand so on"), json!("a: 1\nand so on"));
+        assert_eq!(parse_output(info), expected);
+        assert_eq!(parse_output("PONG\n"), json!("PONG"));
+        assert_eq!(parse_output("a: 1\nand so on"), json!("a: 1\nand so on"));
     }
 
     #[test]
-    fn order_matters_unless_it_is_said() {
+    fn lists_are_compared_with_or_without_order() {
         let (one, other) = (json!([1, {"a": [2, 3]}]), json!([{"a": [3, 2]}, 1.0]));
         assert!(is_same_in_any_order(&one, &other) && !is_same(&one, &other));
         assert!(!is_same_in_any_order(&json!([1, 1, 2]), &json!([1, 2, 2])));

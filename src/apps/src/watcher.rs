@@ -1,4 +1,4 @@
-//! The watcher: waits until a claim is true, or sees to it that it stays true.
+//! Waits until a claim is true, or checks that it stays true.
 
 #[cfg(test)]
 mod tests;
@@ -11,11 +11,11 @@ use trellis_observation::ObservationHandle;
 
 use crate::{
     Claim,
-    observer::{GuardState, Interest, ValuesObserver},
+    observer::{GuardState, Subscription, ValuesObserver},
     view::{Reading, ValuesView},
 };
 
-/// A claim that did not come true, or did not stay true.
+/// A claim that did not become true, or did not stay true.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{problem} {claim}; last seen: {seen}")]
 pub struct Unmet {
@@ -26,43 +26,43 @@ pub struct Unmet {
     seen: String,
 }
 
-/// The phrases' side of the observation. Cheap to clone.
+/// Evaluates claims on a running [`ValuesObserver`]. Cheap to clone.
 #[derive(Clone)]
 pub struct Watcher {
-    watch: ValuesObserver,
+    observer: ValuesObserver,
     handle: ObservationHandle<ValuesObserver>,
 }
 
 impl Watcher {
-    /// Joins a watch and its running observation.
-    pub fn new(watch: ValuesObserver, handle: ObservationHandle<ValuesObserver>) -> Self {
-        Self { watch, handle }
+    /// `handle` must be the observation of `observer`.
+    pub fn new(observer: ValuesObserver, handle: ObservationHandle<ValuesObserver>) -> Self {
+        Self { observer, handle }
     }
 
     /// The last values of `readings`, a line for each node.
     pub fn describe(&self, readings: &[Reading]) -> String {
         match self.handle.latest() {
-            Some(look) => look.snapshot.describe(readings),
+            Some(view) => view.snapshot.describe(readings),
             None => "nothing yet".to_owned(),
         }
     }
 
-    /// Looks once, now.
+    /// Evaluates the claim on one fresh poll.
     ///
     /// # Errors
     /// A claim that is not true, or not known to be.
     pub async fn check(&self, claim: &mut Claim) -> Result<Arc<ValuesView>, Unmet> {
-        let _interest = self.watch.add(claim.readings());
-        let look = self.handle.refresh().await;
-        let look = look.map_err(|_| self.unmet("cannot poll the nodes; expected", claim))?;
-        match claim.evaluate(&look.snapshot) {
-            Some(true) => Ok(Arc::clone(&look.snapshot)),
+        let _subscription = self.observer.add(claim.readings());
+        let view = self.handle.refresh().await;
+        let view = view.map_err(|_| self.unmet("cannot poll the nodes; expected", claim))?;
+        match claim.evaluate(&view.snapshot) {
+            Some(true) => Ok(Arc::clone(&view.snapshot)),
             Some(false) => Err(self.unmet("expected", claim)),
             None => Err(self.unmet("not every node answers; expected", claim)),
         }
     }
 
-    /// Waits for the first fresh look that shows the claim to be true.
+    /// Waits for the first fresh poll that shows the claim to be true.
     ///
     /// # Errors
     /// The claim, the time, and the values of all nodes.
@@ -74,45 +74,55 @@ impl Watcher {
         claim: &mut Claim,
         within: Duration,
     ) -> Result<Arc<ValuesView>, Unmet> {
-        let _interest = self.watch.add(claim.readings());
+        let _subscription = self.observer.add(claim.readings());
         let goal = claim.to_string();
-        let is_true = |look: &Arc<ValuesView>| claim.evaluate(look) == Some(true);
+        let is_true = |view: &Arc<ValuesView>| claim.evaluate(view) == Some(true);
         let waited = self.handle.wait_from_now(goal, within, is_true).await;
         match waited {
-            Ok(look) => Ok(Arc::clone(&look.snapshot)),
-            Err(_) => Err(self.unmet(&format!("waited {within:?} for"), claim)), } }
+            Ok(view) => Ok(Arc::clone(&view.snapshot)),
+            Err(_) => Err(self.unmet(&format!("waited {within:?} for"), claim)),
+        }
+    }
 
-fn unmet(&self, problem: &str, claim: &Claim) -> Unmet {
-Unmet { problem: problem.to_owned(), claim: claim.to_string(), seen: self.describe(claim.readings()) }
-}
+    fn unmet(&self, problem: &str, claim: &Claim) -> Unmet {
+        Unmet {
+            problem: problem.to_owned(),
+            claim: claim.to_string(),
+            seen: self.describe(claim.readings()),
+        }
+    }
 
-    /// Judges a claim by every look from now on, until the guard is dropped.
+    /// Evaluates a claim in every poll until the guard is dropped.
     pub fn guard(&self, claim: Claim) -> Guard {
         let (text, readings) = (claim.to_string(), claim.readings().to_vec());
-        let (interest, state) = self.watch.guard(claim);
+        let (subscription, state) = self.observer.guard(claim);
         Guard {
-            _interest: interest,
+            _subscription: subscription,
             watcher: self.clone(),
-            state, text, readings,
+            state,
+            text,
+            readings,
         }
     }
 }
 
 /// A claim that must stay true.
 pub struct Guard {
-    _interest: Interest,
+    _subscription: Subscription,
     watcher: Watcher,
-    state: watch::Receiver<GuardState>, text: String, readings: Vec<Reading>,
+    state: watch::Receiver<GuardState>,
+    text: String,
+    readings: Vec<Reading>,
 }
 
 impl Guard {
-    /// Waits until the claim is false in a look, and gives what the nodes said then.
+    /// Waits for a poll in which the claim is false, and returns its values.
     pub async fn breached(&mut self) -> Unmet {
         let breached = self.state.wait_for(|state| state.breach.is_some()).await;
         let seen = breached.ok().and_then(|state| state.breach.clone());
         match seen {
             Some(seen) => Unmet {
-                problem: "it was not true any more; expected".to_owned(),
+                problem: "invariant violated; expected".to_owned(),
                 claim: self.text.clone(),
                 seen,
             },
@@ -121,15 +131,15 @@ impl Guard {
         }
     }
 
-    /// Waits for `duration` and one more look. With no duration, for the first look.
+    /// Waits for `duration` and one more poll. With no duration, for the first poll.
     ///
     /// # Errors
-    /// A look in which the claim is false, or, where `must_be_seen`, no look in which it is true.
+    /// A poll in which the claim is false, or, where `must_be_seen`, no poll in which it is true.
     pub async fn hold(&mut self, duration: Duration, must_be_seen: bool) -> Result<(), Unmet> {
         let watcher = self.watcher.clone();
         let whole = async {
             tokio::time::sleep(duration).await;
-            // An error is a node that cannot be asked, which is for the guard to judge.
+            // A failed poll leaves the state of the guard unchanged.
             let _ = watcher.handle.refresh().await;
         };
         tokio::select! {

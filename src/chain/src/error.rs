@@ -104,7 +104,7 @@ impl SourceErrorKind {
             Self::Connection(_) => "check that the node runs, its address, and http or https",
             Self::TimedOut { .. } => "check its load and the firewall",
             Self::Unauthorised { .. } => "check user and password",
-            Self::Body(_) => "ask the node itself if it is behind a gateway",
+            Self::Body(_) => "connect directly if the node is behind a gateway",
             Self::UnexpectedAnswer { .. } => "check the port and the version of the node",
             Self::Node { .. } => "see the log of the node",
             Self::RateLimited { .. } => "use another peer, or a key that allows more",

@@ -1,6 +1,6 @@
 //! Ids of blocks, transactions, outputs and owners, the same for all kinds of nodes.
 
-use std::{ fmt, str::FromStr, sync::Arc};
+use std::{fmt, str::FromStr, sync::Arc};
 
 use serde::{Deserialize, Deserializer, de::Error as _};
 use thiserror::Error;

@@ -82,17 +82,17 @@ impl Ledger {
 
     /// Adds the state after a block that was added to the graph.
     pub(crate) fn add(&mut self, entry: &Entry) {
-        let (block, place) = (&entry.block, entry.block_ref());
+        let (block, at) = (&entry.block, entry.block_ref());
         let parent = block.parent.and_then(|parent| self.states.get(&parent));
         let mut state = parent.cloned().unwrap_or_default();
-        if place.height == 0 {
+        if at.height == 0 {
             for output in &self.config.genesis {
-                state.create(output, output.id.clone(), place);
+                state.create(output, output.id.clone(), at);
             }
         } else if parent.is_none() {
-            state.gap = Some(gap(place, GapReason::BeganLater));
+            state.gap = Some(gap(at, GapReason::BeganLater));
         } else {
-            state.apply(block, place, &self.config);
+            state.apply(block, at, &self.config);
         }
         self.states.insert_mut(block.id, state);
     }
@@ -117,10 +117,9 @@ fn gap(since: BlockRef, reason: GapReason) -> Gap {
 }
 
 impl State {
-    fn apply(&mut self, block: &Block, place: BlockRef, config: &LedgerConfig) {
+    fn apply(&mut self, block: &Block, at: BlockRef, config: &LedgerConfig) {
         let Some(transactions) = &block.transactions else {
-            self.gap
-                .get_or_insert(gap(place, GapReason::BlockUnavailable));
+            self.gap.get_or_insert(gap(at, GapReason::BlockUnavailable));
             return;
         };
         for transaction in transactions {
@@ -129,17 +128,17 @@ impl State {
             }
             for (index, output) in transaction.outputs.iter().enumerate() {
                 let calculated = || config.output_id?(transaction, index);
-                self.create(output, output.id.clone().or_else(calculated), place);
+                self.create(output, output.id.clone().or_else(calculated), at);
             }
         }
         for owner in &block.unlisted {
-            self.lose(owner, gap(place, GapReason::Unlisted));
+            self.mark_unknown(owner, gap(at, GapReason::Unlisted));
         }
     }
 
-    fn create(&mut self, output: &Output, id: Option<OutputId>, place: BlockRef) {
+    fn create(&mut self, output: &Output, id: Option<OutputId>, at: BlockRef) {
         let Some(id) = id else {
-            self.lose(&output.owner, gap(place, GapReason::OutputWithoutId));
+            self.mark_unknown(&output.owner, gap(at, GapReason::OutputWithoutId));
             return;
         };
         self.owners.insert_mut(id.clone(), output.owner.clone());
@@ -158,7 +157,7 @@ impl State {
         }
     }
 
-    fn lose(&mut self, owner: &Owner, gap: Gap) {
+    fn mark_unknown(&mut self, owner: &Owner, gap: Gap) {
         if !self.gaps.contains_key(owner) {
             self.gaps.insert_mut(owner.clone(), gap);
         }

@@ -62,7 +62,7 @@ pub use crate::{
     inclusion::Inclusion,
     ledger::{Gap, GapReason, LedgerConfig},
     model::{Block, ChainIdentity, Head, Mode, Output, Peers, Transaction},
-    observer::{ ChainObserver, ChainObserverConfig, ChainState, Reorg, StartAt},
+    observer::{ChainObserver, ChainObserverConfig, ChainState, Reorg, StartAt},
     source::ChainSource,
     view::{ChainView, NodeView, WalletUnknown},
     wallet::{Submitted, Wallet},

@@ -88,7 +88,7 @@ pub enum Mode {
     Bootstrapping,
     /// It waits for the genesis time.
     Waiting,
-    /// Another mode, in the node's words.
+    /// Another mode, as the node names it.
     Other(String),
 }
 

@@ -6,11 +6,11 @@
 //! 3. updates the nodes' positions in the graph, and detects reorgs.
 //!
 //! A node that fails, hangs or reports a false height delays the others at most once: nodes that
-//! did not serve their blocks are asked last in the next cycle.
+//! did not serve their blocks are tried last in the next cycle.
 
 mod config;
-mod reorg;
 mod fetch;
+mod reorg;
 mod state;
 
 use std::{sync::Arc, time::Duration};
@@ -45,7 +45,7 @@ impl ChainObserver {
         Self { config }
     }
 
-    async fn ask_heads(
+    async fn poll_heads(
         &self,
         sources: &[ObservedSource<Arc<dyn ChainSource>>],
         state: &mut ChainState,
@@ -85,7 +85,7 @@ impl Observer for ChainObserver {
         state: &mut ChainState,
     ) -> Result<Vec<Reorg>, PollFailure<Reorg>> {
         state.observe_only(sources.iter().map(|source| source.name.as_str()));
-        self.ask_heads(sources, state).await;
+        self.poll_heads(sources, state).await;
         let fetched = fetch::new_blocks(self.config.start, sources, state);
         if timeout(FETCH_WITHIN, fetched).await.is_err() {
             tracing::debug!("the next cycle continues to fetch blocks");

@@ -49,7 +49,7 @@ pub trait ChainSource: Send + Sync + 'static {
     /// The peers that the node is connected to.
     async fn peers(&self) -> Result<Peers, SourceError>;
 
-    /// Tells the node to connect to the peer at `address`.
+    /// Connects the node to the peer at `address`.
     async fn connect(&self, address: &str) -> Result<(), SourceError>;
 
     /// Checks whether the header of `id` hashes to that id and names `parent`, and returns the

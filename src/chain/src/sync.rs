@@ -1,6 +1,6 @@
 //! Checks whether local nodes follow the chain of a majority of public peers.
 //!
-//! Each round asks every node for its own chain. The target is the highest block that a majority of
+//! Each round requests the chain of every node. The target is the highest block that a majority of
 //! the configured peers has. So neither unreachable peers nor a minority with false data can make a
 //! node count as synced.
 
@@ -75,7 +75,7 @@ impl SyncCheck {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         ticks.tick().await;
         loop {
-            let answers = nodes.iter_mut().map(|node| node.look(ANSWER_WITHIN));
+            let answers = nodes.iter_mut().map(|node| node.poll(ANSWER_WITHIN));
             let seen = join_all(answers).await;
             let (locals, peers) = seen.split_at(self.local.len());
             let progress = SyncProgress {

@@ -4,6 +4,6 @@ mod memory;
 mod tree;
 
 pub(crate) use self::{
-    memory::{MemoryNode, Trouble, child_of},
-    tree::{Economy, Tree, id, owner},
+    memory::{Fault, MemoryNode, child_of},
+    tree::{Tree, UtxoTree, id, owner},
 };

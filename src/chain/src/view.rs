@@ -158,10 +158,11 @@ impl ChainView {
         let head = self.majority_head(nodes)?;
         if let Some(block) = self.inclusions.on_chain(transaction, &self.graph, &head) {
             // `common_final` ignores nodes that do not answer.
-let mut observed = self.nodes.values().filter(|node| node.observed);
-let is_final = observed.all(NodeView::is_running) && self
-                .common_final
-                .is_some_and(|last| block.height <= last.height);
+            let mut observed = self.nodes.values().filter(|node| node.observed);
+            let is_final = observed.all(NodeView::is_running)
+                && self
+                    .common_final
+                    .is_some_and(|last| block.height <= last.height);
             return Some(if is_final {
                 Inclusion::Finalised { block }
             } else {

@@ -8,8 +8,7 @@ use std::{
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
-     BootstrapRequest, ClusterRequest, Deployer, Progress, RunLedger, Silent,
-    raise_open_files,
+    BootstrapRequest, ClusterRequest, Deployer, Progress, RunLedger, Silent, raise_open_files,
 };
 use trellis_domain::{ScenarioSources, ScenarioSpec};
 use trellis_report::{
@@ -106,26 +105,28 @@ impl Deployment {
             Some(chain) => chain.application(),
             None => Arc::clone(&scenario.app.application),
         };
-        let sources = ScenarioSources::Managed { nodes: scenario.nodes.clone(), external: Vec::new() };
-let request = BootstrapRequest {
-        spec: ScenarioSpec::new(app.name().clone(), sources),
-        app,
-        deployer,
-        attach: Vec::new(),
-        cluster: ClusterRequest {
-            network: folder.id().to_owned(),
-            reaches: Vec::new(),
-            folder: folder.path().join("cluster"),
-            logs: folder.path().join(NODES),
-            ledger: Arc::clone(&ledger),
-        },
-        planned: scenario.plan.operations.clone(),
-        keep_on_failure: Some(folder.path().join(NODES)),
-        progress,
-        cancel: stop.clone(),
-    }
-;
-let journal = Journal::new(record.log.clone(), record.attempt.clone());
+        let sources = ScenarioSources::Managed {
+            nodes: scenario.nodes.clone(),
+            external: Vec::new(),
+        };
+        let request = BootstrapRequest {
+            spec: ScenarioSpec::new(app.name().clone(), sources),
+            app,
+            deployer,
+            attach: Vec::new(),
+            cluster: ClusterRequest {
+                network: folder.id().to_owned(),
+                reaches: Vec::new(),
+                folder: folder.path().join("cluster"),
+                logs: folder.path().join(NODES),
+                ledger: Arc::clone(&ledger),
+            },
+            planned: scenario.plan.operations.clone(),
+            keep_on_failure: Some(folder.path().join(NODES)),
+            progress,
+            cancel: stop.clone(),
+        };
+        let journal = Journal::new(record.log.clone(), record.attempt.clone());
         let cluster = match Cluster::boot(request, journal).await {
             Ok(cluster) => cluster,
             Err(error) => {
@@ -148,7 +149,7 @@ let journal = Journal::new(record.log.clone(), record.attempt.clone());
         })
     }
 
-    /// Ends all nodes, removes what the run owns, and completes its record. Adds to `failures` what went wrong by itself, and what is left.
+    /// Stops all nodes, removes the resources of the run, and completes its record. Adds incidents and cleanup errors to `failures`.
     pub(crate) async fn release(&mut self, failures: &mut Vec<Failure>) {
         let cluster = &self.context.cluster;
         cluster.halt().await;
@@ -161,7 +162,7 @@ let journal = Journal::new(record.log.clone(), record.attempt.clone());
         let left = cluster.release().await.err();
         failures.extend(left.map(|error| Failure::new("cleanup", error)));
         let unclosed = self.ledger.close().err();
-failures.extend(unclosed.map(|error| Failure::new("cleanup", error)));
+        failures.extend(unclosed.map(|error| Failure::new("cleanup", error)));
         let panics = cluster.tasks().panics().into_iter();
         failures.extend(panics.map(|panic| Failure::new("background tasks", panic)));
         self.is_released = true;

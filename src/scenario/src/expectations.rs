@@ -55,7 +55,8 @@ impl Expectation for Liveness {
             "a block after the workloads",
             self.0,
             |view| {
-                view.best_head().is_some_and(|best| best.height > *first.get_or_insert(best.height))
+                view.best_head()
+                    .is_some_and(|best| best.height > *first.get_or_insert(best.height))
             },
         );
         grown.await
@@ -70,7 +71,7 @@ pub struct Convergence {
 }
 
 impl Convergence {
-    /// All nodes are on one chain, at most so many blocks behind its head.
+    /// All nodes are on one chain, at most this many blocks behind its head.
     pub fn to(blocks: u64, within: Duration) -> Self {
         Self { blocks, within }
     }
@@ -101,7 +102,7 @@ impl Expectation for Convergence {
 pub struct AllSubmitted(Duration);
 
 impl AllSubmitted {
-    /// So long after the workloads at the latest.
+    /// The deadline, counted from the end of the workloads.
     pub fn settled_within(duration: Duration) -> Self {
         Self(duration)
     }
@@ -134,7 +135,7 @@ impl Expectation for AllSubmitted {
 pub struct NothingLost(Duration);
 
 impl NothingLost {
-    /// So long after the workloads at the latest.
+    /// The deadline, counted from the end of the workloads.
     pub fn within(duration: Duration) -> Self {
         Self(duration)
     }
@@ -189,7 +190,7 @@ impl Expectation for Always {
         Err(guard.breached().await.into())
     }
 
-    /// It must have been seen to be true, too.
+    /// The absence of a breach is not enough: the nodes may never have answered.
     async fn evaluate(&self, context: &Context) -> StepResult {
         let values = context.values();
         let mut claim = values.claim(&self.0)?;
@@ -206,7 +207,7 @@ pub struct Finally {
 }
 
 impl Finally {
-    /// For example `every node has status/height >= 10`, so long after the workloads at the latest.
+    /// For example `every node has status/height >= 10`. `within` counts from the end of the workloads.
     pub fn within(within: Duration, statement: impl Into<String>) -> Self {
         let statement = statement.into();
         Self { statement, within }
@@ -223,7 +224,9 @@ impl fmt::Display for Finally {
 impl Expectation for Finally {
     fn plan(&self, plan: &mut Plan) {
         plan.require_statement(self, &self.statement);
-        if let Ok((nodes, _)) = parse_statement(&self.statement) && let Err(problem) = nodes.check_awaitable() {
+        if let Ok((nodes, _)) = parse_statement(&self.statement)
+            && let Err(problem) = nodes.check_awaitable()
+        {
             plan.refuse(format!("{self}: {problem}"));
         }
     }
@@ -245,7 +248,7 @@ pub struct Latency {
 }
 
 impl Latency {
-    /// So many percent of the requests are answered within this time, counted from when they were due.
+    /// `percent` of the requests are answered `within` this time, counted from when they were due.
     pub fn of(percent: f64, within: Duration) -> Self {
         Self { percent, within }
     }

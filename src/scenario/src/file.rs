@@ -1,4 +1,4 @@
-//! Scenario files: a TOML file with everything that the Rust API can say of an application that is known by name or file.
+//! Scenario files: the Rust API as TOML, for an application given by name or file.
 
 use std::{
     ops::Range,
@@ -41,8 +41,6 @@ pub struct ScenarioFile {
     #[serde(default, rename = "expect")]
     expectations: Vec<ExpectTable>,
 }
-
-
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
@@ -290,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_shown_with_their_place() {
+    fn invalid_files_are_rejected() {
         for (text, message) in [
             ("run_for = \"long\"", "expected a duration"),
             ("run_for = \"9s\"\nnode = 3", "unknown key node"),

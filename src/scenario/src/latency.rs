@@ -9,7 +9,7 @@ use std::{
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-/// The longest latency that is told apart from longer ones.
+/// The upper bound of the histogram.
 const LATENCY_MAX: Duration = Duration::from_mins(10);
 /// How often measurements are recorded.
 const RECORD_EVERY: Duration = Duration::from_secs(1);
@@ -42,9 +42,9 @@ pub struct RequestSummary {
     pub answered: u64,
     /// How many had another answer, or none.
     pub failed: u64,
-    /// Half of the answers took at most so long, in microseconds.
+    /// The median latency in microseconds.
     pub p50_us: u64,
-    /// 99 % of the answers took at most so long, in microseconds.
+    /// The 99th percentile in microseconds.
     pub p99_us: u64,
 }
 

@@ -28,7 +28,7 @@
 //! ```
 //!
 //! The application supports key-value or chain operations through a port: [`kv::ReplicatedKv`] or [`chain::ChainApp`].
-//! [`KvSession`](kv::KvSession) and [`ChainSession`](chain::ChainSession) use it on one cluster, and remember what was acknowledged or submitted.
+//! [`KvSession`](kv::KvSession) and [`ChainSession`](chain::ChainSession) use it on one cluster, and remember acknowledged writes and submitted transactions.
 //! Not here: phrases, which are in `trellis-steps`, and anything that names an application or a backend.
 
 pub mod chain;

@@ -30,7 +30,7 @@ pub struct Monitoring {
     prometheus: Option<Url>,
     grafana: Option<Url>,
     has_targets: bool,
-uptimes: watch::Receiver<Uptimes>,
+    uptimes: watch::Receiver<Uptimes>,
     /// The time since 1970 at which the cluster was ready.
     began: Duration,
 }
@@ -39,11 +39,12 @@ impl Monitoring {
     /// Keeps the scrape targets of `cluster` up to date until it is released.
     pub fn start(cluster: &Cluster, settings: &RunSettings) -> Self {
         let (sender, uptimes) = watch::channel(Uptimes::new());
-if let Some(folder) = &settings.scrape_targets {
+        if let Some(folder) = &settings.scrape_targets {
             let file = folder.join(format!("{}.json", cluster.id()));
-            cluster
-                .tasks()
-                .spawn_to_end("scrape targets", keep_targets(cluster.clone(), file, sender));
+            cluster.tasks().spawn_to_end(
+                "scrape targets",
+                keep_targets(cluster.clone(), file, sender),
+            );
         }
         Self {
             cluster: cluster.clone(),
@@ -51,7 +52,8 @@ if let Some(folder) = &settings.scrape_targets {
             grafana: settings.grafana_url.clone(),
             has_targets: settings.scrape_targets.is_some()
                 && !targets(cluster.id(), &cluster.inventory().snapshot()).is_empty(),
-            uptimes, began: now(),
+            uptimes,
+            began: now(),
         }
     }
 
@@ -84,8 +86,8 @@ async fn keep_targets(cluster: Cluster, file: PathBuf, uptimes: watch::Sender<Up
     let mut changes = cluster.inventory().watch();
     loop {
         let nodes = changes.borrow_and_update().clone();
-uptimes.send_modify(|uptimes| record_uptimes(uptimes, &nodes));
-let targets = targets(cluster.id(), &nodes);
+        uptimes.send_modify(|uptimes| record_uptimes(uptimes, &nodes));
+        let targets = targets(cluster.id(), &nodes);
         if let Err(error) = replace(&file, &json!(targets).to_string()) {
             let text = format!(
                 "cannot write the scrape targets {}: {error}",
@@ -107,23 +109,25 @@ let targets = targets(cluster.id(), &nodes);
 }
 
 fn record_uptimes(uptimes: &mut Uptimes, nodes: &NodeInventory) {
-for node in nodes.nodes().filter(|it| metrics_endpoint(it).is_some()) {
-let changes = uptimes.entry(node.name().clone()).or_default();
-let was_running = changes.len() % 2 == 1;
-if was_running != (node.state == NodeState::Running) { changes.push(now()); }
-}
+    for node in nodes.nodes().filter(|it| metrics_endpoint(it).is_some()) {
+        let changes = uptimes.entry(node.name().clone()).or_default();
+        let was_running = changes.len() % 2 == 1;
+        if was_running != (node.state == NodeState::Running) {
+            changes.push(now());
+        }
+    }
 }
 
 /// Only managed nodes are scraped.
 fn metrics_endpoint(node: &NodeHandle) -> Option<&Endpoint> {
-let endpoint = node.endpoint("metrics").or_else(|| node.endpoint("http"));
-endpoint.filter(|_| node.is_managed())
+    let endpoint = node.endpoint("metrics").or_else(|| node.endpoint("http"));
+    endpoint.filter(|_| node.is_managed())
 }
 
 /// The managed nodes in the format of `file_sd_configs`.
 fn targets(cluster: &str, nodes: &NodeInventory) -> Vec<Value> {
     let targets = nodes.nodes().filter_map(|node| {
-let endpoint = metrics_endpoint(node)?;
+        let endpoint = metrics_endpoint(node)?;
         let labels = json!({ "cluster": cluster, "node": node.name() });
         Some(json!({ "targets": [endpoint.address().to_string()], "labels": labels }))
     });

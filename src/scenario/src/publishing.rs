@@ -38,7 +38,7 @@ impl Publishing {
         match timeout(PUBLISHED_WITHIN, self.0).await {
             Ok(published) => published?,
             Err(_) => Err(StepError::new(format!(
-                "the server did not take all events of the run within {PUBLISHED_WITHIN:?} of its end"
+                "the server did not accept all events of the run within {PUBLISHED_WITHIN:?} of its end"
             ))),
         }
     }

@@ -1,7 +1,6 @@
-//! Runner: the workloads of a deployed scenario run side by side, then its expectations are evaluated, and everything is released.
+//! Runs the workloads of a deployed scenario concurrently, evaluates its expectations, and releases the cluster.
 
 use std::{
-    
     fmt,
     panic::AssertUnwindSafe,
     path::{Path, PathBuf},
@@ -90,7 +89,7 @@ pub struct Failure {
 }
 
 impl Runner {
-    /// The cluster and its sessions, for actions beside those of the scenario.
+    /// The cluster and its sessions, for actions in addition to those of the scenario.
     pub fn context(&self) -> &Arc<Context> {
         &self.0.context
     }
@@ -152,7 +151,7 @@ impl Load {
     pub fn plan(&self, plan: &mut Plan) {
         plan.run_for = self.run_for;
         if self.run_for.is_zero() && !self.workloads.is_empty() {
-            plan.refuse("the workloads have no time; set how long they run");
+            plan.refuse("the workloads have no duration; set `run_for`");
         }
         for workload in &self.workloads {
             workload.plan(plan);
@@ -223,7 +222,7 @@ impl Load {
             failures.push(Failure::new("nodes after the workloads", error));
         }
         for expectation in &self.expectations {
-            let evaluated = guarded(expectation.evaluate(context)).await.err();
+            let evaluated = catch_panic(expectation.evaluate(context)).await.err();
             failures.extend(evaluated.map(|error| Failure::new(expectation, error)));
         }
         failures
@@ -250,20 +249,25 @@ impl Failure {
 struct Group {
     tasks: JoinSet<(String, StepResult)>,
     /// Several tasks may have the same name.
-running: Vec<String>,
+    running: Vec<String>,
 }
 
 impl Group {
     fn spawn(&mut self, name: String, work: impl Future<Output = StepResult> + Send + 'static) {
         self.running.push(name.clone());
-        self.tasks.spawn(async move { (name, guarded(work).await) });
+        self.tasks
+            .spawn(async move { (name, catch_panic(work).await) });
     }
 
     /// The result of the next task that ends; `None` when all have ended.
     async fn next(&mut self) -> Option<Result<(), Failure>> {
-        let (name, result) = self.tasks.join_next().await?.expect("tasks are guarded");
+        let (name, result) = self
+            .tasks
+            .join_next()
+            .await?
+            .expect("tasks catch their panics");
         let index = self.running.iter().position(|running| *running == name);
-self.running.remove(index.expect("spawn listed the task"));
+        self.running.remove(index.expect("spawn listed the task"));
         Some(result.map_err(|error| Failure::new(name, error)))
     }
 
@@ -279,7 +283,7 @@ self.running.remove(index.expect("spawn listed the task"));
 }
 
 /// Turns a panic into an error.
-async fn guarded(work: impl Future<Output = StepResult>) -> StepResult {
+async fn catch_panic(work: impl Future<Output = StepResult>) -> StepResult {
     let result = AssertUnwindSafe(work).catch_unwind().await;
     result.unwrap_or_else(|panic| {
         let text = format!("it panicked: {}", panic_message(&*panic));
@@ -289,13 +293,14 @@ async fn guarded(work: impl Future<Output = StepResult>) -> StepResult {
 
 #[cfg(test)]
 mod tests {
-use super::*;
+    use super::*;
 
-#[tokio::test]
-async fn a_hanging_task_stays_listed_when_one_with_the_same_name_ends() {
-let mut group = Group::default();
-group.spawn("writes".to_owned(), std::future::pending());
-group.spawn("writes".to_owned(), async { Ok(()) });
-group.next().await.unwrap().unwrap();
-assert_eq!(group.running.len(), 1);
-}}
+    #[tokio::test]
+    async fn a_hanging_task_stays_listed_when_one_with_the_same_name_ends() {
+        let mut group = Group::default();
+        group.spawn("writes".to_owned(), std::future::pending());
+        group.spawn("writes".to_owned(), async { Ok(()) });
+        group.next().await.unwrap().unwrap();
+        assert_eq!(group.running.len(), 1);
+    }
+}

@@ -1,4 +1,4 @@
-//! Scenario: a cluster, what is done with it, and what is expected of it. It is checked as a whole before anything starts.
+//! Scenarios: a cluster, its workloads and its expectations, validated before anything starts.
 
 use std::{
     any::Any, collections::BTreeMap, fmt, panic::Location, path::PathBuf, sync::Arc, time::Duration,
@@ -214,7 +214,7 @@ impl ScenarioBuilder {
         }
         self.load.plan(&mut plan);
         let Some(app) = self.app else {
-            plan.refuse("there is no application; set it with application");
+            plan.refuse("there is no application; set it with `application`");
             return Err(invalid(self.name, plan));
         };
         check_app(&app, &mut plan);
@@ -247,7 +247,7 @@ fn check_app(app: &ScenarioApp, plan: &mut Plan) {
     let refused = refused.map(|planned| {
         let name = app.application.name();
         format!(
-            "{}: {name} does not support to {}",
+            "{}: {name} does not support the operation `{}`",
             planned.step, planned.operation
         )
     });

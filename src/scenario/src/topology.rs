@@ -20,7 +20,7 @@ pub struct Topology {
 pub enum Shape {
     /// All nodes with each other.
     #[default]
-FullMesh,
+    FullMesh,
     /// `NODE_1` with all others.
     Star,
     /// Each node with the next one.
@@ -29,7 +29,7 @@ FullMesh,
     Ring,
     /// All nodes of a group with each other, and the first node of each group with one of the group before, which the seed selects. The numbers are the sizes of the groups.
     #[serde(skip)]
-Groups(Vec<usize>),
+    Groups(Vec<usize>),
 }
 
 impl Topology {
@@ -57,7 +57,7 @@ impl Topology {
         Self { nodes, shape }
     }
 
-    /// Groups of these sizes, connected as [`Shape::Groups`] says.
+    /// Groups of these sizes, connected as in [`Shape::Groups`].
     pub fn groups(sizes: impl IntoIterator<Item = usize>) -> Self {
         let sizes: Vec<usize> = sizes.into_iter().collect();
         Self {

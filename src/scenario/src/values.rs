@@ -1,6 +1,4 @@
-//! Watched values: what the nodes of a running cluster say of themselves, for steps and expectations.
-
-
+//! The watched values of a running cluster, for steps and expectations.
 
 use trellis_apps::{
     AppFile, Claim, Condition, FileApp, NodeClient, Quantifier, ValuesObserver, Variables, Watcher,
@@ -11,7 +9,7 @@ use trellis_runtime::Cluster;
 
 use crate::{StepError, StepResult};
 
-/// Asks the nodes of a cluster. Cheap to clone; clones share one observer.
+/// The clients and watched values of a cluster. Cheap to clone; clones share one observer.
 #[derive(Clone)]
 pub struct NodeValues {
     app: FileApp,
@@ -20,11 +18,11 @@ pub struct NodeValues {
 }
 
 impl NodeValues {
-    /// Begins to observe `cluster`, whose nodes run `app`. Nodes are only asked while something waits for their values.
+    /// Starts observing `cluster`, whose nodes run `app`. Nodes are polled only while a claim needs their values.
     pub fn new(app: FileApp, cluster: &Cluster) -> Self {
         let watch = ValuesObserver::default();
-        let asked = app.clone();
-        let client = move |node: &NodeHandle| Some(asked.client(node));
+        let clients = app.clone();
+        let client = move |node: &NodeHandle| Some(clients.client(node));
         let handle = cluster.observe(watch.clone(), client, ValuesObserver::config());
         Self {
             app,
@@ -56,7 +54,7 @@ impl NodeValues {
         Ok(self.app.client(&self.cluster.node(name)?))
     }
 
-    /// Template names for commands, in addition to those of their node.
+    /// Template variables for commands, in addition to those of their node.
     pub fn names(&self) -> Variables {
         nodes_variable(self.cluster.inventory().snapshot().nodes())
     }
@@ -80,14 +78,16 @@ impl NodeValues {
 
 /// The claim of a statement, for a cluster of `size` nodes.
 pub(crate) fn parse_claim(text: &str, file: &AppFile, size: usize) -> Result<Claim, String> {
-let (nodes, condition) = parse_statement(text)?;
-Claim::has(file, nodes, vec![condition], size)
+    let (nodes, condition) = parse_statement(text)?;
+    Claim::has(file, nodes, vec![condition], size)
 }
 
 pub(crate) fn parse_statement(text: &str) -> Result<(Quantifier, Condition), String> {
-let parts = text.split_once(" has ").or_else(|| text.split_once(" have "));
-let (nodes, condition) = parts.ok_or_else(|| {
-format!("{text:?} is not a statement such as \"every node has status/height >= 10\"")
-})?;
-Ok((nodes.trim().parse()?, condition.parse()?))
+    let parts = text
+        .split_once(" has ")
+        .or_else(|| text.split_once(" have "));
+    let (nodes, condition) = parts.ok_or_else(|| {
+        format!("{text:?} is not a statement such as \"every node has status/height >= 10\"")
+    })?;
+    Ok((nodes.trim().parse()?, condition.parse()?))
 }

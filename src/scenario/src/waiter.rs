@@ -40,7 +40,7 @@ impl Waiter {
         }
     }
 
-    /// Awaits `work`, and shows meanwhile the goal, what was `seen` last, and the time that is left. The deadline is that of `work`.
+    /// Awaits `work` while reporting the goal, the last `seen` state and the remaining time. `work` must enforce the deadline.
     ///
     /// # Errors
     /// An interruption, or a node that it `needs` and that is down; the result of `work` is the caller's.
@@ -102,7 +102,7 @@ impl Waiter {
         }
     }
 
-    /// Waits until nodes that are needed are down, or something is false that must always be true, and says what. Nodes that are being started in the background may still come up.
+    /// Waits until required nodes are down or an invariant is violated, and returns the reason. Stays pending if nodes are starting in the background.
     async fn lost(&self, needs: Needs) -> String {
         let cluster = self.cluster.as_ref();
         let Some(cluster) = cluster.filter(|cluster| !cluster.has_pending_starts()) else {

@@ -1,4 +1,4 @@
-//! The traits of what a scenario does and checks, and what both may use.
+//! The traits of workloads and expectations, their plan and their context.
 
 use std::{
     fmt,
@@ -58,7 +58,7 @@ pub trait Expectation: fmt::Display + Send + Sync + 'static {
     /// Checks the cluster after the workloads have stopped and all nodes are ready.
     ///
     /// # Errors
-    /// The difference to what is expected.
+    /// The expectation is not met.
     async fn evaluate(&self, context: &Context) -> StepResult {
         let _ = context;
         Ok(())
@@ -126,7 +126,7 @@ impl Plan {
         }
     }
 
-    /// Requires values that the application shows.
+    /// Requires a valid statement about watched values.
     pub(crate) fn require_statement(&mut self, name: &dyn fmt::Display, statement: &str) {
         if let Err(problem) = parse_claim(statement, &self.file, self.nodes.len()) {
             self.refuse(format!("{name}: {problem}"));
@@ -241,14 +241,14 @@ impl Context {
         fastrand::Rng::with_seed(hash)
     }
 
-    /// Pauses a workload; returns whether it is to go on.
+    /// Pauses a workload; returns `false` if it must stop.
     pub async fn pause(&self, duration: Duration) -> bool {
         let paused = self.stop.run_until_cancelled(sleep(duration));
-paused.await.is_some()
+        paused.await.is_some()
     }
 }
 
-/// An application without a file is asked at its port `http`.
+/// Without a file, requests use the port `http`.
 fn without_file() -> FileApp {
     let name = "application".parse();
     FileApp::without_file(name.expect("it is a valid name"))

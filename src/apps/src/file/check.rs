@@ -1,4 +1,4 @@
-//! The check of an application file: every template is rendered for a cluster of three, every name is looked up, and every mistake is shown where it stands.
+//! Validates an application file: renders every template for a sample cluster, resolves every name, and reports errors with their location.
 
 use std::{
     collections::BTreeMap,
@@ -16,22 +16,23 @@ use super::{
     AppFile, Content, program_path,
     raw::{RawContent, RawFile, RawPort, RawRequest, Text},
     sample,
-    vocabulary::{Place, Vocabulary},
+    vocabulary::{Scope, Vocabulary},
 };
-use crate::{claim::condition_for, 
+use crate::{
+    claim::leader_condition,
     condition::Condition,
     ready::Ready,
     request::Request,
-    template::{self, OF_NODE, Variables},
+    template::{self, NODE_MEMBERS, Variables},
     value::ValueRef,
 };
 
-/// Checks a file; made of what can be known of it before.
+/// Validates one file.
 pub(super) struct Checker<'a> {
     file: &'a Path,
     text: &'a str,
-    /// The names that templates can use in any place, with sample values.
-    names: Variables,
+    /// Sample values of all template variables.
+    variables: Variables,
     /// The members of tables such as `values`.
     known: Vocabulary,
 }
@@ -43,7 +44,7 @@ impl<'a> Checker<'a> {
         Self {
             file,
             text,
-            names: Variables::new(),
+            variables: Variables::new(),
             known: Vocabulary::of(raw),
         }
     }
@@ -52,8 +53,8 @@ impl<'a> Checker<'a> {
         TomlError::at(self.file, self.text, span, message).showing_values(self.file, self.text)
     }
 
-    /// Where `part` stands in `span`, or all of it.
-    fn place_of(&self, span: &Range<usize>, part: &str) -> Range<usize> {
+    /// The span of `part` within `span`; the whole span if it is not found.
+    fn span_of(&self, span: &Range<usize>, part: &str) -> Range<usize> {
         let found = self.text.get(span.clone()).and_then(|text| text.find(part));
         match found {
             Some(begin) if !part.is_empty() => span.start + begin..span.start + begin + part.len(),
@@ -66,21 +67,24 @@ impl<'a> Checker<'a> {
         let needs = self.needs(raw)?;
         let needed = needs.iter();
         let needed = needed.map(|(name, file)| Ok((name.clone(), ports_of(file)?)));
-        self.names = sample::names(raw, &ports, &needed.collect::<Checked<_>>()?);
+        self.variables = sample::variables(raw, &ports, &needed.collect::<Checked<_>>()?);
         for text in &raw.args {
-            self.template(text.get_ref(), &text.span(), Place::Arguments)?;
+            self.template(text.get_ref(), &text.span(), Scope::Arguments)?;
         }
         for text in raw.env.values() {
-            self.template(text.get_ref(), &text.span(), Place::Node)?;
+            self.template(text.get_ref(), &text.span(), Scope::Node)?;
         }
         let env = raw.env.iter();
         let env = env.map(|(name, text)| (name.clone(), text.get_ref().clone()));
         let nodes = raw.nodes.iter();
-let node_values = nodes.map(|(node, own)| (node.clone(), sample::table(&own.values)));
-let folder = self.folder();
-let app = AppFile {
+        let node_values = nodes.map(|(node, own)| (node.clone(), sample::table(&own.values)));
+        let folder = self.folder();
+        let app = AppFile {
             name: self.name()?,
-            program: raw.program.as_ref().map(|it| program_path(&folder, it)), folder, image: raw.image.clone(), install: raw.install.clone(),
+            program: raw.program.as_ref().map(|it| program_path(&folder, it)),
+            folder,
+            image: raw.image.clone(),
+            install: raw.install.clone(),
             args: raw.args.iter().map(|text| text.get_ref().clone()).collect(),
             env: env.collect(),
             files: self.files(raw)?,
@@ -108,12 +112,12 @@ let app = AppFile {
     fn name(&self) -> Checked<AppName> {
         let name = self.file.file_stem().unwrap_or_default().to_string_lossy();
         name.parse().map_err(|error| {
-            let message = format!("the name of the file is the name of the application: {error}");
+            let message = format!("the file name is not a valid application name: {error}");
             self.at(0..0, message)
         })
     }
 
-    /// Where paths in the file begin.
+    /// The base of relative paths.
     fn folder(&self) -> PathBuf {
         let mut folder = std::path::absolute(self.file).unwrap_or_else(|_| self.file.to_owned());
         folder.pop();
@@ -123,32 +127,31 @@ let app = AppFile {
     fn ports(&self, raw: &RawFile) -> Checked<Vec<PortSpec>> {
         let mut ports = Vec::new();
         for (name, port) in &raw.ports {
-            let wrong = |message: String| self.at(port.span(), message);
-            let endpoint = name.parse().map_err(|error| wrong(format!("{error}")))?;
-            if OF_NODE.contains(&name.as_str()) {
-                let message =
-                    format!("a port cannot be called {name}: `node.{name}` is something else");
-                return Err(wrong(message));
+            let invalid = |message: String| self.at(port.span(), message);
+            let endpoint = name.parse().map_err(|error| invalid(format!("{error}")))?;
+            if NODE_MEMBERS.contains(&name.as_str()) {
+                let message = format!("a port cannot be called {name}: `node.{name}` is reserved");
+                return Err(invalid(message));
             }
             let (number, transport) = match port.get_ref() {
                 RawPort::Tcp(number) => (*number, Transport::Tcp),
                 RawPort::Other(text) => {
                     let number = text.strip_suffix("/udp").and_then(|text| text.parse().ok());
                     let message =
-                        || wrong("expected a port such as 8080 or \"8080/udp\"".to_owned());
+                        || invalid("expected a port such as 8080 or \"8080/udp\"".to_owned());
                     (number.ok_or_else(message)?, Transport::Udp)
                 }
             };
-            let is_told = [
+            let usages = [
                 format!(".{name}."),
                 format!("\"{name}\""),
                 format!("'{name}'"),
             ];
-            let is_told = is_told.iter().any(|told| self.text.contains(told));
-            if raw.program.is_some() && !is_told {
-                let message = format!("the program is not told of the port {name}");
+            let is_used = usages.iter().any(|usage| self.text.contains(usage));
+            if raw.program.is_some() && !is_used {
+                let message = format!("no template uses the port {name}");
                 let help = format!("write {{{{ node.{name}.listen }}}} into args, env or a file");
-                return Err(wrong(message).with_help(help));
+                return Err(invalid(message).with_help(help));
             }
             let is_http = name == "http"
                 || self.text.contains(&format!(" {name}:/"))
@@ -172,32 +175,32 @@ let app = AppFile {
         for (name, text) in &raw.needs {
             let path = self.folder().join(text.get_ref());
             if !path.is_file() {
-                let message = format!("there is no file {}", path.display());
+                let message = format!("cannot find the file {}", path.display());
                 return Err(self.at(text.span(), message));
             }
             if is_circular(&path, &mut self.file.canonicalize().into_iter().collect()) {
-                return Err(self.at(text.span(), "it needs this file in turn"));
+                return Err(self.at(text.span(), "circular dependency in `needs`"));
             }
             needs.insert(name.clone(), path);
         }
         Ok(needs)
     }
 
-    /// Checks a template, and gives what it is for a sample node.
-    fn template(&self, text: &str, span: &Range<usize>, place: Place) -> Checked<String> {
-        let wrong = |error: minijinja::Error| {
+    /// Checks a template and renders it for a sample node.
+    fn template(&self, text: &str, span: &Range<usize>, scope: Scope) -> Checked<String> {
+        let invalid = |error: minijinja::Error| {
             let source = error.template_source().zip(error.range());
             let part = source.and_then(|(text, range)| text.get(range));
-            let part = self.place_of(span, part.unwrap_or_default());
+            let part = self.span_of(span, part.unwrap_or_default());
             self.at(part, template::explain(&error))
         };
-        for name in template::names_in(text).map_err(wrong)? {
-            if let Some(unknown) = self.known.unknown(&name, place) {
-                let part = self.place_of(span, &name);
+        for name in template::variables_in(text).map_err(invalid)? {
+            if let Some(unknown) = self.known.unknown(&name, scope) {
+                let part = self.span_of(span, &name);
                 return Err(self.at(part, unknown.message).with_help(unknown.help));
             }
         }
-        template::render(text, &self.names).map_err(wrong)
+        template::render(text, &self.variables).map_err(invalid)
     }
 
     fn files(&self, raw: &RawFile) -> Checked<BTreeMap<String, Content>> {
@@ -206,7 +209,7 @@ let app = AppFile {
             let span = content.span();
             let checked = match content.get_ref() {
                 RawContent::Template(text) => {
-                    self.template(text, &span, Place::Node)?;
+                    self.template(text, &span, Scope::Node)?;
                     Content::Template(text.clone())
                 }
                 RawContent::Raw { raw } => Content::Bytes(raw.clone().into_bytes()),
@@ -223,17 +226,17 @@ let app = AppFile {
         Ok(files)
     }
 
-    /// Checks the templates of a question and the port that it asks.
-    fn check_request(&self, question: &Request, span: &Range<usize>) -> Checked {
-        let place = if question.port().is_some() {
-            Place::Request
+    /// Checks the templates and the port of a request.
+    fn check_request(&self, request: &Request, span: &Range<usize>) -> Checked {
+        let scope = if request.port().is_some() {
+            Scope::Request
         } else {
-            Place::Command
+            Scope::Command
         };
-        for text in question.templates() {
-            self.template(text, span, place)?;
+        for text in request.templates() {
+            self.template(text, span, scope)?;
         }
-        question.port().map_or(Ok(()), |port| self.port(port, span))
+        request.port().map_or(Ok(()), |port| self.port(port, span))
     }
 
     fn port(&self, port: &str, span: &Range<usize>) -> Checked {
@@ -241,9 +244,9 @@ let app = AppFile {
         if ports.iter().any(|known| known == port) {
             return Ok(());
         }
-        let message = format!("there is no port {port}");
+        let message = format!("unknown port {port}");
         let help = suggest(port, ports.iter().map(String::as_str));
-        Err(self.at(self.place_of(span, port), message).with_help(help))
+        Err(self.at(self.span_of(span, port), message).with_help(help))
     }
 
     fn ready(&self, raw: &RawFile) -> Checked<Vec<Ready>> {
@@ -256,13 +259,13 @@ let app = AppFile {
             let ready =
                 Ready::parse(text.get_ref()).map_err(|error| self.at(span.clone(), error))?;
             match &ready {
-                Ready::Answers(question, condition) => {
-                    self.check_request(question, &span)?;
+                Ready::Answers(request, condition) => {
+                    self.check_request(request, &span)?;
                     if let Some(condition) = condition {
                         self.condition(condition, &span)?;
                     }
                 }
-                Ready::Logged(text) => drop(self.template(text, &span, Place::Command)?),
+                Ready::Logged(text) => drop(self.template(text, &span, Scope::Command)?),
                 other => other.port().map_or(Ok(()), |port| self.port(port, &span))?,
             }
             checked.push(ready);
@@ -271,40 +274,45 @@ let app = AppFile {
     }
 
     fn condition(&self, text: &str, span: &Range<usize>) -> Checked<Condition> {
-        let rendered = self.template(text, span, Place::Request)?;
+        let rendered = self.template(text, span, Scope::Request)?;
         let condition = rendered.parse::<Condition>();
         condition.map_err(|error| self.at(span.clone(), error))
     }
 
     fn request(&self, raw: &toml::Spanned<RawRequest>) -> Checked<Request> {
-        let parse =
-            |text: &str| Request::parse(text).map_err(|error| self.at(raw.span(), error));
-        let question = match raw.get_ref() {
+        let parse = |text: &str| Request::parse(text).map_err(|error| self.at(raw.span(), error));
+        let request = match raw.get_ref() {
             RawRequest::Short(text) => parse(text)?,
             RawRequest::Long {
                 request,
                 headers,
                 body,
             } => {
-                let question = parse(request)?.with_headers(headers.clone());
+                let request = parse(request)?.with_headers(headers.clone());
                 match body {
-                    Some(body) => question.with_body(body),
-                    None => question,
+                    Some(body) => request.with_body(body),
+                    None => request,
                 }
             }
         };
-        self.check_request(&question, &raw.span())?;
-        Ok(question)
+        self.check_request(&request, &raw.span())?;
+        Ok(request)
     }
 
     /// Named requests, in the order of the file.
-fn requests(&self, raw: &BTreeMap<String, toml::Spanned<RawRequest>>) -> Checked<Vec<(String, Request)>> {
-let mut entries: Vec<_> = raw.iter().collect();
-entries.sort_by_key(|(_, raw)| raw.span().start);
-entries.into_iter().map(|(name, raw)| Ok((name.clone(), self.request(raw)?))).collect()
-}
+    fn requests(
+        &self,
+        raw: &BTreeMap<String, toml::Spanned<RawRequest>>,
+    ) -> Checked<Vec<(String, Request)>> {
+        let mut entries: Vec<_> = raw.iter().collect();
+        entries.sort_by_key(|(_, raw)| raw.span().start);
+        entries
+            .into_iter()
+            .map(|(name, raw)| Ok((name.clone(), self.request(raw)?)))
+            .collect()
+    }
 
-fn value(&self, text: Option<&Text>) -> Checked<Option<ValueRef>> {
+    fn value(&self, text: Option<&Text>) -> Checked<Option<ValueRef>> {
         let parse = |text: &Text| {
             let value = text.get_ref().parse::<ValueRef>();
             value.map_err(|error| self.at(text.span(), error))
@@ -315,7 +323,8 @@ fn value(&self, text: Option<&Text>) -> Checked<Option<ValueRef>> {
     fn patterns(&self, texts: &[Text]) -> Checked<Vec<Regex>> {
         let pattern = |text: &Text| {
             let pattern = Regex::new(text.get_ref());
-            pattern.map_err(|error| self.at(text.span(), format!("it is not a pattern: {error}")))
+            pattern
+                .map_err(|error| self.at(text.span(), format!("not a regular expression: {error}")))
         };
         texts.iter().map(pattern).collect()
     }
@@ -326,32 +335,32 @@ fn value(&self, text: Option<&Text>) -> Checked<Option<ValueRef>> {
             let variable = text.get_ref().strip_prefix("env(");
             let variable = variable.and_then(|rest| rest.strip_suffix(')'));
             // The value may be the secret itself.
-            let wrong = || {
+            let invalid = || {
                 let message =
                     format!("write the secret {name} as \"env(VARIABLE)\", and set the variable");
                 TomlError::at(self.file, self.text, text.span(), message)
             };
-            secrets.insert(name.clone(), variable.ok_or_else(wrong)?.to_owned());
+            secrets.insert(name.clone(), variable.ok_or_else(invalid)?.to_owned());
         }
         Ok(secrets)
     }
 
-    /// Checks that each value is one that something watches.
+    /// Checks that the values in `roles` and `identity` refer to known watches.
     fn references(&self, app: &AppFile, raw: &RawFile) -> Checked {
         let known = |value: &ValueRef, span: Range<usize>| {
-            let question = app
+            let request = app
                 .request_for(value)
                 .map_err(|error| self.at(span.clone(), error))?;
-            question
-                .port()
-                .map_or(Ok(()), |port| self.port(port, &span))
+            request.port().map_or(Ok(()), |port| self.port(port, &span))
         };
         if let Some(text) = &raw.roles.leader {
             known(
-                &self.condition(text.get_ref(), &text.span())?.value, text.span())?;
-if condition_for("NODE_1", text.get_ref()).is_none() {
-return Err(self.at(text.span(), "a role can use only `node.name`"));
-}
+                &self.condition(text.get_ref(), &text.span())?.value,
+                text.span(),
+            )?;
+            if leader_condition("NODE_1", text.get_ref()).is_none() {
+                return Err(self.at(text.span(), "a role can use only `node.name`"));
+            }
         }
         let identity = [&raw.identity.node, &raw.identity.network];
         for text in identity.into_iter().flatten() {
@@ -370,20 +379,20 @@ fn ports_of(file: &Path) -> Checked<Vec<PortSpec>> {
     Checker::new(file, &text, &raw).ports(&raw)
 }
 
-/// Whether the application of `file` needs one of `above`, which need it.
-fn is_circular(file: &Path, above: &mut Vec<PathBuf>) -> bool {
+/// Whether the `needs` of `file` lead back to one of its `dependents`.
+fn is_circular(file: &Path, dependents: &mut Vec<PathBuf>) -> bool {
     let Ok(path) = file.canonicalize() else {
         return false;
     };
-    if above.contains(&path) {
+    if dependents.contains(&path) {
         return true;
     }
     let text = read_text(file).unwrap_or_default();
     let raw = parse_toml::<RawFile>(file, &text).ok();
-    above.push(path);
+    dependents.push(path);
     let mut needed = raw.iter().flat_map(|raw| raw.needs.values());
     let is_circular =
-        needed.any(|needed| is_circular(&file.with_file_name(needed.get_ref()), above));
-    above.pop();
+        needed.any(|needed| is_circular(&file.with_file_name(needed.get_ref()), dependents));
+    dependents.pop();
     is_circular
 }

@@ -1,4 +1,4 @@
-//! The TOML of an application file, as serde reads it. What each field means is in `docs/src/reference/application-file.md`.
+//! The TOML schema of an application file. `docs/src/reference/application-file.md` explains the fields.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -6,7 +6,7 @@ use serde::Deserialize;
 use toml::{Spanned, Table};
 use trellis_domain::NodeName;
 
-/// A text with its place.
+/// A string with its span.
 pub(super) type Text = Spanned<String>;
 
 #[derive(Debug, Default, Deserialize)]

@@ -1,4 +1,4 @@
-//! Sample values for every name that templates can use: those of the first of three nodes.
+//! Sample values of all template variables, for the first of three nodes.
 
 use std::{
     collections::BTreeMap,
@@ -7,13 +7,13 @@ use std::{
 
 use minijinja::{Value, value::Serde};
 use toml::Table;
-use trellis_bootstrap::{ NodePlan, NodePort, PortSpec};
+use trellis_bootstrap::{NodePlan, NodePort, PortSpec};
 
 use super::raw::RawFile;
 use crate::template::{self, Variables};
 
-/// The names for an application with these `ports`, beside others with the ports in `needed`.
-pub(super) fn names(
+/// The variables of an application with these `ports`. `needed` has the ports of its dependencies.
+pub(super) fn variables(
     raw: &RawFile,
     ports: &[PortSpec],
     needed: &BTreeMap<String, Vec<PortSpec>>,
@@ -30,7 +30,7 @@ pub(super) fn names(
     let needs: Variables = needs
         .map(|(name, ports)| (name.clone(), template::of_peer(&node(1, ports).as_peer())))
         .collect();
-    let names = [
+    let variables = [
         ("node", template::of_plan(&nodes[0])),
         ("nodes", Value::from(peers.collect::<Vec<_>>())),
         ("cluster", Value::from("cluster")),
@@ -38,7 +38,9 @@ pub(super) fn names(
         ("secrets", Value::from(secrets)),
         ("needs", Value::from(needs)),
     ];
-    names.map(|(name, value)| (name.to_owned(), value)).into()
+    variables
+        .map(|(name, value)| (name.to_owned(), value))
+        .into()
 }
 
 /// The values of a TOML table, for templates.

@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use super::*;
 
 /// The error of a file, as it is shown.
-fn mistake(text: &str) -> String {
+fn error_of(text: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("app.toml");
     fs::write(&file, text).unwrap();
@@ -16,13 +16,13 @@ fn mistake(text: &str) -> String {
 }
 
 #[test]
-fn mistakes_are_shown_where_they_are_with_the_nearest_right_name() {
+fn errors_have_a_location_and_a_suggestion() {
     let with = |line: &str| {
         format!(
             "program = \"p\"\nargs = [\"{{{{ node.http.listen }}}}\"]\nports = {{ http = 80 }}\n{line}\n"
         )
     };
-    for (line, place, expected) in [
+    for (line, location, expected) in [
         ("redy = []", ":4:1", "did you mean ready?"),
         (
             "env = { A = \"{{ node.htpp.listen }}\" }",
@@ -50,15 +50,11 @@ fn mistakes_are_shown_where_they_are_with_the_nearest_right_name() {
             "it.htp",
         ),
         ("env = { A = \"{{ node.name\" }", ":4:", "app.toml"),
-        (
-            "ready = [\"GET admin:/x\"]",
-            ":4:",
-            "there is no port admin",
-        ),
+        ("ready = [\"GET admin:/x\"]", ":4:", "unknown port admin"),
         (
             "ready = [\"GET /x has /y is 1\"]",
             ":4:",
-            "no operator \"is\"",
+            "unknown operator \"is\"",
         ),
         ("ready = [\"http /x\"]", ":4:", "`tcp PORT`"),
         ("watch = { a = \"GET /a | lenth\" }", ":4:", "unknown lenth"),
@@ -68,40 +64,48 @@ fn mistakes_are_shown_where_they_are_with_the_nearest_right_name() {
             "known: a",
         ),
         ("secrets = { token = \"hunter2\" }", ":4:", "env(VARIABLE)"),
-        ("needs = { db = \"db.toml\" }", ":4:", "there is no file"),
-        ("alarms = { fail = [\"(\"] }", ":4:", "not a pattern"),
+        (
+            "needs = { db = \"db.toml\" }",
+            ":4:",
+            "cannot find the file",
+        ),
+        (
+            "alarms = { fail = [\"(\"] }",
+            ":4:",
+            "not a regular expression",
+        ),
     ] {
-        let shown = mistake(&with(line));
+        let shown = error_of(&with(line));
         assert!(
-            shown.contains(place) && shown.contains(expected),
-            "{line}: {expected:?} at {place} is not in\n{shown}"
+            shown.contains(location) && shown.contains(expected),
+            "{line}: {expected:?} at {location} is not in\n{shown}"
         );
         assert!(!shown.contains("hunter2"), "{shown}");
     }
 }
 
 #[test]
-fn a_port_that_the_program_is_not_told_of_is_a_mistake() {
+fn an_unused_port_of_a_program_is_an_error() {
     let text = "ports = { http = 80, peer = 81 }\nargs = [\"{{ node.http.listen }}\"]\n";
-    let shown = mistake(&format!("program = \"p\"\n{text}"));
-    assert!(shown.contains("not told of the port peer"), "{shown}");
-    assert_eq!(mistake(&format!("image = \"i\"\n{text}")), "");
+    let shown = error_of(&format!("program = \"p\"\n{text}"));
+    assert!(shown.contains("no template uses the port peer"), "{shown}");
+    assert_eq!(error_of(&format!("image = \"i\"\n{text}")), "");
 }
 
 #[test]
-fn secrets_cannot_stand_in_arguments() {
+fn secrets_are_rejected_in_arguments() {
     let secret = "program = \"p\"\nsecrets = { token = \"env(TOKEN)\" }\n";
-    let open = mistake(&format!("{secret}args = [\"{{{{ secrets.token }}}}\"]\n"));
+    let open = error_of(&format!("{secret}args = [\"{{{{ secrets.token }}}}\"]\n"));
     assert!(
         open.contains("every user of the machine can read"),
         "{open}"
     );
     let hidden = format!("{secret}env = {{ TOKEN = \"{{{{ secrets.token }}}}\" }}\n");
-    assert_eq!(mistake(&hidden), "");
+    assert_eq!(error_of(&hidden), "");
 }
 
 #[test]
-fn the_files_that_come_along_are_valid() {
+fn the_included_files_are_valid() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/apps");
     let files = fs::read_dir(folder)
         .unwrap()
@@ -124,17 +128,17 @@ fn the_first_watch_needs_no_name() {
     let text = "image = \"i\"\nports = { http = 80 }\nwatch = { z = \"GET /z\", a = \"GET /a\" }\n";
     fs::write(&file, text).unwrap();
     let app = AppFile::load(&file).unwrap();
-    let question = |value: &str| app.request_for(&value.parse().unwrap());
-    assert_eq!(question("/x").unwrap().text(), "GET /z");
-    assert_eq!(question("a/x").unwrap().text(), "GET /a");
-    assert_eq!(question("metric up").unwrap().text(), "GET /metrics");
-    assert!(question("b/x").unwrap_err().contains("known: z, a"));
+    let request = |value: &str| app.request_for(&value.parse().unwrap());
+    assert_eq!(request("/x").unwrap().text(), "GET /z");
+    assert_eq!(request("a/x").unwrap().text(), "GET /a");
+    assert_eq!(request("metric up").unwrap().text(), "GET /metrics");
+    assert!(request("b/x").unwrap_err().contains("known: z, a"));
 }
 
 #[test]
 fn the_leader_condition_can_use_only_the_node_name() {
     let file = "image = 'i'\nports = { http = 80 }\nwatch = { a = 'GET /a' }\nroles.leader = ";
-    assert_eq!(mistake(&format!("{file}'/x = {{{{ node.name }}}}'")), "");
-    let error = mistake(&format!("{file}'/x = {{{{ node.http.port }}}}'"));
+    assert_eq!(error_of(&format!("{file}'/x = {{{{ node.name }}}}'")), "");
+    let error = error_of(&format!("{file}'/x = {{{{ node.http.port }}}}'"));
     assert!(error.contains("only `node.name`"), "{error}");
 }

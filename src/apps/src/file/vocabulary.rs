@@ -1,13 +1,13 @@
-//! The names that templates can use, and what is nearest to an unknown one.
+//! The variables that templates can use, and suggestions for unknown ones.
 
 use trellis_settings::suggest;
 
 use super::raw::RawFile;
-use crate::template::{OF_NODE, OF_PORT};
+use crate::template::{NODE_MEMBERS, PORT_MEMBERS};
 
-/// Where a template stands; not every name is known everywhere.
+/// The kind of text that contains a template, which determines the available variables.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum Scope {
     /// Files and variables of a node.
     Node,
     /// Its arguments, which every user of the machine can read.
@@ -37,7 +37,7 @@ pub(super) struct Unknown {
     pub(super) help: String,
 }
 
-impl Place {
+impl Scope {
     fn roots(self) -> &'static [&'static str] {
         match self {
             Self::Node | Self::Arguments => {
@@ -49,15 +49,15 @@ impl Place {
     }
 
     /// Whether all users of the machine can read it.
-    fn is_open(self) -> bool {
+    fn is_command_line(self) -> bool {
         matches!(self, Self::Arguments | Self::Command | Self::Step)
     }
 
     /// The members of a node and of a port. Only the node itself gets its listen addresses.
-    fn of_node_and_port(self) -> (&'static [&'static str], &'static [&'static str]) {
+    fn members(self) -> (&'static [&'static str], &'static [&'static str]) {
         match self {
-            Self::Node | Self::Arguments => (&OF_NODE, &OF_PORT),
-            Self::Request | Self::Command | Self::Step => (&OF_NODE[..1], &OF_PORT[2..]),
+            Self::Node | Self::Arguments => (&NODE_MEMBERS, &PORT_MEMBERS),
+            Self::Request | Self::Command | Self::Step => (&NODE_MEMBERS[..1], &PORT_MEMBERS[2..]),
         }
     }
 }
@@ -73,24 +73,23 @@ impl Vocabulary {
         }
     }
 
-    /// Why `name`, such as `node.http.listen`, cannot stand in this place.
-    pub(super) fn unknown(&self, name: &str, place: Place) -> Option<Unknown> {
+    /// The error if `name`, such as `node.http.listen`, is not available in `scope`.
+    pub(super) fn unknown(&self, name: &str, scope: Scope) -> Option<Unknown> {
         let mut parts = name.split('.');
         let root = parts.next().unwrap_or_default();
-        if root == "secrets" && place.is_open() {
-            let message =
-                "secrets cannot stand in a command line, which every user of the machine can read";
+        if root == "secrets" && scope.is_command_line() {
+            let message = "secrets are not allowed in a command line, which every user of the machine can read";
             return Some(Unknown {
                 message: message.to_owned(),
                 help: "write it into a file, env or a header".to_owned(),
             });
         }
-        if !place.roots().contains(&root) {
-            return nearest(name, root, place.roots().iter().copied());
+        if !scope.roots().contains(&root) {
+            return nearest(name, root, scope.roots().iter().copied());
         }
         let member = parts.next()?;
         let known = match root {
-            "node" => return self.unknown_of_node(name, member, parts.next(), place),
+            "node" => return self.unknown_of_node(name, member, parts.next(), scope),
             "values" => &self.values,
             "secrets" => &self.secrets,
             "needs" => &self.needs,
@@ -104,9 +103,9 @@ impl Vocabulary {
         name: &str,
         member: &str,
         of_member: Option<&str>,
-        place: Place,
+        scope: Scope,
     ) -> Option<Unknown> {
-        let (of_node, of_port) = place.of_node_and_port();
+        let (of_node, of_port) = scope.members();
         if self.ports.iter().any(|port| port == member) {
             return nearest(name, of_member?, of_port.iter().copied());
         }
@@ -115,15 +114,15 @@ impl Vocabulary {
     }
 }
 
-/// The error for `wrong`, a part of `name`, unless it is `known`.
+/// The error for `invalid`, a part of `name`, unless it is `known`.
 fn nearest<'a>(
     name: &str,
-    wrong: &str,
+    invalid: &str,
     known: impl Iterator<Item = &'a str> + Clone,
 ) -> Option<Unknown> {
-    let is_known = known.clone().any(|known| known == wrong);
+    let is_known = known.clone().any(|known| known == invalid);
     (!is_known).then(|| Unknown {
-        message: format!("there is no `{name}` here"),
-        help: suggest(wrong, known),
+        message: format!("unknown variable `{name}`"),
+        help: suggest(invalid, known),
     })
 }

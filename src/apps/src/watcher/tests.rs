@@ -14,7 +14,7 @@ use trellis_observation::{ObservationRuntime, ObservedSource, StaticSources};
 use super::*;
 use crate::{FileApp, Request, client::NodeClient};
 
-/// A node whose status is what `status` makes of the number of the request, and how often it was asked.
+/// A node that answers request number `n` with `status(n)`, and its request counter.
 fn serve(status: fn(usize) -> u16) -> (NodeClient, Arc<AtomicUsize>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
@@ -46,18 +46,18 @@ fn serve(status: fn(usize) -> u16) -> (NodeClient, Arc<AtomicUsize>) {
 }
 
 fn watch(client: NodeClient) -> (Watcher, ObservationRuntime<ValuesObserver>) {
-    let watch = ValuesObserver::default();
+    let observer = ValuesObserver::default();
     let sources = StaticSources::new([ObservedSource::new("A", client)]);
     let config = ValuesObserver::config().with_interval(Duration::from_millis(5));
-    let runtime = ObservationRuntime::start(watch.clone(), sources, config);
-    (Watcher::new(watch, runtime.handle()), runtime)
+    let runtime = ObservationRuntime::start(observer.clone(), sources, config);
+    (Watcher::new(observer, runtime.handle()), runtime)
 }
 
 fn answers(status: i32) -> Claim {
-    let question = Request::parse("GET /").unwrap();
+    let request = Request::parse("GET /").unwrap();
     Claim::answers(
         "every node".parse().unwrap(),
-        question,
+        request,
         crate::Variables::new(),
         Some(status),
         1,
@@ -76,18 +76,18 @@ async fn requests_do_not_grow_with_the_number_of_waits() {
         });
         join_all(waits).await;
         runtime.shutdown().await;
-        let looks = watcher.handle.latest().unwrap().cycle;
+        let polls = watcher.handle.latest().unwrap().cycle;
         let requests = u64::try_from(requests.load(Ordering::Relaxed)).unwrap();
-        // The last look may have been given up.
+        // The last poll may have been cancelled.
         assert!(
-            requests <= looks + 1,
-            "{requests} requests in {looks} looks for {count} waits"
+            requests <= polls + 1,
+            "{requests} requests in {polls} polls for {count} waits"
         );
     }
 }
 
 #[tokio::test]
-async fn one_look_in_which_it_is_false_is_a_breach() {
+async fn one_false_poll_is_a_breach() {
     let (client, _) = serve(|number| if number == 5 { 503 } else { 200 });
     let (watcher, runtime) = watch(client);
     let mut guard = watcher.guard(answers(200));

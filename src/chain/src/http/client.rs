@@ -64,7 +64,6 @@ impl HttpClient {
         }
         let client = node_http::builder().pool_max_idle_per_host(idle_max);
         Ok(Self(Arc::new(Shared {
-            
             client: client.build().expect("the TLS configuration is valid"),
             rate_limit: RateLimit::of(url.as_str()),
             config,
@@ -115,16 +114,19 @@ impl HttpClient {
         }
         let url = self.0.config.url.at(path).expose();
         let client = &self.0.client;
-let request = match json {
-Some(json) => client.post(url).header(CONTENT_TYPE, "application/json").body(json),
-None => client.get(url),
-};
-let request = match &self.0.config.auth {
-HttpAuth::None => request,
-HttpAuth::Basic { user, password } => request.basic_auth(user, Some(password)),
-HttpAuth::Bearer(token) => request.bearer_auth(token),
-};
-let response = request.send().await;
+        let request = match json {
+            Some(json) => client
+                .post(url)
+                .header(CONTENT_TYPE, "application/json")
+                .body(json),
+            None => client.get(url),
+        };
+        let request = match &self.0.config.auth {
+            HttpAuth::None => request,
+            HttpAuth::Basic { user, password } => request.basic_auth(user, Some(password)),
+            HttpAuth::Bearer(token) => request.bearer_auth(token),
+        };
+        let response = request.send().await;
         let response =
             response.map_err(|error| SourceErrorKind::Connection(Arc::new(error.into())))?;
         let status = response.status();

@@ -70,7 +70,6 @@ pub enum HttpConfigError {
     /// A user or a password in the address, where it would be shown.
     #[error("the address contains a credential; set it separately")]
     CredentialInUrl,
-    
 }
 
 #[cfg(test)]

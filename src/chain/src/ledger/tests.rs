@@ -8,42 +8,42 @@ use super::*;
 use crate::{
     graph::Graph,
     id::TxId,
-    testing::{Economy, Tree, id, owner},
+    testing::{Tree, UtxoTree, id, owner},
 };
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
-    fn outputs_match_a_replay_of_each_branch(economy in Economy::any()) {
-        let genesis = economy.blocks[0].transactions.iter().flatten();
+    fn outputs_match_a_replay_of_each_branch(model in UtxoTree::any()) {
+        let genesis = model.blocks[0].transactions.iter().flatten();
         let mut ledger = Ledger::new(LedgerConfig {
             genesis: genesis.flat_map(|it| it.outputs.clone()).collect(),
             output_id: None,
         });
-        for (number, block) in economy.blocks.iter().enumerate() {
-            let (height, block) = (economy.tree.block_ref(number).height, block.clone());
+        for (number, block) in model.blocks.iter().enumerate() {
+            let (height, block) = (model.tree.block_ref(number).height, block.clone());
             ledger.add(&Entry { height, block });
         }
-        for number in 0..economy.tree.len() {
+        for number in 0..model.tree.len() {
             for owner in (0..4).map(owner) {
-                let place = economy.tree.block_ref(number);
+                let place = model.tree.block_ref(number);
                 let outputs = ledger.outputs(&owner, &place).unwrap();
                 let outputs: BTreeMap<_, _> = outputs.iter().map(|(id, it)| (id, *it)).collect();
-                let own = economy.unspent[number].iter().filter(|(_, (whose, _))| *whose == owner);
+                let own = model.unspent[number].iter().filter(|(_, (account, _))| *account == owner);
                 prop_assert_eq!(outputs, own.map(|(id, (_, value))| (id, *value)).collect());
             }
         }
     }
 }
 
-fn pays(output: Option<&str>, whose: usize, value: u64) -> Transaction {
+fn pays(output: Option<&str>, account: usize, value: u64) -> Transaction {
     Transaction {
         id: TxId::from_bytes([7; 32]),
         inputs: Vec::new(),
         outputs: vec![Output {
             id: output.map(Into::into),
-            owner: owner(whose),
+            owner: owner(account),
             value,
             operation: 0,
         }],
@@ -61,8 +61,8 @@ fn after(config: LedgerConfig, height: u64, block: Block) -> (Ledger, BlockRef) 
     (ledger, entry.block_ref())
 }
 
-fn balance(ledger: &Ledger, whose: usize, at: BlockRef) -> Result<u64, GapReason> {
-    let outputs = ledger.outputs(&owner(whose), &at);
+fn balance(ledger: &Ledger, account: usize, at: BlockRef) -> Result<u64, GapReason> {
+    let outputs = ledger.outputs(&owner(account), &at);
     outputs
         .map(|it| it.values().sum())
         .map_err(|gap| gap.reason)

@@ -86,17 +86,18 @@ impl LogosSource {
 
     async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, SourceError> {
         let answer = self.send(path, None).await?;
-decode(&answer.body).map_err(|kind| self.http.error(format!("GET {path}"), kind))
-}
+        decode(&answer.body).map_err(|kind| self.http.error(format!("GET {path}"), kind))
+    }
 
-/// Sends a GET request, or a POST request with `json`.
-async fn send(&self, path: &str, json: Option<String>) -> Result<HttpAnswer, SourceError> {
+    /// Sends a GET request, or a POST request with `json`.
+    async fn send(&self, path: &str, json: Option<String>) -> Result<HttpAnswer, SourceError> {
         let method = if json.is_some() { "POST" } else { "GET" };
         let error = |kind| self.http.error(format!("{method} {path}"), kind);
         let within = self.http.config().within;
         let answer = self.http.send(path, json, within).await.map_err(error)?;
         match answer.status {
-            404 if answer.body.trim_ascii().is_empty() => Err(error(SourceErrorKind::Unsupported)), 405 => Err(error(SourceErrorKind::Unsupported)),
+            404 if answer.body.trim_ascii().is_empty() => Err(error(SourceErrorKind::Unsupported)),
+            405 => Err(error(SourceErrorKind::Unsupported)),
             _ if answer.is_success() => Ok(answer),
             _ => Err(error(answer.failure())),
         }
@@ -105,10 +106,10 @@ async fn send(&self, path: &str, json: Option<String>) -> Result<HttpAnswer, Sou
 
 /// `None` if the node has no such call.
 fn if_supported<T>(result: Result<T, SourceError>) -> Result<Option<T>, SourceError> {
-match result {
-Err(error) if matches!(error.kind, SourceErrorKind::Unsupported) => Ok(None),
-result => result.map(Some),
-}
+    match result {
+        Err(error) if matches!(error.kind, SourceErrorKind::Unsupported) => Ok(None),
+        result => result.map(Some),
+    }
 }
 
 #[async_trait]
@@ -152,7 +153,10 @@ impl ChainSource for LogosSource {
         let path = format!("/cryptarchia/blocks/{id}");
         let found = match if_supported(self.send(&path, None).await) {
             // Nodes before 0.2.1 have another call, which answers null for unknown blocks.
-            Ok(None) => self.send("/storage/block", Some(format!("\"{id}\""))).await?,
+            Ok(None) => {
+                self.send("/storage/block", Some(format!("\"{id}\"")))
+                    .await?
+            }
             Ok(Some(found)) => found,
             Err(error) if matches!(error.kind, SourceErrorKind::Node { code: 404, .. }) => {
                 return Ok(None);

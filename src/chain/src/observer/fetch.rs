@@ -1,6 +1,6 @@
 //! Fetches the blocks between the heads of nodes and the graph.
 //!
-//! Each node is asked for its own chain. Blocks are added one by one, so that fetching can stop at
+//! Each chain is fetched from the node that reported it. Blocks are added one by one, so that fetching can stop at
 //! any moment and continue in the next cycle.
 
 use std::{sync::Arc, time::Duration};
@@ -15,10 +15,10 @@ use crate::{
     view::NodeView,
 };
 
-/// The deadline for one answer; then the next node is asked.
+/// The deadline for one answer; then the next node is tried.
 const SERVE_WITHIN: Duration = Duration::from_secs(1);
 /// The number of concurrent block requests to a node.
-const BLOCKS_AT_ONCE: usize = 16;
+const CONCURRENT_BLOCKS_MAX: usize = 16;
 
 type Source = ObservedSource<Arc<dyn ChainSource>>;
 
@@ -100,7 +100,7 @@ async fn branch(tip: BlockId, node: &Source, state: &mut ChainState) -> Option<b
         let block = block.unwrap_or_else(|| Block::header(id, Some(parent)));
         (block.parent == Some(parent)).then_some(block)
     });
-    let mut blocks = stream::iter(blocks.collect::<Vec<_>>()).buffered(BLOCKS_AT_ONCE);
+    let mut blocks = stream::iter(blocks.collect::<Vec<_>>()).buffered(CONCURRENT_BLOCKS_MAX);
     while let Some(block) = blocks.next().await {
         state.insert(block?);
     }
@@ -109,8 +109,8 @@ async fn branch(tip: BlockId, node: &Source, state: &mut ChainState) -> Option<b
 
 /// Fetches blocks in batches, for a node that is far ahead of the graph.
 async fn final_blocks(node: &Source, state: &mut ChainState) -> Option<()> {
-    for joint in state.joints(&node.name) {
-        let mut last = Arc::clone(&joint);
+    for start in state.resume_points(&node.name) {
+        let mut last = Arc::clone(&start);
         loop {
             let blocks = served(node.source.blocks_after(&last)).await?;
             let newest = blocks.last().map(|block| block.id);
@@ -125,7 +125,7 @@ async fn final_blocks(node: &Source, state: &mut ChainState) -> Option<()> {
             last = Arc::clone(entry);
             state.last_batch = newest;
         }
-        if last.height > joint.height {
+        if last.height > start.height {
             break;
         }
     }

@@ -17,7 +17,6 @@ pub struct Reorg {
     pub common_ancestor: BlockRef,
     /// The removed blocks, oldest first.
     pub blocks_out: Vec<BlockId>,
-    
 }
 
 impl Reorg {
@@ -26,4 +25,3 @@ impl Reorg {
         self.from.height - self.common_ancestor.height
     }
 }
-

@@ -75,11 +75,14 @@ impl ChainState {
             return;
         };
         node.failing = None;
-node.reported = Some(head);
+        node.reported = Some(head);
         node.mempool = mempool.map(|ids| Arc::new(ids.into_iter().collect()));
     }
 
-    pub(super) fn failed(&mut self, name: &str, error: Arc<str>) { if let Some(node) = self.nodes.get_mut(name) { node.failing = Some(error); }
+    pub(super) fn failed(&mut self, name: &str, error: Arc<str>) {
+        if let Some(node) = self.nodes.get_mut(name) {
+            node.failing = Some(error);
+        }
     }
 
     /// The head of a node, if the graph lacks it and can reach it.
@@ -90,13 +93,13 @@ node.reported = Some(head);
     }
 
     /// Blocks in the graph from which the chain of a node may continue, highest first.
-    pub(super) fn joints(&self, name: &str) -> Vec<Arc<Entry>> {
+    pub(super) fn resume_points(&self, name: &str) -> Vec<Arc<Entry>> {
         let finalised = self.nodes.get(name).and_then(|node| node.finalised);
         let ids = [self.last_batch, finalised.map(|place| place.id)];
         let known = ids.iter().flatten().filter_map(|id| self.graph.entry(id));
-        let mut joints: Vec<_> = known.chain(self.graph.lowest()).cloned().collect();
-        joints.sort_by_key(|entry| std::cmp::Reverse(entry.height));
-        joints
+        let mut resume_points: Vec<_> = known.chain(self.graph.lowest()).cloned().collect();
+        resume_points.sort_by_key(|entry| std::cmp::Reverse(entry.height));
+        resume_points
     }
 
     pub(super) fn begin(&mut self, graph: Graph) {
@@ -120,27 +123,30 @@ node.reported = Some(head);
     }
 
     /// Updates heads and final blocks to the reported ones, if the graph contains them.
-pub(super) fn update_nodes(&mut self) -> Vec<Reorg> { let mut reorgs = Vec::new();
+    pub(super) fn update_nodes(&mut self) -> Vec<Reorg> {
+        let mut reorgs = Vec::new();
         for node in self.nodes.values_mut().filter(|node| node.is_running()) {
             let Some(reported) = &node.reported else {
                 continue;
             };
             let head = self.graph.block_ref(&reported.tip);
             let finalised = self.graph.block_ref(&reported.finalised);
-            if let Some((from, to)) = node.head.zip(head) { reorgs.extend(reorg(&self.graph, &node.name, from, to)); }
-node.head = head.or(node.head);
-node.finalised = finalised.or(node.finalised);
+            if let Some((from, to)) = node.head.zip(head) {
+                reorgs.extend(reorg(&self.graph, &node.name, from, to));
+            }
+            node.head = head.or(node.head);
+            node.finalised = finalised.or(node.finalised);
         }
         let running = self.nodes.values().filter(|node| node.is_running());
         let finals: Option<Vec<_>> = running.map(|node| Some(node.finalised?.id)).collect();
         let finals = finals.filter(|finals| !finals.is_empty());
         self.common_final = finals.and_then(|ids| agreed(&self.graph, &ids, ids.len()));
-reorgs
+        reorgs
     }
 
     /// Removes old blocks to limit memory.
     pub(super) fn prune(&mut self) {
-        let Some(top) = self.usual_head() else {
+        let Some(top) = self.median_head() else {
             return;
         };
         let below_final = self
@@ -157,7 +163,7 @@ reorgs
         {
             return;
         }
-        // This far below the head, blocks of the usual chain are final and others are not.
+        // This far below the head, blocks of the median chain are final and others are not.
         let chain = self
             .graph
             .chain(&top.id)
@@ -173,7 +179,7 @@ reorgs
     }
 
     /// The head with the median height; before any is known, the newest block of the last batch.
-    fn usual_head(&self) -> Option<BlockRef> {
+    fn median_head(&self) -> Option<BlockRef> {
         let running = self.nodes.values().filter(|node| node.is_running());
         let mut heads: Vec<BlockRef> = running.filter_map(|node| node.head).collect();
         heads.sort_unstable();

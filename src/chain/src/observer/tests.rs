@@ -13,17 +13,17 @@ use crate::{
     inclusion::Inclusion,
     ledger::LedgerConfig,
     model::{Mode, Transaction},
-    testing::{MemoryNode, Trouble, child_of},
+    testing::{Fault, MemoryNode, child_of},
     wallet::Submitted,
 };
 
-struct Watched {
+struct Observation {
     _runtime: ObservationRuntime<ChainObserver>,
     handle: ObservationHandle<ChainObserver>,
     seen: Cursor,
 }
 
-impl Watched {
+impl Observation {
     fn start(config: ChainObserverConfig, nodes: &[&Arc<MemoryNode>]) -> Self {
         let sources = nodes.iter().map(|node| {
             let source: Arc<dyn ChainSource> = Arc::clone(node) as _;
@@ -44,7 +44,7 @@ impl Watched {
         }
     }
 
-    async fn look(&self) -> ChainView {
+    async fn poll(&self) -> ChainView {
         self.handle.refresh().await.unwrap().snapshot.clone()
     }
 
@@ -78,15 +78,15 @@ async fn a_long_chain_is_fetched_from_the_genesis_or_the_lib() {
     two.follow(&one);
     let nodes = [&one, &two, &behind];
 
-    let whole = Watched::start(from_genesis(), &nodes).look().await;
+    let whole = Observation::start(from_genesis(), &nodes).poll().await;
     assert_eq!(whole.graph.len(), 1_001);
     assert_eq!(head(&whole, "NODE_2"), Some(1_000));
     assert!(!whole.converged(999) && whole.converged(1_000));
     let wallet = whole.wallet(&"owner".into(), &["NODE_1"], &Submitted::default());
     assert_eq!(wallet.unwrap().balance(), 0);
 
-    let recent = Watched::start(ChainObserverConfig::default(), &nodes);
-    let view = recent.look().await;
+    let recent = Observation::start(ChainObserverConfig::default(), &nodes);
+    let view = recent.poll().await;
     assert_eq!(
         view.graph.len(),
         5,
@@ -95,7 +95,7 @@ async fn a_long_chain_is_fetched_from_the_genesis_or_the_lib() {
     assert_eq!(head(&view, "NODE_1"), Some(1_000));
     assert_eq!(head(&view, "NODE_3"), None, "it is below the graph");
     behind.follow(&one);
-    assert!(recent.look().await.converged(0));
+    assert!(recent.poll().await.converged(0));
 }
 
 #[tokio::test(start_paused = true)]
@@ -103,16 +103,19 @@ async fn a_reorg_event_has_both_heads_and_the_removed_blocks() {
     let [one, two, _] = three();
     let fork = one.grow(3, 1);
     two.follow(&one);
-    let mut watched = Watched::start(from_genesis(), &[&one, &two]);
-    watched.look().await;
+    let mut observation = Observation::start(from_genesis(), &[&one, &two]);
+    observation.poll().await;
     let (lost, won) = (one.grow(2, 1), two.grow(3, 2));
-    assert!(!watched.look().await.converged(10), "these are two chains");
-    watched.events();
+    assert!(
+        !observation.poll().await.converged(10),
+        "these are two chains"
+    );
+    observation.events();
 
     one.follow(&two);
-    assert!(watched.look().await.converged(0));
+    assert!(observation.poll().await.converged(0));
 
-    let reorgs = watched.events();
+    let reorgs = observation.events();
     assert_eq!(reorgs.len(), 1);
     let reorg = &reorgs[0];
     assert_eq!((&*reorg.node, reorg.depth()), ("NODE_1", 2));
@@ -125,14 +128,13 @@ async fn a_reorg_event_has_both_heads_and_the_removed_blocks() {
         }
     );
     assert_eq!(reorg.blocks_out.last(), Some(&lost));
-    
 }
 
 #[tokio::test(start_paused = true)]
 async fn random_moves_update_the_heads_and_report_each_reorg() {
     for seed in 1..30_u64 {
         let nodes = three();
-        let mut watched = Watched::start(from_genesis(), &nodes.each_ref());
+        let mut observation = Observation::start(from_genesis(), &nodes.each_ref());
         let mut random = seed.wrapping_mul(0x2545_f491_4f6c_dd1d);
         let mut dice = |sides: u64| {
             random ^= random << 13;
@@ -148,19 +150,23 @@ async fn random_moves_update_the_heads_and_report_each_reorg() {
                         node.grow(dice(3), u8::try_from(dice(3)).unwrap());
                     }
                     2 => node.follow(&nodes[dice(3)]),
-                    3 => node.trouble(Trouble::Refuses),
-                    _ => node.trouble(Trouble::None),
+                    3 => node.set_fault(Fault::Refuses),
+                    _ => node.set_fault(Fault::None),
                 }
             }
-            let view = watched.look().await;
+            let view = observation.poll().await;
             let mut expected = Vec::new();
-for node in view.running() {
-let tip = node.current_tip().unwrap();
-if let Some(from) = heads.insert(Arc::clone(&node.name), tip) && view.graph.is_on_chain_of(&from, &tip) == Some(false) { expected.push((from, tip)); }
-}
-let reorgs = watched.events().into_iter();
-let moves: Vec<_> = reorgs.map(|reorg| (reorg.from.id, reorg.to.id)).collect();
-assert_eq!(moves, expected);
+            for node in view.running() {
+                let tip = node.current_tip().unwrap();
+                if let Some(from) = heads.insert(Arc::clone(&node.name), tip)
+                    && view.graph.is_on_chain_of(&from, &tip) == Some(false)
+                {
+                    expected.push((from, tip));
+                }
+            }
+            let reorgs = observation.events().into_iter();
+            let moves: Vec<_> = reorgs.map(|reorg| (reorg.from.id, reorg.to.id)).collect();
+            assert_eq!(moves, expected);
         }
     }
 }
@@ -169,65 +175,65 @@ assert_eq!(moves, expected);
 async fn no_change_is_lost_while_a_node_is_unreachable() {
     let [one, two, _] = three();
     two.set_mode(Mode::Bootstrapping);
-    let mut watched = Watched::start(from_genesis(), &[&one, &two]);
-    watched.look().await;
-    watched.events();
+    let mut observation = Observation::start(from_genesis(), &[&one, &two]);
+    observation.poll().await;
+    observation.events();
 
-    two.trouble(Trouble::Refuses);
+    two.set_fault(Fault::Refuses);
     one.grow(50, 1);
-    let view = watched.look().await;
+    let view = observation.poll().await;
     assert_eq!(view.running().count(), 1);
     let why = view.node("NODE_2").unwrap().failing.clone().unwrap();
     assert!(why.contains("does not support this call"), "{why}");
     two.follow(&one);
     two.set_mode(Mode::Online);
-    two.trouble(Trouble::None);
-    let view = watched.look().await;
+    two.set_fault(Fault::None);
+    let view = observation.poll().await;
 
     assert!(view.converged(0));
     let node = view.node("NODE_2").unwrap();
-assert!(node.is_running());
-assert_eq!(node.mode(), Some(&Mode::Online));
-assert_eq!(node.head, view.best_head());
-assert_eq!(node.finalised.unwrap().height, 46);
-assert!(watched.events().is_empty());
+    assert!(node.is_running());
+    assert_eq!(node.mode(), Some(&Mode::Online));
+    assert_eq!(node.head, view.best_head());
+    assert_eq!(node.finalised.unwrap().height, 46);
+    assert!(observation.events().is_empty());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_node_that_hangs_does_not_delay_the_others() {
-    for trouble in [Trouble::Hangs, Trouble::HangsOnBlocks] {
+    for fault in [Fault::Hangs, Fault::HangsOnBlocks] {
         let nodes = three();
-        let watched = Watched::start(from_genesis(), &nodes.each_ref());
-        watched.look().await;
+        let observation = Observation::start(from_genesis(), &nodes.each_ref());
+        observation.poll().await;
         nodes[0].grow(5, 1);
         nodes[1].follow(&nodes[0]);
         nodes[2].follow(&nodes[0]);
         nodes[2].grow(1, 1);
-        nodes[0].trouble(trouble);
+        nodes[0].set_fault(fault);
 
-        let view = watched.look().await;
+        let view = observation.poll().await;
 
-        assert_eq!(head(&view, "NODE_2"), Some(5), "{trouble:?}");
-        assert_eq!(head(&view, "NODE_3"), Some(6), "{trouble:?}");
+        assert_eq!(head(&view, "NODE_2"), Some(5), "{fault:?}");
+        assert_eq!(head(&view, "NODE_3"), Some(6), "{fault:?}");
         let answers = view.node("NODE_1").unwrap().is_running();
-        assert_eq!(answers, trouble == Trouble::HangsOnBlocks);
+        assert_eq!(answers, fault == Fault::HangsOnBlocks);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_false_height_has_no_effect() {
     for config in [from_genesis(), ChainObserverConfig::default()] {
-        for boast in [1_000, u64::MAX] {
+        for excess in [1_000, u64::MAX] {
             let nodes = three();
             nodes[0].grow(50, 1);
             nodes[1].follow(&nodes[0]);
             nodes[2].follow(&nodes[0]);
-            nodes[0].trouble(Trouble::Boasts(boast));
-            let watched = Watched::start(config.clone(), &nodes.each_ref());
-            watched.look().await;
+            nodes[0].set_fault(Fault::InflatesHeight(excess));
+            let observation = Observation::start(config.clone(), &nodes.each_ref());
+            observation.poll().await;
             nodes[0].grow(1, 1);
 
-            let view = watched.look().await;
+            let view = observation.poll().await;
 
             assert_eq!(view.node("NODE_1").unwrap().height(), Some(51));
             assert_eq!(head(&view, "NODE_2"), Some(50));
@@ -238,19 +244,19 @@ async fn a_false_height_has_no_effect() {
 #[tokio::test(start_paused = true)]
 async fn blocks_below_the_common_lib_are_pruned() {
     let [one, two, _] = three();
-    let watched = Watched::start(from_genesis(), &[&one, &two]);
+    let observation = Observation::start(from_genesis(), &[&one, &two]);
     one.grow(500, 1);
     two.follow(&one);
-    watched.look().await;
+    observation.poll().await;
     assert_eq!(
-        watched.look().await.graph.lowest().unwrap().height,
+        observation.poll().await.graph.lowest().unwrap().height,
         496 - 256
     );
 
     // A node that is down does not prevent pruning.
-    two.trouble(Trouble::Refuses);
+    two.set_fault(Fault::Refuses);
     one.grow(500, 1);
-    let view = watched.look().await;
+    let view = observation.poll().await;
     assert_eq!(view.common_final.unwrap().height, 996);
     assert_eq!(view.graph.lowest().unwrap().height, 996 - 256);
 }
@@ -264,14 +270,14 @@ async fn a_transaction_of_a_lost_branch_is_pending_until_it_is_included_again() 
         outputs: Vec::new(),
     };
     let with = |parent, salt| child_of(parent, salt, vec![transaction.clone()]);
-    let watched = Watched::start(from_genesis(), &[&one, &two]);
+    let observation = Observation::start(from_genesis(), &[&one, &two]);
     one.take(with(one.tip(), 1));
     let block = BlockRef {
         height: 1,
         id: one.tip(),
     };
     two.grow(2, 2);
-    let view = watched.look().await;
+    let view = observation.poll().await;
     let state = |view: &ChainView, node| view.inclusion(&transaction.id, &[node]).unwrap();
     assert_eq!(state(&view, "NODE_1"), Inclusion::Included { block });
     let blocks = vec![block];
@@ -279,14 +285,17 @@ async fn a_transaction_of_a_lost_branch_is_pending_until_it_is_included_again() 
 
     one.follow(&two);
     one.set_mempool(vec![transaction.id]);
-    assert_eq!(state(&watched.look().await, "NODE_1"), Inclusion::Pending);
+    assert_eq!(
+        state(&observation.poll().await, "NODE_1"),
+        Inclusion::Pending
+    );
 
     one.take(with(one.tip(), 3));
     let block = BlockRef {
         height: 3,
         id: one.tip(),
     };
-    let view = watched.look().await;
+    let view = observation.poll().await;
     assert_eq!(state(&view, "NODE_1"), Inclusion::Included { block });
     assert_eq!(
         view.inclusion(&transaction.id, &["NODE_1", "NODE_2"]),
@@ -295,23 +304,29 @@ async fn a_transaction_of_a_lost_branch_is_pending_until_it_is_included_again() 
 
     one.grow(400, 3);
     two.follow(&one);
-    watched.look().await;
-    let view = watched.look().await;
+    observation.poll().await;
+    let view = observation.poll().await;
     assert!(!view.graph.contains(&block.id), "it was pruned");
     assert_eq!(state(&view, "NODE_2"), Inclusion::Finalised { block });
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_transaction_is_not_final_while_a_node_does_not_answer() {
-let [one, two, _] = three();
-let id = TxId::from_bytes([7; 32]);
-let transaction = Transaction { id, inputs: Vec::new(), outputs: Vec::new() };
-one.take(child_of(one.tip(), 1, vec![transaction]));
-one.grow(10, 1);
-two.trouble(Trouble::Refuses);
+    let [one, two, _] = three();
+    let id = TxId::from_bytes([7; 32]);
+    let transaction = Transaction {
+        id,
+        inputs: Vec::new(),
+        outputs: Vec::new(),
+    };
+    one.take(child_of(one.tip(), 1, vec![transaction]));
+    one.grow(10, 1);
+    two.set_fault(Fault::Refuses);
 
-let view = Watched::start(from_genesis(), &[&one, &two]).look().await;
+    let view = Observation::start(from_genesis(), &[&one, &two])
+        .poll()
+        .await;
 
-let state = view.inclusion(&id, &["NODE_1"]).unwrap();
-assert!(matches!(state, Inclusion::Included { .. }), "{state}");
+    let state = view.inclusion(&id, &["NODE_1"]).unwrap();
+    assert!(matches!(state, Inclusion::Included { .. }), "{state}");
 }

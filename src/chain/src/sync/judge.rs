@@ -7,39 +7,39 @@ use std::{
 };
 
 use super::{
-    node::{Answer, Seen},
+    node::{Answer, NodeResult},
     verdict::{LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncVerdict, Verdict},
 };
 use crate::{agreement::majority_of, graph::BlockRef, id::BlockId};
 
 /// Computes the verdict from the answers of local nodes and peers.
 pub(super) fn judge(
-    locals: &[Seen],
-    peers: &[Seen],
+    locals: &[NodeResult],
+    peers: &[NodeResult],
     lag_max: u64,
     stall_after: Option<Duration>,
 ) -> SyncVerdict {
     let quorum = majority_of(peers.len());
     let network = network(peers, quorum);
-    let lies = lies(locals, peers, network, quorum);
-    let believed = answers(peers).filter(|(name, _)| !lies.contains_key(*name));
-    let believed: Vec<&Answer> = believed.map(|(_, answer)| answer).collect();
-    let target = find_target(&believed, peers.len(), lag_max);
+    let invalid = invalid_peers(locals, peers, network, quorum);
+    let trusted = answers(peers).filter(|(name, _)| !invalid.contains_key(*name));
+    let trusted: Vec<&Answer> = trusted.map(|(_, answer)| answer).collect();
+    let target = find_target(&trusted, peers.len(), lag_max);
     let chain = target
         .as_ref()
         .ok()
-        .map(|place| Target::new(*place, &believed, quorum));
+        .map(|block| Target::new(*block, &trusted, quorum));
     let peers = peers.iter().map(|peer| PeerStatus {
         name: Arc::clone(&peer.name),
         height: peer.answer.as_ref().ok().map(|answer| answer.height),
-        state: match (&peer.answer, lies.get(&peer.name), &chain) {
+        state: match (&peer.answer, invalid.get(&peer.name), &chain) {
             (Err(why), ..) => PeerState::Unreachable { why: why.clone() },
             (_, Some(why), _) => PeerState::Lying { why: why.clone() },
             (Ok(_), None, None) => PeerState::Undecided,
             (Ok(answer), None, Some(chain)) => chain.peer_state(answer, stall_after),
         },
     });
-    let pace = believed
+    let pace = trusted
         .iter()
         .map(|peer| peer.blocks_per_second)
         .fold(0.0, f64::max);
@@ -47,7 +47,7 @@ pub(super) fn judge(
         .iter()
         .map(|local| status(local, chain.as_ref(), lag_max, pace));
     let statuses: Vec<LocalStatus> = statuses.collect();
-    let stalled = stalled_for(locals, &believed, quorum, stall_after);
+    let stalled = stalled_for(locals, &trusted, quorum, stall_after);
     let verdict = other_network(locals, network).unwrap_or_else(|| match &target {
         Err(why) => Verdict::NoTarget(why.clone()),
         Ok(at) => conclude(*at, stalled, &statuses),
@@ -73,14 +73,14 @@ fn conclude(at: BlockRef, stalled: Option<Duration>, locals: &[LocalStatus]) -> 
     }
 }
 
-fn answers(nodes: &[Seen]) -> impl Iterator<Item = (&Arc<str>, &Answer)> {
+fn answers(nodes: &[NodeResult]) -> impl Iterator<Item = (&Arc<str>, &Answer)> {
     nodes
         .iter()
         .filter_map(|node| Some((&node.name, node.answer.as_ref().ok()?)))
 }
 
 /// The genesis block that a majority of the configured peers has.
-fn network(peers: &[Seen], quorum: usize) -> Option<BlockId> {
+fn network(peers: &[NodeResult], quorum: usize) -> Option<BlockId> {
     let mut votes: BTreeMap<BlockId, usize> = BTreeMap::new();
     for genesis in answers(peers).filter_map(|(_, peer)| peer.identity.genesis) {
         *votes.entry(genesis).or_default() += 1;
@@ -90,13 +90,13 @@ fn network(peers: &[Seen], quorum: usize) -> Option<BlockId> {
 }
 
 /// The peers with false answers, and the reason.
-fn lies(
-    locals: &[Seen],
-    peers: &[Seen],
+fn invalid_peers(
+    locals: &[NodeResult],
+    peers: &[NodeResult],
     network: Option<BlockId>,
     quorum: usize,
 ) -> BTreeMap<Arc<str>, Arc<str>> {
-    let mut lies: BTreeMap<Arc<str>, Arc<str>> = BTreeMap::new();
+    let mut invalid: BTreeMap<Arc<str>, Arc<str>> = BTreeMap::new();
     let peer_id = |answer: &Answer| answer.identity.peer_id.clone();
     let known = answers(locals).filter_map(|(name, local)| Some((peer_id(local)?, name)));
     let mut known: BTreeMap<String, &Arc<str>> = known.collect();
@@ -116,9 +116,9 @@ fn lies(
         } else {
             continue;
         };
-        lies.insert(Arc::clone(name), why.into());
+        invalid.insert(Arc::clone(name), why.into());
     }
-    let others = answers(peers).filter(|(name, _)| !lies.contains_key(*name));
+    let others = answers(peers).filter(|(name, _)| !invalid.contains_key(*name));
     let others: Vec<(&Arc<str>, &Answer)> = others.collect();
     let votes = votes(others.iter().map(|(_, peer)| *peer));
     for (name, peer) in others {
@@ -142,9 +142,9 @@ fn lies(
             }
             _ => continue,
         };
-        lies.insert(Arc::clone(name), why.into());
+        invalid.insert(Arc::clone(name), why.into());
     }
-    lies
+    invalid
 }
 
 /// The height of the genesis block, if the peer listed its chain that far.
@@ -175,21 +175,21 @@ fn shared<'a>(
     })
 }
 
-fn find_target(believed: &[&Answer], peers: usize, lag_max: u64) -> Result<BlockRef, NoTarget> {
-    let (usable, needed) = (believed.len(), majority_of(peers));
+fn find_target(trusted: &[&Answer], peers: usize, lag_max: u64) -> Result<BlockRef, NoTarget> {
+    let (usable, needed) = (trusted.len(), majority_of(peers));
     if peers == 0 {
         return Err(NoTarget::NoPeers);
     }
     if usable < needed {
         return Err(NoTarget::TooFew { usable, needed });
     }
-    let common = shared(believed.iter().copied(), needed).max();
+    let common = shared(trusted.iter().copied(), needed).max();
     // Heads often differ by a block or two. The peers are split if two branches grow.
     let is_apart = |peer: &&Answer| match &common {
         None => true,
         Some(common) => peer.above(&common.id) > Some(lag_max.max(1)),
     };
-    let branches = branches(believed.iter().copied().filter(is_apart));
+    let branches = branches(trusted.iter().copied().filter(is_apart));
     match common {
         Some(common) if branches.len() < 2 => Ok(common),
         common => Err(NoTarget::Split { branches, common }),
@@ -208,30 +208,30 @@ fn branches<'a>(peers: impl Iterator<Item = &'a Answer>) -> Vec<(BlockRef, usize
             None => branches.push((peer, 1)),
         }
     }
-    let place = |(top, count): (&Answer, usize)| {
+    let block = |(top, count): (&Answer, usize)| {
         let (height, id) = (top.height, top.chain[0]);
         (BlockRef { height, id }, count)
     };
-    branches.into_iter().map(place).collect()
+    branches.into_iter().map(block).collect()
 }
 
 /// How long a majority of the peers has had no new block, if that exceeds the limit and the local
 /// nodes have no new block either.
 fn stalled_for(
-    locals: &[Seen],
-    believed: &[&Answer],
+    locals: &[NodeResult],
+    trusted: &[&Answer],
     quorum: usize,
     stall_after: Option<Duration>,
 ) -> Option<Duration> {
     let after = stall_after?;
-    let is_moving = answers(locals).any(|(_, local)| local.still_for < after);
-    let mut still: Vec<Duration> = believed.iter().map(|peer| peer.still_for).collect();
+    let is_moving = answers(locals).any(|(_, local)| local.unchanged_for < after);
+    let mut still: Vec<Duration> = trusted.iter().map(|peer| peer.unchanged_for).collect();
     still.sort_unstable_by(|one, other| other.cmp(one));
     let still = still.get(quorum - 1).copied();
     still.filter(|still| !is_moving && *still >= after)
 }
 
-fn other_network(locals: &[Seen], network: Option<BlockId>) -> Option<Verdict> {
+fn other_network(locals: &[NodeResult], network: Option<BlockId>) -> Option<Verdict> {
     let theirs = network?;
     answers(locals).find_map(|(name, local)| {
         let its = local.identity.genesis.filter(|its| *its != theirs)?;
@@ -242,40 +242,40 @@ fn other_network(locals: &[Seen], network: Option<BlockId>) -> Option<Verdict> {
 
 /// The target, and the chain below it.
 struct Target {
-    place: BlockRef,
+    block: BlockRef,
     /// The blocks below the target that a majority of the peers has, and their heights.
     chain: HashMap<BlockId, u64>,
 }
 
 impl Target {
-    fn new(place: BlockRef, believed: &[&Answer], quorum: usize) -> Self {
-        let with_target = believed.iter().copied();
-        let with_target = with_target.filter(|peer| peer.above(&place.id).is_some());
-        let chain = shared(with_target, quorum).map(|place| (place.id, place.height));
+    fn new(block: BlockRef, trusted: &[&Answer], quorum: usize) -> Self {
+        let with_target = trusted.iter().copied();
+        let with_target = with_target.filter(|peer| peer.above(&block.id).is_some());
+        let chain = shared(with_target, quorum).map(|block| (block.id, block.height));
         Self {
-            place,
+            block,
             chain: chain.collect(),
         }
     }
 
     fn peer_state(&self, peer: &Answer, stall_after: Option<Duration>) -> PeerState {
-        if peer.above(&self.place.id).is_some() {
+        if peer.above(&self.block.id).is_some() {
             return PeerState::Agrees;
         }
-        let since = peer.still_for;
+        let since = peer.unchanged_for;
         match peer.chain.first().and_then(|tip| self.chain.get(tip)) {
             None => PeerState::Elsewhere,
             Some(_) if stall_after.is_some_and(|after| since >= after) => {
                 PeerState::Stalled { since }
             }
             Some(height) => PeerState::Behind {
-                blocks: self.place.height - height,
+                blocks: self.block.height - height,
             },
         }
     }
 
     fn local_state(&self, local: &Answer, lag_max: u64) -> LocalState {
-        match local.above(&self.place.id) {
+        match local.above(&self.block.id) {
             Some(0) => return LocalState::Synced { behind: 0 },
             Some(blocks) => return LocalState::Ahead { blocks },
             None => {}
@@ -284,7 +284,7 @@ impl Target {
             let height = *self.chain.get(id)?;
             Some((depth, BlockRef { height, id: *id }))
         });
-        let behind = |height| self.place.height.saturating_sub(height);
+        let behind = |height| self.block.height.saturating_sub(height);
         match common {
             Some((0, tip)) if behind(tip.height) <= lag_max => LocalState::Synced {
                 behind: behind(tip.height),
@@ -302,7 +302,7 @@ impl Target {
 }
 
 /// `pace` is the number of blocks per second at the peers.
-fn status(local: &Seen, target: Option<&Target>, lag_max: u64, pace: f64) -> LocalStatus {
+fn status(local: &NodeResult, target: Option<&Target>, lag_max: u64, pace: f64) -> LocalStatus {
     let name = Arc::clone(&local.name);
     let answer = match &local.answer {
         Ok(answer) => answer,
@@ -312,12 +312,12 @@ fn status(local: &Seen, target: Option<&Target>, lag_max: u64, pace: f64) -> Loc
         }
     };
     let state = target.map_or(LocalState::NoTarget, |it| it.local_state(answer, lag_max));
-    let behind = target.map(|target| target.place.height.saturating_sub(answer.height));
+    let behind = target.map(|target| target.block.height.saturating_sub(answer.height));
     let blocks = behind.map(|blocks| f64::from(u32::try_from(blocks).unwrap_or(u32::MAX)));
-    let nearing = answer.blocks_per_second - pace;
+    let closing_rate = answer.blocks_per_second - pace;
     let seconds = blocks
-        .filter(|_| nearing > 0.0)
-        .map(|blocks| blocks / nearing);
+        .filter(|_| closing_rate > 0.0)
+        .map(|blocks| blocks / closing_rate);
     LocalStatus {
         height: Some(answer.height),
         behind,

@@ -20,7 +20,7 @@ pub(super) struct Node {
 
 /// The answer of a node in one round.
 #[derive(Clone, Debug)]
-pub(super) struct Seen {
+pub(super) struct NodeResult {
     pub(super) name: Arc<str>,
     /// Its chain, or the error.
     pub(super) answer: Result<Answer, Arc<str>>,
@@ -36,7 +36,7 @@ pub(super) struct Answer {
     /// Why one of its headers is invalid.
     pub(super) forged: Option<Arc<str>>,
     /// The time since the tip last changed.
-    pub(super) still_for: Duration,
+    pub(super) unchanged_for: Duration,
     pub(super) blocks_per_second: f64,
 }
 
@@ -52,16 +52,16 @@ impl Node {
         }
     }
 
-    pub(super) async fn look(&mut self, within: Duration) -> Seen {
+    pub(super) async fn poll(&mut self, within: Duration) -> NodeResult {
         let name = self.source.name().into();
-        let answer = match timeout(within, self.ask()).await {
+        let answer = match timeout(within, self.request_chain()).await {
             Ok(answer) => answer.map_err(|error| readable::in_one_line(&error).into()),
             Err(_elapsed) => Err(format!("no answer within {within:.0?}").into()),
         };
-        Seen { name, answer }
+        NodeResult { name, answer }
     }
 
-    async fn ask(&mut self) -> Result<Answer, SourceError> {
+    async fn request_chain(&mut self) -> Result<Answer, SourceError> {
         let head = self.source.head().await?;
         let identity = match &self.identity {
             Some(identity) => identity.clone(),
@@ -82,7 +82,7 @@ impl Node {
             chain: self.chain.clone(),
             identity,
             forged: self.forged.clone(),
-            still_for: self.moved.elapsed(),
+            unchanged_for: self.moved.elapsed(),
             blocks_per_second: f64::from(blocks) / began.elapsed().as_secs_f64().max(1.0),
         })
     }

@@ -4,13 +4,13 @@
 use proptest::prelude::*;
 
 use super::{
-    node::{Answer, Seen},
+    node::{Answer, NodeResult},
     *,
 };
 use crate::{
     id::BlockId,
     model::ChainIdentity,
-    testing::{MemoryNode, Tree, Trouble, id},
+    testing::{Fault, MemoryNode, Tree, id},
 };
 
 /// The behaviour of a generated peer.
@@ -19,7 +19,7 @@ enum Kind {
     Honest,
     Unreachable,
     OtherGenesis,
-    Boasting,
+    FalseHeight,
     Forging,
 }
 
@@ -28,7 +28,7 @@ fn any_kind() -> impl Strategy<Value = Kind> {
         6 => Just(Kind::Honest),
         1 => Just(Kind::Unreachable),
         1 => Just(Kind::OtherGenesis),
-        1 => Just(Kind::Boasting),
+        1 => Just(Kind::FalseHeight),
         1 => Just(Kind::Forging),
     ]
 }
@@ -51,14 +51,14 @@ fn answer(tree: &Tree, head: usize) -> Answer {
     }
 }
 
-fn seen(name: String, answer: Answer) -> Seen {
-    Seen {
+fn seen(name: String, answer: Answer) -> NodeResult {
+    NodeResult {
         name: name.into(),
         answer: Ok(answer),
     }
 }
 
-fn peer(tree: &Tree, number: usize, head: usize, kind: Kind) -> Seen {
+fn peer(tree: &Tree, number: usize, head: usize, kind: Kind) -> NodeResult {
     let mut peer = answer(tree, head);
     match kind {
         Kind::Honest | Kind::Unreachable => {}
@@ -66,7 +66,7 @@ fn peer(tree: &Tree, number: usize, head: usize, kind: Kind) -> Seen {
             peer.identity.genesis = Some(id(9_999));
             peer.chain = vec![id(9_999)];
         }
-        Kind::Boasting => peer.height += 1_000 + number as u64,
+        Kind::FalseHeight => peer.height += 1_000 + number as u64,
         Kind::Forging => peer.forged = Some("the hash of the header is another one".into()),
     }
     let mut peer = seen(format!("peer-{number}"), peer);
@@ -76,7 +76,7 @@ fn peer(tree: &Tree, number: usize, head: usize, kind: Kind) -> Seen {
     peer
 }
 
-fn judged(locals: &[Seen], peers: &[Seen], lag_max: u64) -> SyncVerdict {
+fn judged(locals: &[NodeResult], peers: &[NodeResult], lag_max: u64) -> SyncVerdict {
     judge(locals, peers, lag_max, None)
 }
 
@@ -103,7 +103,7 @@ proptest! {
         let agreed = agreed.max_by_key(|block| tree.block_ref(*block).height);
 
         let peers = peers.iter().enumerate();
-        let peers: Vec<Seen> = peers.map(|(n, (head, kind))| peer(&tree, n, *head, *kind)).collect();
+        let peers: Vec<NodeResult> = peers.map(|(n, (head, kind))| peer(&tree, n, *head, *kind)).collect();
         let locals = [seen("NODE_1".to_owned(), answer(&tree, local))];
         let found = judged(&locals, &peers, lag_max);
 
@@ -142,7 +142,7 @@ proptest! {
             liar.chain.extend(rest);
             liar
         });
-        let peers: Vec<Seen> = peers.chain(liars).enumerate()
+        let peers: Vec<NodeResult> = peers.chain(liars).enumerate()
             .map(|(n, answer)| seen(format!("peer-{n}"), answer))
             .collect();
         let locals = [seen("NODE_1".to_owned(), answer(&tree, local))];
@@ -171,7 +171,7 @@ fn a_duplicate_peer_or_a_local_node_does_not_count() {
             answer.identity.peer_id = Some((*peer_id).to_owned());
             seen(format!("node-{n}"), answer)
         });
-        let nodes: Vec<Seen> = nodes.collect();
+        let nodes: Vec<NodeResult> = nodes.collect();
         judged(&nodes[..1], &nodes[1..], 2).is_synced()
     };
     assert!(is_synced(["a", "b", "c", "d"]));
@@ -246,8 +246,8 @@ async fn each_problem_has_its_own_verdict() {
         [2, 2]
     );
 
-    peers[1].trouble(Trouble::Refuses);
-    peers[2].trouble(Trouble::Hangs);
+    peers[1].set_fault(Fault::Refuses);
+    peers[2].set_fault(Fault::Hangs);
     let few = NoTarget::TooFew {
         usable: 1,
         needed: 2,
@@ -268,8 +268,8 @@ async fn a_peer_with_false_data_is_named_and_does_not_count() {
     let (local, peers) = (MemoryNode::new("NODE_1"), peers_at(30));
     local.follow(&peers[0]);
     peers[2].grow(2, 9);
-    for trouble in [Trouble::Boasts(1_000), Trouble::Forges] {
-        peers[2].trouble(trouble);
+    for fault in [Fault::InflatesHeight(1_000), Fault::Forges] {
+        peers[2].set_fault(fault);
 
         let verdict = check(&local, &peers).run(|_| {}).await.progress.verdict;
 
@@ -290,7 +290,7 @@ async fn a_peer_that_grafts_the_target_on_a_fork_has_no_effect() {
     for peer in &peers {
         peer.grow(2, 1);
     }
-    peers[0].trouble(Trouble::Grafts(fork));
+    peers[0].set_fault(Fault::Grafts(fork));
     let mut check = check(&local, &peers);
     check.stall_after = None;
 

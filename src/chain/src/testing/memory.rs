@@ -24,7 +24,7 @@ const BATCH: usize = 100;
 
 /// A fault of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Trouble {
+pub(crate) enum Fault {
     None,
     /// Every call returns an error.
     Refuses,
@@ -33,7 +33,7 @@ pub(crate) enum Trouble {
     /// Only the call for the head returns.
     HangsOnBlocks,
     /// The reported height is this much too high.
-    Boasts(u64),
+    InflatesHeight(u64),
     /// Headers do not hash to their ids.
     Forges,
     /// The tip is reported as a child of this block.
@@ -49,7 +49,7 @@ pub(crate) struct MemoryNode {
 struct Inner {
     blocks: HashMap<BlockId, Block>,
     tip: BlockId,
-    trouble: Trouble,
+    fault: Fault,
     mode: Mode,
     mempool: Vec<TxId>,
 }
@@ -81,7 +81,7 @@ impl MemoryNode {
         let inner = Inner {
             tip: genesis.id,
             blocks: HashMap::from([(genesis.id, genesis)]),
-            trouble: Trouble::None,
+            fault: Fault::None,
             mode: Mode::Online,
             mempool: Vec::new(),
         };
@@ -126,8 +126,8 @@ impl MemoryNode {
         inner.tip = tip;
     }
 
-    pub(crate) fn trouble(&self, trouble: Trouble) {
-        self.inner().trouble = trouble;
+    pub(crate) fn set_fault(&self, fault: Fault) {
+        self.inner().fault = fault;
     }
 
     pub(crate) fn set_mode(&self, mode: Mode) {
@@ -139,21 +139,21 @@ impl MemoryNode {
     }
 
     async fn read<T>(&self, read: impl FnOnce(&Inner) -> T) -> Result<T, SourceError> {
-        let trouble = self.inner().trouble;
-        match trouble {
-            Trouble::Refuses => Err(SourceError {
+        let fault = self.inner().fault;
+        match fault {
+            Fault::Refuses => Err(SourceError {
                 node: self.name.into(),
                 call: "any call".to_owned(),
                 kind: SourceErrorKind::Unsupported,
             }),
-            Trouble::Hangs => pending().await,
+            Fault::Hangs => pending().await,
             _ => Ok(read(&self.inner())),
         }
     }
 
     async fn read_blocks<T>(&self, read: impl FnOnce(&Inner) -> T) -> Result<T, SourceError> {
-        let trouble = self.inner().trouble;
-        if trouble == Trouble::HangsOnBlocks {
+        let fault = self.inner().fault;
+        if fault == Fault::HangsOnBlocks {
             pending::<()>().await;
         }
         self.read(read).await
@@ -177,13 +177,13 @@ impl ChainSource for MemoryNode {
     async fn head(&self) -> Result<Head, SourceError> {
         let head = |inner: &Inner| {
             let chain = inner.chain(inner.tip);
-            let boast = match inner.trouble {
-                Trouble::Boasts(blocks) => blocks,
+            let excess = match inner.fault {
+                Fault::InflatesHeight(blocks) => blocks,
                 _ => 0,
             };
             Head {
                 tip: inner.tip,
-                height: (chain.len() as u64 - 1).saturating_add(boast),
+                height: (chain.len() as u64 - 1).saturating_add(excess),
                 finalised: *chain.get(FINAL_DEPTH).unwrap_or(&chain[chain.len() - 1]),
                 mode: inner.mode.clone(),
             }
@@ -198,7 +198,7 @@ impl ChainSource for MemoryNode {
     ) -> Result<Vec<BlockId>, SourceError> {
         let ancestors = |inner: &Inner| {
             let mut chain = inner.chain(from);
-            if let Trouble::Grafts(parent) = inner.trouble {
+            if let Fault::Grafts(parent) = inner.fault {
                 chain.truncate(1);
                 chain.extend(inner.chain(parent));
             }
@@ -244,7 +244,7 @@ impl ChainSource for MemoryNode {
     }
 
     async fn forged_header(&self, _: BlockId, _: BlockId) -> Result<Option<String>, SourceError> {
-        let forged = |inner: &Inner| inner.trouble == Trouble::Forges;
+        let forged = |inner: &Inner| inner.fault == Fault::Forges;
         let forged = self.read(forged).await?;
         Ok(forged.then(|| "the hash of the header is another one".to_owned()))
     }

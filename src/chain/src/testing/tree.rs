@@ -89,13 +89,13 @@ type Moves = (Vec<usize>, Vec<(usize, u64)>);
 
 /// A tree whose blocks have one transaction each, which spends outputs of its own chain.
 #[derive(Clone, Debug)]
-pub(crate) struct Economy {
+pub(crate) struct UtxoTree {
     pub(crate) tree: Tree,
     pub(crate) blocks: Vec<Block>,
     pub(crate) unspent: Vec<Unspent>,
 }
 
-impl Economy {
+impl UtxoTree {
     pub(crate) fn any() -> impl Strategy<Value = Self> {
         let spent = prop::collection::vec(0..9_usize, 0..3);
         let made = prop::collection::vec((0..4_usize, 1..100_u64), 0..4);
@@ -120,9 +120,9 @@ impl Economy {
             let outputs = made
                 .into_iter()
                 .enumerate()
-                .map(|(n, (whose, value))| Output {
+                .map(|(n, (account, value))| Output {
                     id: Some(format!("{block}.{n}").into()),
-                    owner: owner(whose),
+                    owner: owner(account),
                     value,
                     operation: 0,
                 });

@@ -1,10 +1,8 @@
 //! Facts about the observed chain, for the record of the run.
 
-use trellis_chain::{BlockRef,  ChainView, NodeView, Reorg};
+use trellis_chain::{BlockRef, ChainView, NodeView, Reorg};
 use trellis_observation::Backlog;
 use trellis_report::{ChainFact, Fact, ReorgFact};
-
-
 
 /// The chain of each node, and the reorgs since the last poll.
 pub(super) fn facts(view: &ChainView, events: &Backlog<Reorg>) -> Vec<Fact> {

@@ -7,7 +7,7 @@ use std::{
 
 use trellis_domain::NodeName;
 
-/// The options of a chain. What is not set is the application's default.
+/// The options of a chain. Unset options have the application's default.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ChainOptions {
     /// Outputs of wallets in the genesis block.
@@ -16,7 +16,7 @@ pub struct ChainOptions {
     pub sponsor: Option<FeeSponsor>,
     /// The time from the start of the cluster to the genesis time.
     pub begins_in: Option<Duration>,
-    /// k: a block with so many blocks above it is final.
+    /// k: a block with this many blocks above it is final.
     pub security_parameter: Option<u32>,
     /// How long a node waits after its initial download before it takes part.
     pub prolonged_bootstrap: Option<Duration>,

@@ -1,12 +1,12 @@
 //! The peers of nodes, observed while a step waits for them.
 
-use std::{collections::BTreeMap, convert::Infallible,  sync::Arc, time::Duration};
+use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use trellis_chain::{ChainSource, Peers};
 use trellis_observation::{DynError, ObservedSource, Observer, PollFailure, poll_sources};
 
-/// How many nodes are asked at the same time.
+/// The number of nodes that are polled concurrently.
 const CONCURRENT_MAX: usize = 16;
 /// How long a node may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
@@ -14,7 +14,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// The last answer of each node, or its error.
 pub type PeersView = Arc<BTreeMap<String, Result<Peers, String>>>;
 
-/// Asks nodes for their peers.
+/// Polls the peers of nodes.
 pub struct PeersObserver;
 
 #[async_trait]
@@ -51,8 +51,8 @@ impl Observer for PeersObserver {
 /// One line for each node.
 pub fn describe_peers(view: &PeersView) -> String {
     let lines = view.iter().map(|(name, answer)| match answer {
-Ok(peers) => format!("\n  {name}: {} ({})", peers.count, peers.ids.join(", ")),
-Err(error) => format!("\n  {name}: no answer ({error})"),
-});
-format!("peers:{}", lines.collect::<String>())
+        Ok(peers) => format!("\n  {name}: {} ({})", peers.count, peers.ids.join(", ")),
+        Err(error) => format!("\n  {name}: no answer ({error})"),
+    });
+    format!("peers:{}", lines.collect::<String>())
 }

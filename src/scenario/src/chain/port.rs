@@ -70,7 +70,7 @@ pub trait ChainDeployment: Send + Sync + 'static {
     /// The wallets of the chain, if it has any. `network` is that of the cluster.
     fn wallets(&self, network: &str) -> Option<Arc<dyn ChainWallets>>;
 
-    /// Has `node` refuse exactly `others` as peers from now on. Its data stays.
+    /// Makes `node` refuse exactly `others` as peers. Its data is kept.
     ///
     /// # Errors
     /// Nodes that do not support it.
@@ -82,14 +82,14 @@ pub trait ChainDeployment: Send + Sync + 'static {
         )))
     }
 
-    /// Has `node` make so many blocks on top of its head. `owner` gets the reward.
+    /// Mines `blocks` blocks on the head of `node`. `owner` gets the reward.
     ///
     /// # Errors
     /// Nodes that make blocks by themselves only.
     async fn mine(&self, node: &NodeHandle, blocks: u32, owner: &Owner) -> StepResult {
         let _ = (blocks, owner);
         Err(StepError::new(format!(
-            "{} does not make blocks on request; on its chain they come by themselves",
+            "{} does not support mining on request",
             node.name()
         )))
     }
@@ -108,7 +108,7 @@ pub trait ChainDeployment: Send + Sync + 'static {
         true
     }
 
-    /// The state of the chain as `node` reports it, for people.
+    /// The state of the chain as `node` reports it, for display.
     ///
     /// # Errors
     /// A node that does not answer.

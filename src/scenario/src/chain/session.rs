@@ -6,9 +6,9 @@ use std::{
     time::Duration,
 };
 
-use trellis_chain::{ ChainObserver, ChainSource, ChainView, Owner, Reorg, Submitted};
+use trellis_chain::{ChainObserver, ChainSource, ChainView, Owner, Reorg, Submitted};
 use trellis_domain::{NodeHandle, NodeName};
-use trellis_observation::{ Cursor, ObservationConfig, ObservationHandle};
+use trellis_observation::{Cursor, ObservationConfig, ObservationHandle};
 use trellis_runtime::{Cluster, NodeSources};
 
 use super::{
@@ -22,7 +22,7 @@ const POLL_EVERY: Duration = Duration::from_millis(150);
 /// How long a poll may take.
 const POLL_WITHIN: Duration = Duration::from_secs(6);
 
-/// One client for each node, shared by all observers, since a client learns about its node.
+/// One client for each node, shared by all observers.
 type ChainSources = NodeSources<Arc<dyn ChainSource>, MakeSource>;
 type MakeSource = Box<dyn Fn(&NodeHandle) -> Option<Arc<dyn ChainSource>> + Send + Sync>;
 
@@ -134,7 +134,7 @@ impl ChainSession {
         }
     }
 
-    /// Fails if a running node cannot be observed, so that the others do not pass for all nodes.
+    /// Fails if a running node cannot be observed; a check of all nodes would skip it.
     pub fn check_all_observed(&self) -> StepResult {
         for node in self.0.cluster.running() {
             let source = self.source(&node).map(drop);
@@ -143,10 +143,10 @@ impl ChainSession {
         Ok(())
     }
 
-    /// The chain by a poll that begins after this call.
+    /// The view of a poll that begins after this call.
     ///
     /// # Errors
-    /// No poll that was finished in time.
+    /// The poll timed out.
     pub async fn now(&self) -> StepResult<ChainView> {
         match self.0.chain.refresh().await {
             Ok(seen) => Ok(seen.snapshot.clone()),
@@ -154,7 +154,7 @@ impl ChainSession {
         }
     }
 
-    /// The last view of the chain, in words.
+    /// The last view of the chain, as text.
     pub fn last_seen(&self) -> String {
         let latest = self.0.chain.latest();
         latest.map_or_else(
@@ -198,10 +198,10 @@ impl ChainSession {
         self.open(wallet).await
     }
 
-    /// The wallets that the scenario named, and the funding wallets of all nodes, as far as they are wanted.
+    /// The named wallets if `named`, and the funding wallets of all nodes if `funding`.
     ///
     /// # Errors
-    /// A home node that does not give an owner.
+    /// The home node does not return the owner.
     pub async fn wallets(&self, named: bool, funding: bool) -> StepResult<Vec<WalletView>> {
         let mut wallets = Vec::new();
         if named {
@@ -220,7 +220,7 @@ impl ChainSession {
     /// The view of `wallet`.
     ///
     /// # Errors
-    /// A home node that does not give the owner.
+    /// The home node does not return the owner.
     pub async fn open(&self, wallet: NamedWallet) -> StepResult<WalletView> {
         let known = self.state().owners.get(&wallet.account).cloned();
         let owner = if let Some(owner) = known {

@@ -89,6 +89,6 @@ pub trait ChainWallets: Send + Sync + 'static {
         defect: Defect,
     ) -> StepResult<BuiltTransaction>;
 
-    /// The highest fee of a transaction with so many outputs and inscribed bytes.
+    /// The highest fee of a transaction with this many outputs and inscribed bytes.
     fn fee_max(&self, outputs: usize, bytes: usize) -> u64;
 }

@@ -1,6 +1,6 @@
 //! Stalls: reasons why the goal of a wait cannot be reached, so that the wait fails before its deadline.
 //!
-//! They are found only if all nodes are the scenario's own: others may make blocks and pay wallets.
+//! They are detected only if all nodes are managed: other nodes may produce blocks and pay wallets.
 
 use std::time::{Duration, Instant};
 
@@ -11,13 +11,13 @@ use super::{ChainSession, WalletView, all_answer};
 
 /// How long a block may take from one node to another.
 const PROPAGATION: Duration = Duration::from_secs(1);
-/// How long a node may take to say whether it makes blocks.
+/// The deadline for a node to report whether it produces blocks.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// The number of blocks without a change after which wallets count as settled.
 const BLOCKS_WITHOUT_CHANGE: u64 = 2;
 
 impl ChainSession {
-    /// Whether only the nodes of this cluster keep its chain, and all of them are the scenario's own.
+    /// Whether only managed nodes of this cluster take part in its chain.
     fn is_isolated(&self) -> bool {
         let nodes = self.cluster().inventory().snapshot();
         !self.cluster().has_pending_starts()
@@ -39,8 +39,8 @@ impl BlockStall {
             return None;
         }
         for node in session.cluster().running() {
-            let asked = session.deployment().makes_blocks(&node);
-            let answer = tokio::time::timeout(ANSWER_WITHIN, asked).await;
+            let request = session.deployment().makes_blocks(&node);
+            let answer = tokio::time::timeout(ANSWER_WITHIN, request).await;
             if !matches!(answer, Ok(Ok(false))) {
                 return None;
             }

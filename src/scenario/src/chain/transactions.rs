@@ -1,4 +1,4 @@
-//! Transactions: selects coins of a wallet, signs, submits, and remembers what was submitted.
+//! Transactions: selects coins of a wallet, signs, submits, and records the submitted transactions.
 
 use std::{fmt::Write as _, time::Duration};
 
@@ -58,10 +58,10 @@ impl Payload<'_> {
 }
 
 impl ChainSession {
-    /// Builds a transaction of `wallet` out of unspent coins, which count as spent from then on. Waits for coins that are on their way.
+    /// Builds a transaction of `wallet` out of unspent coins, which count as spent from then on. Waits for pending coins.
     ///
     /// # Errors
-    /// Too few coins in time, with what the wallet had last.
+    /// Insufficient funds at the deadline, with the last balance.
     pub async fn build(
         &self,
         wallet: &WalletView,
@@ -143,10 +143,10 @@ impl ChainSession {
         });
     }
 
-    /// Submits again what no running node has. A node loses its pending transactions when it restarts.
+    /// Resubmits transactions that no running node has. A node loses its mempool when it restarts.
     ///
     /// # Errors
-    /// No poll that was finished in time.
+    /// The poll timed out.
     pub async fn resubmit(&self) -> StepResult {
         let view = self.now().await?;
         let nodes = observed_nodes(&view);
@@ -160,7 +160,7 @@ impl ChainSession {
         let source = self.source(&node)?;
         let lost: Vec<SentTransaction> = self.sent().into_iter().filter(is_lost).collect();
         for sent in lost {
-            // A refused transaction stays missing, which the caller finds out.
+            // The caller's wait reports a transaction that stays missing.
             let _ = source.submit(&sent.signed).await;
         }
         Ok(())
@@ -169,7 +169,7 @@ impl ChainSession {
     /// Makes the outputs available again that the pending transactions of `wallet` spend. Those that are in no block are no longer awaited.
     ///
     /// # Errors
-    /// No poll that was finished in time.
+    /// The poll timed out.
     pub async fn clear_encumbrances(&self, wallet: &WalletView) -> StepResult {
         let view = self.now().await?;
         let is_pending = |sent: &mut SentTransaction| {
@@ -193,15 +193,15 @@ impl ChainSession {
         self.state().spent.clone()
     }
 
-    /// The account that pays fees, read from the chain of the group of `beside`.
+    /// The account that pays fees, read from the chain of the group of `payer`.
     ///
     /// # Errors
-    /// A home node that does not give the owner.
-    pub async fn sponsor(&self, beside: &WalletView) -> StepResult<WalletView> {
+    /// The home node does not return the owner.
+    pub async fn sponsor(&self, payer: &WalletView) -> StepResult<WalletView> {
         self.open(NamedWallet {
             name: "the sponsor".to_owned(),
             account: AccountRef::Sponsor,
-            home: beside.wallet.home.clone(),
+            home: payer.wallet.home.clone(),
         })
         .await
     }
@@ -246,7 +246,7 @@ impl ChainSession {
             });
             coins.is_some()
         };
-        // The last view will do: no one else spends the coins.
+        // A stale view is sufficient, because only this session spends the coins.
         let waited = self.chain().wait_for(&*goal, within, enough).await;
         waited.map_err(|error| {
             let text = error.describe_with(describe_chain);

@@ -1,4 +1,4 @@
-//! Waits on the observed chain, for what must happen and for what must not.
+//! Waits and invariants on the observed chain.
 
 use std::{fmt::Write as _, time::Duration};
 
@@ -90,23 +90,23 @@ impl ChainSession {
     /// A breach, or a last view that is incomplete.
     pub async fn must_not_happen(
         &self,
-        what: &str,
+        invariant: &str,
         within: Duration,
         is_known: impl Fn(&ChainView) -> bool + Sync,
         mut breach: impl FnMut(&ChainView) -> bool + Send,
     ) -> StepResult {
         self.check_all_observed()?;
-        let wait = self.chain().wait_from_now(what, within, &mut breach);
+        let wait = self.chain().wait_from_now(invariant, within, &mut breach);
         let seen = || self.last_seen();
         let waiter = self.waiter();
-        let waited = waiter.watched(Needs::Nothing, what, within, seen, wait);
+        let waited = waiter.watched(Needs::Nothing, invariant, within, seen, wait);
         let broken = match waited.await? {
             Ok(seen) => Some(seen.snapshot.clone()),
             Err(error) if error.reason == WaitReason::Timeout => {
                 let last = waiter.interruptible(self.now()).await??;
                 if !all_answer(&last) || !is_known(&last) {
                     return Err(StepError::new(format!(
-                        "cannot check {what}: not all nodes answered\n{}",
+                        "cannot check {invariant}: not all nodes answered\n{}",
                         self.last_seen()
                     )));
                 }
@@ -117,7 +117,7 @@ impl ChainSession {
         match broken {
             None => Ok(()),
             Some(view) => Err(StepError::new(format!(
-                "{what} did not last\n{}",
+                "{invariant} did not last\n{}",
                 describe_chain(&view)
             ))),
         }
@@ -153,7 +153,7 @@ impl ChainSession {
     /// Waits until `predicate` holds for all `wallets` in one view. `stall` is as for [`ChainSession::wait_unless`].
     ///
     /// # Errors
-    /// As for [`ChainSession::wait_unless`], with what the wallets had last.
+    /// As for [`ChainSession::wait_unless`], with the last balances.
     pub async fn wait_for_wallets(
         &self,
         stall: impl FnMut(&ChainView) -> Option<String> + Send,

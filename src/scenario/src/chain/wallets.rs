@@ -1,4 +1,4 @@
-//! Wallets: their names, their accounts, and what they hold on the observed chain.
+//! Wallets: their names, accounts, and balances on the observed chain.
 
 use std::collections::{BTreeMap, BTreeSet};
 

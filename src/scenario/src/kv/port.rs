@@ -16,7 +16,7 @@ pub enum Read {
     Local,
 }
 
-/// Why a node did not do what was requested.
+/// A failed key-value operation.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum KvError {
@@ -42,13 +42,13 @@ pub enum KvError {
 /// The port of key-value applications.
 #[async_trait]
 pub trait ReplicatedKv: Send + Sync + 'static {
-    /// Asks all `nodes` for their state at the same time, each with a timeout. The view has every node, also those that do not answer.
+    /// Polls all `nodes` concurrently, each with a timeout. The view includes nodes that do not answer.
     async fn view(&self, nodes: &[ObservedSource<NodeHandle>]) -> ReplicaView;
 
     /// Writes a key through `node`; returns when the write is acknowledged.
     ///
     /// # Errors
-    /// Unless it is [`KvError::NotLeader`], the write may have happened all the same.
+    /// Unless it is [`KvError::NotLeader`], the write may have happened anyway.
     async fn put(&self, node: &NodeHandle, key: &str, value: &str) -> Result<(), KvError>;
 
     /// Reads a key from `node`.
@@ -59,9 +59,9 @@ pub trait ReplicatedKv: Send + Sync + 'static {
         read: Read,
     ) -> Result<Option<String>, KvError>;
 
-    /// Has `leader` replicate to `node`, which gets no vote.
+    /// Adds `node` as a learner, through `leader`.
     async fn add_learner(&self, leader: &NodeHandle, node: &NodeHandle) -> Result<(), KvError>;
 
-    /// Has `leader` make exactly `voters` the voters.
+    /// Replaces the voters, through `leader`.
     async fn set_voters(&self, leader: &NodeHandle, voters: &[NodeHandle]) -> Result<(), KvError>;
 }

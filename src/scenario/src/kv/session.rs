@@ -146,7 +146,7 @@ impl KvSession {
     /// Writes a key once, through the leader, or through any running node where no leader is known.
     ///
     /// # Errors
-    /// The answer of the node. The write may have happened all the same.
+    /// The answer of the node. The write may have happened anyway.
     pub async fn put(&self, key: &str, value: &str) -> Result<(), KvError> {
         let result = match self.gateway() {
             Some(node) => self.put_through(node, key, value).await,
@@ -170,7 +170,7 @@ impl KvSession {
         }
     }
 
-    /// Makes `node` a voter beside the present ones; tries until it is done. The caller sets the deadline.
+    /// Adds `node` to the voters, and retries until that succeeds. The caller sets the deadline.
     pub async fn add_voter(&self, node: &NodeHandle) {
         while let Err(error) = self.try_add_voter(node).await {
             self.state().last_error = Some(error.to_string());
@@ -197,7 +197,7 @@ impl KvSession {
         Ok(self.port.set_voters(&leader, &voters).await?)
     }
 
-    /// Waits a short time for a leader. Whether there is one in time is the caller's to judge.
+    /// Waits briefly for a leader before a retry. A timeout is not an error.
     pub(super) async fn await_leader(&self) {
         let has_leader = |view: &ReplicaView| view.leader.is_some();
         let wait = self
@@ -219,13 +219,13 @@ impl KvSession {
         Ok(())
     }
 
-    /// Stops the background writer after its current write; `None` where there is none.
+    /// Stops the background writer after its current write; `None` if there is none.
     pub async fn stop_writing(&self) -> Option<WriteCounts> {
         let writer = self.state().writer.take();
         Some(writer?.stop().await)
     }
 
-    /// The counts of the background writer; `None` where there is none.
+    /// The counts of the background writer; `None` if there is none.
     pub fn write_counts(&self) -> Option<watch::Receiver<WriteCounts>> {
         let state = self.state();
         state.writer.as_ref().map(|writer| writer.counts.clone())

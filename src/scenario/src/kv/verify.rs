@@ -12,7 +12,7 @@ use trellis_domain::NodeHandle;
 use super::{KvError, KvSession, Read, ReplicaView};
 use crate::{Needs, StepError, StepResult};
 
-/// How many reads are under way at the same time.
+/// The number of concurrent reads.
 const CONCURRENT_READS_MAX: usize = 16;
 /// How many lost keys an error names.
 const LOST_SHOWN: usize = 5;
@@ -52,7 +52,7 @@ impl KvSession {
         Ok(acknowledged.len())
     }
 
-    /// Checks by linearizable reads that the leader has every acknowledged write with its last value. After a change of leader it asks the new one.
+    /// Checks by linearizable reads that the leader has every acknowledged write with its last value. After a change of leader it reads from the new one.
     ///
     /// # Errors
     /// The lost writes; no leader that answers in time; or no acknowledged write at all.

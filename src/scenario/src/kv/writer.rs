@@ -46,7 +46,7 @@ impl KvSession {
     pub async fn write_until(&self, stop: &CancellationToken, counts: &watch::Sender<WriteCounts>) {
         while !stop.is_cancelled() {
             let key = self.next_key();
-if self.put(&key, &format!("value of {key}")).await.is_ok() {
+            if self.put(&key, &format!("value of {key}")).await.is_ok() {
                 counts.send_modify(|counts| counts.acknowledged += 1);
                 continue;
             }

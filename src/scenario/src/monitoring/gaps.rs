@@ -2,7 +2,11 @@
 //!
 //! For such a period Prometheus omits the series of the node or repeats their last values, which would hide a breach.
 
-use std::{collections::{BTreeMap, BTreeSet}, ops::RangeInclusive, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+    time::Duration,
+};
 
 use trellis_domain::NodeName;
 
@@ -20,74 +24,89 @@ pub(super) type Uptimes = BTreeMap<NodeName, Vec<Duration>>;
 
 /// A period in which a scrape of a running node was overdue.
 pub(super) struct ScrapeGap {
-pub(super) node: NodeName,
-pub(super) times: RangeInclusive<Duration>,
+    pub(super) node: NodeName,
+    pub(super) times: RangeInclusive<Duration>,
 }
 
 /// The gaps until `end`. The values of `attempts` and `successes` are the times of scrapes.
-pub(super) fn find(uptimes: &Uptimes, attempts: &[Series], successes: &[Series], end: Duration) -> Vec<ScrapeGap> {
-let intervals = uptimes.keys().filter_map(|node| median_interval(&scrape_times(attempts, node)));
-let interval = intervals.min().unwrap_or(DEFAULT_INTERVAL);
-let mut gaps = Vec::new();
-for (node, changes) in uptimes {
-let scrapes = scrape_times(successes, node);
-for period in changes.chunks(2) {
-let (started, stopped) = (period[0], *period.get(1).unwrap_or(&end));
-let scrapes = scrapes.range(started..).take_while(|time| **time < stopped);
-let (mut due, mut delay_max) = (started + interval, FIRST_DELAY_MAX);
-for &time in scrapes.chain([&stopped]) {
-if time > due + delay_max {
-let (node, times) = (node.clone(), due..=time);
-gaps.push(ScrapeGap { node, times });
-}
-(due, delay_max) = (time + interval, DELAY_MAX);
-}
-}
-}
-gaps
+pub(super) fn find(
+    uptimes: &Uptimes,
+    attempts: &[Series],
+    successes: &[Series],
+    end: Duration,
+) -> Vec<ScrapeGap> {
+    let intervals = uptimes
+        .keys()
+        .filter_map(|node| median_interval(&scrape_times(attempts, node)));
+    let interval = intervals.min().unwrap_or(DEFAULT_INTERVAL);
+    let mut gaps = Vec::new();
+    for (node, changes) in uptimes {
+        let scrapes = scrape_times(successes, node);
+        for period in changes.chunks(2) {
+            let (started, stopped) = (period[0], *period.get(1).unwrap_or(&end));
+            let scrapes = scrapes.range(started..).take_while(|time| **time < stopped);
+            let (mut due, mut delay_max) = (started + interval, FIRST_DELAY_MAX);
+            for &time in scrapes.chain([&stopped]) {
+                if time > due + delay_max {
+                    let (node, times) = (node.clone(), due..=time);
+                    gaps.push(ScrapeGap { node, times });
+                }
+                (due, delay_max) = (time + interval, DELAY_MAX);
+            }
+        }
+    }
+    gaps
 }
 
 /// A node has one series for each address that it had.
 fn scrape_times(series: &[Series], node: &NodeName) -> BTreeSet<Duration> {
-series.iter()
-.filter(|series| series.metric.get("node").map(String::as_str) == Some(node.as_str()))
-.flat_map(Series::numbers)
-.filter_map(|(_, seconds)| Duration::try_from_secs_f64(seconds).ok())
-.collect()
+    series
+        .iter()
+        .filter(|series| series.metric.get("node").map(String::as_str) == Some(node.as_str()))
+        .flat_map(Series::numbers)
+        .filter_map(|(_, seconds)| Duration::try_from_secs_f64(seconds).ok())
+        .collect()
 }
 
 fn median_interval(times: &BTreeSet<Duration>) -> Option<Duration> {
-let pairs = times.iter().zip(times.iter().skip(1));
-let mut intervals: Vec<_> = pairs.map(|(one, next)| next.saturating_sub(*one)).collect();
-intervals.sort_unstable();
-intervals.get(intervals.len().checked_sub(1)? / 2).copied()
+    let pairs = times.iter().zip(times.iter().skip(1));
+    let mut intervals: Vec<_> = pairs.map(|(one, next)| next.saturating_sub(*one)).collect();
+    intervals.sort_unstable();
+    intervals.get(intervals.len().checked_sub(1)? / 2).copied()
 }
 
 #[cfg(test)]
 mod tests {
-use super::*;
+    use super::*;
 
-/// The gaps in 100 seconds with one scrape per second.
-fn gaps(changes: &[u64], successes: impl Iterator<Item = u64>) -> Vec<(u64, u64)> {
-let series = |times: Vec<u64>| Series {
-metric: [("node".to_owned(), "A".to_owned())].into(),
-values: times.iter().map(|time| (0.0, time.to_string())).collect(),
-};
-let changes = changes.iter().copied().map(Duration::from_secs).collect();
-let uptimes = Uptimes::from([("A".parse().unwrap(), changes)]);
-let (attempts, successes) = (series((0..100).collect()), series(successes.collect()));
-let gaps = find(&uptimes, &[attempts], &[successes], Duration::from_secs(100));
-gaps.iter().map(|gap| (gap.times.start().as_secs(), gap.times.end().as_secs())).collect()
-}
+    /// The gaps in 100 seconds with one scrape per second.
+    fn gaps(changes: &[u64], successes: impl Iterator<Item = u64>) -> Vec<(u64, u64)> {
+        let series = |times: Vec<u64>| Series {
+            metric: [("node".to_owned(), "A".to_owned())].into(),
+            values: times.iter().map(|time| (0.0, time.to_string())).collect(),
+        };
+        let changes = changes.iter().copied().map(Duration::from_secs).collect();
+        let uptimes = Uptimes::from([("A".parse().unwrap(), changes)]);
+        let (attempts, successes) = (series((0..100).collect()), series(successes.collect()));
+        let gaps = find(
+            &uptimes,
+            &[attempts],
+            &[successes],
+            Duration::from_secs(100),
+        );
+        gaps.iter()
+            .map(|gap| (gap.times.start().as_secs(), gap.times.end().as_secs()))
+            .collect()
+    }
 
-#[test]
-fn missing_scrapes_of_a_running_node_are_gaps() {
-assert_eq!(gaps(&[0], (0..30).chain(40..90)), [(30, 40), (90, 100)]);
-assert_eq!(gaps(&[0], std::iter::empty()), [(1, 100)]);
-}
+    #[test]
+    fn missing_scrapes_of_a_running_node_are_gaps() {
+        assert_eq!(gaps(&[0], (0..30).chain(40..90)), [(30, 40), (90, 100)]);
+        assert_eq!(gaps(&[0], std::iter::empty()), [(1, 100)]);
+    }
 
-#[test]
-fn downtime_and_discovery_are_not_gaps() {
-assert!(gaps(&[0, 30, 60], (10..30).chain(70..100)).is_empty());
-}
+    #[test]
+    fn downtime_and_discovery_are_not_gaps() {
+        assert!(gaps(&[0, 30, 60], (10..30).chain(70..100)).is_empty());
+    }
 }

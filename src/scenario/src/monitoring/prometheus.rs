@@ -20,23 +20,29 @@ const POINTS_MAX: u64 = 10_000;
 
 /// The points of a range query, as times since 1970.
 pub(super) struct Window {
-pub(super) start: Duration,
-pub(super) end: Duration,
-pub(super) step: Duration,
+    pub(super) start: Duration,
+    pub(super) end: Duration,
+    pub(super) step: Duration,
 }
 
 impl Window {
-/// The last point is now.
-pub(super) fn since(began: Duration) -> Self {
-let end = now();
-let seconds = end.saturating_sub(began).as_secs();
-let step = seconds.div_ceil(POINTS_MAX).max(1);
-Self { start: end.saturating_sub(Duration::from_secs(seconds / step * step)), end, step: Duration::from_secs(step) }
-}
+    /// The last point is now.
+    pub(super) fn since(began: Duration) -> Self {
+        let end = now();
+        let seconds = end.saturating_sub(began).as_secs();
+        let step = seconds.div_ceil(POINTS_MAX).max(1);
+        Self {
+            start: end.saturating_sub(Duration::from_secs(seconds / step * step)),
+            end,
+            step: Duration::from_secs(step),
+        }
+    }
 
-pub(super) fn times(&self) -> impl Iterator<Item = Duration> {
-(0..).map(|index| self.start + self.step * index).take_while(|time| *time <= self.end)
-}
+    pub(super) fn times(&self) -> impl Iterator<Item = Duration> {
+        (0..)
+            .map(|index| self.start + self.step * index)
+            .take_while(|time| *time <= self.end)
+    }
 }
 
 pub(super) struct Prometheus {
@@ -78,7 +84,11 @@ impl Prometheus {
     pub(super) async fn await_scrape(&self, targets: &str) -> StepResult {
         let deadline = Instant::now() + SCRAPED_WITHIN;
         let scraped = format!("min(timestamp({targets})) >= {}", now().as_secs_f64());
-        while self.range(&scraped, &Window::since(now())).await?.is_empty() {
+        while self
+            .range(&scraped, &Window::since(now()))
+            .await?
+            .is_empty()
+        {
             if Instant::now() >= deadline {
                 return Err(StepError::new(format!(
                     "Prometheus at {} did not scrape {targets} within {SCRAPED_WITHIN:?}; check its targets",
@@ -91,7 +101,7 @@ impl Prometheus {
     }
 
     pub(super) async fn range(&self, query: &str, window: &Window) -> StepResult<Vec<Series>> {
-let time = |time: Duration| format!("{}.{:03}", time.as_secs(), time.subsec_millis());
+        let time = |time: Duration| format!("{}.{:03}", time.as_secs(), time.subsec_millis());
         let mut url = self.url.at("/api/v1/query_range").expose();
         url.query_pairs_mut()
             .append_pair("query", query)
@@ -115,4 +125,3 @@ let time = |time: Duration| format!("{}.{:03}", time.as_secs(), time.subsec_mill
         }
     }
 }
-

@@ -4,7 +4,11 @@ use std::{collections::BTreeMap, fmt, time::Duration};
 
 use async_trait::async_trait;
 
-use super::{Monitoring, gaps::{self, ScrapeGap}, prometheus::{Prometheus, Series, Window}};
+use super::{
+    Monitoring,
+    gaps::{self, ScrapeGap},
+    prometheus::{Prometheus, Series, Window},
+};
 use crate::{Context, Expectation, Plan, StepError, StepResult};
 
 /// All series of a PromQL query stay below a threshold, from the start of the cluster on.
@@ -37,7 +41,7 @@ impl Query {
         Self { percent, ..self }
     }
 
-    /// Waits for the next scrape, and judges the time until then.
+    /// Waits for the next scrape, and evaluates the time until then.
     ///
     /// # Errors
     /// A breach with its highest value, a query without data, or an error of the server.
@@ -56,19 +60,24 @@ impl Query {
         server.await_scrape(&targets).await?;
         let query = self.text.replace("$cluster", cluster);
         let window = Window::since(monitoring.began);
-let series = server.range(&query, &window).await?;
-let mut gaps = Vec::new();
-if monitoring.has_targets {
-let scrapes = format!("timestamp({targets})");
-let attempts = server.range(&scrapes, &window).await?;
-let successes = format!("{scrapes} and {targets} == 1");
-let successes = server.range(&successes, &window).await?;
-gaps = gaps::find(&monitoring.uptimes.borrow(), &attempts, &successes, window.end);
-}
-self.judge(&series, &gaps, &window)
-}
+        let series = server.range(&query, &window).await?;
+        let mut gaps = Vec::new();
+        if monitoring.has_targets {
+            let scrapes = format!("timestamp({targets})");
+            let attempts = server.range(&scrapes, &window).await?;
+            let successes = format!("{scrapes} and {targets} == 1");
+            let successes = server.range(&successes, &window).await?;
+            gaps = gaps::find(
+                &monitoring.uptimes.borrow(),
+                &attempts,
+                &successes,
+                window.end,
+            );
+        }
+        self.judge(&series, &gaps, &window)
+    }
 
-fn judge(&self, series: &[Series], gaps: &[ScrapeGap], window: &Window) -> StepResult {
+    fn judge(&self, series: &[Series], gaps: &[ScrapeGap], window: &Window) -> StepResult {
         // The highest value at each time.
         let mut peaks = BTreeMap::<Duration, (f64, &Series)>::new();
         for one in series {
@@ -88,11 +97,11 @@ fn judge(&self, series: &[Series], gaps: &[ScrapeGap], window: &Window) -> StepR
             ));
         };
         let in_gap = |time: &Duration| gaps.iter().any(|gap| gap.times.contains(time));
-let observed = peaks.iter().filter(|(time, _)| !in_gap(time));
-let points = observed.clone().count() + window.times().filter(in_gap).count();
-let below = observed.filter(|(_, (value, _))| *value < self.threshold);
-#[expect(clippy::cast_precision_loss, reason = "there are few points")]
-let percent = 100.0 * below.count() as f64 / points as f64;
+        let observed = peaks.iter().filter(|(time, _)| !in_gap(time));
+        let points = observed.clone().count() + window.times().filter(in_gap).count();
+        let below = observed.filter(|(_, (value, _))| *value < self.threshold);
+        #[expect(clippy::cast_precision_loss, reason = "there are few points")]
+        let percent = 100.0 * below.count() as f64 / points as f64;
         if percent >= self.percent {
             return Ok(());
         }
@@ -102,11 +111,11 @@ let percent = 100.0 * below.count() as f64 / points as f64;
             self.threshold,
             seconds(*time)
         )];
-lines.extend(gaps.iter().map(|ScrapeGap { node, times }| {
-let (start, end) = (seconds(*times.start()), seconds(*times.end()));
-format!("{node} was not scraped from {start}s to {end}s, which counts as a breach")
-}));
-Err(StepError::new(lines.join("\n")))
+        lines.extend(gaps.iter().map(|ScrapeGap { node, times }| {
+            let (start, end) = (seconds(*times.start()), seconds(*times.end()));
+            format!("{node} was not scraped from {start}s to {end}s, which counts as a breach")
+        }));
+        Err(StepError::new(lines.join("\n")))
     }
 }
 
@@ -137,10 +146,12 @@ impl Expectation for Query {
 mod tests {
     use super::*;
 
-    fn holds(percent: f64, series: &[&[&str]]) -> bool { holds_with_gaps(percent, series, &[]) }
+    fn holds(percent: f64, series: &[&[&str]]) -> bool {
+        holds_with_gaps(percent, series, &[])
+    }
 
-fn holds_with_gaps(percent: f64, series: &[&[&str]], gaps: &[ScrapeGap]) -> bool {
-let [start, step, end] = [0, 1, 3].map(Duration::from_secs);
+    fn holds_with_gaps(percent: f64, series: &[&[&str]], gaps: &[ScrapeGap]) -> bool {
+        let [start, step, end] = [0, 1, 3].map(Duration::from_secs);
         let series = series.iter().map(|values| Series {
             metric: BTreeMap::new(),
             values: (0..)
@@ -150,7 +161,11 @@ let [start, step, end] = [0, 1, 3].map(Duration::from_secs);
         });
         let query = Query::stays_below("q", 5.0).for_percent(percent);
         query
-            .judge(&series.collect::<Vec<_>>(), gaps, &Window { start, end, step })
+            .judge(
+                &series.collect::<Vec<_>>(),
+                gaps,
+                &Window { start, end, step },
+            )
             .is_ok()
     }
 
@@ -166,11 +181,15 @@ let [start, step, end] = [0, 1, 3].map(Duration::from_secs);
         assert!(holds(100.0, &[&["NaN", "4.9"]]));
     }
 
-#[test]
-fn a_scrape_gap_counts_as_a_breach_with_or_without_data() {
-let gaps = [ScrapeGap { node: "A".parse().unwrap(), times: Duration::from_secs(2)..=Duration::from_secs(3) }];
-for values in [&["1"; 2][..], &["1"; 4]] {
-assert!(holds_with_gaps(50.0, &[values], &gaps));
-assert!(!holds_with_gaps(51.0, &[values], &gaps));
-}}
+    #[test]
+    fn a_scrape_gap_counts_as_a_breach_with_or_without_data() {
+        let gaps = [ScrapeGap {
+            node: "A".parse().unwrap(),
+            times: Duration::from_secs(2)..=Duration::from_secs(3),
+        }];
+        for values in [&["1"; 2][..], &["1"; 4]] {
+            assert!(holds_with_gaps(50.0, &[values], &gaps));
+            assert!(!holds_with_gaps(51.0, &[values], &gaps));
+        }
+    }
 }

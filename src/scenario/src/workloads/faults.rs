@@ -21,21 +21,21 @@ pub enum Kills {}
 pub enum Pauses {}
 
 impl Restarts {
-    /// Restarts a random node after a random time, again and again.
+    /// Restarts a random node at random intervals.
     pub fn every(interval: Range<Duration>) -> Faults {
         Faults::new(Fault::Restart, interval)
     }
 }
 
 impl Kills {
-    /// Kills a random node after a random time and starts it again, again and again.
+    /// Kills and starts a random node at random intervals.
     pub fn every(interval: Range<Duration>) -> Faults {
         Faults::new(Fault::Kill, interval)
     }
 }
 
 impl Pauses {
-    /// Pauses a random node after a random time, for `lasting`, again and again.
+    /// Pauses a random node for `lasting`, at random intervals.
     pub fn every(interval: Range<Duration>, lasting: Duration) -> Faults {
         Faults::new(Fault::Pause(lasting), interval)
     }
@@ -67,7 +67,7 @@ impl Faults {
         }
     }
 
-    /// Leaves these nodes alone.
+    /// Excludes these nodes.
     #[must_use]
     pub fn sparing<N: Into<String>>(mut self, nodes: impl IntoIterator<Item = N>) -> Self {
         self.spared.extend(nodes.into_iter().map(Into::into));
@@ -112,7 +112,7 @@ impl Workload for Faults {
         }
         for name in &self.spared {
             if !plan.nodes.iter().any(|node| node.as_str() == name) {
-                plan.refuse(format!("{self}: cannot spare {name:?}, which is no node"));
+                plan.refuse(format!("{self}: cannot spare {name:?}: unknown node"));
             }
         }
         let nodes = self.nodes(&plan.nodes);
@@ -144,14 +144,14 @@ impl Workload for Faults {
             } else {
                 &nodes[chosen..=chosen]
             };
-            self.disturb(context, chosen).await?;
+            self.inject(context, chosen).await?;
         }
         Ok(())
     }
 }
 
 impl Faults {
-    async fn disturb(&self, context: &Context, nodes: &[NodeName]) -> StepResult {
+    async fn inject(&self, context: &Context, nodes: &[NodeName]) -> StepResult {
         let on_all = |operation| {
             let apply = move |cluster, node| apply(cluster, node, operation);
             context.cluster.on_all(nodes, apply)

@@ -18,9 +18,9 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// How many requests may wait for their answers; others fail.
 const IN_FLIGHT_MAX: usize = 10_000;
 /// How often the running nodes are looked up.
-const LOOK_UP_EVERY: Duration = Duration::from_millis(100);
+const REFRESH_EVERY: Duration = Duration::from_millis(100);
 
-/// Sends a request to the running nodes in turn, so many times a second, whether or not earlier ones were answered.
+/// Sends a request to the running nodes round-robin at a constant rate, whether or not earlier ones were answered.
 #[derive(Debug, Clone)]
 pub struct Requests {
     per_second: u32,
@@ -32,7 +32,7 @@ pub struct Requests {
 }
 
 impl Requests {
-    /// So many requests a second, such as `GET /health`, or the name of a request in the file of the application.
+    /// `rate` requests a second, such as `GET /health`, or the name of a request in the file of the application.
     pub fn per_second(rate: u32, request: impl Into<String>) -> Self {
         Self {
             per_second: rate,
@@ -62,12 +62,12 @@ impl Requests {
         self.answered.cancelled().await;
     }
 
-    fn question(&self, file: &AppFile) -> Result<Request, String> {
-        let question = file.request(&self.request)?;
-        let question = question.with_headers(self.headers.clone());
+    fn parsed_request(&self, file: &AppFile) -> Result<Request, String> {
+        let request = file.request(&self.request)?;
+        let request = request.with_headers(self.headers.clone());
         Ok(match &self.body {
-            Some(body) => question.with_body(body),
-            None => question,
+            Some(body) => request.with_body(body),
+            None => request,
         })
     }
 }
@@ -84,27 +84,27 @@ impl Workload for Requests {
         if self.per_second == 0 {
             plan.refuse(format!("{self}: it needs a rate"));
         }
-        if let Err(problem) = self.question(&plan.file) {
+        if let Err(problem) = self.parsed_request(&plan.file) {
             plan.refuse(format!("{self}: {problem}"));
         }
     }
 
     async fn run(&self, context: &Context) -> StepResult {
         let values = context.values();
-        let question = self.question(values.file()).map_err(StepError::new)?;
-        let question = Arc::new(question);
+        let request = self.parsed_request(values.file()).map_err(StepError::new)?;
+        let request = Arc::new(request);
         let latencies = context.latencies();
         // Requests that are late are sent at once, and their latency counts from when they were due.
         let mut due = interval(Duration::from_secs(1) / self.per_second);
-        let mut look_up = interval(LOOK_UP_EVERY);
+        let mut refresh = interval(REFRESH_EVERY);
         let mut nodes = values.running();
         let mut has_success = false;
-        let mut in_turn = 0;
+        let mut count = 0;
         let mut sent = JoinSet::new();
         loop {
             tokio::select! {
                 () = context.stop.cancelled() => break,
-                _ = look_up.tick() => {
+                _ = refresh.tick() => {
                     nodes = values.running();
                     record(context);
                 }
@@ -113,14 +113,14 @@ impl Workload for Requests {
                     self.answered.cancel();
                 },
                 due = due.tick() => {
-                    in_turn += 1;
-                    match nodes.get(in_turn % nodes.len().max(1)) {
+                    count += 1;
+                    match nodes.get(count % nodes.len().max(1)) {
                         None => latencies.add(Err("no node is running".to_owned())),
                         Some(_) if sent.len() == IN_FLIGHT_MAX => {
                             latencies.add(Err(format!("{IN_FLIGHT_MAX} requests are not answered yet")));
                         }
                         Some(node) => {
-                            sent.spawn(send(node.clone(), Arc::clone(&question), due, latencies.clone()));
+                            sent.spawn(send(node.clone(), Arc::clone(&request), due, latencies.clone()));
                         }
                     }
                 }
@@ -145,13 +145,8 @@ fn record(context: &Context) {
 }
 
 /// Returns whether the answer was a success.
-async fn send(
-    node: NodeClient,
-    question: Arc<Request>,
-    due: Instant,
-    latencies: Latencies,
-) -> bool {
-    let answer = node.send(&question, &Variables::new(), ANSWER_WITHIN).await;
+async fn send(node: NodeClient, request: Arc<Request>, due: Instant, latencies: Latencies) -> bool {
+    let answer = node.send(&request, &Variables::new(), ANSWER_WITHIN).await;
     let result = match answer {
         Ok(answer) if answer.is_success => Ok(due.elapsed()),
         Ok(answer) => Err(format!("{} answered {answer}", node.node())),

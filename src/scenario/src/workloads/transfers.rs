@@ -10,7 +10,7 @@ use crate::{
     chain::{AccountRef, ChainSession, NamedWallet, WalletResource, WalletView},
 };
 
-/// How long a payment may wait for coins that are on their way.
+/// How long a payment may wait for pending coins.
 const PAID_WITHIN: Duration = Duration::from_mins(1);
 /// The number of outputs of each wallet in the genesis block, so that it can pay again before its change is in a block.
 const OUTPUTS: u64 = 10;
@@ -32,12 +32,12 @@ enum Rate {
 }
 
 impl Transfers {
-    /// So many payments a second, between two wallets with 1,000,000 each. The rate is lower while no wallet has coins.
+    /// `rate` payments a second, between two wallets with 1,000,000 each. The rate is lower while no wallet has coins.
     pub fn per_second(rate: u32) -> Self {
         Self::new(Rate::PerSecond(rate))
     }
 
-    /// So many payments after each new block, between two wallets with 1,000,000 each.
+    /// `rate` payments after each new block, between two wallets with 1,000,000 each.
     pub fn per_block(rate: u32) -> Self {
         Self::new(Rate::PerBlock(rate))
     }
@@ -57,7 +57,7 @@ impl Transfers {
         self
     }
 
-    /// Sets what each wallet has in the genesis block.
+    /// Sets the balance of each wallet in the genesis block.
     #[must_use]
     pub fn funded_with(mut self, funds: u64) -> Self {
         self.funds = funds;
@@ -142,9 +142,9 @@ struct Schedule {
     rate: Rate,
     next: Instant,
     /// The height of the last block that triggered payments.
-height: u64,
-/// The number of payments that remain for that block.
-remaining: u32,
+    height: u64,
+    /// The number of payments that remain for that block.
+    remaining: u32,
 }
 
 impl Schedule {
@@ -152,7 +152,8 @@ impl Schedule {
         Self {
             rate,
             next: Instant::now(),
-            height: 0, remaining: 0,
+            height: 0,
+            remaining: 0,
         }
     }
 
@@ -166,11 +167,13 @@ impl Schedule {
             }
             Rate::PerBlock(rate) => {
                 if self.remaining == 0 {
-let grown = height_above(chain, self.height);
-let Some(height) = context.stop.run_until_cancelled(grown).await else { return false; };
-(self.height, self.remaining) = (height, rate);
-}
-self.remaining -= 1;
+                    let grown = height_above(chain, self.height);
+                    let Some(height) = context.stop.run_until_cancelled(grown).await else {
+                        return false;
+                    };
+                    (self.height, self.remaining) = (height, rate);
+                }
+                self.remaining -= 1;
                 !context.stop.is_cancelled()
             }
         }
@@ -179,9 +182,11 @@ self.remaining -= 1;
 
 /// Waits until the best head is above `height`, and returns its height.
 async fn height_above(chain: &ChainSession, height: u64) -> u64 {
-let mut views = chain.chain().snapshots();
-while let Some(seen) = views.changed().await {
-if let Some(best) = seen.snapshot.best_head().filter(|it| it.height > height) { return best.height; }
-}
-std::future::pending().await
+    let mut views = chain.chain().snapshots();
+    while let Some(seen) = views.changed().await {
+        if let Some(best) = seen.snapshot.best_head().filter(|it| it.height > height) {
+            return best.height;
+        }
+    }
+    std::future::pending().await
 }

@@ -15,7 +15,7 @@ pub struct Writes {
 }
 
 impl Writes {
-    /// Writes by so many clients.
+    /// Writes by this many clients.
     pub fn by_clients(clients: usize) -> Self {
         Self { clients }
     }
