@@ -164,4 +164,11 @@ mod tests {
             "{error}"
         );
     }
+
+#[test]
+fn a_json_file_stays_json() {
+    let overrides = BTreeMap::from([("a.b".to_owned(), "2".to_owned())]);
+    let text = apply_overrides("node.json", r#"{"a": {"b": 1}}"#, &overrides).unwrap();
+    assert_eq!(serde_json::from_str::<Value>(&text).unwrap()["a"]["b"], 2);
+}
 }

@@ -276,7 +276,9 @@ fn is_same(one: &ClusterEvent, other: &ClusterEvent) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use trellis_report::EventReader;
+    use trellis_bootstrap::LogTail;
+use trellis_domain::{NodeInventory, NodeSighting, Origin, PeerId};
+use trellis_report::EventReader;
 
     use super::*;
 
@@ -356,4 +358,24 @@ mod tests {
         journal.record_incident(alarm("no idea"));
         assert_eq!(journal.incidents(), [alarm("no idea")]);
     }
+
+#[tokio::test]
+async fn a_second_exit_of_the_same_container_is_another_incident() {
+    let name: NodeName = "A".parse().unwrap();
+    let deployer = "containers".to_owned();
+    let mut sighting = NodeSighting::new(name.clone(), Origin::Managed { deployer });
+    sighting.peer_id = Some(PeerId::new("a"));
+    let mut inventory = NodeInventory::default();
+    inventory.merge([sighting]).unwrap();
+    let journal = Journal::default();
+    for code in [1, 2] {
+        inventory.started(&name, Some("container a".into())).unwrap();
+        let report = ExitReport { status: format!("exit code {code}"), log: LogTail::default(), taken_port: None };
+        // Both the monitor and the halt report an exit.
+        journal.node_ended(inventory.node(&name).unwrap(), &report);
+        journal.node_ended(inventory.node(&name).unwrap(), &report);
+    }
+    journal.expect_end(&name).await;
+    assert_eq!(journal.incidents().len(), 1);
+}
 }

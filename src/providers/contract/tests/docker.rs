@@ -3,9 +3,10 @@
 use std::{env, process::Command, sync::Arc};
 
 use deployer_contract::{
-    Backend, TestCluster, ask_until_answered, contract_tests, node, owned, unique,
+    Backend, TestCluster, ask_until_answered, contract_tests, http, node, owned, permit, serve, unique,
 };
 use trellis_bootstrap::{ArtifactFile, NodeCommand};
+use trellis_domain::Operation;
 use trellis_docker::{DockerConfig, DockerDeployer};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_contract-program");
@@ -136,4 +137,29 @@ async fn a_collected_cluster_can_be_started_by_hand() {
     let peer = ask_until_answered(address, answered).await;
     compose(&["down", "--volumes", "--timeout", "0"]);
     assert_eq!([&*name, &*peer], ["NODE_1", "pong"]);
+}
+
+#[tokio::test]
+async fn a_restart_leaves_no_anonymous_volume() {
+    if !docker().is_available().await {
+        return;
+    }
+    let cluster = TestCluster::new(docker()).await;
+    cluster.launch("NODE_1", &[], "obedient").await;
+    let container = |number: u8| format!("{}-net-node-{number}-1", cluster.ledger.run());
+    // The image inherits the labels of the cluster, so the teardown removes it.
+    let image = unique("with-volume");
+    command(&["commit", "--change", "VOLUME /extra", &container(1), &image]);
+    let (control, name) = (&cluster.control, node("NODE_2"));
+    let placement = control.place(&name, &[http()]).await.unwrap();
+    let with_volume = NodeCommand { program: None, image: Some(image), ..serve(PROGRAM.as_ref(), &placement, "obedient") };
+    control.launch(&name, &with_volume).await.unwrap();
+    let format = "{{range .Mounts}}{{.Name}} {{end}}";
+    let volumes = command(&["inspect", "--format", format, &container(2)]);
+    control.kill(&permit("NODE_2", Operation::Kill)).await.unwrap();
+    control.start(&permit("NODE_2", Operation::Start)).await.unwrap();
+    control.teardown().await.unwrap();
+    let left = command(&["volume", "ls", "--quiet"]);
+    let are_left = volumes.split_whitespace().map(|name| left.contains(name));
+    assert_eq!(are_left.collect::<Vec<_>>(), [false; 2], "{volumes}");
 }

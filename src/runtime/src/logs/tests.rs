@@ -4,12 +4,12 @@ use std::fs::OpenOptions;
 
 use super::*;
 
-struct Bed {
+struct TestLog {
     home: tempfile::TempDir,
     logs: NodeLogs,
 }
 
-impl Bed {
+impl TestLog {
     fn new(alarms: LogAlarms) -> Self {
         let home = tempfile::tempdir().unwrap();
         let logs = NodeLogs::new(home.path().to_owned(), alarms);
@@ -43,15 +43,15 @@ fn node() -> NodeName {
 #[track_caller]
 fn check(log: &str, alarms: &[&[&str]]) {
     // The result must not depend on how the lines are written.
-    let slowly = Bed::new(LogAlarms::default());
+    let slowly = TestLog::new(LogAlarms::default());
     log.as_bytes()
         .iter()
         .for_each(|byte| slowly.write(&[*byte]));
-    let at_once = Bed::new(LogAlarms::default());
+    let at_once = TestLog::new(LogAlarms::default());
     at_once.write(log.as_bytes());
-    for bed in [slowly, at_once] {
-        bed.logs.read_all(true);
-        assert_eq!(bed.digest().alarms, alarms);
+    for log in [slowly, at_once] {
+        log.logs.read_all(true);
+        assert_eq!(log.digest().alarms, alarms);
     }
 }
 
@@ -79,9 +79,9 @@ fn a_panic_includes_the_lines_that_belong_to_it() {
 
 #[test]
 fn an_earlier_error_does_not_hide_a_panic() {
-    let bed = Bed::new(LogAlarms::default());
-    bed.write(b"WARN error: retrying\nthread 'x' panicked at a.rs:1:1:\nboom\nERROR late\n");
-    let digest = bed.digest();
+    let log = TestLog::new(LogAlarms::default());
+    log.write(b"WARN error: retrying\nthread 'x' panicked at a.rs:1:1:\nboom\nERROR late\n");
+    let digest = log.digest();
     assert_eq!(digest.alarms.len(), 1);
     assert_eq!(digest.first_error.as_deref(), Some("ERROR late"));
     assert_eq!(digest.last_line.as_deref(), Some("ERROR late"));
@@ -90,30 +90,30 @@ fn an_earlier_error_does_not_hide_a_panic() {
 #[test]
 fn an_application_can_add_alarms_and_allow_lines() {
     let regex = |text: &str| vec![Regex::new(text).unwrap()];
-    let bed = Bed::new(LogAlarms {
+    let log = TestLog::new(LogAlarms {
         fails: regex("(?i)corrupt"),
         allows: regex("^panic: on purpose"),
     });
-    bed.write(b"panic: on purpose\n\nblock 7 is \x1b[31mcorrupt\x1b[0m\n");
-    assert_eq!(bed.digest().alarms, [["block 7 is corrupt"]]);
+    log.write(b"panic: on purpose\n\nblock 7 is \x1b[31mcorrupt\x1b[0m\n");
+    assert_eq!(log.digest().alarms, [["block 7 is corrupt"]]);
 }
 
 #[test]
 fn alarms_in_a_replaced_log_do_not_count() {
-    let bed = Bed::new(LogAlarms::default());
-    bed.write(b"panic: address already in use\n\n");
-    assert_eq!(bed.digest().alarms.len(), 1);
-    fs::remove_file(bed.path()).unwrap();
-    bed.write(b"up on another port, and running well since then\n");
-    assert_eq!(bed.digest().alarms.len(), 0);
+    let log = TestLog::new(LogAlarms::default());
+    log.write(b"panic: address already in use\n\n");
+    assert_eq!(log.digest().alarms.len(), 1);
+    fs::remove_file(log.path()).unwrap();
+    log.write(b"up on another port, and running well since then\n");
+    assert_eq!(log.digest().alarms.len(), 0);
 }
 
 #[test]
 fn an_unreadable_log_is_reported() {
-    let bed = Bed::new(LogAlarms::default());
-    fs::create_dir_all(bed.path()).unwrap();
-    bed.logs.read_all(true);
-    assert!(bed.digest().unreadable.is_some());
+    let log = TestLog::new(LogAlarms::default());
+    fs::create_dir_all(log.path()).unwrap();
+    log.logs.read_all(true);
+    assert!(log.digest().unreadable.is_some());
 }
 
 #[test]
@@ -127,4 +127,26 @@ fn the_middle_of_a_long_log_is_removed() {
     cut_middle(&path, (100, 100)).unwrap();
     assert_eq!(fs::read_to_string(&path).unwrap(), short);
     assert_eq!(fs::read_dir(home.path()).unwrap().count(), 1);
+}
+
+#[test]
+fn anchors_in_an_alarm_pattern_match_each_line() {
+    let log = TestLog::new(LogAlarms {
+        fails: vec![Regex::new("^FATAL|corrupt$").unwrap()],
+        allows: Vec::new(),
+    });
+    log.write(b"up\nFATAL no quorum\nnot FATAL\nblock is corrupt\r\nbye\n");
+    assert_eq!(log.digest().alarms, [["FATAL no quorum"], ["block is corrupt"]]);
+}
+
+#[tokio::test]
+async fn many_allowed_alarms_do_not_hide_a_later_one() {
+    let log = TestLog::new(LogAlarms::default());
+    log.write("panic: x\non purpose\n".repeat(ALARMS_MAX * 2).as_bytes());
+    log.write(b"panic: x\nunexpected\n");
+    let journal = Journal::default();
+    journal.allow_alarm("on purpose");
+    log.logs.report(&journal).await;
+    let lines = ["panic: x", "unexpected"].map(str::to_owned);
+    assert_eq!(journal.incidents(), [alarm(&node(), &lines)]);
 }
