@@ -1,7 +1,7 @@
 //! The journal of a cluster. It writes events to the event log of the run, and keeps the latest events and all incidents in memory.
 
 use std::{
-    collections::{BTreeMap, HashMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, HashMap, VecDeque},
     fmt,
     sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant},
@@ -13,7 +13,7 @@ use trellis_bootstrap::ExitReport;
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_report::{Attempt, ClusterEvent, Event, EventLog, Fact};
 
-use crate::LogDigest;
+use crate::{LogDigest, logs::contains_any};
 
 /// The number of events in memory; the oldest are dropped.
 const ENTRIES_MAX: usize = 1_000;
@@ -54,7 +54,9 @@ struct State {
     step: String,
     entries: VecDeque<JournalEntry>,
     incidents: Vec<Incident>,
-    allowed_alarms: Vec<String>,
+    /// The reported exits by node, instance and incarnation. A container keeps its name when it restarts.
+exits: BTreeSet<(NodeName, Option<String>, u32)>,
+allowed_alarms: Vec<String>,
     logs: BTreeMap<NodeName, LogDigest>,
 }
 
@@ -133,7 +135,7 @@ impl Journal {
     pub(crate) fn add_incident(&self, event: ClusterEvent) -> bool {
         self.0.state.send_if_modified(|state| {
             let mut known = state.incidents.iter();
-            let is_new = !known.any(|incident| is_same(&incident.event, &event));
+            let is_new = !known.any(|incident| incident.event == event);
             if is_new {
                 state.incidents.push(Incident {
                     event,
@@ -176,7 +178,9 @@ impl Journal {
 
     /// Records that `node` ended and no step ended it.
     pub(crate) fn node_ended(&self, node: &NodeHandle, report: &ExitReport) {
-        let lines = &report.log.lines;
+        let exit = (node.name().clone(), node.instance.clone(), node.incarnation);
+if !self.0.state.send_if_modified(|state| state.exits.insert(exit)) { return; }
+let lines = &report.log.lines;
         let last = lines.len().saturating_sub(LOG_LINES_MAX);
         // In reports, the log follows the status.
         let text = report.to_string();
@@ -224,14 +228,14 @@ impl Journal {
             .send_modify(|state| state.allowed_alarms.push(text));
     }
 
-    /// The unexpected incidents, oldest first. They are never dropped.
+    /// The texts of [`Journal::allow_alarm`].
+pub(crate) fn allowed_alarms(&self) -> Vec<String> { self.0.state.borrow().allowed_alarms.clone() }
+
+/// The unexpected incidents, oldest first. They are never dropped.
     pub fn incidents(&self) -> Vec<ClusterEvent> {
         let state = self.0.state.borrow();
         let is_allowed = |event: &ClusterEvent| match event {
-            ClusterEvent::Alarm { lines, .. } => {
-                let mut allowed = state.allowed_alarms.iter();
-                allowed.any(|text| lines.iter().any(|line| line.contains(text)))
-            }
+            ClusterEvent::Alarm { lines, .. } => contains_any(lines, &state.allowed_alarms),
             _ => false,
         };
         let incidents = state.incidents.iter();
@@ -263,15 +267,6 @@ fn violation(state: &State) -> Option<String> {
         ClusterEvent::Violated { text, .. } => Some(text.clone()),
         _ => None,
     })
-}
-
-/// Whether both report the same event. A process ends only once.
-fn is_same(one: &ClusterEvent, other: &ClusterEvent) -> bool {
-    let process = |event: &ClusterEvent| match event {
-        ClusterEvent::NodeEnded { node, instance, .. } => Some((node.clone(), instance.clone())),
-        _ => None,
-    };
-    one == other || process(one).is_some_and(|ended| process(other) == Some(ended))
 }
 
 #[cfg(test)]

@@ -77,6 +77,8 @@ struct LogReader {
     is_open: bool,
     /// The number of recorded alarms.
     recorded: usize,
+/// Alarms with one of these texts do not count towards the maximum.
+allowed: Vec<String>,
     digest: LogDigest,
 }
 
@@ -122,7 +124,7 @@ impl NodeLogs {
     ///
     /// Alarms become incidents only now, because a node that was started again on other ports begins a new log, and alarms in the old one do not count.
     pub(crate) async fn report(&self, journal: &Journal) {
-        self.finish().await;
+        self.finish(journal.allowed_alarms()).await;
         self.record_alarms(journal, true);
         let digests = self.digests();
         for (node, digest) in &digests {
@@ -147,11 +149,12 @@ impl NodeLogs {
         }
     }
 
-    async fn finish(&self) {
-        self.blocking(|logs| {
-            logs.read_all(true);
-            for node in logs.readers().keys() {
-                let path = log_file(&logs.folder, node);
+    async fn finish(&self, allowed: Vec<String>) {
+self.blocking(move |logs| {
+logs.read_all(true);
+for (node, reader) in logs.readers().iter_mut() {
+let path = log_file(&logs.folder, node);
+reader.find_hidden_alarms(&path, &logs.alarms, &allowed);
                 if let Err(error) = cut_middle(&path, KEPT_BYTES) {
                     // The complete log is kept.
                     tracing::warn!(%error, path = %path.display(), "cannot shorten a log");
@@ -181,12 +184,7 @@ impl NodeLogs {
             let path = log_file(&self.folder, &node);
             let mut readers = self.readers();
             let reader = readers.entry(node).or_default();
-            let result = reader.read_on(&path, &self.alarms);
-            reader.digest.unreadable = result.err().map(|error| error.to_string());
-            if is_last {
-                let partial = std::mem::take(&mut reader.partial);
-                reader.take(&partial, &self.alarms);
-            }
+            reader.update(&path, &self.alarms, is_last);
         }
     }
 
@@ -206,7 +204,35 @@ fn alarm(node: &NodeName, lines: &[String]) -> ClusterEvent {
     }
 }
 
+/// Whether a line of an alarm contains one of `texts`.
+pub(crate) fn contains_any(alarm: &[String], texts: &[String]) -> bool {
+    texts.iter().any(|text| alarm.iter().any(|line| line.contains(text)))
+}
+
 impl LogReader {
+fn update(&mut self, path: &Path, alarms: &LogAlarms, is_last: bool) {
+    let result = self.read_on(path, alarms);
+    self.digest.unreadable = result.err().map(|error| error.to_string());
+    if is_last {
+        let partial = std::mem::take(&mut self.partial);
+        self.take(&partial, alarms);
+    }
+}
+
+/// Reads the log again if only `allowed` alarms fill the digest, because they would hide later ones.
+fn find_hidden_alarms(&mut self, path: &Path, alarms: &LogAlarms, allowed: &[String]) {
+    let found = &mut self.digest.alarms;
+    if found.len() < ALARMS_MAX || !found.iter().all(|alarm| contains_any(alarm, allowed)) {
+        return;
+    }
+    let mut again = Self { allowed: allowed.to_vec(), ..Self::default() };
+    again.update(path, alarms, true);
+    let hidden = again.digest.alarms.into_iter();
+    found.extend(hidden.filter(|alarm| !contains_any(alarm, allowed)));
+    self.digest.unreadable = again.digest.unreadable;
+}
+
+
     fn read_on(&mut self, path: &Path, alarms: &LogAlarms) -> io::Result<()> {
         let mut file = match File::open(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -254,7 +280,8 @@ impl LogReader {
             if alarms.allows.iter().any(|allowed| allowed.is_match(line)) {
                 continue;
             }
-            if self.digest.alarms.len() < ALARMS_MAX {
+            self.digest.alarms.retain(|alarm| !contains_any(alarm, &self.allowed));
+if self.digest.alarms.len() < ALARMS_MAX {
                 self.digest.alarms.push(vec![shown(line)]);
                 self.is_open = PANIC.find(line).is_some_and(|found| found.start() == 0);
                 rest = self.go_on(rest);
@@ -298,9 +325,19 @@ impl LogReader {
 
 /// The text before the next alarm, the line of the alarm, and the text after it.
 fn next_alarm<'a>(text: &'a str, alarms: &LogAlarms) -> Option<(&'a str, &'a str, &'a str)> {
-    let patterns = std::iter::once(&*PANIC).chain(&alarms.fails);
-    let found = patterns.filter_map(|pattern: &Regex| Some(pattern.find(text)?.start()));
-    Some(line_at(text, found.min()?))
+    if alarms.fails.is_empty() {
+    return Some(line_at(text, PANIC.find(text)?.start()));
+}
+// Line by line, because the patterns of an application may have anchors.
+let mut position = 0;
+for ended in text.split_inclusive('\n') {
+    let line = ended.trim_end_matches(['\r', '\n']);
+    if PANIC.is_match(line) || alarms.fails.iter().any(|pattern| pattern.is_match(line)) {
+        return Some((&text[..position], line, &text[position + ended.len()..]));
+    }
+    position += ended.len();
+}
+None
 }
 
 /// The text before the line at `position`, the line, and the text after it.
