@@ -4,7 +4,7 @@
 
 mod value;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::Path};
 
 use serde_json::Value;
 use thiserror::Error;
@@ -49,7 +49,7 @@ pub enum PatchError {
     },
 }
 
-/// Applies overrides to the YAML text of `file`: dotted paths (numbers index lists) and their values.
+/// Applies overrides to the YAML or JSON text of `file`: dotted paths (numbers index lists) and their values.
 ///
 /// # Errors
 /// An unknown path or an invalid value.
@@ -79,7 +79,8 @@ pub fn apply_overrides(
             reason,
         })?;
     }
-    serde_saphyr::to_string(&config).map_err(|error| not_yaml(error.to_string()))
+    if Path::new(file).extension() == Some("json".as_ref()) { return Ok(format!("{config:#}\n")); }
+serde_saphyr::to_string(&config).map_err(|error| not_yaml(error.to_string()))
 }
 
 fn find<'a>(config: &'a mut Value, path: &str) -> Option<&'a mut Value> {
