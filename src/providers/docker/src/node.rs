@@ -306,6 +306,8 @@ impl Node {
     async fn remove_container(&self, doing: Doing, name: &str) -> Result<(), ProviderError> {
         let options = RemoveContainerOptions {
             force: true,
+// Anonymous volumes of the image have no label, so the teardown would not find them.
+v: true,
             ..RemoveContainerOptions::default()
         };
         let removed = self.cluster.docker.remove_container(name, Some(options));
