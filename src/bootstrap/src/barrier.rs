@@ -1,22 +1,12 @@
 //! The readiness barrier: probes nodes until the policy is met, the deadline has passed, or a managed node has ended.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
-use futures::{StreamExt, future::Either, stream::FuturesUnordered};
-use tokio::{
-    sync::Notify,
-    time::{Instant, sleep, timeout, timeout_at},
-};
-use trellis_domain::{NodeHandle, NodeName, ReadinessPolicy, ReadinessTally, ReadinessVerdict};
+use futures::{TryStreamExt as _, stream::FuturesUnordered};
+use tokio::{sync::watch, time::{Instant, sleep, sleep_until, timeout}};
+use trellis_domain::{NodeHandle, NodeName, NodeState, ReadinessPolicy, ReadinessTally, ReadinessVerdict, UnknownIdentity};
 
-use crate::{
-    Application, BootstrapError, ExitReport, LogTail, NodeControl, Probe, Progress, in_one_line,
-};
+use crate::{Application, BootstrapError, LogTail, NodeControl, Probe, Progress, SharedInventory, UnknownField, in_one_line};
 
 /// The deadline for one probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -58,239 +48,172 @@ impl fmt::Display for NodeReadiness {
     }
 }
 
-/// Waits until a readiness policy is met.
+/// Waits for started nodes, and admits the ready ones to their cluster.
 pub struct ReadinessBarrier<'a> {
     /// The application, which defines the probe.
-    pub app: &'a Arc<dyn Application>,
+    pub app: &'a dyn Application,
     /// Control of the managed nodes, if there are any.
-    pub control: Option<&'a Arc<dyn NodeControl>>,
-    /// The policy.
-    pub policy: ReadinessPolicy,
-    /// The number of expected nodes that were not found; they count as not ready.
-    pub missing: usize,
-    /// The deadline, counted from `since`.
+    pub control: Option<&'a dyn NodeControl>,
+    /// The nodes of the cluster.
+    pub inventory: &'a SharedInventory,
+    /// Whether nodes may leave out parts of their network identity.
+    pub unknown: UnknownIdentity,
+    /// The time limit of a wait.
     pub within: Duration,
-    /// The start of the wait; consecutive waits may share it.
-    pub since: Instant,
     /// Receives progress messages.
     pub progress: &'a dyn Progress,
 }
 
-/// The result of watching a node.
-enum Outcome {
-    Ready(NodeName),
-    Exited(NodeName, Box<ExitReport>),
+/// The state of each awaited node.
+type ProbeStates = BTreeMap<NodeName, ProbeState>;
+
+#[derive(Clone)]
+struct ProbeState {
+    is_managed: bool,
+    /// The highest stage so far.
+    stage: Stage,
+    /// The last answer or error.
+    seen: String,
 }
 
-/// The last answer of each node.
-#[derive(Clone, Default)]
-struct Sightings {
-    seen: Arc<Mutex<BTreeMap<NodeName, Seen>>>,
-    heard: Arc<Notify>,
-}
-
-/// The last answer of a node.
-struct Seen {
-    text: String,
-    /// Whether it has answered a probe.
-    heard: bool,
-}
-
-impl Sightings {
-    fn note(&self, node: &NodeName, text: String, answered: bool) {
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = seen.get(node).is_some_and(|seen| seen.heard);
-        let heard = before || answered;
-        seen.insert(node.clone(), Seen { text, heard });
-        if answered && !before {
-            self.heard.notify_one();
-        }
-    }
-
-    fn of(&self, node: &NodeName) -> String {
-        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        seen.get(node)
-            .map_or_else(|| "nothing yet".to_owned(), |seen| seen.text.clone())
-    }
-
-    fn has_answered(&self, node: &NodeName) -> bool {
-        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        seen.get(node).is_some_and(|seen| seen.heard)
-    }
-}
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage { Silent, Answered, Ready }
 
 impl ReadinessBarrier<'_> {
-    /// Waits for the policy and returns the ready nodes; under a quorum that may be fewer than all.
+    /// Waits until enough of `nodes` are ready for `policy`, marks those as running, identifies them, and checks that all nodes are compatible. Returns the identity fields that only some nodes report.
     ///
-    /// The wait continues while a managed node has not answered any probe: it may be about to end, and a quorum must not hide that. At the deadline, such a node has failed.
+    /// `missing` expected nodes count as not ready. The time limit begins at `since`, which consecutive waits may share.
     ///
     /// # Errors
-    /// [`BootstrapError::Exited`] as soon as a managed node ends, [`BootstrapError::NotReady`] at the deadline, [`BootstrapError::NeverReady`] if waiting cannot help.
-    ///
-    /// # Cancel safety
-    /// Dropping it only stops the probes.
-    pub async fn wait(&self, nodes: &[NodeHandle]) -> Result<BTreeSet<NodeName>, BootstrapError> {
-        let deadline = self.since + self.within;
-        let sightings = Sightings::default();
-        let mut ready = BTreeSet::new();
-        let mut watches: FuturesUnordered<_> = nodes
-            .iter()
-            .map(|node| self.watch(node, &sightings))
-            .collect();
-        let mut next_report = Instant::now() + PROGRESS_EVERY;
-        loop {
-            let unheard = self.unheard(nodes, &ready, &sightings);
-            match self.policy.judge(self.tally(nodes, &ready, 0)) {
-                ReadinessVerdict::Ready if unheard == 0 => return Ok(ready),
-                ReadinessVerdict::Ready | ReadinessVerdict::NotYet => {}
-                ReadinessVerdict::Impossible => {
-                    let nodes = self.describe(nodes, &ready, &sightings).await;
-                    return Err(BootstrapError::NeverReady {
-                        policy: self.policy,
-                        nodes,
-                    });
-                }
+    /// [`BootstrapError::Exited`] as soon as a managed node ends, [`BootstrapError::NotReady`] at the deadline, [`BootstrapError::NeverReady`] if waiting cannot help, or a failed preflight.
+    pub async fn admit(&self, nodes: &[NodeHandle], policy: ReadinessPolicy, missing: usize, since: Instant) -> Result<Vec<UnknownField>, BootstrapError> {
+        let mut ready = Vec::new();
+        for name in self.wait(nodes, policy, missing, since).await? {
+            self.inventory.update(|nodes| nodes.set_state(&name, NodeState::Running))?;
+            ready.push(self.inventory.node(&name)?);
+        }
+        self.check_identities(&ready).await
+    }
+
+    /// Like [`Self::admit`], for one node that has just started.
+    pub async fn admit_one(&self, name: &NodeName) -> Result<NodeHandle, BootstrapError> {
+        let nodes = [self.inventory.node(name)?];
+        self.admit(&nodes, ReadinessPolicy::AllReady, 0, Instant::now()).await?;
+        Ok(self.inventory.node(name)?)
+    }
+
+    /// Waits for the policy and returns the ready nodes; under a quorum that may be fewer than all. Cancel-safe.
+    pub(crate) async fn wait(&self, nodes: &[NodeHandle], policy: ReadinessPolicy, missing: usize, since: Instant) -> Result<Vec<NodeName>, BootstrapError> {
+        let deadline = since + self.within;
+        let (states, mut changes) = watch::channel(initial_states(nodes));
+        let watches: FuturesUnordered<_> = nodes.iter().map(|node| self.watch(node, &states)).collect();
+        let is_decided = |states: &ProbeStates| verdict(policy, missing, states) != ReadinessVerdict::NotYet;
+        let decided = async { drop(changes.wait_for(is_decided).await) };
+        tokio::select! {
+            biased;
+            () = decided => {}
+            all_ready = watches.try_collect::<()>() => all_ready?,
+            () = sleep_until(deadline) => {}
+            () = self.report_progress(policy, &states, deadline) => {}
+        }
+        let mut states = states.borrow().clone();
+        match verdict(policy, missing, &states) {
+            ReadinessVerdict::Ready => {
+                states.retain(|_, state| state.stage == Stage::Ready);
+                Ok(states.into_keys().collect())
             }
-            let news = async {
-                tokio::select! {
-                    ended = watches.next() => ended.map(Some),
-                    () = sightings.heard.notified() => Some(None),
-                }
-            };
-            match timeout_at(next_report.min(deadline), news).await {
-                Ok(Some(Some(Outcome::Ready(node)))) => {
-                    ready.insert(node);
-                }
-                Ok(Some(Some(Outcome::Exited(node, report)))) => {
-                    return Err(BootstrapError::Exited { node, report });
-                }
-                Ok(Some(None)) => {}
-                Err(_) if Instant::now() < deadline => {
-                    next_report += PROGRESS_EVERY;
-                    let left = deadline.saturating_duration_since(Instant::now());
-                    let seen = waiting_for(nodes, &ready, &sightings);
-                    self.progress.waiting(&self.policy.to_string(), &seen, left);
-                }
-                Ok(None) => {
-                    return Err(BootstrapError::NeverReady {
-                        policy: self.policy,
-                        nodes: self.describe(nodes, &ready, &sightings).await,
-                    });
-                }
-                Err(_) => {
-                    // Managed nodes without any answer have failed.
-                    let failed = self.unheard(nodes, &ready, &sightings);
-                    let tally = self.tally(nodes, &ready, failed);
-                    if self.policy.judge(tally) == ReadinessVerdict::Ready {
-                        return Ok(ready);
-                    }
-                    return Err(BootstrapError::NotReady {
-                        policy: self.policy,
-                        within: self.within,
-                        nodes: self.describe(nodes, &ready, &sightings).await,
-                    });
-                }
-            }
+            ReadinessVerdict::NotYet => Err(BootstrapError::NotReady { policy, within: self.within, nodes: self.describe(states).await }),
+            ReadinessVerdict::Impossible => Err(BootstrapError::NeverReady { policy, nodes: self.describe(states).await }),
         }
     }
 
-    /// Probes a node until it is ready or, if it is managed, has ended.
-    async fn watch(&self, node: &NodeHandle, sightings: &Sightings) -> Outcome {
-        let ready = probe_until_ready(&**self.app, node, sightings);
+    /// Probes a node until it is ready. Fails if it is managed and has ended.
+    async fn watch(&self, node: &NodeHandle, states: &watch::Sender<ProbeStates>) -> Result<(), BootstrapError> {
+        let ready = self.probe_until_ready(node, states);
         let Some(control) = self.control.filter(|_| node.is_managed()) else {
             ready.await;
-            return Outcome::Ready(node.name().clone());
+            return Ok(());
         };
-        let exited = control.exited(node.name());
-        match futures::future::select(exited, std::pin::pin!(ready)).await {
-            Either::Left((report, _)) => Outcome::Exited(node.name().clone(), Box::new(report)),
-            Either::Right(((), _)) => Outcome::Ready(node.name().clone()),
-        }
+        let report = tokio::select! {
+            biased;
+            report = control.exited(node.name()) => Box::new(report),
+            () = ready => return Ok(()),
+        };
+        let node = node.name().clone();
+        Err(BootstrapError::Exited { node, report })
     }
 
-    fn tally(
-        &self,
-        nodes: &[NodeHandle],
-        ready: &BTreeSet<NodeName>,
-        managed_failed: usize,
-    ) -> ReadinessTally {
-        let managed = || nodes.iter().filter(|node| node.is_managed());
-        ReadinessTally {
-            total: nodes.len() + self.missing,
-            ready: ready.len(),
-            managed: managed().count(),
-            managed_ready: managed().filter(|node| ready.contains(node.name())).count(),
-            managed_failed,
-        }
-    }
-
-    /// The number of managed nodes that have not answered any probe.
-    fn unheard(
-        &self,
-        nodes: &[NodeHandle],
-        ready: &BTreeSet<NodeName>,
-        sightings: &Sightings,
-    ) -> usize {
-        let ours = nodes
-            .iter()
-            .filter(|node| self.control.is_some() && node.is_managed());
-        ours.map(NodeHandle::name)
-            .filter(|name| !ready.contains(*name) && !sightings.has_answered(name))
-            .count()
-    }
-
-    async fn describe(
-        &self,
-        nodes: &[NodeHandle],
-        ready: &BTreeSet<NodeName>,
-        sightings: &Sightings,
-    ) -> Vec<NodeReadiness> {
-        let mut described = Vec::with_capacity(nodes.len());
-        for node in nodes {
-            let is_ready = ready.contains(node.name());
-            let log = match self.control {
-                Some(control) if node.is_managed() && !is_ready => {
-                    control.log_tail(node.name(), LOG_LINES).await.ok()
-                }
-                _ => None,
+    async fn probe_until_ready(&self, node: &NodeHandle, states: &watch::Sender<ProbeStates>) {
+        let begun = Instant::now();
+        loop {
+            let (stage, seen) = match timeout(PROBE_TIMEOUT, self.app.probe(node)).await {
+                Ok(Ok(Probe::Ready)) => (Stage::Ready, "ready".to_owned()),
+                Ok(Ok(Probe::NotYet(seen))) => (Stage::Answered, seen),
+                Ok(Err(error)) => (Stage::Silent, in_one_line(&*error)),
+                Err(_) => (Stage::Silent, format!("no answer to a probe within {PROBE_TIMEOUT:?}")),
             };
-            described.push(NodeReadiness {
-                node: node.name().clone(),
-                ready: is_ready,
-                seen: sightings.of(node.name()),
-                log,
+            states.send_if_modified(|states| {
+                let state = states.get_mut(node.name()).expect("each node has a state");
+                let has_advanced = stage > state.stage;
+                state.stage = state.stage.max(stage);
+                state.seen = seen;
+                has_advanced
             });
+            if stage == Stage::Ready {
+                return;
+            }
+            sleep((begun.elapsed() / PAUSE_PART).clamp(PAUSE_MIN, PAUSE_MAX)).await;
+        }
+    }
+
+    /// Never returns.
+    async fn report_progress(&self, policy: ReadinessPolicy, states: &watch::Sender<ProbeStates>, deadline: Instant) {
+        loop {
+            sleep(PROGRESS_EVERY).await;
+            let seen = summary(&states.borrow());
+            let left = deadline.saturating_duration_since(Instant::now());
+            self.progress.waiting(&policy.to_string(), &seen, left);
+        }
+    }
+
+    async fn describe(&self, states: ProbeStates) -> Vec<NodeReadiness> {
+        let mut described = Vec::new();
+        for (node, state) in states {
+            let ready = state.stage == Stage::Ready;
+            let log = match self.control.filter(|_| state.is_managed && !ready) {
+                Some(control) => control.log_tail(&node, LOG_LINES).await.ok(),
+                None => None,
+            };
+            described.push(NodeReadiness { node, ready, seen: state.seen, log });
         }
         described
     }
 }
 
-async fn probe_until_ready(app: &dyn Application, node: &NodeHandle, sightings: &Sightings) {
-    let begun = Instant::now();
-    loop {
-        let (seen, answered) = match timeout(PROBE_TIMEOUT, app.probe(node)).await {
-            Ok(Ok(Probe::Ready)) => return,
-            Ok(Ok(Probe::NotYet(seen))) => (seen, true),
-            Ok(Err(error)) => (in_one_line(&*error), false),
-            Err(_) => (
-                format!("no answer to a probe within {PROBE_TIMEOUT:?}"),
-                false,
-            ),
-        };
-        sightings.note(node.name(), seen, answered);
-        sleep((begun.elapsed() / PAUSE_PART).clamp(PAUSE_MIN, PAUSE_MAX)).await;
+fn initial_states(nodes: &[NodeHandle]) -> ProbeStates {
+    let state = |node: &NodeHandle| ProbeState { is_managed: node.is_managed(), stage: Stage::Silent, seen: "nothing yet".to_owned() };
+    nodes.iter().map(|node| (node.name().clone(), state(node))).collect()
+}
+
+fn verdict(policy: ReadinessPolicy, missing: usize, states: &ProbeStates) -> ReadinessVerdict {
+    let count = |filter: fn(&&ProbeState) -> bool| states.values().filter(filter).count();
+    let tally = ReadinessTally {
+        total: states.len() + missing,
+        ready: count(|it| it.stage == Stage::Ready),
+        managed: count(|it| it.is_managed),
+        managed_ready: count(|it| it.is_managed && it.stage == Stage::Ready),
+        managed_silent: count(|it| it.is_managed && it.stage == Stage::Silent),
+    };
+    match policy.judge(tally) {
+        // Only missing nodes could still meet the policy.
+        ReadinessVerdict::NotYet if tally.ready == states.len() => ReadinessVerdict::Impossible,
+        verdict => verdict,
     }
 }
 
-fn waiting_for(nodes: &[NodeHandle], ready: &BTreeSet<NodeName>, sightings: &Sightings) -> String {
-    let missing = nodes.iter().filter(|node| !ready.contains(node.name()));
-    let missing: Vec<String> = missing
-        .map(|node| format!("{} ({})", node.name(), sightings.of(node.name())))
-        .collect();
-    format!(
-        "{} of {} ready, waiting for {}",
-        ready.len(),
-        nodes.len(),
-        missing.join(", ")
-    )
+fn summary(states: &ProbeStates) -> String {
+    let pending = states.iter().filter(|(_, it)| it.stage != Stage::Ready);
+    let pending: Vec<String> = pending.map(|(node, state)| format!("{node} ({})", state.seen)).collect();
+    let (ready, all) = (states.len() - pending.len(), states.len());
+    format!("{ready} of {all} ready, waiting for {}", pending.join(", "))
 }

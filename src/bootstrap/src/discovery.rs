@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc, time::Duration};
 use tokio::time::timeout;
 use trellis_domain::{
     AttachSpec, CapabilitySet, Credential, ExternalNode, NetworkIdentity, NodeSighting, Origin,
-    ReadinessPolicy, ReadinessTally, ReadinessVerdict, ScenarioSources, ScenarioSpec,
+     ReadinessTally, ReadinessVerdict, ScenarioSources, ScenarioSpec,
 };
 
 use crate::{
@@ -43,7 +43,7 @@ pub(crate) fn resolve(
     match providers.find(|provider| provider.name() == attach.provider) {
         Some(provider) => Ok(Some((attach, &**provider))),
         None => Err(BootstrapError::NoAttachProvider {
-            attach: shown(attach),
+            attach: attach.to_string(),
             hint: hint(&attach.provider, &request.attach),
         }),
     }
@@ -51,14 +51,11 @@ pub(crate) fn resolve(
 
 fn hint(wanted: &str, registered: &[Arc<dyn AttachProvider>]) -> String {
     let names: Vec<&str> = registered.iter().map(|provider| provider.name()).collect();
-    if names.is_empty() {
-        return "none is registered in this run".to_owned();
-    }
-    let nearest = names
-        .iter()
-        .max_by(|a, b| strsim::jaro(wanted, a).total_cmp(&strsim::jaro(wanted, b)))
-        .expect("there is a name");
-    format!("did you mean {nearest:?}? known: {}", names.join(", "))
+    let similarity = |name: &str| strsim::jaro(wanted, name);
+match names.iter().max_by(|a, b| similarity(a).total_cmp(&similarity(b))) {
+Some(nearest) => format!("did you mean {nearest:?}? known: {}", names.join(", ")),
+None => "none is registered in this run".to_owned(),
+}
 }
 
 /// Step 2: finds the nodes of the attached cluster, and adds the external ones.
@@ -75,8 +72,7 @@ pub(crate) async fn discover(
         check_found(&request.spec, attach, &found)?;
         for missing in &found.missing {
             request.progress.note(&format!(
-                "the cluster {} lacks {missing}; continuing without it",
-                shown(attach)
+                "the cluster {attach} lacks {missing}; continuing without it"
             ));
         }
         let credential = request.spec.attached_credential.as_ref();
@@ -96,20 +92,10 @@ async fn look(
     provider: &dyn AttachProvider,
 ) -> Result<Discovery, BootstrapError> {
     let found = timeout(DISCOVER_WITHIN, provider.discover(&attach.cluster)).await;
-    let late = |_| {
-        Err(AttachError::Failed {
-            cluster: attach.cluster.clone(),
-            source: format!(
-                "{} did not answer within {DISCOVER_WITHIN:?}",
-                attach.provider
-            )
-            .into(),
-        })
-    };
-    found
-        .unwrap_or_else(late)
+    let late = |_| AttachError::Failed { cluster: attach.cluster.clone(), source: format!("{} did not answer within {DISCOVER_WITHIN:?}", provider.name()).into() };
+found.map_err(late).flatten()
         .map_err(|source| BootstrapError::Attach {
-            attach: shown(attach),
+            attach: attach.to_string(),
             source,
         })
 }
@@ -122,30 +108,30 @@ fn check_found(
 ) -> Result<(), BootstrapError> {
     if found.nodes.is_empty() {
         return Err(BootstrapError::NothingFound {
-            attach: shown(attach),
+            attach: attach.to_string(),
             missing: Missing(found.missing.clone()),
         });
     }
-    if can_be_met(spec.readiness, spec, found) {
+    if can_be_met(spec, found) {
         return Ok(());
     }
     Err(BootstrapError::TooFewFound {
-        attach: shown(attach),
+        attach: attach.to_string(),
         policy: spec.readiness,
         found: found.nodes.len(),
         missing: Missing(found.missing.clone()),
     })
 }
 
-/// Whether `policy` is met if all found nodes become ready.
-fn can_be_met(policy: ReadinessPolicy, spec: &ScenarioSpec, found: &Discovery) -> bool {
+/// Whether the policy is met if all found nodes become ready.
+fn can_be_met( spec: &ScenarioSpec, found: &Discovery) -> bool {
     let ready = found.nodes.len() + spec.sources.external().len();
     let best = ReadinessTally {
         total: ready + found.missing.len(),
         ready,
         ..ReadinessTally::default()
     };
-    policy.judge(best) == ReadinessVerdict::Ready
+    spec.readiness.judge(best) == ReadinessVerdict::Ready
 }
 
 /// Step 3 for attached nodes: a node supports the operations that both its application and the provider (`offered`) support.
@@ -158,7 +144,7 @@ fn attached(
 ) -> Vec<NodeSighting> {
     let sighting = |node: &crate::DiscoveredNode| {
         let origin = Origin::Attached {
-            cluster: shown(attach),
+            cluster: attach.to_string(),
         };
         let mut sighting = NodeSighting::new(node.name.clone(), origin);
         sighting.capabilities = CapabilitySet::BORROWED
@@ -201,9 +187,6 @@ fn authenticated(credential: Option<&Credential>) -> NetworkIdentity {
     }
 }
 
-fn shown(attach: &AttachSpec) -> String {
-    format!("{}:{}", attach.provider, attach.cluster)
-}
 
 /// A list of missing nodes, for errors.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -169,7 +169,6 @@ impl From<InventoryError> for BootstrapError {
         match error {
             InventoryError::Merge(error) => error.into(),
             InventoryError::Unknown(error) => error.into(),
-            _ => unreachable!("these are all errors of the inventory"),
         }
     }
 }

@@ -4,12 +4,13 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    path::Path, sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use cfgsync_core::Registry;
 use futures::{StreamExt, TryStreamExt, stream};
-use trellis_domain::{
+use tracing::warn;
+use trellis_domain::{NodeInventory, OwnedNode,
     Capability, CapabilitySet, Endpoint, EndpointName, ManagedNode, NodeName, NodeSighting, Origin,
     UnknownNode,
 };
@@ -42,7 +43,7 @@ impl Fleet {
     ///
     /// # Errors
     /// The backend cannot be used.
-    pub async fn open(
+    pub(crate) async fn open(
         app: Arc<dyn Application>,
         deployer: &dyn Deployer,
         request: ClusterRequest,
@@ -77,13 +78,13 @@ impl Fleet {
     }
 
     /// Makes later nodes join `network`. Their numbers begin after `indices_after`, to avoid conflicts with other nodes there.
-    pub fn join_network(&mut self, network: Option<String>, indices_after: u64) {
+    pub(crate) fn join_network(&mut self, network: Option<String>, indices_after: u64) {
         self.network = network.unwrap_or_else(|| self.network.clone());
         self.indices_after = indices_after;
     }
 
     /// Sets the borrowed peers of all managed nodes.
-    pub fn set_borrowed_peers(&self, peers: Vec<PeerPlan>) {
+    pub(crate) fn set_borrowed_peers(&self, peers: Vec<PeerPlan>) {
         self.registry.deployment().set_borrowed_peers(peers);
     }
 
@@ -91,7 +92,7 @@ impl Fleet {
     ///
     /// # Errors
     /// The backend cannot reserve them. Reserved resources are removed with the cluster.
-    pub async fn place(
+    pub(crate) async fn place(
         &self,
         nodes: &[ManagedNode],
         founding: bool,
@@ -141,7 +142,7 @@ impl Fleet {
     ///
     /// # Errors
     /// The backend cannot reserve ports.
-    pub async fn replace_ports(&self, node: &NodeName) -> Result<NodeSighting, BootstrapError> {
+    pub(crate) async fn replace_ports(&self, node: &NodeName) -> Result<NodeSighting, BootstrapError> {
         let ports = self.app().ports();
         let placement = self.control.replace_ports(node, &ports).await?;
         let _change = self.change();
@@ -156,7 +157,7 @@ impl Fleet {
     ///
     /// # Errors
     /// The application or the backend failed.
-    pub async fn launch(&self, node: &NodeName) -> Result<Instance, BootstrapError> {
+    pub(crate) async fn launch(&self, node: &NodeName) -> Result<Instance, BootstrapError> {
         self.configure(node).await?;
         let command = if self.configures {
             self.app().command(&self.record(node)?.plan)
@@ -212,7 +213,16 @@ impl Fleet {
         self.configure(&node.name).await
     }
 
-    fn sighting(&self, plan: &NodePlan) -> Result<NodeSighting, BootstrapError> {
+    /// Copies the configuration of each owned node to a folder in `target`. Logs a warning for files that cannot be copied.
+pub async fn collect(&self, inventory: &NodeInventory, target: &Path) {
+let owned: Vec<OwnedNode> = inventory.nodes().flat_map(OwnedNode::try_from).collect();
+for node in owned {
+let target = target.join(node.name().as_str());
+if let Err(error) = self.control.collect(&node, &target).await {
+warn!(node = %node.name(), %error, "cannot collect the configuration");
+}}}
+
+fn sighting(&self, plan: &NodePlan) -> Result<NodeSighting, BootstrapError> {
         let mut sighting = NodeSighting::new(plan.name.clone(), self.origin.clone());
         sighting.capabilities = self.capabilities;
         sighting.endpoints = endpoints(&plan.name, &plan.as_peer().addresses)?;

@@ -32,6 +32,10 @@ pub struct LedgerError {
     pub source: io::Error,
 }
 
+fn failed(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> LedgerError {
+move |source| LedgerError { action, path: path.to_owned(), source }
+}
+
 /// An owned resource.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Resource {
@@ -65,20 +69,9 @@ impl RunLedger {
     /// A folder that cannot be written, or a run id that is in use.
     pub fn open(state: &Path, run: RunId) -> Result<Self, LedgerError> {
         let folder = runs(state);
-        std::fs::create_dir_all(&folder).map_err(|source| LedgerError {
-            doing: "create the folder of",
-            path: folder.clone(),
-            source,
-        })?;
+        std::fs::create_dir_all(&folder).map_err(failed("create the folder of", &folder))?;
         let path = folder.join(format!("{run}.jsonl"));
-        let fail = |doing| {
-            let path = path.clone();
-            move |source| LedgerError {
-                doing,
-                path,
-                source,
-            }
-        };
+        let fail = |action| failed(action, &path);
         // Locked before it gets its name, so that `trellis clean` never finds it unlocked.
         let unnamed = folder.join(format!(".{run}{UNNAMED}"));
         let file = loop {
@@ -143,11 +136,7 @@ impl RunLedger {
             .file
             .lock()
             .unwrap_or_else(std::sync::PoisonError::into_inner);
-        file.write_all(&line).map_err(|source| LedgerError {
-            doing: "write",
-            path: self.path.clone(),
-            source,
-        })
+        file.write_all(&line).map_err(failed("write", &self.path))
     }
 
     /// Removes the ledger if no resources are left. Returns the remaining ones.
@@ -210,11 +199,7 @@ pub struct KnownRuns {
 /// A folder or ledger that cannot be read.
 pub fn known_runs(state: &Path) -> Result<KnownRuns, LedgerError> {
     let folder = runs(state);
-    let fail = |source| LedgerError {
-        doing: "list",
-        path: folder.clone(),
-        source,
-    };
+    let fail = |source| failed("list", &folder)(source);
     let entries = match std::fs::read_dir(&folder) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(KnownRuns::default()),
         other => other.map_err(fail)?,
@@ -245,13 +230,7 @@ pub fn known_runs(state: &Path) -> Result<KnownRuns, LedgerError> {
             Ok(None) => known.live.push(run),
             // The run removed its ledger in the meantime.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(source) => {
-                return Err(LedgerError {
-                    doing: "open",
-                    path,
-                    source,
-                });
-            }
+            Err(source) => return Err(failed("open", &path)(source)),
         }
     }
     known.live.sort();
@@ -282,20 +261,12 @@ fn runs(state: &Path) -> PathBuf {
 }
 
 fn remove(path: &Path) -> Result<(), LedgerError> {
-    std::fs::remove_file(path).map_err(|source| LedgerError {
-        doing: "remove",
-        path: path.to_owned(),
-        source,
-    })
+    std::fs::remove_file(path).map_err(failed("remove", path))
 }
 
 /// The resources that were not removed. An incomplete last line is ignored, because its resource was not created yet.
 fn read(path: &Path) -> Result<Vec<Resource>, LedgerError> {
-    let fail = |source| LedgerError {
-        doing: "read",
-        path: path.to_owned(),
-        source,
-    };
+    let fail = |source| failed("read", path)(source);
     let mut left: Vec<Resource> = Vec::new();
     for line in BufReader::new(File::open(path).map_err(fail)?).lines() {
         match serde_json::from_str(&line.map_err(fail)?) {

@@ -5,7 +5,6 @@
 mod application;
 mod attach;
 mod barrier;
-mod cleanup;
 mod cluster_files;
 mod compatibility;
 mod delegate;
@@ -40,7 +39,6 @@ pub use application::{
 };
 pub use attach::{AttachError, AttachProvider, DiscoveredNode, Discovery, MissingNode};
 pub use barrier::{NodeReadiness, ReadinessBarrier};
-pub use cleanup::Cleanup;
 pub use cluster_files::{ClusterFileError, ClusterFiles, DescribedCluster};
 pub use compatibility::{Incompatibility, UnknownField};
 pub use deployer::{
@@ -50,14 +48,13 @@ pub use deployer::{
 pub use discovery::Missing;
 pub use error::BootstrapError;
 pub use fleet::Fleet;
-pub use join::{JoinRequest, Settling, join};
+pub use join::{JoinRequest,  join};
 pub use ledger::{AbandonedRun, KnownRuns, LedgerError, Resource, RunLedger, known_runs};
 pub use node_operations::NodeOperations;
 pub use node_run::{EndSignal, EndSignals, NodeRun, RunEnd};
 pub use open_files::{inherited_open_files, raise_open_files};
 pub use orchestrator::{BootstrapRequest, Bootstrapped, bootstrap};
 pub use patch::{PatchError, apply_overrides};
-pub use peers::{borrowed_peers, seeds};
 pub use placed_nodes::{PlacedNodes, Turn, container_ports, host_name};
 pub use preflight::{PlannedOperation, PlannedRefusal, ValidationError};
 pub use progress::{Progress, Silent};

@@ -6,7 +6,6 @@
 //! Managed nodes are placed before the merge and started after it, so that an invalid scenario is rejected before any process runs.
 
 use std::{
-    collections::BTreeSet,
     hash::{DefaultHasher, Hash, Hasher},
     path::PathBuf,
     sync::Arc,
@@ -25,12 +24,12 @@ use trellis_domain::{
 };
 
 use crate::{
-    Application, AttachProvider, BootstrapError, Cleanup, ClusterRequest, Deployer, Fleet,
+    Application, AttachProvider, BootstrapError,  ClusterRequest, Deployer, Fleet,
     MissingNode, NodeOperations, PlannedOperation, Progress, ReadinessBarrier, SharedInventory,
-    UnknownField, borrowed_peers, discovery,
+    UnknownField, peers::borrowed_peers, discovery,
     identity::{Asked, ask_borrowed},
     is_disk_full, log_file,
-    preflight::{self, Preflight, check_fit},
+    preflight::{self, check_fit},
 };
 
 /// The number of attempts to start a cluster after port conflicts.
@@ -74,13 +73,6 @@ pub struct Bootstrapped {
     pub unknown: Vec<UnknownField>,
 }
 
-/// The result of an attempt, without the fleet.
-struct Ready {
-    inventory: SharedInventory,
-    operations: Option<Arc<dyn NodeOperations>>,
-    missing: Vec<MissingNode>,
-    unknown: Vec<UnknownField>,
-}
 
 /// Starts the cluster of a scenario.
 ///
@@ -109,16 +101,8 @@ pub async fn bootstrap(request: BootstrapRequest) -> Result<Bootstrapped, Bootst
             () = cancelled() => Err(BootstrapError::Cancelled("bringing the cluster up")),
         };
         let error = match result {
-            Ok(ready) => {
-                return Ok(Bootstrapped {
-                    inventory: ready.inventory,
-                    fleet: attempt.fleet,
-                    operations: ready.operations,
-                    missing: ready.missing,
-                    unknown: ready.unknown,
-                });
-            }
-            Err(error) => error,
+            Ok(cluster) => return Ok(cluster),
+Err(error) => error,
         };
         let again = taken_port(&error).filter(|_| number < PORT_ATTEMPTS);
         // Before the removal of the cluster, which may free space.
@@ -141,7 +125,7 @@ pub async fn bootstrap(request: BootstrapRequest) -> Result<Bootstrapped, Bootst
 }
 
 /// The node and port of a port conflict that made the start fail.
-fn taken_port(error: &BootstrapError) -> Option<(&NodeName, u16)> {
+pub(crate) fn taken_port(error: &BootstrapError) -> Option<(&NodeName, u16)> {
     match error {
         BootstrapError::Exited { node, report } => report.taken_port.map(|port| (node, port)),
         _ => None,
@@ -161,7 +145,7 @@ struct Attempt<'a> {
 
 impl Attempt<'_> {
     /// The nine steps.
-    async fn run(&mut self) -> Result<Ready, BootstrapError> {
+    async fn run(&mut self) -> Result<Bootstrapped, BootstrapError> {
         let attach = discovery::resolve(self.request)?;
         let borrowed = discovery::discover(self.request, attach).await?;
         let app = &*self.request.app;
@@ -172,25 +156,17 @@ impl Attempt<'_> {
         // All waits of nodes for each other share one deadline.
         let since = Instant::now();
         self.apply_policy(&inventory, since).await?;
-        let ready = self
-            .await_readiness(&inventory, borrowed.missing.len(), since)
-            .await?;
-        let unknown = Preflight {
-            app,
-            inventory: &inventory,
-            unknown: self.request.spec.unknown_identity,
-            progress: &*self.request.progress,
-        }
-        .check(&ready)
-        .await?;
+        // Steps 7 and 8: readiness and preflight.
+let nodes: Vec<NodeHandle> = inventory.snapshot().nodes().cloned().collect();
+let (barrier, policy) = (self.barrier(&inventory), self.request.spec.readiness);
+let unknown = barrier.admit(&nodes, policy, borrowed.missing.len(), since).await?;
         info!(
             nodes = inventory.snapshot().len(),
             missing = borrowed.missing.len(),
             attempt = self.number,
             "cluster is ready"
         );
-        Ok(Ready {
-            inventory,
+        Ok(Bootstrapped { inventory, fleet: self.fleet.clone(),
             operations: borrowed.operations,
             missing: borrowed.missing,
             unknown,
@@ -276,55 +252,26 @@ impl Attempt<'_> {
             }
             if position < last {
                 // Nodes that wait for a peer need that peer, whatever the policy of the cluster is.
-                let barrier = self.barrier(ReadinessPolicy::AllReady, 0, since);
-                barrier.wait(&handles(inventory, &names)?).await?;
+                let started: Result<Vec<_>, _> = names.iter().map(|name| inventory.node(name)).collect();
+self.barrier(inventory).wait(&started?, ReadinessPolicy::AllReady, 0, since).await?;
             }
         }
         Ok(())
     }
 
-    /// Step 7: waits until the policy is met, and returns the ready nodes.
-    async fn await_readiness(
-        &self,
-        inventory: &SharedInventory,
-        missing: usize,
-        since: Instant,
-    ) -> Result<Vec<NodeHandle>, BootstrapError> {
-        let nodes: Vec<NodeHandle> = inventory.snapshot().nodes().cloned().collect();
-        let barrier = self.barrier(self.request.spec.readiness, missing, since);
-        let ready = barrier.wait(&nodes).await?;
-        mark_running(inventory, &ready)
-    }
+    fn barrier<'a>(&'a self, inventory: &'a SharedInventory) -> ReadinessBarrier<'a> {
+ReadinessBarrier { app: &*self.request.app, control: self.fleet.as_ref().map(|fleet| &**fleet.control()), inventory,
+unknown: self.request.spec.unknown_identity, within: self.request.spec.ready_within, progress: &*self.request.progress }
+}
 
-    fn barrier(
-        &self,
-        policy: ReadinessPolicy,
-        missing: usize,
-        since: Instant,
-    ) -> ReadinessBarrier<'_> {
-        ReadinessBarrier {
-            app: &self.request.app,
-            control: self.fleet.as_ref().map(|fleet| fleet.control()),
-            policy,
-            missing,
-            within: self.request.spec.ready_within,
-            since,
-            progress: &*self.request.progress,
-        }
-    }
-
-    /// Removes the resources of the attempt. If it is the last one, copies the configurations first.
+/// Removes the resources of the attempt. If it is the last one, copies the configurations first.
     async fn abandon(self, is_final: bool) {
         let Some(fleet) = self.fleet else { return };
-        // Nothing was started before the merge, so there are no logs.
-        let cleanup = match self.inventory {
-            Some(inventory) => Cleanup::of(&fleet, &inventory.snapshot()),
-            None => Cleanup::new(&fleet, Vec::new()),
-        };
-        if let Some(target) = self.request.keep_on_failure.as_ref().filter(|_| is_final) {
-            cleanup.collect(target).await;
-        }
-        if let Err(error) = cleanup.remove().await {
+        // Nothing is configured before the merge.
+if is_final && let Some(inventory) = self.inventory && let Some(target) = &self.request.keep_on_failure {
+fleet.collect(&inventory.snapshot(), target).await;
+}
+if let Err(error) = fleet.control().teardown().await {
             self.request.progress.note(&error.to_string());
         }
         if !is_final {
@@ -373,25 +320,3 @@ async fn launch_all(
     Ok(())
 }
 
-/// Records which nodes are ready, and returns them.
-pub(crate) fn mark_running(
-    inventory: &SharedInventory,
-    ready: &BTreeSet<NodeName>,
-) -> Result<Vec<NodeHandle>, BootstrapError> {
-    let names: Vec<NodeName> = ready.iter().cloned().collect();
-    for name in &names {
-        inventory.update(|nodes| nodes.set_state(name, NodeState::Running))?;
-    }
-    handles(inventory, &names)
-}
-
-fn handles(
-    inventory: &SharedInventory,
-    names: &[NodeName],
-) -> Result<Vec<NodeHandle>, BootstrapError> {
-    let snapshot = inventory.snapshot();
-    Ok(names
-        .iter()
-        .map(|name| snapshot.node(name).cloned())
-        .collect::<Result<_, _>>()?)
-}

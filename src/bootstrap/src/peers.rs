@@ -11,7 +11,7 @@ use crate::{Address, PeerPlan, PortSpec};
 /// The peers of a managed node: `managed` and `borrowed` nodes alternately, each once.
 ///
 /// `borrowed` is in the order of [`borrowed_peers`].
-pub fn seeds(
+pub(crate) fn seeds(
     managed: impl IntoIterator<Item = PeerPlan>,
     borrowed: impl IntoIterator<Item = PeerPlan>,
 ) -> Vec<PeerPlan> {
@@ -24,7 +24,7 @@ pub fn seeds(
 /// The borrowed `nodes` as peers: nodes that answer first, and then alternating between origins.
 ///
 /// Nodes without an address for one of `ports` are left out.
-pub fn borrowed_peers(nodes: &[NodeHandle], ports: &[PortSpec]) -> Vec<PeerPlan> {
+pub(crate) fn borrowed_peers(nodes: &[NodeHandle], ports: &[PortSpec]) -> Vec<PeerPlan> {
     let mut peers = Vec::new();
     for answers in [true, false] {
         let mut by_origin: BTreeMap<Option<&Origin>, VecDeque<PeerPlan>> = BTreeMap::new();

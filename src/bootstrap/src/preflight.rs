@@ -10,7 +10,7 @@ use trellis_domain::{
 };
 
 use crate::{
-    Application, BootstrapError, Incompatibility, Progress, SharedInventory, UnknownField,
+    BootstrapError, Incompatibility, ReadinessBarrier, UnknownField,
     compatibility::{incompatibilities, unknown_fields},
     identity::{ask_ready, with_auth_class},
 };
@@ -121,9 +121,8 @@ pub(crate) fn check_fit(nodes: &[NodeHandle]) -> Result<(), ValidationError> {
 pub(crate) fn check_reachable(nodes: &[NodeHandle]) -> Result<(), ValidationError> {
     let (ours, theirs): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| node.is_managed());
     let is_local = |endpoint: &&Endpoint| {
-        let host = endpoint.peer_address().host();
-        let address: Result<IpAddr, _> = host.parse();
-        host == "localhost" || address.is_ok_and(|address| address.is_loopback())
+        let address: Result<IpAddr, _> = endpoint.peer_address().host().parse();
+address.is_ok_and(|address| address.is_loopback())
     };
     let isolated = ours
         .iter()
@@ -143,23 +142,12 @@ pub(crate) fn check_reachable(nodes: &[NodeHandle]) -> Result<(), ValidationErro
 }
 
 /// The preflight checks that need ready nodes.
-pub(crate) struct Preflight<'a> {
-    /// The application, which requests identities.
-    pub(crate) app: &'a dyn Application,
-    /// The inventory, which stores them.
-    pub(crate) inventory: &'a SharedInventory,
-    /// Whether nodes may leave out parts of their network identity.
-    pub(crate) unknown: UnknownIdentity,
-    /// Receives progress messages.
-    pub(crate) progress: &'a dyn Progress,
-}
-
-impl Preflight<'_> {
+impl ReadinessBarrier<'_> {
     /// Identifies the `ready` nodes and compares them. Returns fields that only some of them report.
     ///
     /// # Errors
     /// A managed node that does not answer, incompatible nodes, or one identity for a managed and a borrowed node. A borrowed node that does not answer keeps its address as identity.
-    pub(crate) async fn check(
+    pub(crate) async fn check_identities(
         &self,
         ready: &[NodeHandle],
     ) -> Result<Vec<UnknownField>, BootstrapError> {

@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::name::join;
+
 /// One kind of operation on a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -138,11 +140,7 @@ impl fmt::Display for CapabilitySet {
         if *self == Self::NONE {
             return f.write_str("nothing");
         }
-        for (position, capability) in self.iter().enumerate() {
-            let separator = if position == 0 { "" } else { ", " };
-            write!(f, "{separator}{capability}")?;
-        }
-        Ok(())
+        f.write_str(&join(self.iter(), ", "))
     }
 }
 

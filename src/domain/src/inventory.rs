@@ -1,20 +1,17 @@
 //! The inventory: the list of all nodes of a scenario, with a version. `trellis-runtime` notifies watchers of new versions.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use thiserror::Error;
 
 use crate::{
     Endpoint, MergeError, NetworkIdentity, NodeHandle, NodeName, NodeSighting, NodeState, PeerId,
-    merge::merge,
+    merge::merge, name::join,
 };
 
 /// An unknown node name; the message lists the known names.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("there is no node {name:?}; {}", Known(known))]
+#[error("there is no node {name:?}; {}", known_nodes(known))]
 pub struct UnknownNode {
     /// The unknown name.
     pub name: String,
@@ -22,25 +19,13 @@ pub struct UnknownNode {
     pub known: Vec<NodeName>,
 }
 
-struct Known<'a>(&'a [NodeName]);
-
-impl fmt::Display for Known<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.0.is_empty() {
-            return f.write_str("the inventory is empty");
-        }
-        f.write_str("known nodes:")?;
-        for (position, name) in self.0.iter().enumerate() {
-            let separator = if position == 0 { " " } else { ", " };
-            write!(f, "{separator}{name}")?;
-        }
-        Ok(())
-    }
+fn known_nodes(names: &[NodeName]) -> String {
+if names.is_empty() { return "the inventory is empty".to_owned(); }
+format!("known nodes: {}", join(names, ", "))
 }
 
 /// A rejected change of the inventory.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum InventoryError {
     /// The node is unknown.
     #[error(transparent)]

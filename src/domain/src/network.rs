@@ -55,30 +55,16 @@ impl NetworkIdentity {
         ]
     }
 
-    /// The fields that both have, with different values.
-    pub fn mismatches(&self, other: &Self) -> Vec<NetworkMismatch> {
-        self.fields()
-            .into_iter()
-            .zip(other.fields())
-            .filter_map(|((field, left), (_, right))| match (left, right) {
-                (Some(left), Some(right)) if left != right => Some(NetworkMismatch {
-                    field,
-                    left: left.to_owned(),
-                    right: right.to_owned(),
-                }),
-                _ => None,
-            })
-            .collect()
-    }
-
     /// Combines the known fields of both.
     ///
     /// # Errors
     /// The first field with two different values.
     pub fn joined(&self, other: &Self) -> Result<Self, NetworkMismatch> {
-        if let Some(mismatch) = self.mismatches(other).into_iter().next() {
-            return Err(mismatch);
-        }
+        for ((field, left), (_, right)) in self.fields().into_iter().zip(other.fields()) {
+if let Some((left, right)) = left.zip(right).filter(|(left, right)| left != right) {
+let (left, right) = (left.to_owned(), right.to_owned());
+return Err(NetworkMismatch { field, left, right });
+}}
         let either =
             |left: &Option<String>, right: &Option<String>| left.clone().or_else(|| right.clone());
         Ok(Self {
@@ -115,7 +101,7 @@ mod tests {
     #[test]
     fn an_unknown_field_matches_any_value() {
         let unknown = NetworkIdentity::default();
-        assert!(on("a").mismatches(&unknown).is_empty());
+        assert_eq!(on("a").joined(&unknown).unwrap(), on("a"));
         assert_eq!(unknown.joined(&on("a")).unwrap(), on("a"));
     }
 

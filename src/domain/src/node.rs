@@ -5,13 +5,13 @@ use std::{collections::BTreeSet, fmt, sync::Arc};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::{
+use crate::{name::join,
     CapabilitySet, Credential, Endpoint, HostPort, NetworkIdentity, NodeName, Origin, Ownership,
     PeerId,
 };
 
 /// The identity of a node: two sightings with the same identity are one node.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum NodeIdentity {
     /// The id that the node reports.
     Peer(PeerId),
@@ -29,7 +29,7 @@ impl fmt::Display for NodeIdentity {
 }
 
 /// A node as one source lists it.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeSighting {
     /// The name in this source.
     pub name: NodeName,
@@ -43,8 +43,7 @@ pub struct NodeSighting {
     pub peer_id: Option<PeerId>,
     /// Its addresses.
     pub endpoints: BTreeSet<Endpoint>,
-    /// The credential for its clients; never serialised.
-    #[serde(skip)]
+    /// The credential for its clients.
     pub credential: Option<Credential>,
     /// The network that it reported.
     pub network: NetworkIdentity,
@@ -206,8 +205,7 @@ impl NodeHandle {
 
     /// All its sources, for display.
     pub fn shown_origins(&self) -> String {
-        let origins: Vec<String> = self.inner.origins.iter().map(ToString::to_string).collect();
-        origins.join(", ")
+        join(&self.origins, ", ")
     }
 
     /// Whether `name` is its name or an alias.

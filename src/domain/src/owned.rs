@@ -1,6 +1,5 @@
 //! Owned nodes. Cleanup accepts only [`OwnedNode`], so it can never touch a borrowed node.
 
-use std::fmt;
 
 use thiserror::Error;
 
@@ -8,7 +7,7 @@ use crate::{NodeHandle, NodeName, Ownership};
 
 /// A node that the harness owns. Can only be made from the handle of an owned node.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OwnedNode(NodeHandle);
+pub struct OwnedNode(NodeName);
 
 /// A borrowed node where an owned one is required.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -25,7 +24,7 @@ impl TryFrom<&NodeHandle> for OwnedNode {
 
     fn try_from(node: &NodeHandle) -> Result<Self, NotOwned> {
         match node.ownership {
-            Ownership::Owned => Ok(Self(node.clone())),
+            Ownership::Owned => Ok(Self(node.name().clone())),
             Ownership::Borrowed => Err(NotOwned {
                 node: node.name().clone(),
                 origins: node.shown_origins(),
@@ -37,20 +36,10 @@ impl TryFrom<&NodeHandle> for OwnedNode {
 impl OwnedNode {
     /// Its name.
     pub fn name(&self) -> &NodeName {
-        self.0.name()
-    }
-
-    /// The node, as it was when this value was made.
-    pub fn handle(&self) -> &NodeHandle {
         &self.0
     }
-}
 
-impl fmt::Display for OwnedNode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
     }
-}
 
 #[cfg(test)]
 mod tests {
@@ -86,7 +75,7 @@ mod tests {
         for origins in [vec![managed()], vec![managed(), attached()]] {
             let inventory = inventory(origins);
             let node = inventory.nodes().next().unwrap();
-            assert_eq!(OwnedNode::try_from(node).unwrap().handle(), node);
+            assert_eq!(OwnedNode::try_from(node).unwrap().name(), node.name());
         }
         let theirs = inventory(vec![attached()]);
         let error = OwnedNode::try_from(theirs.nodes().next().unwrap()).unwrap_err();

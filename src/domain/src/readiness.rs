@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// The condition under which a cluster is ready.
 ///
-/// Under every policy, a managed node that ended or did not answer before the deadline makes the result [`ReadinessVerdict::Impossible`].
+/// Under every policy, each managed node must have answered a probe: a silent one may be about to end, and a quorum must not hide that.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReadinessPolicy {
     /// Every known node is ready.
@@ -34,8 +34,8 @@ pub struct ReadinessTally {
     pub managed: usize,
     /// Ready managed nodes.
     pub managed_ready: usize,
-    /// Managed nodes that ended before they were ready; at the deadline, also those that did not answer.
-    pub managed_failed: usize,
+    /// Managed nodes that have not answered any probe.
+    pub managed_silent: usize,
 }
 
 /// The result of a policy.
@@ -57,14 +57,13 @@ impl ReadinessPolicy {
             Self::Quorum(total) => (tally.managed.min(1), total.max(1)),
             Self::SourceAware { managed, total } => (managed, total.max(1)),
         };
-        if tally.managed_failed > 0
-            || tally.total == 0
+        if  tally.total == 0
             || managed_wanted > tally.managed
             || total_wanted > tally.total
         {
             return ReadinessVerdict::Impossible;
         }
-        if tally.managed_ready >= managed_wanted && tally.ready >= total_wanted {
+        if tally.managed_silent == 0 && tally.managed_ready >= managed_wanted && tally.ready >= total_wanted {
             ReadinessVerdict::Ready
         } else {
             ReadinessVerdict::NotYet
@@ -104,7 +103,7 @@ mod tests {
             managed: 3,
             managed_ready,
             ready: managed_ready + borrowed_ready,
-            managed_failed: 0,
+            managed_silent: 0,
         };
         assert_eq!(policy.judge(tally), expected, "{policy} with {tally:?}");
     }
@@ -165,14 +164,14 @@ mod tests {
     }
 
     #[test]
-    fn a_quorum_fails_with_a_managed_node() {
+    fn a_quorum_waits_for_a_silent_managed_node() {
         let tally = ReadinessTally {
             total: 5,
             ready: 4,
             managed: 3,
             managed_ready: 2,
-            managed_failed: 1,
+            managed_silent: 1,
         };
-        assert_eq!(ReadinessPolicy::Quorum(1).judge(tally), Impossible);
+        assert_eq!(ReadinessPolicy::Quorum(1).judge(tally), NotYet);
     }
 }

@@ -2,13 +2,13 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    time::Duration,
+    fmt, time::Duration,
 };
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::{AppName, Credential, Endpoint, NodeName, OptIns, ReadinessPolicy, UnknownIdentity};
+use crate::{name::join,AppName, Credential, Endpoint, NodeName, OptIns, ReadinessPolicy, UnknownIdentity};
 
 /// The default deadline for the nodes of a scenario to become ready.
 const READY_WITHIN: Duration = Duration::from_secs(30);
@@ -61,6 +61,10 @@ pub struct AttachSpec {
     pub provider: String,
     /// The cluster, in the provider's format.
     pub cluster: String,
+}
+
+impl fmt::Display for AttachSpec {
+fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result { write!(f, "{}:{}", self.provider, self.cluster) }
 }
 
 /// The sources of a scenario's nodes.
@@ -118,7 +122,7 @@ pub enum SourcesError {
     /// A connection to an unknown node.
     #[error(
         "{node} is to be connected to {wanted}, which the scenario does not have; known nodes: {}",
-        list(known)
+        join(known, ", ")
     )]
     UnknownPeer {
         /// The node.
@@ -129,27 +133,11 @@ pub enum SourcesError {
         known: Vec<NodeName>,
     },
     /// Nodes that are each other's configured peers.
-    #[error("nodes wait for each other and none can start first: {}", cycle(nodes))]
+    #[error("nodes wait for each other and none can start first: {}", join(nodes.iter().chain(nodes.first()), " -> "))]
     Cycle {
         /// The nodes of the cycle; each waits for the next, and the last for the first.
         nodes: Vec<NodeName>,
     },
-}
-
-fn list(names: &[NodeName]) -> String {
-    names
-        .iter()
-        .map(NodeName::as_str)
-        .collect::<Vec<_>>()
-        .join(", ")
-}
-
-fn cycle(names: &[NodeName]) -> String {
-    let closed = names.iter().chain(names.first());
-    closed
-        .map(NodeName::as_str)
-        .collect::<Vec<_>>()
-        .join(" -> ")
 }
 
 impl ScenarioSources {

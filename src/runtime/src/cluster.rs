@@ -3,16 +3,15 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use futures::FutureExt as _;
-use tokio::task::JoinHandle;
-use tokio_util::sync::CancellationToken;
+use tokio::time::Instant;
 use tracing::warn;
 use trellis_bootstrap::{
-    Application, BootstrapError, BootstrapRequest, Cleanup, Fleet, JoinRequest, LogTail,
-    MissingNode, NodeOperations, PlannedOperation, Progress, ProviderError, Settling,
-    SharedInventory, UnknownField, bootstrap, join,
+    Application, BootstrapError, BootstrapRequest, Fleet,
+    MissingNode, NodeOperations, PlannedOperation, Progress, ProviderError, ReadinessBarrier,
+    SharedInventory, UnknownField, bootstrap,
 };
 use trellis_domain::{
-    ManagedNode, NodeHandle, NodeName, NodeState, Operation, Permit, ReadinessPolicy,
+     NodeHandle, NodeName, NodeState, Operation, Permit, ReadinessPolicy,
     ScenarioSources, ScenarioSpec, UnknownNode,
 };
 use trellis_observation::{ObservationConfig, ObservationHandle, ObservationRuntime, Observer};
@@ -51,7 +50,7 @@ pub(crate) struct Inner {
     pub(crate) journal: Journal,
     logs: NodeLogs,
     /// Cloned by each start that is under way in the background.
-    pending_starts: Arc<()>,
+    pub(crate) pending_starts: Arc<()>,
 }
 
 impl Cluster {
@@ -72,10 +71,9 @@ impl Cluster {
         let app = Arc::clone(&request.app);
         let planned = request.planned.clone();
         let progress = Arc::clone(&request.progress);
-        let cancel: CancellationToken = request.cancel.clone();
         journal.note(format!("bringing up {} of {}", wanted(&spec), spec.app));
         let logs = NodeLogs::new(request.cluster.logs.clone(), app.log_alarms());
-        let tasks = Tasks::child_of(&cancel);
+        let tasks = Tasks::child_of(&request.cancel);
         if !spec.sources.managed().is_empty() {
             tasks.spawn("logs", logs.clone().follow(journal.clone()));
         }
@@ -157,11 +155,6 @@ impl Cluster {
         &self.inner.progress
     }
 
-    /// Whether a start is under way that [`Cluster::begin_start`] began.
-    pub fn has_pending_starts(&self) -> bool {
-        Arc::strong_count(&self.inner.pending_starts) > 1
-    }
-
     /// Expected nodes of an attached cluster that were not found.
     pub fn missing(&self) -> &[MissingNode] {
         &self.inner.missing
@@ -194,86 +187,6 @@ impl Cluster {
         Ok(Permit::check(&node, operation, &self.inner.spec.opt_ins)?)
     }
 
-    /// Adds a node and waits up to `ready_within` until it is ready.
-    ///
-    /// # Errors
-    /// See [`join`].
-    pub async fn join(
-        &self,
-        node: &ManagedNode,
-        ready_within: Duration,
-    ) -> Result<NodeHandle, BootstrapError> {
-        self.join_with_data(node, ready_within, None).await
-    }
-
-    /// Adds a node with a saved copy of another node's data: a label and that node.
-    ///
-    /// # Errors
-    /// See [`join`]; also an unknown copy.
-    pub async fn join_with_data(
-        &self,
-        node: &ManagedNode,
-        ready_within: Duration,
-        data: Option<(&str, &NodeName)>,
-    ) -> Result<NodeHandle, BootstrapError> {
-        let Some(fleet) = &self.inner.fleet else {
-            let node = node.name.clone();
-            return Err(BootstrapError::NoFleet { node });
-        };
-        self.inner
-            .journal
-            .note(format!("starting new node {}", node.name));
-        let is_new = self.node(&node.name).is_err();
-        let joined = join(JoinRequest {
-            fleet,
-            inventory: &self.inner.inventory,
-            node,
-            data,
-            planned: &self.inner.planned,
-            opt_ins: &self.inner.spec.opt_ins,
-            unknown: self.inner.spec.unknown_identity,
-            ready_within,
-            progress: &*self.inner.progress,
-        })
-        .await;
-        if is_new {
-            self.monitor(&node.name);
-        }
-        joined
-    }
-
-    /// Starts a new or stopped node in the background and returns the task. Releasing the cluster cancels it.
-    pub fn begin_start(
-        &self,
-        node: &ManagedNode,
-        ready_within: Duration,
-    ) -> JoinHandle<Result<NodeHandle, OperationError>> {
-        let (cluster, node) = (self.clone(), node.clone());
-        let cancelled = self.inner.tasks.token().clone();
-        let pending = Arc::clone(&self.inner.pending_starts);
-        tokio::spawn(async move {
-            let is_new = cluster.node(&node.name).is_err();
-            let failed = |source| OperationError::Bootstrap {
-                operation: Operation::Start,
-                node: node.name.clone(),
-                source: Box::new(source),
-            };
-            let start = async {
-                if is_new {
-                    cluster.join(&node, ready_within).await.map_err(failed)
-                } else {
-                    cluster.start_as(&node).await
-                }
-            };
-            let started = tokio::select! {
-                started = start => started,
-                () = cancelled.cancelled() => Err(failed(BootstrapError::Cancelled("starting a node"))),
-            };
-            drop(pending);
-            started
-        })
-    }
-
     /// Starts to observe the running nodes; `client` creates the client of each node. Ends with the cluster.
     pub fn observe<O, F>(
         &self,
@@ -297,22 +210,6 @@ impl Cluster {
         handle
     }
 
-    /// The last `lines` lines of a node's log.
-    ///
-    /// # Errors
-    /// The log is not accessible.
-    pub async fn log_tail(&self, name: &NodeName, lines: usize) -> Result<LogTail, OperationError> {
-        let permit = self.permit(name, Operation::ReadLogs)?;
-        let operations = self.operations(&permit)?;
-        let tail = operations.log_tail(permit.name(), lines).await;
-        tail.map_err(|source| OperationError::Provider {
-            operation: Operation::ReadLogs,
-            node: name.clone(),
-            log: None,
-            source: Box::new(source),
-        })
-    }
-
     /// Waits until `policy` is met, which may differ from the scenario's own. Stopped and paused nodes are ignored. An unreachable borrowed node that becomes ready counts as running again.
     ///
     /// # Errors
@@ -327,9 +224,8 @@ impl Cluster {
         let inventory = self.inner.inventory.snapshot();
         let nodes: Vec<NodeHandle> = inventory.nodes().filter(awaited).cloned().collect();
         let missing = self.inner.missing.len();
-        self.settling()
-            .settle_all(&nodes, policy, missing, within)
-            .await
+        let barrier = self.barrier(within);
+barrier.admit(&nodes, policy, missing, Instant::now()).await.map(drop)
     }
 
     /// Stops all managed nodes and reads their logs to the end, which completes [`Journal::incidents`]. Nothing can be started afterwards. Files remain until [`Cluster::release`].
@@ -359,12 +255,7 @@ impl Cluster {
     }
 
     /// Copies the configuration of each owned node to a folder in `target`. Logs a warning for files that cannot be copied.
-    pub async fn collect(&self, target: &Path) {
-        let Some(fleet) = &self.inner.fleet else {
-            return;
-        };
-        let inventory = self.inner.inventory.snapshot();
-        Cleanup::of(fleet, &inventory).collect(target).await;
+    pub async fn collect(&self, target: &Path) { if let Some(fleet) = &self.inner.fleet { fleet.collect(&self.inventory().snapshot(), target).await; }
     }
 
     /// Ends all background tasks, stops all owned nodes and removes their files. May be called again.
@@ -374,62 +265,20 @@ impl Cluster {
     pub async fn release(&self) -> Result<(), ProviderError> {
         end(&self.inner.tasks).await;
         match &self.inner.fleet {
-            Some(fleet) => {
-                let inventory = self.inner.inventory.snapshot();
-                Cleanup::of(fleet, &inventory).remove().await
-            }
+            Some(fleet) => fleet.control().teardown().await,
             None => Ok(()),
         }
     }
 
     /// Waits for started nodes.
-    pub(crate) fn settling(&self) -> Settling<'_> {
-        Settling {
-            app: &self.inner.app,
-            control: self.inner.fleet.as_ref().map(|fleet| fleet.control()),
+    pub(crate) fn barrier(&self, within: Duration) -> ReadinessBarrier<'_> { ReadinessBarrier { app: &*self.inner.app, control: self.inner.fleet.as_ref().map(|fleet| &**fleet.control()), within,
             inventory: &self.inner.inventory,
             unknown: self.inner.spec.unknown_identity,
             progress: &*self.inner.progress,
         }
     }
 
-    /// The provider that executes operations on the node of `permit`. Records operations that needed an opt-in.
-    pub(crate) fn operations(
-        &self,
-        permit: &Permit,
-    ) -> Result<&dyn NodeOperations, OperationError> {
-        if permit.node().is_managed() {
-            return Ok(&**self.fleet(permit)?.control());
-        }
-        let (node, operation) = (permit.node(), permit.operation());
-        let Some(operations) = &self.inner.operations else {
-            return Err(OperationError::NoOperations {
-                operation,
-                node: node.name().clone(),
-            });
-        };
-        if permit.is_opted_in() {
-            let origins = node.shown_origins();
-            warn!(%node, %operation, %origins, "the feature allows an operation on a borrowed node");
-            self.inner.journal.note(format!(
-                "opted in by the feature: {operation} {node}, which is borrowed ({origins})"
-            ));
-        }
-        Ok(&**operations)
-    }
-
-    /// The owned nodes that the node of `permit` belongs to.
-    pub(crate) fn fleet(&self, permit: &Permit) -> Result<&Arc<Fleet>, OperationError> {
-        self.inner
-            .fleet
-            .as_ref()
-            .ok_or_else(|| OperationError::NoOperations {
-                operation: permit.operation(),
-                node: permit.name().clone(),
-            })
-    }
-
-    fn monitor(&self, name: &NodeName) {
+    pub(crate) fn monitor(&self, name: &NodeName) {
         let managed = self.node(name).is_ok_and(|node| node.is_managed());
         if let Some(fleet) = self.inner.fleet.as_ref().filter(|_| managed) {
             let watch = watch_exits(
@@ -461,8 +310,7 @@ fn wanted(spec: &ScenarioSpec) -> String {
             format!("{} nodes of {file}{external}", nodes.len())
         }
         ScenarioSources::Attached { attach, .. } => format!(
-            "the nodes of {}:{}{external}",
-            attach.provider, attach.cluster
+            "the nodes of {attach}{external}"
         ),
         ScenarioSources::ExternalOnly { external } => {
             format!("{} external nodes", external.len())

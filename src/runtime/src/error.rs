@@ -53,6 +53,12 @@ pub enum OperationError {
     Several(Vec<OperationError>),
 }
 
+impl OperationError {
+/// Wraps errors of `operation` on `node`.
+pub(crate) fn bootstrap(operation: Operation, node: &NodeName) -> impl Fn(BootstrapError) -> Self + Copy {
+move |source| Self::Bootstrap { operation, node: node.clone(), source: Box::new(source) }
+}}
+
 struct Tail<'a>(&'a Option<LogTail>);
 
 impl fmt::Display for Tail<'_> {

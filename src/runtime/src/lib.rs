@@ -4,6 +4,7 @@
 
 mod cluster;
 mod error;
+mod join;
 mod journal;
 mod logs;
 mod monitor;

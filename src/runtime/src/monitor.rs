@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use trellis_bootstrap::{NodeControl, SharedInventory};
-use trellis_domain::{NodeName, NodeState};
+use trellis_domain::{NodeInventory, NodeName, NodeState};
 
 use crate::{Journal, recording::record_nodes};
 
@@ -20,7 +20,7 @@ pub(crate) async fn watch_exits(
             return;
         };
         let incarnation = handle.incarnation;
-        let started_again = |nodes: &Arc<_>| is_other_start(nodes, &node, incarnation);
+        let started_again = |nodes: &Arc<NodeInventory>| !nodes.node(&node).is_ok_and(|node| node.incarnation == incarnation);
         let report = tokio::select! {
             // Biased, so that a restart does not hide an exit.
             biased;
@@ -36,19 +36,9 @@ pub(crate) async fn watch_exits(
         record_nodes(&inventory, &journal);
         // After the state, which a step may read once the journal reports the end.
         journal.node_ended(&handle, &report);
-        let started_again = |nodes: &Arc<_>| is_other_start(nodes, &node, incarnation);
         if marked.is_err() || changes.wait_for(started_again).await.is_err() {
             return;
         }
     }
 }
 
-fn is_other_start(
-    nodes: &Arc<trellis_domain::NodeInventory>,
-    node: &NodeName,
-    incarnation: u32,
-) -> bool {
-    nodes
-        .node(node)
-        .map_or(true, |handle| handle.incarnation != incarnation)
-}

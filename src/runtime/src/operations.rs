@@ -7,7 +7,8 @@ use std::{
 };
 
 use futures::future::join_all;
-use trellis_bootstrap::{NodeOperations, ProviderError, StopReport};
+use tracing::warn;
+use trellis_bootstrap::{Fleet, LogTail,NodeOperations, ProviderError, StopReport};
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, NodeState, Operation, Permit};
 use trellis_report::ClusterEvent;
 
@@ -94,11 +95,7 @@ impl Cluster {
         let permit = self.permit(&node.name, Operation::Start)?;
         if permit.node().is_managed() {
             let told = self.fleet(&permit)?.reconnect(node).await;
-            told.map_err(|source| OperationError::Bootstrap {
-                operation: permit.operation(),
-                node: node.name.clone(),
-                source: Box::new(source),
-            })?;
+            told.map_err(OperationError::bootstrap(permit.operation(), &node.name))?;
         }
         self.start_again(&permit).await
     }
@@ -127,11 +124,7 @@ impl Cluster {
         let permit = self.permit(name, Operation::PatchConfig)?;
         self.permit(name, Operation::Restart)?;
         let fleet = self.fleet(&permit)?;
-        let failed = |source| OperationError::Bootstrap {
-            operation: Operation::PatchConfig,
-            node: name.clone(),
-            source: Box::new(source),
-        };
+        let failed = OperationError::bootstrap(Operation::PatchConfig, name);
         fleet
             .override_config(permit.name(), overrides)
             .map_err(failed)?;
@@ -151,12 +144,8 @@ impl Cluster {
     where
         F: Future<Output = Result<T, OperationError>>,
     {
-        let results = join_all(
-            nodes
-                .iter()
-                .map(|node| operation(self.clone(), node.clone())),
-        )
-        .await;
+        let run = |node: &NodeName| operation(self.clone(), node.clone());
+let results = join_all(nodes.iter().map(run)).await;
         let mut failures = Vec::new();
         let mut values = Vec::with_capacity(results.len());
         for result in results {
@@ -203,19 +192,67 @@ impl Cluster {
         Ok(())
     }
 
-    async fn start_again(&self, permit: &Permit) -> Result<NodeHandle, OperationError> {
+        /// The last `lines` lines of a node's log.
+    ///
+    /// # Errors
+    /// The log is not accessible.
+    pub async fn log_tail(&self, name: &NodeName, lines: usize) -> Result<LogTail, OperationError> {
+        let permit = self.permit(name, Operation::ReadLogs)?;
+        let operations = self.operations(&permit)?;
+        let tail = operations.log_tail(permit.name(), lines).await;
+        tail.map_err(|source| OperationError::Provider {
+            operation: Operation::ReadLogs,
+            node: name.clone(),
+            log: None,
+            source: Box::new(source),
+        })
+    }
+
+    /// The provider that executes operations on the node of `permit`. Records operations that needed an opt-in.
+    fn operations(
+        &self,
+        permit: &Permit,
+    ) -> Result<&dyn NodeOperations, OperationError> {
+        if permit.node().is_managed() {
+            return Ok(&**self.fleet(permit)?.control());
+        }
+        let (node, operation) = (permit.node(), permit.operation());
+        let Some(operations) = &self.inner.operations else {
+            return Err(OperationError::NoOperations {
+                operation,
+                node: node.name().clone(),
+            });
+        };
+        if permit.is_opted_in() {
+            let origins = node.shown_origins();
+            warn!(%node, %operation, %origins, "the feature allows an operation on a borrowed node");
+            self.inner.journal.note(format!(
+                "opted in by the feature: {operation} {node}, which is borrowed ({origins})"
+            ));
+        }
+        Ok(&**operations)
+    }
+
+    /// The owned nodes that the node of `permit` belongs to.
+    fn fleet(&self, permit: &Permit) -> Result<&Fleet, OperationError> {
+        self.inner
+            .fleet
+            .as_deref()
+            .ok_or_else(|| OperationError::NoOperations {
+                operation: permit.operation(),
+                node: permit.name().clone(),
+            })
+    }
+
+async fn start_again(&self, permit: &Permit) -> Result<NodeHandle, OperationError> {
         let name = permit.name();
         let (instance, took) = self.carry_out(permit, |node| node.start(permit)).await?;
         self.done(permit, took, &instance.label);
-        let failed = |source| OperationError::Bootstrap {
-            operation: permit.operation(),
-            node: name.clone(),
-            source: Box::new(source),
-        };
+        let failed = OperationError::bootstrap(permit.operation(), name);
         let inventory = &self.inner.inventory;
         inventory.started(name, instance).map_err(failed)?;
         let within = self.inner.spec.ready_within;
-        let ready = self.settling().settle(name, within).await;
+        let ready = self.barrier(within).admit_one(name).await;
         record_nodes(inventory, &self.inner.journal);
         ready.map_err(failed)
     }

@@ -65,18 +65,9 @@ fn milliseconds(length: Duration) -> Result<u64, String> {
 
 fn bytes(text: &str) -> Result<Vec<u8>, String> {
     let wrong = || format!("{text:?} is not hexadecimal: pairs of the digits 0-9 and a-f");
-    if !text.is_ascii() || !text.len().is_multiple_of(2) {
-        return Err(wrong());
-    }
-    let pairs = (0..text.len()).step_by(2).map(|at| &text[at..at + 2]);
-    let digit = |c: char| c.is_ascii_hexdigit();
-    pairs
-        .map(|pair| {
-            let digits = pair.chars().all(digit).then_some(pair);
-            let byte = digits.and_then(|pair| u8::from_str_radix(pair, 16).ok());
-            byte.ok_or_else(wrong)
-        })
-        .collect()
+    if !text.bytes().all(|digit| digit.is_ascii_hexdigit()) || !text.len().is_multiple_of(2) { return Err(wrong()); }
+let byte = |at: usize| u8::from_str_radix(&text[at..at + 2], 16).map_err(|_| wrong());
+(0..text.len()).step_by(2).map(byte).collect()
 }
 
 #[cfg(test)]
