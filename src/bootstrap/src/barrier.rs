@@ -3,17 +3,26 @@
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 use futures::{TryStreamExt as _, stream::FuturesUnordered};
-use tokio::{sync::watch, time::{Instant, sleep, sleep_until, timeout}};
-use trellis_domain::{NodeHandle, NodeName, NodeState, ReadinessPolicy, ReadinessTally, ReadinessVerdict, UnknownIdentity};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep, sleep_until, timeout},
+};
+use trellis_domain::{
+    NodeHandle, NodeName, NodeState, ReadinessPolicy, ReadinessTally, ReadinessVerdict,
+    UnknownIdentity,
+};
 
-use crate::{Application, BootstrapError, LogTail, NodeControl, Probe, Progress, SharedInventory, UnknownField, in_one_line};
+use crate::{
+    Application, BootstrapError, LogTail, NodeControl, Probe, Progress, SharedInventory,
+    UnknownField, in_one_line,
+};
 
 /// The deadline for one probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The shortest pause between two probes of a node.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 /// A pause is the elapsed time divided by this, so that a wait ends soon after the nodes are ready.
-const PAUSE_PART: u32 = 25;
+const PAUSE_DIVISOR: u32 = 25;
 /// The longest pause between two probes of a node.
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 /// The interval of progress reports.
@@ -77,7 +86,11 @@ struct ProbeState {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Stage { Silent, Answered, Ready }
+enum Stage {
+    Silent,
+    Answered,
+    Ready,
+}
 
 impl ReadinessBarrier<'_> {
     /// Waits until enough of `nodes` are ready for `policy`, marks those as running, identifies them, and checks that all nodes are compatible. Returns the identity fields that only some nodes report.
@@ -86,10 +99,17 @@ impl ReadinessBarrier<'_> {
     ///
     /// # Errors
     /// [`BootstrapError::Exited`] as soon as a managed node ends, [`BootstrapError::NotReady`] at the deadline, [`BootstrapError::NeverReady`] if waiting cannot help, or a failed preflight.
-    pub async fn admit(&self, nodes: &[NodeHandle], policy: ReadinessPolicy, missing: usize, since: Instant) -> Result<Vec<UnknownField>, BootstrapError> {
+    pub async fn admit(
+        &self,
+        nodes: &[NodeHandle],
+        policy: ReadinessPolicy,
+        missing: usize,
+        since: Instant,
+    ) -> Result<Vec<UnknownField>, BootstrapError> {
         let mut ready = Vec::new();
         for name in self.wait(nodes, policy, missing, since).await? {
-            self.inventory.update(|nodes| nodes.set_state(&name, NodeState::Running))?;
+            self.inventory
+                .update(|nodes| nodes.set_state(&name, NodeState::Running))?;
             ready.push(self.inventory.node(&name)?);
         }
         self.check_identities(&ready).await
@@ -98,16 +118,25 @@ impl ReadinessBarrier<'_> {
     /// Like [`Self::admit`], for one node that has just started.
     pub async fn admit_one(&self, name: &NodeName) -> Result<NodeHandle, BootstrapError> {
         let nodes = [self.inventory.node(name)?];
-        self.admit(&nodes, ReadinessPolicy::AllReady, 0, Instant::now()).await?;
+        self.admit(&nodes, ReadinessPolicy::AllReady, 0, Instant::now())
+            .await?;
         Ok(self.inventory.node(name)?)
     }
 
     /// Waits for the policy and returns the ready nodes; under a quorum that may be fewer than all. Cancel-safe.
-    pub(crate) async fn wait(&self, nodes: &[NodeHandle], policy: ReadinessPolicy, missing: usize, since: Instant) -> Result<Vec<NodeName>, BootstrapError> {
+    pub(crate) async fn wait(
+        &self,
+        nodes: &[NodeHandle],
+        policy: ReadinessPolicy,
+        missing: usize,
+        since: Instant,
+    ) -> Result<Vec<NodeName>, BootstrapError> {
         let deadline = since + self.within;
         let (states, mut changes) = watch::channel(initial_states(nodes));
-        let watches: FuturesUnordered<_> = nodes.iter().map(|node| self.watch(node, &states)).collect();
-        let is_decided = |states: &ProbeStates| verdict(policy, missing, states) != ReadinessVerdict::NotYet;
+        let watches: FuturesUnordered<_> =
+            nodes.iter().map(|node| self.watch(node, &states)).collect();
+        let is_decided =
+            |states: &ProbeStates| verdict(policy, missing, states) != ReadinessVerdict::NotYet;
         let decided = async { drop(changes.wait_for(is_decided).await) };
         tokio::select! {
             biased;
@@ -122,13 +151,24 @@ impl ReadinessBarrier<'_> {
                 states.retain(|_, state| state.stage == Stage::Ready);
                 Ok(states.into_keys().collect())
             }
-            ReadinessVerdict::NotYet => Err(BootstrapError::NotReady { policy, within: self.within, nodes: self.describe(states).await }),
-            ReadinessVerdict::Impossible => Err(BootstrapError::NeverReady { policy, nodes: self.describe(states).await }),
+            ReadinessVerdict::NotYet => Err(BootstrapError::NotReady {
+                policy,
+                within: self.within,
+                nodes: self.describe(states).await,
+            }),
+            ReadinessVerdict::Impossible => Err(BootstrapError::NeverReady {
+                policy,
+                nodes: self.describe(states).await,
+            }),
         }
     }
 
     /// Probes a node until it is ready. Fails if it is managed and has ended.
-    async fn watch(&self, node: &NodeHandle, states: &watch::Sender<ProbeStates>) -> Result<(), BootstrapError> {
+    async fn watch(
+        &self,
+        node: &NodeHandle,
+        states: &watch::Sender<ProbeStates>,
+    ) -> Result<(), BootstrapError> {
         let ready = self.probe_until_ready(node, states);
         let Some(control) = self.control.filter(|_| node.is_managed()) else {
             ready.await;
@@ -150,7 +190,10 @@ impl ReadinessBarrier<'_> {
                 Ok(Ok(Probe::Ready)) => (Stage::Ready, "ready".to_owned()),
                 Ok(Ok(Probe::NotYet(seen))) => (Stage::Answered, seen),
                 Ok(Err(error)) => (Stage::Silent, in_one_line(&*error)),
-                Err(_) => (Stage::Silent, format!("no answer to a probe within {PROBE_TIMEOUT:?}")),
+                Err(_) => (
+                    Stage::Silent,
+                    format!("no answer to a probe within {PROBE_TIMEOUT:?}"),
+                ),
             };
             states.send_if_modified(|states| {
                 let state = states.get_mut(node.name()).expect("each node has a state");
@@ -162,12 +205,17 @@ impl ReadinessBarrier<'_> {
             if stage == Stage::Ready {
                 return;
             }
-            sleep((begun.elapsed() / PAUSE_PART).clamp(PAUSE_MIN, PAUSE_MAX)).await;
+            sleep((begun.elapsed() / PAUSE_DIVISOR).clamp(PAUSE_MIN, PAUSE_MAX)).await;
         }
     }
 
     /// Never returns.
-    async fn report_progress(&self, policy: ReadinessPolicy, states: &watch::Sender<ProbeStates>, deadline: Instant) {
+    async fn report_progress(
+        &self,
+        policy: ReadinessPolicy,
+        states: &watch::Sender<ProbeStates>,
+        deadline: Instant,
+    ) {
         loop {
             sleep(PROGRESS_EVERY).await;
             let seen = summary(&states.borrow());
@@ -184,15 +232,27 @@ impl ReadinessBarrier<'_> {
                 Some(control) => control.log_tail(&node, LOG_LINES).await.ok(),
                 None => None,
             };
-            described.push(NodeReadiness { node, ready, seen: state.seen, log });
+            described.push(NodeReadiness {
+                node,
+                ready,
+                seen: state.seen,
+                log,
+            });
         }
         described
     }
 }
 
 fn initial_states(nodes: &[NodeHandle]) -> ProbeStates {
-    let state = |node: &NodeHandle| ProbeState { is_managed: node.is_managed(), stage: Stage::Silent, seen: "nothing yet".to_owned() };
-    nodes.iter().map(|node| (node.name().clone(), state(node))).collect()
+    let state = |node: &NodeHandle| ProbeState {
+        is_managed: node.is_managed(),
+        stage: Stage::Silent,
+        seen: "nothing yet".to_owned(),
+    };
+    nodes
+        .iter()
+        .map(|node| (node.name().clone(), state(node)))
+        .collect()
 }
 
 fn verdict(policy: ReadinessPolicy, missing: usize, states: &ProbeStates) -> ReadinessVerdict {
@@ -213,7 +273,9 @@ fn verdict(policy: ReadinessPolicy, missing: usize, states: &ProbeStates) -> Rea
 
 fn summary(states: &ProbeStates) -> String {
     let pending = states.iter().filter(|(_, it)| it.stage != Stage::Ready);
-    let pending: Vec<String> = pending.map(|(node, state)| format!("{node} ({})", state.seen)).collect();
+    let pending: Vec<String> = pending
+        .map(|(node, state)| format!("{node} ({})", state.seen))
+        .collect();
     let (ready, all) = (states.len() - pending.len(), states.len());
     format!("{ready} of {all} ready, waiting for {}", pending.join(", "))
 }

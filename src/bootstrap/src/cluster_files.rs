@@ -15,7 +15,7 @@ pub trait ClusterFiles: fmt::Debug + Send + Sync + 'static {
     /// Reads `files`; later ones amend earlier ones. Starts nothing, and blocks.
     ///
     /// # Errors
-    /// A mistake in the files, or something that this machine lacks for them.
+    /// Invalid files, or a missing program.
     fn read(&self, files: &[PathBuf]) -> Result<DescribedCluster, ClusterFileError>;
 }
 
@@ -26,7 +26,7 @@ pub struct DescribedCluster {
     pub app: AppName,
     /// Its nodes.
     pub nodes: Vec<NodeName>,
-    /// Places, configures and starts them as the files say.
+    /// Places, configures and starts them according to the files.
     pub deployer: Arc<dyn Deployer>,
 }
 
@@ -38,7 +38,7 @@ impl fmt::Debug for DescribedCluster {
     }
 }
 
-/// Why files are no cluster.
+/// Files that cannot be used as a cluster.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ClusterFileError {
@@ -50,7 +50,7 @@ pub enum ClusterFileError {
         /// The command that installs it.
         install: String,
     },
-    /// The files have a mistake.
+    /// The files are invalid.
     #[error(transparent)]
     Invalid(DynError),
 }

@@ -34,7 +34,7 @@ pub struct UnknownField {
     /// The nodes that do not report it.
     pub nodes: Vec<NodeName>,
     /// A node that reports it.
-    pub stated_by: NodeName,
+    pub reported_by: NodeName,
     /// The value on that node.
     pub value: String,
 }
@@ -48,7 +48,7 @@ impl fmt::Display for UnknownField {
             self.field,
             names.join(", "),
             self.value,
-            self.stated_by
+            self.reported_by
         )
     }
 }
@@ -59,14 +59,14 @@ pub(crate) fn incompatibilities(nodes: &[NodeHandle]) -> Vec<Incompatibility> {
     for (position, right) in nodes.iter().enumerate() {
         for (index, (field, value)) in right.network.fields().into_iter().enumerate() {
             let Some(value) = value else { continue };
-            let first = first_to_state(&nodes[..position], index);
-            if let Some((left, stated)) = first.filter(|(_, stated)| *stated != value) {
+            let first = first_to_report(&nodes[..position], index);
+            if let Some((left, reported)) = first.filter(|(_, reported)| *reported != value) {
                 found.push(Incompatibility {
                     left: left.name().clone(),
                     right: right.name().clone(),
                     mismatch: NetworkMismatch {
                         field,
-                        left: stated.to_owned(),
+                        left: reported.to_owned(),
                         right: value.to_owned(),
                     },
                 });
@@ -89,7 +89,7 @@ pub(crate) fn unknown_fields(nodes: &[NodeHandle]) -> Vec<UnknownField> {
         .into_iter()
         .enumerate()
         .filter_map(|(index, (field, _))| {
-            let (stated_by, value) = first_to_state(&running, index)?;
+            let (reported_by, value) = first_to_report(&running, index)?;
             let silent = running
                 .iter()
                 .filter(|node| node.network.fields()[index].1.is_none());
@@ -97,14 +97,14 @@ pub(crate) fn unknown_fields(nodes: &[NodeHandle]) -> Vec<UnknownField> {
             (!nodes.is_empty()).then(|| UnknownField {
                 field,
                 nodes,
-                stated_by: stated_by.name().clone(),
+                reported_by: reported_by.name().clone(),
                 value: value.to_owned(),
             })
         });
     unknown.collect()
 }
 
-fn first_to_state(nodes: &[NodeHandle], field: usize) -> Option<(&NodeHandle, &str)> {
+fn first_to_report(nodes: &[NodeHandle], field: usize) -> Option<(&NodeHandle, &str)> {
     nodes
         .iter()
         .find_map(|node| Some((node, node.network.fields()[field].1?)))
@@ -116,8 +116,8 @@ mod tests {
     use trellis_domain::{Endpoint, NodeInventory, NodeSighting, Origin};
 
     /// Nodes with a network and a kind of authentication.
-    fn nodes(said: &[(&str, Option<&str>, Option<&str>)]) -> Vec<NodeHandle> {
-        let said = said.iter().map(|(name, network, auth)| {
+    fn nodes(reported: &[(&str, Option<&str>, Option<&str>)]) -> Vec<NodeHandle> {
+        let reported = reported.iter().map(|(name, network, auth)| {
             let identity = NetworkIdentity {
                 network: network.map(str::to_owned),
                 auth: auth.map(str::to_owned),
@@ -125,30 +125,33 @@ mod tests {
             };
             (*name, identity)
         });
-        nodes_that_say(said)
+        nodes_with(reported)
     }
 
-    fn nodes_that_say<'a>(
-        said: impl IntoIterator<Item = (&'a str, NetworkIdentity)>,
+    fn nodes_with<'a>(
+        reported: impl IntoIterator<Item = (&'a str, NetworkIdentity)>,
     ) -> Vec<NodeHandle> {
-        let sightings = said.into_iter().zip(1..).map(|((name, identity), port)| {
-            let origin = Origin::External {
-                listed_in: "a.feature:2".into(),
-            };
-            let mut sighting = NodeSighting::new(name.parse().unwrap(), origin);
-            let url = format!("http://10.0.0.1:{port}");
-            sighting
-                .endpoints
-                .insert(Endpoint::new("http".parse().unwrap(), &url).unwrap());
-            sighting.network = identity;
-            sighting
-        });
+        let sightings = reported
+            .into_iter()
+            .zip(1..)
+            .map(|((name, identity), port)| {
+                let origin = Origin::External {
+                    listed_in: "a.feature:2".into(),
+                };
+                let mut sighting = NodeSighting::new(name.parse().unwrap(), origin);
+                let url = format!("http://10.0.0.1:{port}");
+                sighting
+                    .endpoints
+                    .insert(Endpoint::new("http".parse().unwrap(), &url).unwrap());
+                sighting.network = identity;
+                sighting
+            });
         let mut inventory = NodeInventory::default();
         inventory.merge(sightings).unwrap();
         inventory.nodes().cloned().collect()
     }
 
-    fn in_words<T: fmt::Display>(found: &[T]) -> Vec<String> {
+    fn describe<T: fmt::Display>(found: &[T]) -> Vec<String> {
         found.iter().map(ToString::to_string).collect()
     }
 
@@ -160,7 +163,7 @@ mod tests {
             ("C", Some("y"), Some("bearer")),
         ]);
         assert_eq!(
-            in_words(&incompatibilities(&nodes)),
+            describe(&incompatibilities(&nodes)),
             [
                 r#"network is "x" on B and "y" on C"#,
                 r#"auth is "basic" on A and "bearer" on C"#
@@ -172,26 +175,26 @@ mod tests {
     fn every_field_is_compared() {
         type Field = fn(&mut NetworkIdentity) -> &mut Option<String>;
         let fields: [(&str, Field); 5] = [
-            ("network", |said| &mut said.network),
-            ("genesis", |said| &mut said.genesis),
-            ("protocol", |said| &mut said.protocol),
-            ("api", |said| &mut said.api),
-            ("auth", |said| &mut said.auth),
+            ("network", |reported| &mut reported.network),
+            ("genesis", |reported| &mut reported.genesis),
+            ("protocol", |reported| &mut reported.protocol),
+            ("api", |reported| &mut reported.api),
+            ("auth", |reported| &mut reported.auth),
         ];
         let nothing = NetworkIdentity::default();
         let known = nothing.fields().map(|(name, _)| name);
         assert_eq!(fields.map(|(name, _)| name), known);
         for (name, field) in fields {
-            let say = |value: &str| {
+            let with_value = |value: &str| {
                 let mut identity = NetworkIdentity::default();
                 *field(&mut identity) = Some(value.to_owned());
                 identity
             };
-            let alike = nodes_that_say([("A", say("one")), ("B", say("one"))]);
+            let alike = nodes_with([("A", with_value("one")), ("B", with_value("one"))]);
             assert_eq!(incompatibilities(&alike), [], "{name}");
-            let apart = nodes_that_say([("A", say("one")), ("B", say("another"))]);
+            let apart = nodes_with([("A", with_value("one")), ("B", with_value("another"))]);
             assert_eq!(
-                in_words(&incompatibilities(&apart)),
+                describe(&incompatibilities(&apart)),
                 [format!(r#"{name} is "one" on A and "another" on B"#)]
             );
         }
@@ -202,7 +205,7 @@ mod tests {
         let nodes = nodes(&[("A", None, None), ("B", Some("y"), None), ("C", None, None)]);
         assert_eq!(incompatibilities(&nodes), []);
         assert_eq!(
-            in_words(&unknown_fields(&nodes)),
+            describe(&unknown_fields(&nodes)),
             [r#"network is unknown on A, C and "y" on B"#]
         );
     }

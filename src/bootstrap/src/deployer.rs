@@ -10,11 +10,11 @@ use std::{
 
 use async_trait::async_trait;
 use cfgsync_core::ArtifactFile;
-use trellis_domain::{CapabilitySet, EndpointName, NodeName, Operation, OwnedNode};
+use trellis_domain::{CapabilitySet, EndpointName, NodeName, OwnedNode};
 
 use crate::{
-    AbandonedRun, Address, NodeCommand, NodeOperations, NodePort, PortSpec, ProviderError,
-    ReapError, ReapReport, RunLedger,
+    AbandonedRun, Address, NodeAction, NodeCommand, NodeOperations, NodePort, PortSpec,
+    ProviderError, ReapError, ReapReport, RunLedger,
 };
 
 /// Creates clusters of owned nodes on one kind of backend.
@@ -138,15 +138,17 @@ pub trait NodeControl: NodeOperations {
     /// No free port, no writable folder, or a name that is in use.
     async fn place(&self, node: &NodeName, ports: &[PortSpec]) -> Result<Placement, ProviderError>;
 
-    /// Replaces the reserved ports of a stopped node and deletes its log.
+    /// Replaces the reserved ports of a stopped node and deletes its log. Only needed by backends that report [`ExitReport::taken_port`].
     ///
     /// # Errors
     /// See [`NodeControl::place`]; also a running node.
     async fn replace_ports(
         &self,
         node: &NodeName,
-        ports: &[PortSpec],
-    ) -> Result<Placement, ProviderError>;
+        _ports: &[PortSpec],
+    ) -> Result<Placement, ProviderError> {
+        Err(NodeAction::Place.failed(node, "its ports cannot be replaced"))
+    }
 
     /// Writes all artifacts of a node, or none. They replace earlier ones.
     ///
@@ -274,36 +276,5 @@ impl fmt::Display for LogTail {
             write!(f, "\n  | {}", readable::text(line))?;
         }
         Ok(())
-    }
-}
-
-/// The phase of a failed operation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Doing {
-    /// Reserving its ports and folders.
-    Placing,
-    /// Writing its artifacts.
-    Configuring,
-    /// Starting it for the first time.
-    Launching,
-    /// Executing an operation of a step.
-    Operating(Operation),
-    /// Copying its logs and configuration.
-    Collecting,
-    /// Removing it.
-    TearingDown,
-}
-
-impl fmt::Display for Doing {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Placing => f.write_str("reserve ports and folders for"),
-            Self::Configuring => f.write_str("configure"),
-            Self::Launching => f.write_str("launch"),
-            Self::Operating(operation) => operation.fmt(f),
-            Self::Collecting => f.write_str("collect the logs of"),
-            Self::TearingDown => f.write_str("tear down"),
-        }
     }
 }

@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc, time::Duration};
 use tokio::time::timeout;
 use trellis_domain::{
     AttachSpec, CapabilitySet, Credential, ExternalNode, NetworkIdentity, NodeSighting, Origin,
-     ReadinessTally, ReadinessVerdict, ScenarioSources, ScenarioSpec,
+    ReadinessTally, ReadinessVerdict, ScenarioSources, ScenarioSpec,
 };
 
 use crate::{
@@ -52,10 +52,13 @@ pub(crate) fn resolve(
 fn hint(wanted: &str, registered: &[Arc<dyn AttachProvider>]) -> String {
     let names: Vec<&str> = registered.iter().map(|provider| provider.name()).collect();
     let similarity = |name: &str| strsim::jaro(wanted, name);
-match names.iter().max_by(|a, b| similarity(a).total_cmp(&similarity(b))) {
-Some(nearest) => format!("did you mean {nearest:?}? known: {}", names.join(", ")),
-None => "none is registered in this run".to_owned(),
-}
+    match names
+        .iter()
+        .max_by(|a, b| similarity(a).total_cmp(&similarity(b)))
+    {
+        Some(nearest) => format!("did you mean {nearest:?}? known: {}", names.join(", ")),
+        None => "none is registered in this run".to_owned(),
+    }
 }
 
 /// Step 2: finds the nodes of the attached cluster, and adds the external ones.
@@ -68,7 +71,7 @@ pub(crate) async fn discover(
 ) -> Result<Borrowed, BootstrapError> {
     let mut borrowed = Borrowed::default();
     if let Some((attach, provider)) = attach {
-        let found = look(attach, provider).await?;
+        let found = query_provider(attach, provider).await?;
         check_found(&request.spec, attach, &found)?;
         for missing in &found.missing {
             request.progress.note(&format!(
@@ -87,13 +90,22 @@ pub(crate) async fn discover(
     Ok(borrowed)
 }
 
-async fn look(
+async fn query_provider(
     attach: &AttachSpec,
     provider: &dyn AttachProvider,
 ) -> Result<Discovery, BootstrapError> {
     let found = timeout(DISCOVER_WITHIN, provider.discover(&attach.cluster)).await;
-    let late = |_| AttachError::Failed { cluster: attach.cluster.clone(), source: format!("{} did not answer within {DISCOVER_WITHIN:?}", provider.name()).into() };
-found.map_err(late).flatten()
+    let late = |_| AttachError::Failed {
+        cluster: attach.cluster.clone(),
+        source: format!(
+            "{} did not answer within {DISCOVER_WITHIN:?}",
+            provider.name()
+        )
+        .into(),
+    };
+    found
+        .map_err(late)
+        .flatten()
         .map_err(|source| BootstrapError::Attach {
             attach: attach.to_string(),
             source,
@@ -124,7 +136,7 @@ fn check_found(
 }
 
 /// Whether the policy is met if all found nodes become ready.
-fn can_be_met( spec: &ScenarioSpec, found: &Discovery) -> bool {
+fn can_be_met(spec: &ScenarioSpec, found: &Discovery) -> bool {
     let ready = found.nodes.len() + spec.sources.external().len();
     let best = ReadinessTally {
         total: ready + found.missing.len(),
@@ -140,7 +152,7 @@ fn attached(
     attach: &AttachSpec,
     found: &Discovery,
     offered: CapabilitySet,
-    usual: Option<&Credential>,
+    default_credential: Option<&Credential>,
 ) -> Vec<NodeSighting> {
     let sighting = |node: &crate::DiscoveredNode| {
         let origin = Origin::Attached {
@@ -151,7 +163,7 @@ fn attached(
             .union(offered.intersection(node.capabilities))
             .intersection(app.capabilities());
         sighting.endpoints.clone_from(&node.endpoints);
-        sighting.credential = node.credential.as_ref().or(usual).cloned();
+        sighting.credential = node.credential.as_ref().or(default_credential).cloned();
         sighting.network = authenticated(sighting.credential.as_ref());
         sighting
     };
@@ -182,11 +194,10 @@ fn external(app: &dyn Application, node: &ExternalNode) -> NodeSighting {
 /// The network identity that follows from a credential.
 fn authenticated(credential: Option<&Credential>) -> NetworkIdentity {
     NetworkIdentity {
-        auth: credential.map(|taken| taken.class().to_owned()),
+        auth: credential.map(|credential| credential.class().to_owned()),
         ..NetworkIdentity::default()
     }
 }
-
 
 /// A list of missing nodes, for errors.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,15 +4,16 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::Path, sync::{Arc, Mutex, MutexGuard, PoisonError},
+    path::Path,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use cfgsync_core::Registry;
 use futures::{StreamExt, TryStreamExt, stream};
 use tracing::warn;
-use trellis_domain::{NodeInventory, OwnedNode,
-    Capability, CapabilitySet, Endpoint, EndpointName, ManagedNode, NodeName, NodeSighting, Origin,
-    UnknownNode,
+use trellis_domain::{
+    Capability, CapabilitySet, Endpoint, EndpointName, ManagedNode, NodeInventory, NodeName,
+    NodeSighting, Origin, OwnedNode, UnknownNode,
 };
 
 use crate::{
@@ -22,7 +23,7 @@ use crate::{
 };
 
 /// The number of nodes that are placed concurrently.
-const PLACES_MAX: usize = 16;
+const PLACEMENTS_MAX: usize = 16;
 
 /// The managed nodes of one cluster on one backend.
 pub struct Fleet {
@@ -30,8 +31,8 @@ pub struct Fleet {
     origin: Origin,
     capabilities: CapabilitySet,
     network: String,
-    indices_after: u64,
-    /// Whether nodes get their configuration and command from us; otherwise the backend has its own.
+    index_offset: u64,
+    /// Whether nodes get their configuration and command from the harness; otherwise the backend has its own.
     configures: bool,
     registry: Registry<NodeFiles>,
     /// Held from reading a registration to replacing it.
@@ -55,7 +56,7 @@ impl Fleet {
             origin: Origin::Managed {
                 deployer: deployer.name().to_owned(),
             },
-            indices_after: 0,
+            index_offset: 0,
             configures: deployer.capabilities().contains(Capability::ConfigPatch),
             registry: Registry::new(NodeFiles::new(app)),
             changes: Mutex::default(),
@@ -67,7 +68,7 @@ impl Fleet {
         &self.control
     }
 
-    /// Whether its nodes get their configuration, with their peers, from us.
+    /// Whether its nodes get their configuration, with their peers, from the harness.
     pub(crate) fn configures(&self) -> bool {
         self.configures
     }
@@ -77,10 +78,10 @@ impl Fleet {
         &self.registry.deployment().app
     }
 
-    /// Makes later nodes join `network`. Their numbers begin after `indices_after`, to avoid conflicts with other nodes there.
-    pub(crate) fn join_network(&mut self, network: Option<String>, indices_after: u64) {
+    /// Makes later nodes join `network`. Their numbers begin after `index_offset`, to avoid conflicts with other nodes there.
+    pub(crate) fn join_network(&mut self, network: Option<String>, index_offset: u64) {
         self.network = network.unwrap_or_else(|| self.network.clone());
-        self.indices_after = indices_after;
+        self.index_offset = index_offset;
     }
 
     /// Sets the borrowed peers of all managed nodes.
@@ -104,7 +105,7 @@ impl Fleet {
                 async move { self.control.place(&spec.name, ports).await }
             })
             // In order, so that a node has the same index in every run.
-            .buffered(PLACES_MAX)
+            .buffered(PLACEMENTS_MAX)
             .try_collect()
             .await?;
         let placed = nodes.iter().zip(placements);
@@ -126,7 +127,7 @@ impl Fleet {
         drop(indices);
         let plan = NodePlan {
             name: spec.name.clone(),
-            index: last.unwrap_or(self.indices_after) + 1,
+            index: last.unwrap_or(self.index_offset) + 1,
             network: self.network.clone(),
             founding,
             ports: placement.ports,
@@ -142,7 +143,10 @@ impl Fleet {
     ///
     /// # Errors
     /// The backend cannot reserve ports.
-    pub(crate) async fn replace_ports(&self, node: &NodeName) -> Result<NodeSighting, BootstrapError> {
+    pub(crate) async fn replace_ports(
+        &self,
+        node: &NodeName,
+    ) -> Result<NodeSighting, BootstrapError> {
         let ports = self.app().ports();
         let placement = self.control.replace_ports(node, &ports).await?;
         let _change = self.change();
@@ -214,15 +218,17 @@ impl Fleet {
     }
 
     /// Copies the configuration of each owned node to a folder in `target`. Logs a warning for files that cannot be copied.
-pub async fn collect(&self, inventory: &NodeInventory, target: &Path) {
-let owned: Vec<OwnedNode> = inventory.nodes().flat_map(OwnedNode::try_from).collect();
-for node in owned {
-let target = target.join(node.name().as_str());
-if let Err(error) = self.control.collect(&node, &target).await {
-warn!(node = %node.name(), %error, "cannot collect the configuration");
-}}}
+    pub async fn collect(&self, inventory: &NodeInventory, target: &Path) {
+        let owned: Vec<OwnedNode> = inventory.nodes().flat_map(OwnedNode::try_from).collect();
+        for node in owned {
+            let target = target.join(node.name().as_str());
+            if let Err(error) = self.control.collect(&node, &target).await {
+                warn!(node = %node.name(), %error, "cannot collect the configuration");
+            }
+        }
+    }
 
-fn sighting(&self, plan: &NodePlan) -> Result<NodeSighting, BootstrapError> {
+    fn sighting(&self, plan: &NodePlan) -> Result<NodeSighting, BootstrapError> {
         let mut sighting = NodeSighting::new(plan.name.clone(), self.origin.clone());
         sighting.capabilities = self.capabilities;
         sighting.endpoints = endpoints(&plan.name, &plan.as_peer().addresses)?;

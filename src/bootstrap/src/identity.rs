@@ -13,25 +13,25 @@ const READY_WITHIN: Duration = Duration::from_secs(5);
 /// The deadline for a node that may be dead; shorter, because a scenario waits for it.
 const UNKNOWN_WITHIN: Duration = Duration::from_secs(2);
 /// The maximum number of concurrent requests.
-const ASKED_MAX: usize = 16;
+const REQUESTS_MAX: usize = 16;
 
 /// Requests the identities of ready nodes; returns them in any order.
-pub(crate) async fn ask_ready(
+pub(crate) async fn identify_ready(
     app: &dyn Application,
     nodes: &[NodeHandle],
 ) -> Vec<(NodeHandle, Result<SelfDescription, DynError>)> {
     stream::iter(nodes.to_vec())
         .map(|node| async move {
-            let answer = ask(app, &node, READY_WITHIN).await;
+            let answer = identify(app, &node, READY_WITHIN).await;
             (node, answer)
         })
-        .buffer_unordered(ASKED_MAX)
+        .buffer_unordered(REQUESTS_MAX)
         .collect()
         .await
 }
 
 /// A borrowed node, and whether it reported its identity.
-pub(crate) struct Asked {
+pub(crate) struct BorrowedNode {
     /// The node, with the reported identity.
     pub(crate) sighting: NodeSighting,
     /// Whether it answered. Otherwise only its address is known.
@@ -42,45 +42,45 @@ pub(crate) struct Asked {
 ///
 /// # Errors
 /// A node without an address.
-pub(crate) async fn ask_borrowed(
+pub(crate) async fn identify_borrowed(
     app: &dyn Application,
     sightings: Vec<NodeSighting>,
     progress: &dyn Progress,
-) -> Result<Vec<Asked>, BootstrapError> {
-    let questions = sightings
+) -> Result<Vec<BorrowedNode>, BootstrapError> {
+    let requests = sightings
         .into_iter()
-        .map(|sighting| Ok((alone(&sighting)?, sighting)))
+        .map(|sighting| Ok((standalone_handle(&sighting)?, sighting)))
         .collect::<Result<Vec<_>, BootstrapError>>()?;
-    let asked = stream::iter(questions)
+    let queried = stream::iter(requests)
         .map(|(node, mut sighting)| async move {
-            let answer = ask(app, &node, UNKNOWN_WITHIN).await;
+            let answer = identify(app, &node, UNKNOWN_WITHIN).await;
             let answered = answer.is_ok();
             match answer {
-                Ok(said) => {
-                    sighting.peer_id = said.peer_id;
-                    sighting.network = with_auth_class(said.network, &node);
+                Ok(reported) => {
+                    sighting.peer_id = reported.peer_id;
+                    sighting.network = with_auth_class(reported.network, &node);
                 }
                 Err(error) => progress.note(&format!(
                     "{node} does not report its identity, so its address is used: {}",
                     in_one_line(&*error)
                 )),
             }
-            Asked { sighting, answered }
+            BorrowedNode { sighting, answered }
         })
-        .buffered(ASKED_MAX)
+        .buffered(REQUESTS_MAX)
         .collect()
         .await;
-    Ok(asked)
+    Ok(queried)
 }
 
 /// Adds the kind of authentication to a reported network identity, from the credential that the node accepted.
-pub(crate) fn with_auth_class(mut said: NetworkIdentity, node: &NodeHandle) -> NetworkIdentity {
+pub(crate) fn with_auth_class(mut reported: NetworkIdentity, node: &NodeHandle) -> NetworkIdentity {
     let class = node.credential.as_ref().map(Credential::class);
-    said.auth = said.auth.or_else(|| class.map(str::to_owned));
-    said
+    reported.auth = reported.auth.or_else(|| class.map(str::to_owned));
+    reported
 }
 
-async fn ask(
+async fn identify(
     app: &dyn Application,
     node: &NodeHandle,
     within: Duration,
@@ -90,7 +90,7 @@ async fn ask(
 }
 
 /// The handle for a single entry.
-fn alone(sighting: &NodeSighting) -> Result<NodeHandle, BootstrapError> {
+fn standalone_handle(sighting: &NodeSighting) -> Result<NodeHandle, BootstrapError> {
     let mut inventory = NodeInventory::default();
     inventory.merge([sighting.clone()])?;
     Ok(inventory.node(&sighting.name)?.clone())

@@ -2,14 +2,18 @@
 
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, NodeState, Operation, OptIns, Permit};
 
-use crate::{BootstrapError, Fleet, PlannedOperation, ReadinessBarrier, orchestrator::{PORT_ATTEMPTS, taken_port}, preflight};
+use crate::{
+    BootstrapError, Fleet, PlannedOperation, ReadinessBarrier,
+    orchestrator::{PORT_ATTEMPTS, taken_port},
+    preflight,
+};
 
 /// A node to add to a running cluster.
 pub struct JoinRequest<'a> {
     /// The managed nodes.
     pub fleet: &'a Fleet,
     /// The barrier of the cluster.
-pub barrier: ReadinessBarrier<'a>,
+    pub barrier: ReadinessBarrier<'a>,
     /// The node.
     pub node: &'a ManagedNode,
     /// Saved data that the node starts with: the label, and the node that saved it.
@@ -32,12 +36,16 @@ pub async fn join(request: JoinRequest<'_>) -> Result<NodeHandle, BootstrapError
         inventory.update(|nodes| nodes.merge(sightings))?;
         preflight::check_operations(&inventory.snapshot(), request.planned, request.opt_ins)?;
         let started = start(&request).await;
-let conflict = started.as_ref().err().and_then(taken_port);
-let Some((name, port)) = conflict.filter(|_| attempt < PORT_ATTEMPTS) else { return started; };
-request.barrier.progress.note(&format!("another process listens on port {port} of {name}; starting the node with other ports"));
-inventory.update(|nodes| nodes.leave(name))?;
-sightings = vec![fleet.replace_ports(name).await?];
-attempt += 1;
+        let conflict = started.as_ref().err().and_then(taken_port);
+        let Some((name, port)) = conflict.filter(|_| attempt < PORT_ATTEMPTS) else {
+            return started;
+        };
+        request.barrier.progress.note(&format!(
+            "another process listens on port {port} of {name}; starting the node with other ports"
+        ));
+        inventory.update(|nodes| nodes.leave(name))?;
+        sightings = vec![fleet.replace_ports(name).await?];
+        attempt += 1;
     }
 }
 

@@ -21,10 +21,10 @@ const UNNAMED: &str = ".new";
 
 /// A failed operation on a ledger.
 #[derive(Debug, Error)]
-#[error("cannot {doing} the run ledger {}", path.display())]
+#[error("cannot {action} the run ledger {}", path.display())]
 pub struct LedgerError {
     /// The operation.
-    pub doing: &'static str,
+    pub action: &'static str,
     /// The file or folder.
     pub path: PathBuf,
     /// The cause.
@@ -33,7 +33,11 @@ pub struct LedgerError {
 }
 
 fn failed(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> LedgerError {
-move |source| LedgerError { action, path: path.to_owned(), source }
+    move |source| LedgerError {
+        action,
+        path: path.to_owned(),
+        source,
+    }
 }
 
 /// An owned resource.
@@ -348,7 +352,7 @@ mod tests {
         let state = tempfile::tempdir().unwrap();
         let done = AtomicBool::new(false);
         std::thread::scope(|scope| {
-            let looker = scope.spawn(|| {
+            let reader = scope.spawn(|| {
                 while !done.load(Ordering::SeqCst) {
                     let known = known_runs(state.path()).unwrap();
                     assert!(known.abandoned.is_empty(), "{:?}", known.abandoned);
@@ -360,7 +364,7 @@ mod tests {
                 assert!(ledger.close().unwrap().is_empty());
             }
             done.store(true, Ordering::SeqCst);
-            looker.join().unwrap();
+            reader.join().unwrap();
         });
     }
 

@@ -4,6 +4,7 @@
 
 mod application;
 mod attach;
+pub mod backend;
 mod barrier;
 mod cluster_files;
 mod compatibility;
@@ -11,27 +12,21 @@ mod delegate;
 mod deployer;
 mod discovery;
 mod error;
-pub mod exit_status;
 mod fleet;
 mod identity;
 mod join;
 mod ledger;
 mod node_files;
-pub mod node_log;
 mod node_operations;
-mod node_run;
 mod open_files;
 mod orchestrator;
 mod patch;
 mod peers;
-mod placed_nodes;
 mod preflight;
 mod progress;
 mod provider_error;
 mod reap;
-mod saved_copies;
 mod shared_inventory;
-mod stored_files;
 
 pub use application::{
     Address, Application, LogAlarms, NodeCommand, NodePlan, NodePort, PeerPlan, PortSpec, Probe,
@@ -42,27 +37,23 @@ pub use barrier::{NodeReadiness, ReadinessBarrier};
 pub use cluster_files::{ClusterFileError, ClusterFiles, DescribedCluster};
 pub use compatibility::{Incompatibility, UnknownField};
 pub use deployer::{
-    ClusterRequest, Deployer, Doing, ExitReport, Instance, LogTail, NodeControl, Placement,
-    PortAccess, StopReport, is_disk_full, log_file,
+    ClusterRequest, Deployer, ExitReport, Instance, LogTail, NodeControl, Placement, PortAccess,
+    StopReport, is_disk_full, log_file,
 };
 pub use discovery::Missing;
 pub use error::BootstrapError;
 pub use fleet::Fleet;
-pub use join::{JoinRequest,  join};
+pub use join::{JoinRequest, join};
 pub use ledger::{AbandonedRun, KnownRuns, LedgerError, Resource, RunLedger, known_runs};
 pub use node_operations::NodeOperations;
-pub use node_run::{EndSignal, EndSignals, NodeRun, RunEnd};
 pub use open_files::{inherited_open_files, raise_open_files};
 pub use orchestrator::{BootstrapRequest, Bootstrapped, bootstrap};
 pub use patch::{PatchError, apply_overrides};
-pub use placed_nodes::{PlacedNodes, Turn, container_ports, host_name};
 pub use preflight::{PlannedOperation, PlannedRefusal, ValidationError};
 pub use progress::{Progress, Silent};
-pub use provider_error::ProviderError;
+pub use provider_error::{NodeAction, ProviderError};
 pub use reap::{ReapError, ReapReport};
-pub use saved_copies::SavedCopies;
 pub use shared_inventory::SharedInventory;
-pub use stored_files::StoredFiles;
 
 /// The type of a node's files, so that an application needs no other crate.
 pub use cfgsync_core::{ArtifactFile, FileMode};

@@ -8,7 +8,9 @@ use std::{
 use cfgsync_core::{ArtifactFile, Deployment, Nodes};
 use trellis_domain::ManagedNode;
 
-use crate::{Application, BootstrapError, NodePlan, PatchError, PeerPlan, apply_overrides, peers::seeds};
+use crate::{
+    Application, BootstrapError, NodePlan, PatchError, PeerPlan, apply_overrides, peers::seeds,
+};
 
 /// The registration of a node, with all data for its own files and those of its peers.
 #[derive(Debug, Clone)]

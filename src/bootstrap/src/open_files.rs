@@ -7,11 +7,11 @@ use std::sync::OnceLock;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// The original limit of this process.
-static BEGUN_WITH: OnceLock<Rlimit> = OnceLock::new();
+static ORIGINAL: OnceLock<Rlimit> = OnceLock::new();
 
 /// Raises the soft limit of open files to the hard limit. Call it once, at the start of a program that starts or observes nodes.
 pub fn raise_open_files() {
-    let limit = *BEGUN_WITH.get_or_init(|| getrlimit(Resource::Nofile));
+    let limit = *ORIGINAL.get_or_init(|| getrlimit(Resource::Nofile));
     let raised = Rlimit {
         current: limit.maximum,
         maximum: limit.maximum,
@@ -24,5 +24,5 @@ pub fn raise_open_files() {
 
 /// The original limit, for child processes; `None` if it was not raised.
 pub fn inherited_open_files() -> Option<Rlimit> {
-    BEGUN_WITH.get().copied()
+    ORIGINAL.get().copied()
 }

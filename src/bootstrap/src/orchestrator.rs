@@ -24,12 +24,13 @@ use trellis_domain::{
 };
 
 use crate::{
-    Application, AttachProvider, BootstrapError,  ClusterRequest, Deployer, Fleet,
-    MissingNode, NodeOperations, PlannedOperation, Progress, ReadinessBarrier, SharedInventory,
-    UnknownField, peers::borrowed_peers, discovery,
-    identity::{Asked, ask_borrowed},
+    Application, AttachProvider, BootstrapError, ClusterRequest, Deployer, Fleet, MissingNode,
+    NodeOperations, PlannedOperation, Progress, ReadinessBarrier, SharedInventory, UnknownField,
+    discovery,
+    identity::{BorrowedNode, identify_borrowed},
     is_disk_full, log_file,
-    preflight::{self, check_fit},
+    peers::borrowed_peers,
+    preflight::{self, check_compatible},
 };
 
 /// The number of attempts to start a cluster after port conflicts.
@@ -73,7 +74,6 @@ pub struct Bootstrapped {
     pub unknown: Vec<UnknownField>,
 }
 
-
 /// Starts the cluster of a scenario.
 ///
 /// # Errors
@@ -98,11 +98,11 @@ pub async fn bootstrap(request: BootstrapRequest) -> Result<Bootstrapped, Bootst
         };
         let result = tokio::select! {
             result = attempt.run() => result,
-            () = cancelled() => Err(BootstrapError::Cancelled("bringing the cluster up")),
+            () = cancelled() => Err(BootstrapError::Cancelled("starting the cluster")),
         };
         let error = match result {
             Ok(cluster) => return Ok(cluster),
-Err(error) => error,
+            Err(error) => error,
         };
         let again = taken_port(&error).filter(|_| number < PORT_ATTEMPTS);
         // Before the removal of the cluster, which may free space.
@@ -149,24 +149,28 @@ impl Attempt<'_> {
         let attach = discovery::resolve(self.request)?;
         let borrowed = discovery::discover(self.request, attach).await?;
         let app = &*self.request.app;
-        let asked = ask_borrowed(app, borrowed.sightings, &*self.request.progress).await?;
-        let managed = self.deploy(&asked).await?;
-        let inventory = SharedInventory::new(self.merge(managed, &asked, &borrowed.missing)?);
+        let queried = identify_borrowed(app, borrowed.sightings, &*self.request.progress).await?;
+        let managed = self.deploy(&queried).await?;
+        let inventory = SharedInventory::new(self.merge(managed, &queried, &borrowed.missing)?);
         self.inventory = Some(inventory.clone());
         // All waits of nodes for each other share one deadline.
         let since = Instant::now();
-        self.apply_policy(&inventory, since).await?;
+        self.launch_in_waves(&inventory, since).await?;
         // Steps 7 and 8: readiness and preflight.
-let nodes: Vec<NodeHandle> = inventory.snapshot().nodes().cloned().collect();
-let (barrier, policy) = (self.barrier(&inventory), self.request.spec.readiness);
-let unknown = barrier.admit(&nodes, policy, borrowed.missing.len(), since).await?;
+        let nodes: Vec<NodeHandle> = inventory.snapshot().nodes().cloned().collect();
+        let (barrier, policy) = (self.barrier(&inventory), self.request.spec.readiness);
+        let unknown = barrier
+            .admit(&nodes, policy, borrowed.missing.len(), since)
+            .await?;
         info!(
             nodes = inventory.snapshot().len(),
             missing = borrowed.missing.len(),
             attempt = self.number,
             "cluster is ready"
         );
-        Ok(Bootstrapped { inventory, fleet: self.fleet.clone(),
+        Ok(Bootstrapped {
+            inventory,
+            fleet: self.fleet.clone(),
             operations: borrowed.operations,
             missing: borrowed.missing,
             unknown,
@@ -174,7 +178,10 @@ let unknown = barrier.admit(&nodes, policy, borrowed.missing.len(), since).await
     }
 
     /// Step 4: reserves ports and folders for the managed nodes. If there are borrowed nodes, the managed ones join their network, with numbers that are unique there.
-    async fn deploy(&mut self, borrowed: &[Asked]) -> Result<Vec<NodeSighting>, BootstrapError> {
+    async fn deploy(
+        &mut self,
+        borrowed: &[BorrowedNode],
+    ) -> Result<Vec<NodeSighting>, BootstrapError> {
         let nodes = self.request.spec.sources.managed();
         if nodes.is_empty() {
             return Ok(Vec::new());
@@ -182,17 +189,19 @@ let unknown = barrier.admit(&nodes, policy, borrowed.missing.len(), since).await
         let mut cluster = self.request.cluster.clone();
         cluster.folder = cluster.folder.join(format!("attempt-{}", self.number));
         let app = Arc::clone(&self.request.app);
-        let ours = cluster.network.clone();
+        let own = cluster.network.clone();
         let opening = self.opening.lock().await;
         let mut fleet = Fleet::open(app, &*self.request.deployer, cluster).await?;
         if !borrowed.is_empty() {
-            let mut theirs = borrowed.iter().map(|asked| &asked.sighting.network.network);
-            let network = theirs.find_map(Clone::clone);
+            let mut foreign = borrowed
+                .iter()
+                .map(|queried| &queried.sighting.network.network);
+            let network = foreign.find_map(Clone::clone);
             let network_shown = network.as_deref().unwrap_or("unknown");
             self.request.progress.note(&format!(
                 "managed nodes join the network of the borrowed ones, which is {network_shown}"
             ));
-            fleet.join_network(network, indices_of_guests(&ours));
+            fleet.join_network(network, index_offset(&own));
         }
         let fleet = Arc::new(fleet);
         self.fleet = Some(Arc::clone(&fleet));
@@ -204,12 +213,12 @@ let unknown = barrier.admit(&nodes, policy, borrowed.missing.len(), since).await
     fn merge(
         &self,
         managed: Vec<NodeSighting>,
-        borrowed: &[Asked],
+        borrowed: &[BorrowedNode],
         missing: &[MissingNode],
     ) -> Result<NodeInventory, BootstrapError> {
         let spec = &self.request.spec;
         let mut inventory = NodeInventory::adopting(spec.adopted.clone());
-        let sightings = borrowed.iter().map(|asked| asked.sighting.clone());
+        let sightings = borrowed.iter().map(|queried| queried.sighting.clone());
         inventory.merge(managed.into_iter().chain(sightings))?;
         for name in silent(&inventory, borrowed) {
             inventory.set_state(&name, NodeState::Unreachable)?;
@@ -221,7 +230,7 @@ let unknown = barrier.admit(&nodes, policy, borrowed.missing.len(), since).await
         }
         preflight::check_operations(&inventory, &self.request.planned, &spec.opt_ins)?;
         let nodes: Vec<NodeHandle> = inventory.nodes().cloned().collect();
-        check_fit(&nodes)?;
+        check_compatible(&nodes)?;
         if self.fleet.as_ref().is_some_and(|fleet| fleet.configures()) {
             preflight::check_reachable(&nodes)?;
         }
@@ -229,7 +238,7 @@ let unknown = barrier.admit(&nodes, policy, borrowed.missing.len(), since).await
     }
 
     /// Step 6: sets the peers of the managed nodes and starts them, as concurrently as their connections allow.
-    async fn apply_policy(
+    async fn launch_in_waves(
         &self,
         inventory: &SharedInventory,
         since: Instant,
@@ -246,32 +255,44 @@ let unknown = barrier.admit(&nodes, policy, borrowed.missing.len(), since).await
         for (position, wave) in waves.iter().enumerate() {
             let names: Vec<NodeName> = wave.iter().map(|node| node.name.clone()).collect();
             let launches = launch_all(fleet, inventory, &names);
-            // A node that is not started by the deadline is not ready, as the barrier will say.
+            // A node that is not started by the deadline is not ready, which the barrier reports.
             if let Ok(launched) = timeout_at(deadline, launches).await {
                 launched?;
             }
             if position < last {
                 // Nodes that wait for a peer need that peer, whatever the policy of the cluster is.
-                let started: Result<Vec<_>, _> = names.iter().map(|name| inventory.node(name)).collect();
-self.barrier(inventory).wait(&started?, ReadinessPolicy::AllReady, 0, since).await?;
+                let started: Result<Vec<_>, _> =
+                    names.iter().map(|name| inventory.node(name)).collect();
+                self.barrier(inventory)
+                    .wait(&started?, ReadinessPolicy::AllReady, 0, since)
+                    .await?;
             }
         }
         Ok(())
     }
 
     fn barrier<'a>(&'a self, inventory: &'a SharedInventory) -> ReadinessBarrier<'a> {
-ReadinessBarrier { app: &*self.request.app, control: self.fleet.as_ref().map(|fleet| &**fleet.control()), inventory,
-unknown: self.request.spec.unknown_identity, within: self.request.spec.ready_within, progress: &*self.request.progress }
-}
+        ReadinessBarrier {
+            app: &*self.request.app,
+            control: self.fleet.as_ref().map(|fleet| &**fleet.control()),
+            inventory,
+            unknown: self.request.spec.unknown_identity,
+            within: self.request.spec.ready_within,
+            progress: &*self.request.progress,
+        }
+    }
 
-/// Removes the resources of the attempt. If it is the last one, copies the configurations first.
+    /// Removes the resources of the attempt. If it is the last one, copies the configurations first.
     async fn abandon(self, is_final: bool) {
         let Some(fleet) = self.fleet else { return };
         // Nothing is configured before the merge.
-if is_final && let Some(inventory) = self.inventory && let Some(target) = &self.request.keep_on_failure {
-fleet.collect(&inventory.snapshot(), target).await;
-}
-if let Err(error) = fleet.control().teardown().await {
+        if is_final
+            && let Some(inventory) = self.inventory
+            && let Some(target) = &self.request.keep_on_failure
+        {
+            fleet.collect(&inventory.snapshot(), target).await;
+        }
+        if let Err(error) = fleet.control().teardown().await {
             self.request.progress.note(&error.to_string());
         }
         if !is_final {
@@ -285,13 +306,13 @@ if let Err(error) = fleet.control().teardown().await {
 }
 
 /// Borrowed nodes that did not report their identity, under all their names.
-fn silent(inventory: &NodeInventory, borrowed: &[Asked]) -> Vec<NodeName> {
-    let theirs = inventory
+fn silent(inventory: &NodeInventory, borrowed: &[BorrowedNode]) -> Vec<NodeName> {
+    let foreign = inventory
         .nodes()
         .filter(|node| node.ownership == Ownership::Borrowed);
-    let silent = theirs.filter(|node| {
-        let mut answered = borrowed.iter().filter(|asked| asked.answered);
-        !answered.any(|asked| node.has_name(&asked.sighting.name))
+    let silent = foreign.filter(|node| {
+        let mut answered = borrowed.iter().filter(|queried| queried.answered);
+        !answered.any(|queried| node.has_name(&queried.sighting.name))
     });
     silent.map(|node| node.name().clone()).collect()
 }
@@ -299,7 +320,7 @@ fn silent(inventory: &NodeInventory, borrowed: &[Asked]) -> Vec<NodeName> {
 /// The first number of managed nodes in a foreign cluster, whose numbers are unknown. It is far above usual numbers, and is derived from the unique network name of this cluster.
 ///
 /// Below 2^53, so that every format and language can represent it.
-fn indices_of_guests(network: &str) -> u64 {
+fn index_offset(network: &str) -> u64 {
     let mut hasher = DefaultHasher::new();
     network.hash(&mut hasher);
     ((hasher.finish() >> 32) + 1) << 16
@@ -319,4 +340,3 @@ async fn launch_all(
     }
     Ok(())
 }
-

@@ -65,7 +65,7 @@ pub fn apply_overrides(
     let mut config: Value =
         serde_saphyr::from_str(text).map_err(|error| not_yaml(error.to_string()))?;
     for (path, value) in overrides {
-        let Some(place) = find(&mut config, path) else {
+        let Some(field) = find(&mut config, path) else {
             return Err(PatchError::UnknownPath {
                 file: file.to_owned(),
                 path: path.clone(),
@@ -73,18 +73,20 @@ pub fn apply_overrides(
             });
         };
         let key = path.rsplit('.').next().unwrap_or(path);
-        *place = value::read(value, key, place).map_err(|reason| PatchError::BadValue {
+        *field = value::read(value, key, field).map_err(|reason| PatchError::BadValue {
             path: path.clone(),
             value: value.clone(),
             reason,
         })?;
     }
-    if Path::new(file).extension() == Some("json".as_ref()) { return Ok(format!("{config:#}\n")); }
-serde_saphyr::to_string(&config).map_err(|error| not_yaml(error.to_string()))
+    if Path::new(file).extension() == Some("json".as_ref()) {
+        return Ok(format!("{config:#}\n"));
+    }
+    serde_saphyr::to_string(&config).map_err(|error| not_yaml(error.to_string()))
 }
 
 fn find<'a>(config: &'a mut Value, path: &str) -> Option<&'a mut Value> {
-    path.split('.').try_fold(config, |place, key| match place {
+    path.split('.').try_fold(config, |field, key| match field {
         Value::Object(fields) => fields.get_mut(key),
         Value::Array(items) => items.get_mut(key.parse::<usize>().ok()?),
         _ => None,
@@ -166,10 +168,10 @@ mod tests {
         );
     }
 
-#[test]
-fn a_json_file_stays_json() {
-    let overrides = BTreeMap::from([("a.b".to_owned(), "2".to_owned())]);
-    let text = apply_overrides("node.json", r#"{"a": {"b": 1}}"#, &overrides).unwrap();
-    assert_eq!(serde_json::from_str::<Value>(&text).unwrap()["a"]["b"], 2);
-}
+    #[test]
+    fn a_json_file_stays_json() {
+        let overrides = BTreeMap::from([("a.b".to_owned(), "2".to_owned())]);
+        let text = apply_overrides("node.json", r#"{"a": {"b": 1}}"#, &overrides).unwrap();
+        assert_eq!(serde_json::from_str::<Value>(&text).unwrap()["a"]["b"], 2);
+    }
 }

@@ -15,7 +15,7 @@ pub(crate) fn seeds(
     managed: impl IntoIterator<Item = PeerPlan>,
     borrowed: impl IntoIterator<Item = PeerPlan>,
 ) -> Vec<PeerPlan> {
-    in_turns([
+    interleave([
         managed.into_iter().collect(),
         borrowed.into_iter().collect(),
     ])
@@ -38,13 +38,13 @@ pub(crate) fn borrowed_peers(nodes: &[NodeHandle], ports: &[PortSpec]) -> Vec<Pe
                 .or_default()
                 .extend(as_peer(node, ports));
         }
-        peers.extend(in_turns(by_origin.into_values()));
+        peers.extend(interleave(by_origin.into_values()));
     }
     peers
 }
 
 /// Takes one item of each queue in turn until all are empty.
-fn in_turns(queues: impl IntoIterator<Item = VecDeque<PeerPlan>>) -> Vec<PeerPlan> {
+fn interleave(queues: impl IntoIterator<Item = VecDeque<PeerPlan>>) -> Vec<PeerPlan> {
     let mut queues: Vec<VecDeque<PeerPlan>> = queues.into_iter().collect();
     let mut peers = Vec::new();
     while queues.iter().any(|queue| !queue.is_empty()) {
@@ -123,8 +123,8 @@ mod tests {
     }
 
     fn managed(nodes: &[NodeHandle]) -> Vec<PeerPlan> {
-        let ours = nodes.iter().filter(|node| node.is_managed());
-        ours.filter_map(|node| as_peer(node, &ports())).collect()
+        let own = nodes.iter().filter(|node| node.is_managed());
+        own.filter_map(|node| as_peer(node, &ports())).collect()
     }
 
     /// All clusters of up to four nodes with four origins, answering or not.

@@ -12,7 +12,7 @@ use trellis_domain::{
 use crate::{
     BootstrapError, Incompatibility, ReadinessBarrier, UnknownField,
     compatibility::{incompatibilities, unknown_fields},
-    identity::{ask_ready, with_auth_class},
+    identity::{identify_ready, with_auth_class},
 };
 
 /// An operation of a later step.
@@ -108,7 +108,7 @@ pub(crate) fn check_operations(
 }
 
 /// Checks that all nodes are compatible.
-pub(crate) fn check_fit(nodes: &[NodeHandle]) -> Result<(), ValidationError> {
+pub(crate) fn check_compatible(nodes: &[NodeHandle]) -> Result<(), ValidationError> {
     let found = incompatibilities(nodes);
     if found.is_empty() {
         Ok(())
@@ -119,15 +119,15 @@ pub(crate) fn check_fit(nodes: &[NodeHandle]) -> Result<(), ValidationError> {
 
 /// Checks that managed nodes can reach the borrowed ones, which may only listen on loopback addresses.
 pub(crate) fn check_reachable(nodes: &[NodeHandle]) -> Result<(), ValidationError> {
-    let (ours, theirs): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| node.is_managed());
+    let (own, foreign): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| node.is_managed());
     let is_local = |endpoint: &&Endpoint| {
         let address: Result<IpAddr, _> = endpoint.peer_address().host().parse();
-address.is_ok_and(|address| address.is_loopback())
+        address.is_ok_and(|address| address.is_loopback())
     };
-    let isolated = ours
+    let isolated = own
         .iter()
         .find(|node| !node.endpoints.iter().any(|endpoint| is_local(&endpoint)));
-    let local = theirs.iter().find_map(|node| {
+    let local = foreign.iter().find_map(|node| {
         let endpoint = node.endpoints.iter().find(is_local)?;
         Some((node, endpoint))
     });
@@ -151,11 +151,11 @@ impl ReadinessBarrier<'_> {
         &self,
         ready: &[NodeHandle],
     ) -> Result<Vec<UnknownField>, BootstrapError> {
-        for (node, answer) in ask_ready(self.app, ready).await {
+        for (node, answer) in identify_ready(self.app, ready).await {
             match answer {
-                Ok(said) => {
-                    let network = with_auth_class(said.network, &node);
-                    let peer_id = said.peer_id.as_ref();
+                Ok(reported) => {
+                    let network = with_auth_class(reported.network, &node);
+                    let peer_id = reported.peer_id.as_ref();
                     self.inventory
                         .update(|nodes| nodes.identify(node.name(), peer_id, &network))?;
                 }
@@ -167,20 +167,20 @@ impl ReadinessBarrier<'_> {
             }
         }
         let nodes: Vec<NodeHandle> = self.inventory.snapshot().nodes().cloned().collect();
-        check_fit(&nodes)?;
+        check_compatible(&nodes)?;
         self.check_known(&nodes, ready)
     }
 
-    /// Reports the unknown fields of `asked` nodes, or rejects them.
+    /// Reports the unknown fields of `queried` nodes, or rejects them.
     fn check_known(
         &self,
         nodes: &[NodeHandle],
-        asked: &[NodeHandle],
+        queried: &[NodeHandle],
     ) -> Result<Vec<UnknownField>, BootstrapError> {
         let mut unknown = unknown_fields(nodes);
         unknown.retain(|field| {
-            let mut involved = field.nodes.iter().chain([&field.stated_by]);
-            involved.any(|name| asked.iter().any(|node| node.has_name(name)))
+            let mut involved = field.nodes.iter().chain([&field.reported_by]);
+            involved.any(|name| queried.iter().any(|node| node.has_name(name)))
         });
         if self.unknown == UnknownIdentity::Refuse && !unknown.is_empty() {
             return Err(ValidationError::Unknown(unknown).into());
@@ -236,7 +236,7 @@ mod tests {
     }
     #[test]
     fn a_node_with_its_own_network_cannot_join_a_loopback_address() {
-        let nodes = |ours: &str, theirs: &str| {
+        let nodes = |own: &str, foreign: &str| {
             let managed = Origin::Managed {
                 deployer: "containers".to_owned(),
             };
@@ -251,21 +251,21 @@ mod tests {
             };
             let mut inventory = NodeInventory::default();
             let both = [
-                sighting("OURS", managed, ours),
-                sighting("THEIRS", external, theirs),
+                sighting("OURS", managed, own),
+                sighting("THEIRS", external, foreign),
             ];
             inventory.merge(both).unwrap();
             let nodes: Vec<NodeHandle> = inventory.nodes().cloned().collect();
             nodes
         };
-        let error = check_reachable(&nodes("http://ours:80", "http://[::1]:81")).unwrap_err();
+        let error = check_reachable(&nodes("http://own:80", "http://[::1]:81")).unwrap_err();
         let text = error.to_string();
         assert!(text.contains("OURS has its own network") && text.contains("THEIRS at "));
-        for (ours, theirs) in [
+        for (own, foreign) in [
             ("http://127.0.0.1:80", "http://127.0.0.1:81"),
-            ("http://ours:80", "http://10.0.0.1:81"),
+            ("http://own:80", "http://10.0.0.1:81"),
         ] {
-            assert_eq!(check_reachable(&nodes(ours, theirs)), Ok(()));
+            assert_eq!(check_reachable(&nodes(own, foreign)), Ok(()));
         }
     }
 }

@@ -1,54 +1,25 @@
 //! Errors of backends.
 
-use std::{collections::BTreeMap, io, path::PathBuf, time::Duration};
+use std::fmt;
 
 use thiserror::Error;
 use trellis_domain::{NodeName, Operation};
 
-use crate::{Doing, LedgerError};
+use crate::{DynError, in_one_line};
 
 /// A failed operation of a deployer or its node control.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ProviderError {
-    /// A failed file operation.
-    #[error("cannot {doing} {node}: {path} failed", path = path.display())]
-    File {
-        /// The operation.
-        doing: Doing,
+    /// A failed or rejected action on a node.
+    #[error("cannot {action} {node}: {detail}")]
+    Failed {
+        /// The action.
+        action: NodeAction,
         /// The node.
         node: NodeName,
-        /// The file or folder.
-        path: PathBuf,
-        /// The cause.
-        #[source]
-        source: io::Error,
-    },
-    /// The program cannot be run.
-    #[error("cannot launch {node}: {program} did not run; {hint}", program = program.display())]
-    Program {
-        /// The node.
-        node: NodeName,
-        /// The program.
-        program: PathBuf,
-        /// Advice for the user.
-        hint: String,
-        /// The cause.
-        #[source]
-        source: io::Error,
-    },
-    /// Another failed system call.
-    #[error("cannot {doing} {node}: {detail}")]
-    System {
-        /// The operation.
-        doing: Doing,
-        /// The node.
-        node: NodeName,
-        /// The failed call.
+        /// The reason, with its causes.
         detail: String,
-        /// The cause.
-        #[source]
-        source: io::Error,
     },
     /// No free port.
     #[error("cannot reserve a {endpoint} port for {node}: {detail}")]
@@ -68,26 +39,6 @@ pub enum ProviderError {
         /// The path.
         path: String,
     },
-    /// A killed node that has not ended.
-    #[error("{node} ({instance}) is still running {waited:?} after it was killed")]
-    StillThere {
-        /// The node.
-        node: NodeName,
-        /// Its process or container.
-        instance: String,
-        /// The time since the kill.
-        waited: Duration,
-    },
-    /// A node that did not reach the requested state.
-    #[error("cannot {operation} {node}: {detail}")]
-    Unfinished {
-        /// The node.
-        node: NodeName,
-        /// The operation.
-        operation: Operation,
-        /// The last state.
-        detail: String,
-    },
     /// An unknown copy of data.
     #[error("{source_node} has no data saved as {label:?}; {known}")]
     UnknownCopy {
@@ -98,16 +49,6 @@ pub enum ProviderError {
         /// The known copies.
         known: String,
     },
-    /// An unknown node, or one in the wrong state.
-    #[error("cannot {doing} {node}: {detail}")]
-    Misplaced {
-        /// The operation.
-        doing: Doing,
-        /// The node.
-        node: NodeName,
-        /// The reason.
-        detail: String,
-    },
     /// An unsupported operation.
     #[error("this backend cannot {operation} {node}")]
     Unsupported {
@@ -115,17 +56,6 @@ pub enum ProviderError {
         node: NodeName,
         /// The operation.
         operation: Operation,
-    },
-    /// A resource could not be recorded in the ledger, so it was not created.
-    #[error("cannot {doing} {node}: cannot write the run ledger")]
-    Ledger {
-        /// The operation.
-        doing: Doing,
-        /// The node.
-        node: NodeName,
-        /// The cause.
-        #[source]
-        source: LedgerError,
     },
     /// The backend itself cannot be used.
     #[error("the backend {backend} cannot be used: {detail}")]
@@ -144,26 +74,52 @@ pub enum ProviderError {
 }
 
 impl ProviderError {
-    /// The node `source` has no copy `label`. `known` lists all nodes with copies by label.
-    pub fn unknown_copy(
-        source: &NodeName,
-        label: &str,
-        known: BTreeMap<String, Vec<NodeName>>,
-    ) -> Self {
-        let saved = known.into_iter().filter(|(_, nodes)| !nodes.is_empty());
-        let saved = saved.map(|(label, nodes)| {
-            let nodes: Vec<&str> = nodes.iter().map(NodeName::as_str).collect();
-            format!("{label:?} of {}", nodes.join(", "))
-        });
-        let saved: Vec<String> = saved.collect();
-        Self::UnknownCopy {
-            source_node: source.clone(),
-            label: label.to_owned(),
-            known: if saved.is_empty() {
-                "nothing was saved yet".to_owned()
-            } else {
-                format!("saved are {}", saved.join("; "))
+    /// Fails if a cleanup has `left` resources.
+    pub fn check_nothing_left(left: Vec<String>) -> Result<(), Self> {
+        if left.is_empty() {
+            return Ok(());
+        }
+        Err(Self::LeftBehind { left })
+    }
+}
+
+/// An action of a backend on a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NodeAction {
+    /// Reserve its ports and folders.
+    Place,
+    /// Write its artifacts.
+    Configure,
+    /// Start it for the first time.
+    Launch,
+    /// Execute an operation of a step.
+    Operate(Operation),
+    /// Copy its configuration.
+    Collect,
+}
+
+impl NodeAction {
+    /// The error of this action on `node`. A cause that is a [`ProviderError`] already names its node, and is returned unchanged.
+    pub fn failed(self, node: &NodeName, cause: impl Into<DynError>) -> ProviderError {
+        match cause.into().downcast::<ProviderError>() {
+            Ok(error) => *error,
+            Err(cause) => ProviderError::Failed {
+                action: self,
+                node: node.clone(),
+                detail: in_one_line(&*cause),
             },
+        }
+    }
+}
+
+impl fmt::Display for NodeAction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Place => f.write_str("reserve ports and folders for"),
+            Self::Configure => f.write_str("configure"),
+            Self::Launch => f.write_str("launch"),
+            Self::Operate(operation) => operation.fmt(f),
+            Self::Collect => f.write_str("collect the configuration of"),
         }
     }
 }

@@ -14,6 +14,17 @@ pub struct ReapReport {
     pub removed: Vec<String>,
 }
 
+impl ReapReport {
+    /// This report, or an error if resources of `run` are `left`.
+    pub fn into_result(self, run: &RunId, left: Vec<String>) -> Result<Self, ReapError> {
+        if left.is_empty() {
+            return Ok(self);
+        }
+        let (run, done) = (run.clone(), self);
+        Err(ReapError { run, left, done })
+    }
+}
+
 impl fmt::Display for ReapReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.ended.is_empty() && self.removed.is_empty() {

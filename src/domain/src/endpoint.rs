@@ -224,7 +224,7 @@ impl fmt::Display for Endpoint {
 impl FromStr for HostPort {
     type Err = EndpointError;
 
-    /// `host:port`; an IPv6 address stands in brackets.
+    /// `host:port`; an IPv6 address is in brackets.
     fn from_str(text: &str) -> Result<Self, EndpointError> {
         if text.contains('@') {
             return Err(EndpointError::Credentials);

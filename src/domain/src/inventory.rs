@@ -20,8 +20,10 @@ pub struct UnknownNode {
 }
 
 fn known_nodes(names: &[NodeName]) -> String {
-if names.is_empty() { return "the inventory is empty".to_owned(); }
-format!("known nodes: {}", join(names, ", "))
+    if names.is_empty() {
+        return "the inventory is empty".to_owned();
+    }
+    format!("known nodes: {}", join(names, ", "))
 }
 
 /// A rejected change of the inventory.

@@ -35,7 +35,7 @@ pub enum MergeError {
     },
     /// A node that is owned in one source and borrowed in another.
     #[error(
-        "{node} ({identity}) is owned as {owned_by} and borrowed as {borrowed_from}; if it is meant to be ours, the feature must adopt {node} by name"
+        "{node} ({identity}) is owned as {owned_by} and borrowed as {borrowed_from}; to treat it as owned, the feature must adopt {node} by name"
     )]
     OwnershipClash {
         /// The node.
@@ -133,18 +133,21 @@ fn groups(sightings: &BTreeSet<NodeSighting>) -> Result<Vec<Vec<&NodeSighting>>,
     let mut group_of: BTreeMap<Key<'_>, usize> = BTreeMap::new();
     let mut groups: Vec<Vec<&NodeSighting>> = Vec::new();
     for sighting in sightings {
-        let mine = groups.len();
+        let current = groups.len();
         groups.push(vec![sighting]);
         let mut identified = false;
         for key in keys(sighting, &whole) {
             identified = true;
-            let Some(other) = group_of.insert(key, mine).filter(|other| *other != mine) else {
+            let Some(other) = group_of
+                .insert(key, current)
+                .filter(|other| *other != current)
+            else {
                 continue;
             };
             let absorbed = std::mem::take(&mut groups[other]);
-            groups[mine].extend(absorbed);
+            groups[current].extend(absorbed);
             for group in group_of.values_mut().filter(|group| **group == other) {
-                *group = mine;
+                *group = current;
             }
         }
         if !identified {

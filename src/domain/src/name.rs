@@ -101,8 +101,8 @@ fn take_number<'a>(text: &mut &'a [u8]) -> &'a [u8] {
 
 /// The texts of `items`, with `separator` between them.
 pub(crate) fn join(items: impl IntoIterator<Item: ToString>, separator: &str) -> String {
-let texts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
-texts.join(separator)
+    let texts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+    texts.join(separator)
 }
 
 macro_rules! name {

@@ -61,10 +61,11 @@ impl NetworkIdentity {
     /// The first field with two different values.
     pub fn joined(&self, other: &Self) -> Result<Self, NetworkMismatch> {
         for ((field, left), (_, right)) in self.fields().into_iter().zip(other.fields()) {
-if let Some((left, right)) = left.zip(right).filter(|(left, right)| left != right) {
-let (left, right) = (left.to_owned(), right.to_owned());
-return Err(NetworkMismatch { field, left, right });
-}}
+            if let Some((left, right)) = left.zip(right).filter(|(left, right)| left != right) {
+                let (left, right) = (left.to_owned(), right.to_owned());
+                return Err(NetworkMismatch { field, left, right });
+            }
+        }
         let either =
             |left: &Option<String>, right: &Option<String>| left.clone().or_else(|| right.clone());
         Ok(Self {

@@ -5,9 +5,9 @@ use std::{collections::BTreeSet, fmt, sync::Arc};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::{name::join,
+use crate::{
     CapabilitySet, Credential, Endpoint, HostPort, NetworkIdentity, NodeName, Origin, Ownership,
-    PeerId,
+    PeerId, name::join,
 };
 
 /// The identity of a node: two sightings with the same identity are one node.

@@ -54,7 +54,7 @@ impl Operation {
     }
 
     /// The state that it requires, for display; `None` if `state` allows it.
-    fn lacks(self, state: &NodeState) -> Option<&'static str> {
+    fn required_state(self, state: &NodeState) -> Option<&'static str> {
         let (fits, wanted) = match self {
             Self::Stop | Self::Kill => (!state.is_down(), "a node that is not stopped yet"),
             Self::Pause => (state.is_running(), "a running node"),
@@ -173,7 +173,7 @@ impl Permit {
         opt_ins: &OptIns,
     ) -> Result<Self, Refusal> {
         Self::check_in_any_state(node, operation, opt_ins)?;
-        if let Some(needs) = operation.lacks(&node.state) {
+        if let Some(needs) = operation.required_state(&node.state) {
             return Err(Refusal::WrongState {
                 node: node.name().clone(),
                 operation,
@@ -266,13 +266,13 @@ mod tests {
 
     #[test]
     fn a_borrowed_node_allows_only_query_and_submit() {
-        let theirs = inventory(
+        let borrowed = inventory(
             Origin::External {
                 listed_in: "a.feature:3".into(),
             },
             everything(),
         );
-        let node = node(&theirs);
+        let node = node(&borrowed);
         for operation in [Operation::Query, Operation::Submit] {
             assert!(Permit::check(node, operation, &OptIns::default()).is_ok());
         }
@@ -290,7 +290,7 @@ mod tests {
 
     #[test]
     fn an_opt_in_allows_only_its_capability() {
-        let theirs = inventory(
+        let borrowed = inventory(
             Origin::Attached {
                 cluster: "static:x".into(),
             },
@@ -298,22 +298,23 @@ mod tests {
         );
         let mut opt_ins = OptIns::default();
         opt_ins.allow("N".parse().unwrap(), Capability::Pause);
-        let permit = Permit::check(node(&theirs), Operation::Pause, &opt_ins).unwrap();
+        let permit = Permit::check(node(&borrowed), Operation::Pause, &opt_ins).unwrap();
         assert!(permit.is_opted_in());
-        let query = Permit::check(node(&theirs), Operation::Query, &opt_ins).unwrap();
+        let query = Permit::check(node(&borrowed), Operation::Query, &opt_ins).unwrap();
         assert!(!query.is_opted_in());
-        assert!(Permit::check(node(&theirs), Operation::Kill, &opt_ins).is_err());
+        assert!(Permit::check(node(&borrowed), Operation::Kill, &opt_ins).is_err());
     }
 
     #[test]
     fn an_owned_node_still_needs_the_capability() {
-        let ours = inventory(
+        let owned = inventory(
             Origin::Managed {
                 deployer: "local".into(),
             },
             CapabilitySet::BORROWED,
         );
-        let refusal = Permit::check(node(&ours), Operation::Pause, &OptIns::default()).unwrap_err();
+        let refusal =
+            Permit::check(node(&owned), Operation::Pause, &OptIns::default()).unwrap_err();
         assert_eq!(
             refusal.to_string(),
             "cannot pause N: it would need the capability pause, and N has query, submit"
@@ -322,7 +323,7 @@ mod tests {
 
     #[test]
     fn an_operation_requires_a_state() {
-        let mut ours = inventory(
+        let mut owned = inventory(
             Origin::Managed {
                 deployer: "local".into(),
             },
@@ -330,16 +331,16 @@ mod tests {
         );
         let none = OptIns::default();
         let name: NodeName = "N".parse().unwrap();
-        let refusal = Permit::check(node(&ours), Operation::Start, &none).unwrap_err();
+        let refusal = Permit::check(node(&owned), Operation::Start, &none).unwrap_err();
         assert_eq!(
             refusal.to_string(),
             "cannot start N while it is running: it would need a stopped node"
         );
-        assert!(Permit::check(node(&ours), Operation::SaveData, &none).is_err());
-        ours.set_state(&name, NodeState::Stopped).unwrap();
+        assert!(Permit::check(node(&owned), Operation::SaveData, &none).is_err());
+        owned.set_state(&name, NodeState::Stopped).unwrap();
         for operation in [Operation::Start, Operation::Restart, Operation::SaveData] {
             assert!(
-                Permit::check(node(&ours), operation, &none).is_ok(),
+                Permit::check(node(&owned), operation, &none).is_ok(),
                 "{operation}"
             );
         }
@@ -350,12 +351,12 @@ mod tests {
             Operation::Resume,
         ] {
             assert!(
-                Permit::check(node(&ours), operation, &none).is_err(),
+                Permit::check(node(&owned), operation, &none).is_err(),
                 "{operation}"
             );
         }
-        ours.set_state(&name, NodeState::Paused).unwrap();
-        assert!(Permit::check(node(&ours), Operation::Resume, &none).is_ok());
-        assert!(Permit::check(node(&ours), Operation::Stop, &none).is_ok());
+        owned.set_state(&name, NodeState::Paused).unwrap();
+        assert!(Permit::check(node(&owned), Operation::Resume, &none).is_ok());
+        assert!(Permit::check(node(&owned), Operation::Stop, &none).is_ok());
     }
 }

@@ -21,7 +21,7 @@ pub enum Origin {
     },
     /// A scenario or configuration file lists its address.
     External {
-        /// The place of the entry, such as `features/a.feature:7`.
+        /// The location of the entry, such as `features/a.feature:7`.
         listed_in: String,
     },
 }

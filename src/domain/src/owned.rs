@@ -1,5 +1,4 @@
-//! Owned nodes. Cleanup accepts only [`OwnedNode`], so it can never touch a borrowed node.
-
+//! Owned nodes. Backends collect files only for an [`OwnedNode`], never for a borrowed node.
 
 use thiserror::Error;
 
@@ -38,8 +37,7 @@ impl OwnedNode {
     pub fn name(&self) -> &NodeName {
         &self.0
     }
-
-    }
+}
 
 #[cfg(test)]
 mod tests {
@@ -77,8 +75,8 @@ mod tests {
             let node = inventory.nodes().next().unwrap();
             assert_eq!(OwnedNode::try_from(node).unwrap().name(), node.name());
         }
-        let theirs = inventory(vec![attached()]);
-        let error = OwnedNode::try_from(theirs.nodes().next().unwrap()).unwrap_err();
+        let borrowed = inventory(vec![attached()]);
+        let error = OwnedNode::try_from(borrowed.nodes().next().unwrap()).unwrap_err();
         assert_eq!(
             error.to_string(),
             "N is borrowed (attached (static:shop)); only owned nodes can be stopped, removed or collected"

@@ -57,13 +57,13 @@ impl ReadinessPolicy {
             Self::Quorum(total) => (tally.managed.min(1), total.max(1)),
             Self::SourceAware { managed, total } => (managed, total.max(1)),
         };
-        if  tally.total == 0
-            || managed_wanted > tally.managed
-            || total_wanted > tally.total
-        {
+        if tally.total == 0 || managed_wanted > tally.managed || total_wanted > tally.total {
             return ReadinessVerdict::Impossible;
         }
-        if tally.managed_silent == 0 && tally.managed_ready >= managed_wanted && tally.ready >= total_wanted {
+        if tally.managed_silent == 0
+            && tally.managed_ready >= managed_wanted
+            && tally.ready >= total_wanted
+        {
             ReadinessVerdict::Ready
         } else {
             ReadinessVerdict::NotYet

@@ -2,13 +2,16 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt, time::Duration,
+    fmt,
+    time::Duration,
 };
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::{name::join,AppName, Credential, Endpoint, NodeName, OptIns, ReadinessPolicy, UnknownIdentity};
+use crate::{
+    AppName, Credential, Endpoint, NodeName, OptIns, ReadinessPolicy, UnknownIdentity, name::join,
+};
 
 /// The default deadline for the nodes of a scenario to become ready.
 const READY_WITHIN: Duration = Duration::from_secs(30);
@@ -64,7 +67,9 @@ pub struct AttachSpec {
 }
 
 impl fmt::Display for AttachSpec {
-fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result { write!(f, "{}:{}", self.provider, self.cluster) }
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.provider, self.cluster)
+    }
 }
 
 /// The sources of a scenario's nodes.
@@ -77,7 +82,7 @@ pub enum ScenarioSources {
         /// Further running nodes.
         external: Vec<ExternalNode>,
     },
-    /// The harness starts the nodes that a file describes; the file also says how they are placed and configured.
+    /// The harness starts the nodes that a file describes; the file also defines how they are placed and configured.
     Composed {
         /// The file, as named in the scenario.
         file: String,
@@ -105,7 +110,7 @@ pub enum ScenarioSources {
 #[non_exhaustive]
 pub enum SourcesError {
     /// A managed scenario without a managed node.
-    #[error("the scenario has no managed nodes; ask for at least one")]
+    #[error("the scenario has no managed nodes; add at least one")]
     NoManagedNodes,
     /// A file without a node.
     #[error("{0} describes no node")]
@@ -121,7 +126,7 @@ pub enum SourcesError {
     NoEndpoint(NodeName),
     /// A connection to an unknown node.
     #[error(
-        "{node} is to be connected to {wanted}, which the scenario does not have; known nodes: {}",
+        "{node} lists the peer {wanted}, which the scenario does not have; known nodes: {}",
         join(known, ", ")
     )]
     UnknownPeer {
@@ -385,7 +390,7 @@ mod tests {
             .unwrap_err();
         assert_eq!(
             error.to_string(),
-            "A is to be connected to X, which the scenario does not have; known nodes: A, B"
+            "A lists the peer X, which the scenario does not have; known nodes: A, B"
         );
     }
 }

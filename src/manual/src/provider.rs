@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use trellis_bootstrap::{
     AttachError, AttachProvider, DiscoveredNode, Discovery, Instance, LogTail, MissingNode,
-    NodeOperations, ProviderError, StopReport, in_one_line,
+    NodeAction, NodeOperations, ProviderError, StopReport, in_one_line,
 };
 use trellis_domain::{Capability, CapabilitySet, NodeName, Operation, Permit};
 
@@ -107,11 +107,7 @@ impl UpOperations {
 }
 
 fn failed(node: &NodeName, operation: Operation, error: &ClientError) -> ProviderError {
-    ProviderError::Unfinished {
-        node: node.clone(),
-        operation,
-        detail: in_one_line(error),
-    }
+    NodeAction::Operate(operation).failed(node, in_one_line(error))
 }
 
 #[async_trait]

@@ -6,13 +6,13 @@ use futures::FutureExt as _;
 use tokio::time::Instant;
 use tracing::warn;
 use trellis_bootstrap::{
-    Application, BootstrapError, BootstrapRequest, Fleet,
-    MissingNode, NodeOperations, PlannedOperation, Progress, ProviderError, ReadinessBarrier,
-    SharedInventory, UnknownField, bootstrap,
+    Application, BootstrapError, BootstrapRequest, Fleet, MissingNode, NodeOperations,
+    PlannedOperation, Progress, ProviderError, ReadinessBarrier, SharedInventory, UnknownField,
+    bootstrap,
 };
 use trellis_domain::{
-     NodeHandle, NodeName, NodeState, Operation, Permit, ReadinessPolicy,
-    ScenarioSources, ScenarioSpec, UnknownNode,
+    NodeHandle, NodeName, NodeState, Operation, Permit, ReadinessPolicy, ScenarioSources,
+    ScenarioSpec, UnknownNode,
 };
 use trellis_observation::{ObservationConfig, ObservationHandle, ObservationRuntime, Observer};
 use trellis_report::ClusterEvent;
@@ -49,7 +49,7 @@ pub(crate) struct Inner {
     pub(crate) tasks: Tasks,
     pub(crate) journal: Journal,
     logs: NodeLogs,
-    /// Cloned by each start that is under way in the background.
+    /// Cloned by each start that runs in the background.
     pub(crate) pending_starts: Arc<()>,
 }
 
@@ -71,7 +71,11 @@ impl Cluster {
         let app = Arc::clone(&request.app);
         let planned = request.planned.clone();
         let progress = Arc::clone(&request.progress);
-        journal.note(format!("bringing up {} of {}", wanted(&spec), spec.app));
+        journal.note(format!(
+            "bringing up {} of {}",
+            describe_sources(&spec),
+            spec.app
+        ));
         let logs = NodeLogs::new(request.cluster.logs.clone(), app.log_alarms());
         let tasks = Tasks::child_of(&request.cancel);
         if !spec.sources.managed().is_empty() {
@@ -225,7 +229,10 @@ impl Cluster {
         let nodes: Vec<NodeHandle> = inventory.nodes().filter(awaited).cloned().collect();
         let missing = self.inner.missing.len();
         let barrier = self.barrier(within);
-barrier.admit(&nodes, policy, missing, Instant::now()).await.map(drop)
+        barrier
+            .admit(&nodes, policy, missing, Instant::now())
+            .await
+            .map(drop)
     }
 
     /// Stops all managed nodes and reads their logs to the end, which completes [`Journal::incidents`]. Nothing can be started afterwards. Files remain until [`Cluster::release`].
@@ -255,7 +262,10 @@ barrier.admit(&nodes, policy, missing, Instant::now()).await.map(drop)
     }
 
     /// Copies the configuration of each owned node to a folder in `target`. Logs a warning for files that cannot be copied.
-    pub async fn collect(&self, target: &Path) { if let Some(fleet) = &self.inner.fleet { fleet.collect(&self.inventory().snapshot(), target).await; }
+    pub async fn collect(&self, target: &Path) {
+        if let Some(fleet) = &self.inner.fleet {
+            fleet.collect(&self.inventory().snapshot(), target).await;
+        }
     }
 
     /// Ends all background tasks, stops all owned nodes and removes their files. May be called again.
@@ -271,7 +281,11 @@ barrier.admit(&nodes, policy, missing, Instant::now()).await.map(drop)
     }
 
     /// Waits for started nodes.
-    pub(crate) fn barrier(&self, within: Duration) -> ReadinessBarrier<'_> { ReadinessBarrier { app: &*self.inner.app, control: self.inner.fleet.as_ref().map(|fleet| &**fleet.control()), within,
+    pub(crate) fn barrier(&self, within: Duration) -> ReadinessBarrier<'_> {
+        ReadinessBarrier {
+            app: &*self.inner.app,
+            control: self.inner.fleet.as_ref().map(|fleet| &**fleet.control()),
+            within,
             inventory: &self.inner.inventory,
             unknown: self.inner.spec.unknown_identity,
             progress: &*self.inner.progress,
@@ -299,19 +313,17 @@ async fn end(tasks: &Tasks) {
 }
 
 /// Describes the requested nodes.
-fn wanted(spec: &ScenarioSpec) -> String {
+fn describe_sources(spec: &ScenarioSpec) -> String {
     let external = match spec.sources.external().len() {
         0 => String::new(),
-        n => format!(" beside {n} external ones"),
+        n => format!(" and {n} external nodes"),
     };
     match &spec.sources {
         ScenarioSources::Managed { nodes, .. } => format!("{} nodes{external}", nodes.len()),
         ScenarioSources::Composed { file, nodes, .. } => {
             format!("{} nodes of {file}{external}", nodes.len())
         }
-        ScenarioSources::Attached { attach, .. } => format!(
-            "the nodes of {attach}{external}"
-        ),
+        ScenarioSources::Attached { attach, .. } => format!("the nodes of {attach}{external}"),
         ScenarioSources::ExternalOnly { external } => {
             format!("{} external nodes", external.len())
         }

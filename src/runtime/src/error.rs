@@ -54,17 +54,25 @@ pub enum OperationError {
 }
 
 impl OperationError {
-/// Wraps errors of `operation` on `node`.
-pub(crate) fn bootstrap(operation: Operation, node: &NodeName) -> impl Fn(BootstrapError) -> Self + Copy {
-move |source| Self::Bootstrap { operation, node: node.clone(), source: Box::new(source) }
-}}
+    /// Wraps errors of `operation` on `node`.
+    pub(crate) fn bootstrap(
+        operation: Operation,
+        node: &NodeName,
+    ) -> impl Fn(BootstrapError) -> Self + Copy {
+        move |source| Self::Bootstrap {
+            operation,
+            node: node.clone(),
+            source: Box::new(source),
+        }
+    }
+}
 
 struct Tail<'a>(&'a Option<LogTail>);
 
 impl fmt::Display for Tail<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
-            Some(log) if !log.lines.is_empty() => write!(f, "; it logged:\n{log}"),
+            Some(log) if !log.lines.is_empty() => write!(f, "; its log:\n{log}"),
             _ => Ok(()),
         }
     }

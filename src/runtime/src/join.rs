@@ -82,9 +82,8 @@ impl Cluster {
         })
     }
 
-    /// Whether a start is under way that [`Cluster::begin_start`] began.
+    /// Whether a start of [`Cluster::begin_start`] is in progress.
     pub fn has_pending_starts(&self) -> bool {
         Arc::strong_count(&self.inner.pending_starts) > 1
     }
-
 }

@@ -55,8 +55,8 @@ struct State {
     entries: VecDeque<JournalEntry>,
     incidents: Vec<Incident>,
     /// The reported exits by node, instance and incarnation. A container keeps its name when it restarts.
-exits: BTreeSet<(NodeName, Option<String>, u32)>,
-allowed_alarms: Vec<String>,
+    exits: BTreeSet<(NodeName, Option<String>, u32)>,
+    allowed_alarms: Vec<String>,
     logs: BTreeMap<NodeName, LogDigest>,
 }
 
@@ -146,12 +146,12 @@ impl Journal {
         })
     }
 
-    /// Notes which step runs from now on.
+    /// Sets the current step.
     pub fn begin_step(&self, text: String) {
         self.0.state.send_modify(|state| state.step = text);
     }
 
-    /// Records that something was false that must always be true, with the step that was running. No step can expect that.
+    /// Records a violated invariant, with the step that was running. No step can expect that.
     pub fn violated(&self, text: String) {
         let step = self.0.state.borrow().step.clone();
         self.record_incident(ClusterEvent::Violated { text, step });
@@ -162,7 +162,7 @@ impl Journal {
         violation(&self.0.state.borrow())
     }
 
-    /// Waits until something is false that must always be true.
+    /// Waits until an invariant is violated.
     ///
     /// Cancel-safe.
     pub async fn await_violation(&self) -> String {
@@ -172,15 +172,21 @@ impl Journal {
                 return text;
             }
             let changed = changes.changed().await;
-            changed.expect("the sender is in self and lives as long");
+            changed.expect("self owns the sender");
         }
     }
 
     /// Records that `node` ended and no step ended it.
     pub(crate) fn node_ended(&self, node: &NodeHandle, report: &ExitReport) {
         let exit = (node.name().clone(), node.instance.clone(), node.incarnation);
-if !self.0.state.send_if_modified(|state| state.exits.insert(exit)) { return; }
-let lines = &report.log.lines;
+        if !self
+            .0
+            .state
+            .send_if_modified(|state| state.exits.insert(exit))
+        {
+            return;
+        }
+        let lines = &report.log.lines;
         let last = lines.len().saturating_sub(LOG_LINES_MAX);
         // In reports, the log follows the status.
         let text = report.to_string();
@@ -229,9 +235,11 @@ let lines = &report.log.lines;
     }
 
     /// The texts of [`Journal::allow_alarm`].
-pub(crate) fn allowed_alarms(&self) -> Vec<String> { self.0.state.borrow().allowed_alarms.clone() }
+    pub(crate) fn allowed_alarms(&self) -> Vec<String> {
+        self.0.state.borrow().allowed_alarms.clone()
+    }
 
-/// The unexpected incidents, oldest first. They are never dropped.
+    /// The unexpected incidents, oldest first. They are never dropped.
     pub fn incidents(&self) -> Vec<ClusterEvent> {
         let state = self.0.state.borrow();
         let is_allowed = |event: &ClusterEvent| match event {
@@ -272,8 +280,8 @@ fn violation(state: &State) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use trellis_bootstrap::LogTail;
-use trellis_domain::{NodeInventory, NodeSighting, Origin, PeerId};
-use trellis_report::EventReader;
+    use trellis_domain::{NodeInventory, NodeSighting, Origin, PeerId};
+    use trellis_report::EventReader;
 
     use super::*;
 
@@ -354,23 +362,29 @@ use trellis_report::EventReader;
         assert_eq!(journal.incidents(), [alarm("no idea")]);
     }
 
-#[tokio::test]
-async fn a_second_exit_of_the_same_container_is_another_incident() {
-    let name: NodeName = "A".parse().unwrap();
-    let deployer = "containers".to_owned();
-    let mut sighting = NodeSighting::new(name.clone(), Origin::Managed { deployer });
-    sighting.peer_id = Some(PeerId::new("a"));
-    let mut inventory = NodeInventory::default();
-    inventory.merge([sighting]).unwrap();
-    let journal = Journal::default();
-    for code in [1, 2] {
-        inventory.started(&name, Some("container a".into())).unwrap();
-        let report = ExitReport { status: format!("exit code {code}"), log: LogTail::default(), taken_port: None };
-        // Both the monitor and the halt report an exit.
-        journal.node_ended(inventory.node(&name).unwrap(), &report);
-        journal.node_ended(inventory.node(&name).unwrap(), &report);
+    #[tokio::test]
+    async fn a_second_exit_of_the_same_container_is_another_incident() {
+        let name: NodeName = "A".parse().unwrap();
+        let deployer = "containers".to_owned();
+        let mut sighting = NodeSighting::new(name.clone(), Origin::Managed { deployer });
+        sighting.peer_id = Some(PeerId::new("a"));
+        let mut inventory = NodeInventory::default();
+        inventory.merge([sighting]).unwrap();
+        let journal = Journal::default();
+        for code in [1, 2] {
+            inventory
+                .started(&name, Some("container a".into()))
+                .unwrap();
+            let report = ExitReport {
+                status: format!("exit code {code}"),
+                log: LogTail::default(),
+                taken_port: None,
+            };
+            // Both the monitor and the halt report an exit.
+            journal.node_ended(inventory.node(&name).unwrap(), &report);
+            journal.node_ended(inventory.node(&name).unwrap(), &report);
+        }
+        journal.expect_end(&name).await;
+        assert_eq!(journal.incidents().len(), 1);
     }
-    journal.expect_end(&name).await;
-    assert_eq!(journal.incidents().len(), 1);
-}
 }

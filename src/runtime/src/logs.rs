@@ -77,8 +77,8 @@ struct LogReader {
     is_open: bool,
     /// The number of recorded alarms.
     recorded: usize,
-/// Alarms with one of these texts do not count towards the maximum.
-allowed: Vec<String>,
+    /// Alarms with one of these texts do not count towards the maximum.
+    allowed: Vec<String>,
     digest: LogDigest,
 }
 
@@ -150,11 +150,11 @@ impl NodeLogs {
     }
 
     async fn finish(&self, allowed: Vec<String>) {
-self.blocking(move |logs| {
-logs.read_all(true);
-for (node, reader) in logs.readers().iter_mut() {
-let path = log_file(&logs.folder, node);
-reader.find_hidden_alarms(&path, &logs.alarms, &allowed);
+        self.blocking(move |logs| {
+            logs.read_all(true);
+            for (node, reader) in logs.readers().iter_mut() {
+                let path = log_file(&logs.folder, node);
+                reader.find_hidden_alarms(&path, &logs.alarms, &allowed);
                 if let Err(error) = cut_middle(&path, KEPT_BYTES) {
                     // The complete log is kept.
                     tracing::warn!(%error, path = %path.display(), "cannot shorten a log");
@@ -206,34 +206,38 @@ fn alarm(node: &NodeName, lines: &[String]) -> ClusterEvent {
 
 /// Whether a line of an alarm contains one of `texts`.
 pub(crate) fn contains_any(alarm: &[String], texts: &[String]) -> bool {
-    texts.iter().any(|text| alarm.iter().any(|line| line.contains(text)))
+    texts
+        .iter()
+        .any(|text| alarm.iter().any(|line| line.contains(text)))
 }
 
 impl LogReader {
-fn update(&mut self, path: &Path, alarms: &LogAlarms, is_last: bool) {
-    let result = self.read_on(path, alarms);
-    self.digest.unreadable = result.err().map(|error| error.to_string());
-    if is_last {
-        let partial = std::mem::take(&mut self.partial);
-        self.take(&partial, alarms);
+    fn update(&mut self, path: &Path, alarms: &LogAlarms, is_last: bool) {
+        let result = self.read_new(path, alarms);
+        self.digest.unreadable = result.err().map(|error| error.to_string());
+        if is_last {
+            let partial = std::mem::take(&mut self.partial);
+            self.scan(&partial, alarms);
+        }
     }
-}
 
-/// Reads the log again if only `allowed` alarms fill the digest, because they would hide later ones.
-fn find_hidden_alarms(&mut self, path: &Path, alarms: &LogAlarms, allowed: &[String]) {
-    let found = &mut self.digest.alarms;
-    if found.len() < ALARMS_MAX || !found.iter().all(|alarm| contains_any(alarm, allowed)) {
-        return;
+    /// Reads the log again if only `allowed` alarms fill the digest, because they would hide later ones.
+    fn find_hidden_alarms(&mut self, path: &Path, alarms: &LogAlarms, allowed: &[String]) {
+        let found = &mut self.digest.alarms;
+        if found.len() < ALARMS_MAX || !found.iter().all(|alarm| contains_any(alarm, allowed)) {
+            return;
+        }
+        let mut again = Self {
+            allowed: allowed.to_vec(),
+            ..Self::default()
+        };
+        again.update(path, alarms, true);
+        let hidden = again.digest.alarms.into_iter();
+        found.extend(hidden.filter(|alarm| !contains_any(alarm, allowed)));
+        self.digest.unreadable = again.digest.unreadable;
     }
-    let mut again = Self { allowed: allowed.to_vec(), ..Self::default() };
-    again.update(path, alarms, true);
-    let hidden = again.digest.alarms.into_iter();
-    found.extend(hidden.filter(|alarm| !contains_any(alarm, allowed)));
-    self.digest.unreadable = again.digest.unreadable;
-}
 
-
-    fn read_on(&mut self, path: &Path, alarms: &LogAlarms) -> io::Result<()> {
+    fn read_new(&mut self, path: &Path, alarms: &LogAlarms) -> io::Result<()> {
         let mut file = match File::open(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             other => other?,
@@ -266,25 +270,27 @@ fn find_hidden_alarms(&mut self, path: &Path, alarms: &LogAlarms, allowed: &[Str
             };
             let rest = self.partial.split_off(whole);
             let lines = std::mem::replace(&mut self.partial, rest);
-            self.take(&lines, alarms);
+            self.scan(&lines, alarms);
         }
     }
 
     /// Searches complete lines.
-    fn take(&mut self, lines: &[u8], alarms: &LogAlarms) {
+    fn scan(&mut self, lines: &[u8], alarms: &LogAlarms) {
         let text = String::from_utf8_lossy(lines);
-        let mut rest = self.go_on(&text);
+        let mut rest = self.continue_alarm(&text);
         while let Some((before, line, after)) = next_alarm(rest, alarms) {
             self.note_error(before);
             rest = after;
             if alarms.allows.iter().any(|allowed| allowed.is_match(line)) {
                 continue;
             }
-            self.digest.alarms.retain(|alarm| !contains_any(alarm, &self.allowed));
-if self.digest.alarms.len() < ALARMS_MAX {
+            self.digest
+                .alarms
+                .retain(|alarm| !contains_any(alarm, &self.allowed));
+            if self.digest.alarms.len() < ALARMS_MAX {
                 self.digest.alarms.push(vec![shown(line)]);
                 self.is_open = PANIC.find(line).is_some_and(|found| found.start() == 0);
-                rest = self.go_on(rest);
+                rest = self.continue_alarm(rest);
             }
         }
         self.note_error(rest);
@@ -294,7 +300,7 @@ if self.digest.alarms.len() < ALARMS_MAX {
     }
 
     /// Adds the lines that belong to the last alarm: indented ones and the first other one. Returns the rest.
-    fn go_on<'a>(&mut self, text: &'a str) -> &'a str {
+    fn continue_alarm<'a>(&mut self, text: &'a str) -> &'a str {
         let mut rest = text;
         while self.is_open && !rest.is_empty() {
             let (line, after) = rest.split_once('\n').unwrap_or((rest, ""));
@@ -326,18 +332,18 @@ if self.digest.alarms.len() < ALARMS_MAX {
 /// The text before the next alarm, the line of the alarm, and the text after it.
 fn next_alarm<'a>(text: &'a str, alarms: &LogAlarms) -> Option<(&'a str, &'a str, &'a str)> {
     if alarms.fails.is_empty() {
-    return Some(line_at(text, PANIC.find(text)?.start()));
-}
-// Line by line, because the patterns of an application may have anchors.
-let mut position = 0;
-for ended in text.split_inclusive('\n') {
-    let line = ended.trim_end_matches(['\r', '\n']);
-    if PANIC.is_match(line) || alarms.fails.iter().any(|pattern| pattern.is_match(line)) {
-        return Some((&text[..position], line, &text[position + ended.len()..]));
+        return Some(line_at(text, PANIC.find(text)?.start()));
     }
-    position += ended.len();
-}
-None
+    // Line by line, because the patterns of an application may have anchors.
+    let mut position = 0;
+    for ended in text.split_inclusive('\n') {
+        let line = ended.trim_end_matches(['\r', '\n']);
+        if PANIC.is_match(line) || alarms.fails.iter().any(|pattern| pattern.is_match(line)) {
+            return Some((&text[..position], line, &text[position + ended.len()..]));
+        }
+        position += ended.len();
+    }
+    None
 }
 
 /// The text before the line at `position`, the line, and the text after it.

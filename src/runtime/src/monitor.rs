@@ -20,7 +20,11 @@ pub(crate) async fn watch_exits(
             return;
         };
         let incarnation = handle.incarnation;
-        let started_again = |nodes: &Arc<NodeInventory>| !nodes.node(&node).is_ok_and(|node| node.incarnation == incarnation);
+        let started_again = |nodes: &Arc<NodeInventory>| {
+            !nodes
+                .node(&node)
+                .is_ok_and(|node| node.incarnation == incarnation)
+        };
         let report = tokio::select! {
             // Biased, so that a restart does not hide an exit.
             biased;
@@ -41,4 +45,3 @@ pub(crate) async fn watch_exits(
         }
     }
 }
-

@@ -8,7 +8,7 @@ use std::{
 
 use futures::future::join_all;
 use tracing::warn;
-use trellis_bootstrap::{Fleet, LogTail,NodeOperations, ProviderError, StopReport};
+use trellis_bootstrap::{Fleet, LogTail, NodeOperations, ProviderError, StopReport};
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, NodeState, Operation, Permit};
 use trellis_report::ClusterEvent;
 
@@ -28,7 +28,7 @@ impl Cluster {
     pub async fn stop(&self, name: &NodeName) -> Result<StopReport, OperationError> {
         let permit = self.permit(name, Operation::Stop)?;
         let (report, took) = self
-            .carry_out(&permit, |node| node.stop(&permit, STOP_GRACE))
+            .execute(&permit, |node| node.stop(&permit, STOP_GRACE))
             .await?;
         let how = match (&report.crash, report.forced) {
             (Some(crash), _) => {
@@ -44,7 +44,7 @@ impl Cluster {
             (None, false) => "ended",
         };
         let how = format!("{how} after {:?}", report.took);
-        self.now(&permit, took, NodeState::Stopped, &how)?;
+        self.record_state(&permit, took, NodeState::Stopped, &how)?;
         Ok(report)
     }
 
@@ -54,8 +54,8 @@ impl Cluster {
     /// A refusal, or a node that is still running.
     pub async fn kill(&self, name: &NodeName) -> Result<(), OperationError> {
         let permit = self.permit(name, Operation::Kill)?;
-        let ((), took) = self.carry_out(&permit, |node| node.kill(&permit)).await?;
-        self.now(&permit, took, NodeState::Stopped, "")
+        let ((), took) = self.execute(&permit, |node| node.kill(&permit)).await?;
+        self.record_state(&permit, took, NodeState::Stopped, "")
     }
 
     /// Pauses a node. It keeps its sockets and does not answer.
@@ -64,8 +64,8 @@ impl Cluster {
     /// A refusal, or a failed pause.
     pub async fn pause(&self, name: &NodeName) -> Result<(), OperationError> {
         let permit = self.permit(name, Operation::Pause)?;
-        let ((), took) = self.carry_out(&permit, |node| node.pause(&permit)).await?;
-        self.now(&permit, took, NodeState::Paused, "")
+        let ((), took) = self.execute(&permit, |node| node.pause(&permit)).await?;
+        self.record_state(&permit, took, NodeState::Paused, "")
     }
 
     /// Resumes a node.
@@ -74,8 +74,8 @@ impl Cluster {
     /// A refusal, or a failed resume.
     pub async fn resume(&self, name: &NodeName) -> Result<(), OperationError> {
         let permit = self.permit(name, Operation::Resume)?;
-        let ((), took) = self.carry_out(&permit, |node| node.resume(&permit)).await?;
-        self.now(&permit, took, NodeState::Running, "")
+        let ((), took) = self.execute(&permit, |node| node.resume(&permit)).await?;
+        self.record_state(&permit, took, NodeState::Running, "")
     }
 
     /// Starts a stopped node with its old data, and waits until it is ready.
@@ -94,8 +94,8 @@ impl Cluster {
     pub async fn start_as(&self, node: &ManagedNode) -> Result<NodeHandle, OperationError> {
         let permit = self.permit(&node.name, Operation::Start)?;
         if permit.node().is_managed() {
-            let told = self.fleet(&permit)?.reconnect(node).await;
-            told.map_err(OperationError::bootstrap(permit.operation(), &node.name))?;
+            let reconnected = self.fleet(&permit)?.reconnect(node).await;
+            reconnected.map_err(OperationError::bootstrap(permit.operation(), &node.name))?;
         }
         self.start_again(&permit).await
     }
@@ -145,7 +145,7 @@ impl Cluster {
         F: Future<Output = Result<T, OperationError>>,
     {
         let run = |node: &NodeName| operation(self.clone(), node.clone());
-let results = join_all(nodes.iter().map(run)).await;
+        let results = join_all(nodes.iter().map(run)).await;
         let mut failures = Vec::new();
         let mut values = Vec::with_capacity(results.len());
         for result in results {
@@ -168,9 +168,9 @@ let results = join_all(nodes.iter().map(run)).await;
     pub async fn save_data(&self, name: &NodeName, label: &str) -> Result<(), OperationError> {
         let permit = self.permit(name, Operation::SaveData)?;
         let ((), took) = self
-            .carry_out(&permit, |node| node.save_data(&permit, label))
+            .execute(&permit, |node| node.save_data(&permit, label))
             .await?;
-        self.done(&permit, took, &format!("as {label:?}"));
+        self.record_operation(&permit, took, &format!("as {label:?}"));
         Ok(())
     }
 
@@ -186,13 +186,13 @@ let results = join_all(nodes.iter().map(run)).await;
     ) -> Result<(), OperationError> {
         let permit = self.permit(name, Operation::RestoreData)?;
         let ((), took) = self
-            .carry_out(&permit, |node| node.restore_data(&permit, label, source))
+            .execute(&permit, |node| node.restore_data(&permit, label, source))
             .await?;
-        self.done(&permit, took, &format!("{label:?} of {source}"));
+        self.record_operation(&permit, took, &format!("{label:?} of {source}"));
         Ok(())
     }
 
-        /// The last `lines` lines of a node's log.
+    /// The last `lines` lines of a node's log.
     ///
     /// # Errors
     /// The log is not accessible.
@@ -209,10 +209,7 @@ let results = join_all(nodes.iter().map(run)).await;
     }
 
     /// The provider that executes operations on the node of `permit`. Records operations that needed an opt-in.
-    fn operations(
-        &self,
-        permit: &Permit,
-    ) -> Result<&dyn NodeOperations, OperationError> {
+    fn operations(&self, permit: &Permit) -> Result<&dyn NodeOperations, OperationError> {
         if permit.node().is_managed() {
             return Ok(&**self.fleet(permit)?.control());
         }
@@ -244,10 +241,10 @@ let results = join_all(nodes.iter().map(run)).await;
             })
     }
 
-async fn start_again(&self, permit: &Permit) -> Result<NodeHandle, OperationError> {
+    async fn start_again(&self, permit: &Permit) -> Result<NodeHandle, OperationError> {
         let name = permit.name();
-        let (instance, took) = self.carry_out(permit, |node| node.start(permit)).await?;
-        self.done(permit, took, &instance.label);
+        let (instance, took) = self.execute(permit, |node| node.start(permit)).await?;
+        self.record_operation(permit, took, &instance.label);
         let failed = OperationError::bootstrap(permit.operation(), name);
         let inventory = &self.inner.inventory;
         inventory.started(name, instance).map_err(failed)?;
@@ -258,7 +255,7 @@ async fn start_again(&self, permit: &Permit) -> Result<NodeHandle, OperationErro
     }
 
     /// Executes a permitted operation on the backend, and measures it. An error contains the end of the node's log.
-    async fn carry_out<'a, T, F>(
+    async fn execute<'a, T, F>(
         &'a self,
         permit: &Permit,
         operation: impl FnOnce(&'a dyn NodeOperations) -> F,
@@ -285,14 +282,14 @@ async fn start_again(&self, permit: &Permit) -> Result<NodeHandle, OperationErro
         })
     }
 
-    fn now(
+    fn record_state(
         &self,
         permit: &Permit,
         took: Duration,
         state: NodeState,
         result: &str,
     ) -> Result<(), OperationError> {
-        self.done(permit, took, result);
+        self.record_operation(permit, took, result);
         let inventory = &self.inner.inventory;
         inventory.update(|nodes| nodes.set_state(permit.name(), state))?;
         // Recorded at once, because the node may be started again soon.
@@ -301,7 +298,7 @@ async fn start_again(&self, permit: &Permit) -> Result<NodeHandle, OperationErro
     }
 
     /// Records a completed operation.
-    fn done(&self, permit: &Permit, took: Duration, result: &str) {
+    fn record_operation(&self, permit: &Permit, took: Duration, result: &str) {
         self.inner.journal.record(ClusterEvent::Operation {
             operation: permit.operation().to_string(),
             node: permit.name().clone(),

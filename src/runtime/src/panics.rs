@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn other_lines_are_no_panics() {
+    fn other_lines_are_not_panics() {
         for line in [
             "WARN retrying after error: connection refused",
             "the last run ended with panic: see the manual",

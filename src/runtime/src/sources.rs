@@ -14,11 +14,11 @@ use trellis_observation::{DynError, ObservedSource, SourceProvider};
 pub struct NodeSources<S, F> {
     inventory: SharedInventory,
     client: F,
-    made: Mutex<BTreeMap<NodeName, Made<S>>>,
+    clients: Mutex<BTreeMap<NodeName, CachedClient<S>>>,
 }
 
 /// A client, and the node for which it was created.
-struct Made<S> {
+struct CachedClient<S> {
     node: NodeHandle,
     client: S,
 }
@@ -33,29 +33,29 @@ where
         Self {
             inventory,
             client,
-            made: Mutex::default(),
+            clients: Mutex::default(),
         }
     }
 
     /// The client of `node`. It is reused while the node has the same process and endpoints.
     pub fn client(&self, node: &NodeHandle) -> Option<S> {
-        let mut made = self.made();
-        if let Some(made) = made.get(node.name())
-            && is_same(&made.node, node)
+        let mut clients = self.clients();
+        if let Some(clients) = clients.get(node.name())
+            && is_same(&clients.node, node)
         {
-            return Some(made.client.clone());
+            return Some(clients.client.clone());
         }
         let client = (self.client)(node)?;
-        let new = Made {
+        let new = CachedClient {
             node: node.clone(),
             client: client.clone(),
         };
-        made.insert(node.name().clone(), new);
+        clients.insert(node.name().clone(), new);
         Some(client)
     }
 
-    fn made(&self) -> MutexGuard<'_, BTreeMap<NodeName, Made<S>>> {
-        self.made.lock().unwrap_or_else(PoisonError::into_inner)
+    fn clients(&self) -> MutexGuard<'_, BTreeMap<NodeName, CachedClient<S>>> {
+        self.clients.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -75,7 +75,7 @@ where
         let inventory = self.inventory.snapshot();
         let running: Vec<&NodeHandle> = inventory.running().collect();
         // Drop the clients of nodes that are gone, to close their connections.
-        self.made()
+        self.clients()
             .retain(|name, _| running.iter().any(|node| node.name() == name));
         let sources = running.into_iter().filter_map(|node| {
             let source = self.client(node)?;
@@ -110,15 +110,15 @@ mod tests {
     async fn each_start_of_a_node_gets_a_client() {
         let name: NodeName = "NODE_1".parse().unwrap();
         let inventory = inventory(&name);
-        let made = AtomicUsize::new(0);
-        let client = move |_: &NodeHandle| Some(made.fetch_add(1, Ordering::Relaxed));
+        let clients = AtomicUsize::new(0);
+        let client = move |_: &NodeHandle| Some(clients.fetch_add(1, Ordering::Relaxed));
         let sources = NodeSources::new(inventory.clone(), client);
         let listed = async || {
             let listed = sources.sources().await.unwrap();
             listed.into_iter().map(|listed| listed.source).collect()
         };
-        let look: Vec<usize> = listed().await;
-        assert_eq!((look, listed().await), (vec![0], vec![0]));
+        let first: Vec<usize> = listed().await;
+        assert_eq!((first, listed().await), (vec![0], vec![0]));
 
         let running = |nodes: &mut NodeInventory| nodes.set_state(&name, NodeState::Running);
         inventory

@@ -54,9 +54,9 @@ fn argument<'a>(text: &'a str, word: &str) -> Option<&'a str> {
 fn seconds(text: &str) -> Result<Duration, String> {
     let number: f64 = text
         .parse()
-        .map_err(|_| format!("{text:?} is no number of seconds"))?;
+        .map_err(|_| format!("{text:?} is not a number of seconds"))?;
     Duration::try_from_secs_f64(number)
-        .map_err(|error| format!("{text:?} is no number of seconds: {error}"))
+        .map_err(|error| format!("{text:?} is not a number of seconds: {error}"))
 }
 
 fn milliseconds(length: Duration) -> Result<u64, String> {
@@ -65,9 +65,11 @@ fn milliseconds(length: Duration) -> Result<u64, String> {
 
 fn bytes(text: &str) -> Result<Vec<u8>, String> {
     let wrong = || format!("{text:?} is not hexadecimal: pairs of the digits 0-9 and a-f");
-    if !text.bytes().all(|digit| digit.is_ascii_hexdigit()) || !text.len().is_multiple_of(2) { return Err(wrong()); }
-let byte = |at: usize| u8::from_str_radix(&text[at..at + 2], 16).map_err(|_| wrong());
-(0..text.len()).step_by(2).map(byte).collect()
+    if !text.bytes().all(|digit| digit.is_ascii_hexdigit()) || !text.len().is_multiple_of(2) {
+        return Err(wrong());
+    }
+    let byte = |at: usize| u8::from_str_radix(&text[at..at + 2], 16).map_err(|_| wrong());
+    (0..text.len()).step_by(2).map(byte).collect()
 }
 
 #[cfg(test)]

@@ -102,7 +102,7 @@ fn a_node_that_is_owned_and_borrowed_is_an_error() {
     let error = inventory.merge([external("PUBLIC", 1)]).unwrap_err();
     assert_eq!(
         error.to_string(),
-        "NODE_1 (127.0.0.1:1) is owned as managed (local) and borrowed as external (a.feature:1); if it is meant to be ours, the feature must adopt NODE_1 by name"
+        "NODE_1 (127.0.0.1:1) is owned as managed (local) and borrowed as external (a.feature:1); to treat it as owned, the feature must adopt NODE_1 by name"
     );
     assert_eq!(inventory.version(), version);
     assert!(inventory.node(&name("PUBLIC")).is_err());

@@ -168,16 +168,16 @@ impl TestNode {
     ///
     /// # Panics
     /// When it does not.
-    pub async fn ask(&self, question: &str) -> String {
-        ask_until_answered(&self.address.to_string(), question).await
+    pub async fn ask(&self, request: &str) -> String {
+        ask_until_answered(&self.address.to_string(), request).await
     }
 
     /// Sends a request once.
     ///
     /// # Errors
     /// No answer.
-    pub async fn try_ask(&self, question: &str) -> std::io::Result<String> {
-        ask(&self.address.to_string(), question).await
+    pub async fn try_ask(&self, request: &str) -> std::io::Result<String> {
+        ask(&self.address.to_string(), request).await
     }
 
     /// Whether the node answers in time. An answer of another node on the same port does not count.
@@ -188,8 +188,8 @@ impl TestNode {
 
 /// Whether a node of `run` answers at `address`.
 pub(crate) async fn answers_within(address: &str, run: &str, within: Duration) -> bool {
-    let question = format!("config {RUN}");
-    let answer = tokio::time::timeout(within, ask(address, &question)).await;
+    let request = format!("config {RUN}");
+    let answer = tokio::time::timeout(within, ask(address, &request)).await;
     answer.is_ok_and(|answer| answer.is_ok_and(|answer| answer == run))
 }
 
@@ -197,14 +197,14 @@ pub(crate) async fn answers_within(address: &str, run: &str, within: Duration) -
 ///
 /// # Panics
 /// When it is not.
-pub async fn ask_until_answered(address: &str, question: &str) -> String {
+pub async fn ask_until_answered(address: &str, request: &str) -> String {
     let deadline = Instant::now() + SOON;
     loop {
-        match ask(address, question).await {
+        match ask(address, request).await {
             Ok(answer) if !answer.is_empty() => return answer,
             other => assert!(
                 Instant::now() < deadline,
-                "no answer to {question:?}: {other:?}"
+                "no answer to {request:?}: {other:?}"
             ),
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -215,9 +215,9 @@ pub async fn ask_until_answered(address: &str, question: &str) -> String {
 ///
 /// # Errors
 /// Nothing listens there.
-pub async fn ask(address: &str, question: &str) -> std::io::Result<String> {
+pub async fn ask(address: &str, request: &str) -> std::io::Result<String> {
     let mut stream = TcpStream::connect(address).await?;
-    stream.write_all(format!("{question}\n").as_bytes()).await?;
+    stream.write_all(format!("{request}\n").as_bytes()).await?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await?;
     Ok(answer)
@@ -323,14 +323,14 @@ fn inventory(name: &str) -> NodeInventory {
     inventory
 }
 
-/// Waits until `look` returns a value.
+/// Waits until `poll` returns a value.
 ///
 /// # Panics
 /// When it does not.
-pub async fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+pub async fn until<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + SOON;
     loop {
-        if let Some(found) = look() {
+        if let Some(found) = poll() {
             return found;
         }
         assert!(Instant::now() < deadline, "waited {SOON:?} for {what}");

@@ -45,8 +45,8 @@ pub async fn nodes_have_their_files_and_can_be_reached(backend: Backend) {
     assert_eq!(one.ask("config name").await, "first");
     assert_eq!(one.ask("config sub/key").await, "secret");
     for (node, peer) in [(&one, &two), (&two, &one)] {
-        let question = format!("ask {} ping", peer.peer_address);
-        assert_eq!(node.ask(&question).await, "pong");
+        let request = format!("ask {} ping", peer.peer_address);
+        assert_eq!(node.ask(&request).await, "pong");
     }
     let outside = ArtifactFile::new("../data/log", "");
     let refused = cluster.control.configure(&node("NODE_1"), &[outside]).await;
@@ -85,7 +85,7 @@ pub async fn a_restarted_node_keeps_its_data_and_gets_the_new_files(backend: Bac
     cluster.control.teardown().await.unwrap();
 }
 
-/// The report says that the stop was forced.
+/// The report shows that the stop was forced.
 pub async fn a_node_that_ignores_a_stop_is_killed_after_the_grace(backend: Backend) {
     let cluster = TestCluster::new(backend).await;
     cluster.launch("NODE_1", &[], "stubborn").await;
@@ -101,8 +101,8 @@ pub async fn only_ends_that_were_not_requested_are_reported(backend: Backend) {
     let running = cluster.launch("NODE_1", &[], OBEDIENT).await;
     let kill = permit("NODE_1", Operation::Kill);
     cluster.control.kill(&kill).await.unwrap();
-    let told = tokio::time::timeout(MOMENT, cluster.control.exited(&name)).await;
-    assert!(told.is_err(), "{told:?}");
+    let report = tokio::time::timeout(MOMENT, cluster.control.exited(&name)).await;
+    assert!(report.is_err(), "{report:?}");
 
     let running = cluster.start("NODE_1", &running).await;
     running.ask("end 3").await;
@@ -116,7 +116,7 @@ pub async fn only_ends_that_were_not_requested_are_reported(backend: Backend) {
     );
     // A late request does not hide the crash.
     let late = cluster.control.kill(&kill).await.unwrap_err().to_string();
-    assert!(late.contains("it had ended by itself before"), "{late}");
+    assert!(late.contains("it had already ended by itself"), "{late}");
     let late = permit("NODE_1", Operation::Pause);
     let late = cluster.control.pause(&late).await.unwrap_err().to_string();
     assert!(late.starts_with("cannot pause NODE_1: "), "{late}");
@@ -193,7 +193,7 @@ pub async fn saved_data_can_be_restored_on_the_same_and_on_another_node(backend:
     cluster.stop("NODE_2", SOON).await;
     let unknown = restore("NODE_2", "after").await.unwrap_err().to_string();
     assert!(
-        unknown.ends_with("saved are \"before\" of NODE_1"),
+        unknown.ends_with("saved copies: \"before\" of NODE_1"),
         "{unknown}"
     );
     cluster.control.teardown().await.unwrap();
@@ -252,10 +252,10 @@ pub async fn an_operation_in_the_wrong_state_is_rejected(backend: Backend) {
     };
     let command = crate::command(&cluster.backend.program.display().to_string(), &[]);
     let launched = control.launch(&name, &command).await.map(drop);
-    refused(launched, "no place in this cluster");
+    refused(launched, "not part of this cluster");
     let placement = control.place(&name, &[http()]).await.unwrap();
     let placed = control.place(&name, &[]).await.map(drop);
-    refused(placed, "it has a place already");
+    refused(placed, "it is already part of the cluster");
     let never = "it was never launched";
     let start = permit("NODE_1", Operation::Start);
     refused(control.start(&start).await.map(drop), never);
@@ -268,9 +268,10 @@ pub async fn an_operation_in_the_wrong_state_is_rejected(backend: Backend) {
 
     let command = serve(&cluster.backend.program, &placement, OBEDIENT);
     control.launch(&name, &command).await.unwrap();
-    let runs = "it runs as ";
+    let runs = "it is running as ";
     refused(control.launch(&name, &command).await.map(drop), runs);
-    refused(control.replace_ports(&name, &[]).await.map(drop), runs);
+    let replaced = control.replace_ports(&name, &[]).await.map(drop);
+    refused(replaced, "cannot reserve ports and folders for NODE_1");
     let save = permit("NODE_1", Operation::SaveData);
     refused(control.save_data(&save, "x").await, runs);
     control.teardown().await.unwrap();

@@ -73,9 +73,9 @@ async fn run_node(listen: &str, config: &Path, data: &Path, mode: &str) -> ExitC
 }
 
 async fn answer(mut stream: TcpStream, config: &Path, data: &Path) -> std::io::Result<()> {
-    let mut question = String::new();
-    BufReader::new(&mut stream).read_line(&mut question).await?;
-    let words: Vec<&str> = question.split_whitespace().collect();
+    let mut request = String::new();
+    BufReader::new(&mut stream).read_line(&mut request).await?;
+    let words: Vec<&str> = request.split_whitespace().collect();
     let read = |path: PathBuf| fs::read_to_string(path).unwrap_or_else(|error| error.to_string());
     let answer = match words[..] {
         ["ping"] => "pong".to_owned(),
@@ -89,7 +89,7 @@ async fn answer(mut stream: TcpStream, config: &Path, data: &Path) -> std::io::R
             say(line);
             "said".to_owned()
         }
-        ["ask", address, question] => ask(address, question).await?,
+        ["ask", address, request] => ask(address, request).await?,
         ["end", code] => {
             stream.write_all(b"ended").await?;
             stream.shutdown().await?;
@@ -107,7 +107,7 @@ async fn answer(mut stream: TcpStream, config: &Path, data: &Path) -> std::io::R
             std::hint::black_box(&filled);
             "filled".to_owned()
         }
-        _ => format!("unknown question {words:?}"),
+        _ => format!("unknown request {words:?}"),
     };
     stream.write_all(answer.as_bytes()).await
 }

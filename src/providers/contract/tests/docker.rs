@@ -3,11 +3,12 @@
 use std::{env, process::Command, sync::Arc};
 
 use deployer_contract::{
-    Backend, TestCluster, ask_until_answered, contract_tests, http, node, owned, permit, serve, unique,
+    Backend, TestCluster, ask_until_answered, contract_tests, http, node, owned, permit, serve,
+    unique,
 };
 use trellis_bootstrap::{ArtifactFile, NodeCommand};
-use trellis_domain::Operation;
 use trellis_docker::{DockerConfig, DockerDeployer};
+use trellis_domain::Operation;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_contract-program");
 
@@ -111,7 +112,7 @@ async fn a_missing_image_is_an_error_with_advice() {
 }
 
 #[tokio::test]
-async fn a_collected_cluster_can_be_started_by_hand() {
+async fn a_collected_cluster_can_be_started_with_compose() {
     if !docker().is_available().await {
         return;
     }
@@ -152,12 +153,22 @@ async fn a_restart_leaves_no_anonymous_volume() {
     command(&["commit", "--change", "VOLUME /extra", &container(1), &image]);
     let (control, name) = (&cluster.control, node("NODE_2"));
     let placement = control.place(&name, &[http()]).await.unwrap();
-    let with_volume = NodeCommand { program: None, image: Some(image), ..serve(PROGRAM.as_ref(), &placement, "obedient") };
+    let with_volume = NodeCommand {
+        program: None,
+        image: Some(image),
+        ..serve(PROGRAM.as_ref(), &placement, "obedient")
+    };
     control.launch(&name, &with_volume).await.unwrap();
     let format = "{{range .Mounts}}{{.Name}} {{end}}";
     let volumes = command(&["inspect", "--format", format, &container(2)]);
-    control.kill(&permit("NODE_2", Operation::Kill)).await.unwrap();
-    control.start(&permit("NODE_2", Operation::Start)).await.unwrap();
+    control
+        .kill(&permit("NODE_2", Operation::Kill))
+        .await
+        .unwrap();
+    control
+        .start(&permit("NODE_2", Operation::Start))
+        .await
+        .unwrap();
     control.teardown().await.unwrap();
     let left = command(&["volume", "ls", "--quiet"]);
     let are_left = volumes.split_whitespace().map(|name| left.contains(name));

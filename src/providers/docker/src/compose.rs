@@ -1,8 +1,8 @@
 //! Compose projects: a running project that a scenario attaches to, or a Compose file as the cluster of a scenario.
 
 mod attach;
+mod cluster;
 mod command;
-mod control;
 mod endpoints;
 mod isolation;
 mod model;

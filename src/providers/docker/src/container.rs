@@ -14,22 +14,19 @@ use async_trait::async_trait;
 use bollard::{
     Docker,
     models::{ContainerInspectResponse, ContainerState},
-    query_parameters::{
-        InspectContainerOptions, KillContainerOptions, LogsOptions, StartContainerOptions,
-        WaitContainerOptions,
-    },
+    query_parameters::{KillContainerOptions, LogsOptions, WaitContainerOptions},
 };
 use futures::{StreamExt as _, TryStreamExt as _};
 use trellis_bootstrap::{
-    Address, Doing, EndSignal, EndSignals, Instance, NodeRun, PortSpec, ProviderError, RunEnd,
-    Transport,
+    Address, DynError, Instance, PortSpec, Transport,
+    backend::{NodeProcess, NodeRun, RunEnd, Signal},
 };
-use trellis_domain::{EndpointName, NodeName, Operation};
+use trellis_domain::{EndpointName, NodeName};
 
-use crate::engine::{Of as _, is_conflict, is_missing};
+use crate::engine::{failed, is_conflict, is_missing};
 
 /// The maximum time without a connection to the engine, which may be restarting.
-const ENGINE_AWAY_MAX: Duration = Duration::from_secs(30);
+const DISCONNECTED_MAX: Duration = Duration::from_secs(30);
 
 /// The pause after a lost connection to the engine.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
@@ -120,22 +117,22 @@ impl Container {
     }
 
     /// Starts a stopped container.
-    pub(crate) async fn start(self: &Arc<Self>, doing: Doing) -> Result<Instance, ProviderError> {
-        self.run.must_be_down(doing)?;
+    pub(crate) async fn start(self: &Arc<Self>) -> Result<Instance, DynError> {
+        self.run.check_stopped()?;
         self.docker
-            .start_container(&self.name, None::<StartContainerOptions>)
+            .start_container(&self.name, None)
             .await
-            .of(doing, self.run.node(), &format!("cannot start {self}"))?;
-        self.follow(doing).await
+            .map_err(failed(format!("cannot start {self}")))?;
+        self.follow().await
     }
 
     /// Watches a running container, and writes its log from the first line that is not written yet.
-    pub(crate) async fn follow(self: &Arc<Self>, doing: Doing) -> Result<Instance, ProviderError> {
-        self.run.begin(doing, self.to_string()).await?;
+    pub(crate) async fn follow(self: &Arc<Self>) -> Result<Instance, DynError> {
+        self.run.begin(self.to_string()).await?;
         // Ends with the container, which is ended by the teardown.
         tokio::spawn(self.clone().watch());
         let seen = self.inspect().await;
-        let seen = seen.of(doing, self.run.node(), &format!("cannot inspect {self}"))?;
+        let seen = seen.map_err(failed(format!("cannot inspect {self}")))?;
         Ok(Instance {
             label: self.to_string(),
             addresses: addresses(&self.ports, &seen),
@@ -143,9 +140,7 @@ impl Container {
     }
 
     pub(crate) async fn inspect(&self) -> Result<ContainerInspectResponse, bollard::errors::Error> {
-        self.docker
-            .inspect_container(&self.name, None::<InspectContainerOptions>)
-            .await
+        self.docker.inspect_container(&self.name, None).await
     }
 
     /// Waits for the end of the container, completes its log, then reports the end.
@@ -185,7 +180,7 @@ impl Container {
 
     /// Waits for the end of the container, even if the engine restarts. The error is the reason for an unknown end.
     async fn until_ended(&self) -> Result<ContainerState, String> {
-        let mut away_since = None;
+        let mut disconnected_since = None;
         loop {
             let options = WaitContainerOptions {
                 condition: "not-running".to_owned(),
@@ -200,19 +195,19 @@ impl Container {
                 Ok(seen) => {
                     let mut state = seen.state.unwrap_or_default();
                     if state.running != Some(true) {
-                        if away_since.is_some() {
+                        if disconnected_since.is_some() {
                             state.error = Some("the Docker engine was restarted".to_owned());
                         }
                         return Ok(state);
                     }
-                    away_since = None;
+                    disconnected_since = None;
                 }
                 Err(error) if is_missing(&error) => {
                     return Err("its container was removed".to_owned());
                 }
                 Err(error) => {
-                    let since = *away_since.get_or_insert_with(Instant::now);
-                    if since.elapsed() > ENGINE_AWAY_MAX {
+                    let since = *disconnected_since.get_or_insert_with(Instant::now);
+                    if since.elapsed() > DISCONNECTED_MAX {
                         let error = readable::in_one_line(&error);
                         return Err(format!("lost the connection to Docker ({error})"));
                     }
@@ -222,33 +217,16 @@ impl Container {
         }
     }
 
-    /// Freezes all processes of the container.
-    pub(crate) async fn pause(&self) -> Result<(), ProviderError> {
-        self.run.must_be_launched(Operation::Pause)?;
-        let paused = self.docker.pause_container(&self.name).await;
-        self.unless_unfinished(Operation::Pause, paused)
+    async fn kill(&self, signal: String) -> Result<bool, DynError> {
+        let step = format!("cannot send {signal} to {self}");
+        let options = KillContainerOptions { signal };
+        match self.docker.kill_container(&self.name, Some(options)).await {
+            Err(error) if is_conflict(&error) || is_missing(&error) => Ok(false),
+            sent => sent.map(|()| true).map_err(failed(step)),
+        }
     }
 
-    /// Resumes all processes of the container.
-    pub(crate) async fn resume(&self) -> Result<(), ProviderError> {
-        self.run.must_be_launched(Operation::Resume)?;
-        let resumed = self.docker.unpause_container(&self.name).await;
-        self.unless_unfinished(Operation::Resume, resumed)
-    }
-
-    fn unless_unfinished(
-        &self,
-        operation: Operation,
-        result: Result<(), bollard::errors::Error>,
-    ) -> Result<(), ProviderError> {
-        result.map_err(|error| ProviderError::Unfinished {
-            node: self.run.node().clone(),
-            operation,
-            detail: readable::in_one_line(&error),
-        })
-    }
-
-    /// The signal with which the image wants to be stopped.
+    /// The stop signal of the image.
     async fn stop_signal(&self) -> String {
         let seen = self.inspect().await.ok();
         let signal = seen.and_then(|seen| seen.config?.stop_signal);
@@ -257,20 +235,19 @@ impl Container {
 }
 
 #[async_trait]
-impl EndSignals for Container {
-    async fn send(&self, operation: Operation, signal: EndSignal) -> Result<bool, ProviderError> {
-        let signal = match signal {
-            EndSignal::Stop => self.stop_signal().await,
-            EndSignal::Kill => "SIGKILL".to_owned(),
-        };
-        let detail = format!("cannot send {signal} to {self}");
-        let options = KillContainerOptions { signal };
-        match self.docker.kill_container(&self.name, Some(options)).await {
-            Err(error) if is_conflict(&error) || is_missing(&error) => Ok(false),
-            sent => sent
-                .map(|()| true)
-                .of(Doing::Operating(operation), self.run.node(), &detail),
+impl NodeProcess for Container {
+    fn run(&self) -> &NodeRun {
+        &self.run
+    }
+
+    async fn send(&self, signal: Signal) -> Result<bool, DynError> {
+        match signal {
+            Signal::Stop => return self.kill(self.stop_signal().await).await,
+            Signal::Kill => return self.kill("SIGKILL".to_owned()).await,
+            Signal::Pause => self.docker.pause_container(&self.name).await?,
+            Signal::Resume => self.docker.unpause_container(&self.name).await?,
         }
+        Ok(true)
     }
 }
 

@@ -7,15 +7,16 @@ use bollard::Docker;
 use tokio::sync::OnceCell;
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, NodeControl, ProviderError, ReapError, ReapReport,
+    backend::ContainerControl,
 };
 use trellis_domain::{Capability, CapabilitySet};
 
 use crate::{
     DockerConfig,
-    control::DockerControl,
+    cluster::DockerCluster,
     engine::{self, BACKEND, RUN, unusable},
     image::{self, Images},
-    remains::{self, Remains},
+    removal::Removal,
 };
 
 /// Runs nodes as containers on the engine in `DOCKER_HOST`, or on the local one.
@@ -65,19 +66,14 @@ impl Deployer for DockerDeployer {
     }
 
     async fn reap(&self, run: &AbandonedRun) -> Result<ReapReport, ReapError> {
-        let failed = |left, done| ReapError {
-            run: run.run().clone(),
-            left,
-            done,
+        let run = run.run();
+        let docker = match self.docker().await {
+            Ok(docker) => docker,
+            Err(error) => return ReapReport::default().into_result(run, vec![error.to_string()]),
         };
-        let docker = self.docker().await;
-        let docker =
-            docker.map_err(|error| failed(vec![error.to_string()], ReapReport::default()))?;
-        let Remains { done, left } = remains::reap(docker, RUN, run.run().as_str()).await;
-        if left.is_empty() {
-            return Ok(done);
-        }
-        Err(failed(left, done))
+        let mut removal = Removal::run(docker, RUN, run.as_str()).await;
+        removal.repeat().await;
+        removal.done.into_result(run, removal.left)
     }
 
     async fn remove_images(&self) -> Result<Vec<String>, ProviderError> {
@@ -88,7 +84,7 @@ impl Deployer for DockerDeployer {
     async fn open(&self, request: ClusterRequest) -> Result<Arc<dyn NodeControl>, ProviderError> {
         let docker = self.docker().await?.clone();
         let (images, config) = (self.images.clone(), self.config.clone());
-        let control = DockerControl::open(request, docker, images, config).await?;
-        Ok(Arc::new(control))
+        let cluster = DockerCluster::open(request, docker, images, config).await?;
+        Ok(Arc::new(ContainerControl::new(cluster)))
     }
 }

@@ -1,10 +1,10 @@
 //! The connection to the Docker engine, its error messages, and the labels of our resources.
 
-use std::{collections::HashMap, env, io};
+use std::{collections::HashMap, env, fmt::Display, io};
 
 use bollard::{ClientVersion, Docker, errors::Error};
-use trellis_bootstrap::{Doing, ProviderError};
-use trellis_domain::{NodeName, RunId};
+use trellis_bootstrap::{DynError, ProviderError};
+use trellis_domain::RunId;
 
 /// The name of this backend in features, reports and ledgers.
 pub(crate) const BACKEND: &str = "docker";
@@ -102,21 +102,9 @@ pub(crate) fn explain(error: &Error) -> String {
     text
 }
 
-/// Adds the node and the operation to an engine error.
-pub(crate) trait Of<T> {
-    /// `detail` is the failed step, such as `cannot create its container`.
-    fn of(self, doing: Doing, node: &NodeName, detail: &str) -> Result<T, ProviderError>;
-}
-
-impl<T> Of<T> for Result<T, Error> {
-    fn of(self, doing: Doing, node: &NodeName, detail: &str) -> Result<T, ProviderError> {
-        self.map_err(|error| ProviderError::System {
-            doing,
-            node: node.clone(),
-            detail: detail.to_owned(),
-            source: io::Error::other(explain(&error)),
-        })
-    }
+/// Adds the failed `step`, such as `cannot create its container`, to an error.
+pub(crate) fn failed(step: impl Display) -> impl FnOnce(Error) -> DynError {
+    move |error| format!("{step}: {}", explain(&error)).into()
 }
 
 /// The name of the Compose project of the cluster on `network`.
@@ -129,9 +117,4 @@ pub(crate) fn labels(run: &RunId, project: &str) -> HashMap<String, String> {
     [(RUN, run.as_str()), (PROJECT, project)]
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .into()
-}
-
-/// A filter for the label `name=value`.
-pub(crate) fn labelled(name: &str, value: &str) -> HashMap<String, Vec<String>> {
-    [("label".to_owned(), vec![format!("{name}={value}")])].into()
 }

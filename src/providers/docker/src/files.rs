@@ -1,9 +1,9 @@
-//! Uploads the configuration files of a node to its container before it starts.
+//! Uploads configuration files to containers, and copies data between them.
 
 use std::{io, path::Path};
 
 use bollard::{
-    Docker, body_full,
+    Docker, body_full, body_try_stream,
     errors::Error,
     query_parameters::{DownloadFromContainerOptions, UploadToContainerOptions},
 };
@@ -58,12 +58,7 @@ async fn read(docker: &Docker, container: &str, path: &str) -> Result<String, Er
         path: path.to_owned(),
     };
     let archive = docker.download_from_container(container, Some(options));
-    let archive: Vec<u8> = archive
-        .try_fold(Vec::new(), |mut all, part| async move {
-            all.extend_from_slice(&part);
-            Ok(all)
-        })
-        .await?;
+    let archive = archive.try_collect::<Vec<_>>().await?.concat();
     let mut text = String::new();
     for file in tar::Archive::new(archive.as_slice()).entries()? {
         io::Read::read_to_string(&mut file?, &mut text)?;
@@ -86,6 +81,20 @@ pub(crate) async fn upload(
     docker
         .upload_to_container(container, Some(options), body_full(archive.into()))
         .await
+}
+
+/// Copies the data folder between stopped containers.
+pub(crate) async fn copy_data(docker: &Docker, from: &str, to: &str) -> Result<(), Error> {
+    let source = DownloadFromContainerOptions {
+        path: DATA.to_owned(),
+    };
+    let target = UploadToContainerOptions {
+        path: HOME.to_owned(),
+        ..UploadToContainerOptions::default()
+    };
+    let data = docker.download_from_container(from, Some(source));
+    let data = body_try_stream(data.map_err(io::Error::other));
+    docker.upload_to_container(to, Some(target), data).await
 }
 
 fn archive(artifacts: &[ArtifactFile], owner: Owner) -> io::Result<Vec<u8>> {

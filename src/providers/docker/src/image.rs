@@ -4,10 +4,7 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
-    env,
-    fmt::Write as _,
-    fs::File,
-    io::{self, Read as _},
+    env, fs, io,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -278,7 +275,7 @@ impl Contents {
     }
 
     fn tag(&self) -> String {
-        const TAG_BYTES: usize = 16;
+        const TAG_DIGITS: usize = 32;
         let mut hash = Sha256::new();
         for (path, content) in &self.files {
             hash.update(path.len().to_le_bytes());
@@ -286,12 +283,7 @@ impl Contents {
             hash.update(content.len().to_le_bytes());
             hash.update(content);
         }
-        let hash = hash.finalize();
-        let mut tag = String::new();
-        for byte in &hash[..TAG_BYTES] {
-            let _ = write!(tag, "{byte:02x}");
-        }
-        tag
+        format!("{:x}", hash.finalize())[..TAG_DIGITS].to_owned()
     }
 
     async fn import(self, docker: &Docker, image: &str) -> Result<(), String> {
@@ -379,8 +371,5 @@ fn libraries(program: &Path) -> Result<BTreeMap<String, Vec<u8>>, String> {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, String> {
-    let mut content = Vec::new();
-    let read = File::open(path).and_then(|mut file| file.read_to_end(&mut content));
-    read.map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-    Ok(content)
+    fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
 }

@@ -2,22 +2,21 @@
 //!
 //! Readiness, peers and permissions are decided in `trellis-bootstrap` and `trellis-runtime`.
 //!
-//! Suggested order of reading: [`DockerDeployer`], `control` (the cluster), `node` (creates the container of a node), `container` (runs and watches it), `image` (builds images from programs), `remains` (removes all resources).
+//! Suggested order of reading: [`DockerDeployer`], `cluster` (a Compose project), `node` (creates the container of a node), `container` (runs and watches it), `image` (builds images from programs), `removal` (removes all resources).
 //!
 //! `bollard` is used without `testcontainers`, which cannot add files between creation and start, kill a container, or restart it with other files.
 
-mod by_hand;
+mod cluster;
 mod compose;
 mod config;
 mod container;
-mod control;
-mod copies;
 mod deployer;
 mod engine;
+mod export;
 mod files;
 mod image;
 mod node;
-mod remains;
+mod removal;
 
 pub use compose::{ComposeFiles, ComposeProvider, ComposeServices};
 pub use config::DockerConfig;

@@ -5,10 +5,12 @@
 use std::{
     collections::{BTreeMap, HashMap},
     net::Ipv4Addr,
+    panic::resume_unwind,
     path::PathBuf,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
+use async_trait::async_trait;
 use bollard::{
     Docker,
     models::{
@@ -17,19 +19,22 @@ use bollard::{
     },
     query_parameters::{CreateContainerOptions, RemoveContainerOptions, RemoveVolumeOptions},
 };
+use tokio::sync::Mutex;
 use trellis_bootstrap::{
-    Doing, Instance, NodeCommand, NodePort, Placement, PortSpec, ProviderError, SavedCopies,
-    StoredFiles, container_ports, host_name, log_file,
+    DynError, Instance, NodeCommand, NodePort, Placement, PortSpec,
+    backend::{
+        ContainerNode, NodeLock, NodeProcess, SavedCopies, StartRequest, container_ports, host_name,
+    },
+    log_file,
 };
-use trellis_domain::{EndpointName, NodeName, Operation, RunId};
+use trellis_domain::{EndpointName, NodeName, RunId};
 
 use crate::{
     DockerConfig,
-    by_hand::Created,
     container::{Container, PublishedPort},
-    copies::copy_data,
-    engine::{Of as _, SERVICE, is_missing, labels, project},
-    files::{CONFIG, DATA, HOME, Owner, upload},
+    engine::{SERVICE, failed, is_missing, labels, project},
+    export::Created,
+    files::{CONFIG, DATA, HOME, Owner, copy_data, upload},
     image::{ContainerProgram, Images, pull},
 };
 
@@ -44,6 +49,8 @@ pub(crate) struct Cluster {
     pub(crate) logs: PathBuf,
     /// The containers with saved data.
     pub(crate) copies: SavedCopies<String>,
+    /// The last container of each node.
+    pub(crate) created: Mutex<BTreeMap<NodeName, Created>>,
     /// The other clusters whose networks the containers join.
     pub(crate) reaches: Vec<String>,
 }
@@ -54,22 +61,64 @@ pub(crate) struct Node {
     /// The host name for other nodes.
     host: String,
     cluster: Arc<Cluster>,
-    pub(crate) container: Arc<Container>,
+    container: Arc<Container>,
     ports: BTreeMap<EndpointName, NodePort>,
     published: Vec<PublishedPort>,
-    pub(crate) files: StoredFiles,
-    state: Mutex<State>,
-}
-
-#[derive(Default)]
-struct State {
-    command: Option<NodeCommand>,
-    created: Option<Created>,
 }
 
 impl Cluster {
     pub(crate) fn network(&self) -> String {
         network_of(&self.project)
+    }
+}
+
+#[async_trait]
+impl ContainerNode for Node {
+    fn host(&self) -> &str {
+        &self.host
+    }
+
+    fn process(&self) -> &dyn NodeProcess {
+        &*self.container
+    }
+
+    async fn place(&self) -> Result<Placement, DynError> {
+        Ok(Placement {
+            ports: self.ports.clone(),
+            config_dir: CONFIG.into(),
+            data_dir: DATA.into(),
+        })
+    }
+
+    async fn start(
+        self: Arc<Self>,
+        request: StartRequest,
+        lock: NodeLock,
+    ) -> Result<Instance, DynError> {
+        self.container.run.check_stopped()?;
+        // This may be cancelled: an image can take long, and is not part of the cluster.
+        let program = self.cluster.images.of_command(&request.command).await?;
+        if !program.is_built {
+            pull(&self.cluster.docker, &program.image).await?;
+        }
+        complete(lock, async move {
+            self.create(request, program).await?;
+            self.container.start().await
+        })
+        .await
+    }
+
+    async fn save_data(self: Arc<Self>, label: String, lock: NodeLock) -> Result<(), DynError> {
+        complete(lock, async move { self.save(&label).await }).await
+    }
+
+    async fn restore_data(
+        self: Arc<Self>,
+        label: String,
+        source: NodeName,
+        lock: NodeLock,
+    ) -> Result<(), DynError> {
+        complete(lock, async move { self.restore(&label, &source).await }).await
     }
 }
 
@@ -94,75 +143,31 @@ impl Node {
             container,
             ports,
             published,
-            files: StoredFiles::new(name.clone()),
-            state: Mutex::default(),
         }
-    }
-
-    pub(crate) fn placement(&self) -> Placement {
-        Placement {
-            ports: self.ports.clone(),
-            config_dir: CONFIG.into(),
-            data_dir: DATA.into(),
-        }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Its last container.
-    pub(crate) fn created(&self) -> Option<Created> {
-        self.state().created.clone()
-    }
-
-    /// Sets the command for all starts.
-    pub(crate) fn accept(&self, command: &NodeCommand) -> Result<(), ProviderError> {
-        self.container.run.must_be_down(Doing::Launching)?;
-        self.state().command = Some(command.clone());
-        Ok(())
-    }
-
-    fn command(&self, doing: Doing) -> Result<NodeCommand, ProviderError> {
-        let command = self.state().command.clone();
-        command.ok_or_else(|| {
-            self.container
-                .run
-                .misplaced(doing, "it was never launched".to_owned())
-        })
-    }
-
-    /// Makes the image for the next start available.
-    pub(crate) async fn program(&self, doing: Doing) -> Result<ContainerProgram, ProviderError> {
-        self.container.run.must_be_down(doing)?;
-        let found = self.find_program(&self.command(doing)?).await;
-        found.map_err(|detail| self.container.run.misplaced(doing, detail))
-    }
-
-    /// Starts the node in a new container.
-    pub(crate) async fn start(
-        &self,
-        doing: Doing,
-        program: ContainerProgram,
-    ) -> Result<Instance, ProviderError> {
-        self.create(doing, program).await?;
-        self.container.start(doing).await
     }
 
     /// Replaces the container by a new one.
-    async fn create(&self, doing: Doing, program: ContainerProgram) -> Result<(), ProviderError> {
-        let command = self.command(doing)?;
-        self.remove_container(doing, self.container.name()).await?;
+    async fn create(
+        &self,
+        request: StartRequest,
+        program: ContainerProgram,
+    ) -> Result<(), DynError> {
+        let StartRequest { command, files, .. } = request;
+        self.remove_container(self.container.name()).await?;
         let variables = command.env.keys().cloned().collect();
         let body = self.body(command, program);
-        self.state().created = Some(Created {
+        let created = Created {
             node: self.name.clone(),
             host: self.host.clone(),
             body: body.clone(),
             variables,
-        });
-        self.create_container(doing, self.container.name(), body)
-            .await?;
+        };
+        self.cluster
+            .created
+            .lock()
+            .await
+            .insert(self.name.clone(), created);
+        self.create_container(self.container.name(), body).await?;
         let (docker, container) = (&self.cluster.docker, self.container.name());
         for other in &self.cluster.reaches {
             let request = NetworkConnectRequest {
@@ -172,31 +177,21 @@ impl Node {
             let joined = docker
                 .connect_network(&network_of(&project(other)), request)
                 .await;
-            joined.of(
-                doing,
-                &self.name,
-                "cannot join the network of another cluster",
-            )?;
+            joined.map_err(failed("cannot join the network of another cluster"))?;
         }
         let uploaded = async {
             let owner = Owner::of(docker, container).await?;
-            upload(docker, container, &self.files.all(), owner).await
+            upload(docker, container, &files, owner).await
         };
         let detail = "cannot upload its files";
-        uploaded.await.of(doing, &self.name, detail)
-    }
-
-    async fn find_program(&self, command: &NodeCommand) -> Result<ContainerProgram, String> {
-        let program = self.cluster.images.of_command(command).await?;
-        if !program.is_built {
-            pull(&self.cluster.docker, &program.image).await?;
-        }
-        Ok(program)
+        uploaded.await.map_err(failed(detail))
     }
 
     fn body(&self, command: NodeCommand, program: ContainerProgram) -> ContainerCreateBody {
         let mut env = program.env();
         env.extend(command.env);
+        let env = env.iter().map(|(name, value)| format!("{name}={value}"));
+        let ports = self.published.iter().map(|port| port.inside.clone());
         let peers = EndpointSettings {
             aliases: Some(vec![self.host.clone()]),
             ..EndpointSettings::default()
@@ -206,19 +201,10 @@ impl Node {
             image: Some(program.image),
             entrypoint: program.entrypoint.map(|program| vec![program]),
             cmd: Some(command.args),
-            env: Some(
-                env.iter()
-                    .map(|(name, value)| format!("{name}={value}"))
-                    .collect(),
-            ),
+            env: Some(env.collect()),
             working_dir: program.is_built.then(|| HOME.to_owned()),
             labels: Some(self.labels()),
-            exposed_ports: Some(
-                self.published
-                    .iter()
-                    .map(|port| port.inside.clone())
-                    .collect(),
-            ),
+            exposed_ports: Some(ports.collect()),
             host_config: Some(self.host_config(program.is_built)),
             networking_config: Some(NetworkingConfig {
                 endpoints_config: Some([(self.cluster.network(), peers)].into()),
@@ -290,86 +276,72 @@ impl Node {
 
     async fn create_container(
         &self,
-        doing: Doing,
         name: &str,
         body: ContainerCreateBody,
-    ) -> Result<(), ProviderError> {
+    ) -> Result<(), DynError> {
         let options = CreateContainerOptions {
             name: Some(name.to_owned()),
             ..CreateContainerOptions::default()
         };
         let created = self.cluster.docker.create_container(Some(options), body);
         let detail = format!("cannot create container {name}");
-        created.await.map(drop).of(doing, &self.name, &detail)
+        created.await.map(drop).map_err(failed(detail))
     }
 
-    async fn remove_container(&self, doing: Doing, name: &str) -> Result<(), ProviderError> {
+    async fn remove_container(&self, name: &str) -> Result<(), DynError> {
         let options = RemoveContainerOptions {
             force: true,
-// Anonymous volumes of the image have no label, so the teardown would not find them.
-v: true,
+            // Anonymous volumes of the image have no label, so the teardown would not find them.
+            v: true,
             ..RemoveContainerOptions::default()
         };
         let removed = self.cluster.docker.remove_container(name, Some(options));
         match removed.await {
             Err(error) if is_missing(&error) => Ok(()),
-            other => other.of(
-                doing,
-                &self.name,
-                &format!("cannot remove container {name}"),
-            ),
+            other => other.map_err(failed(format!("cannot remove container {name}"))),
         }
     }
 
     /// Copies the data to a container that is never started.
-    pub(crate) async fn save_data(&self, label: &str) -> Result<(), ProviderError> {
-        let doing = Doing::Operating(Operation::SaveData);
-        self.container.run.must_be_down(doing)?;
+    async fn save(&self, label: &str) -> Result<(), DynError> {
         let (docker, container) = (&self.cluster.docker, self.container.name());
         let copy = format!("{container}-copy-{:08x}", fastrand::u32(..));
-        self.create_idle(doing, &copy, container, None).await?;
+        self.create_idle(&copy, container, None).await?;
         let copied = copy_data(docker, container, &copy).await;
-        copied.of(doing, &self.name, "cannot copy its data")?;
+        copied.map_err(failed("cannot copy its data"))?;
         match self.cluster.copies.insert(label, &self.name, copy) {
-            Some(replaced) => self.remove_container(doing, &replaced).await,
+            Some(replaced) => self.remove_container(&replaced).await,
             None => Ok(()),
         }
     }
 
     /// Replaces the data by the copy of `source`.
-    pub(crate) async fn restore_data(
-        &self,
-        label: &str,
-        source: &NodeName,
-    ) -> Result<(), ProviderError> {
-        let doing = Doing::Operating(Operation::RestoreData);
-        self.container.run.must_be_down(doing)?;
+    async fn restore(&self, label: &str, source: &NodeName) -> Result<(), DynError> {
         let copy = self.cluster.copies.find(label, source)?;
         let (docker, container) = (&self.cluster.docker, self.container.name());
-        self.remove_container(doing, container).await?;
+        self.remove_container(container).await?;
         let volume = self.volume();
         let removed = docker.remove_volume(&volume, None::<RemoveVolumeOptions>);
         match removed.await {
             Err(error) if is_missing(&error) => {}
-            other => other.of(doing, &self.name, "cannot remove its data")?,
+            other => other.map_err(failed("cannot remove its data"))?,
         }
         let data = Some(vec![self.data()]);
-        self.create_idle(doing, container, &copy, data).await?;
+        self.create_idle(container, &copy, data).await?;
         let copied = copy_data(docker, &copy, container).await;
-        copied.of(doing, &self.name, "cannot restore the copy")
+        copied.map_err(failed("cannot restore the copy"))
     }
 
     /// Creates a container with the image of the container `like`, which is never started.
     async fn create_idle(
         &self,
-        doing: Doing,
         name: &str,
         like: &str,
         mounts: Option<Vec<Mount>>,
-    ) -> Result<(), ProviderError> {
+    ) -> Result<(), DynError> {
         let seen = self.cluster.docker.inspect_container(like, None);
         let detail = format!("cannot inspect container {like}");
-        let seen = seen.await.of(doing, &self.name, &detail)?;
+        let seen = seen.await.map_err(failed(detail))?;
         let body = ContainerCreateBody {
             image: seen.image,
             entrypoint: Some(vec!["never-run".to_owned()]),
@@ -380,10 +352,25 @@ v: true,
             }),
             ..ContainerCreateBody::default()
         };
-        self.create_container(doing, name, body).await
+        self.create_container(name, body).await
     }
 }
 
 fn network_of(project: &str) -> String {
     format!("{project}_default")
+}
+
+/// Completes `work` even if the caller is cancelled. The teardown waits for `lock`, so it finds everything that the engine created for `work`.
+fn complete<T: Send + 'static>(
+    lock: NodeLock,
+    work: impl Future<Output = T> + Send + 'static,
+) -> impl Future<Output = T> + Send {
+    let task = tokio::spawn(async move {
+        let _lock = lock;
+        work.await
+    });
+    async {
+        task.await
+            .unwrap_or_else(|error| resume_unwind(error.into_panic()))
+    }
 }

@@ -63,8 +63,8 @@ impl Original {
         let image = "FROM trellis-fixture-debian\nENV BUILT=1\n";
         fs::write(folder.path().join("Dockerfile"), image).unwrap();
         let original = Self { folder, name };
-        let (is_up, said) = original.compose(&["up", "--detach"]);
-        assert!(is_up, "{said}");
+        let (is_up, output) = original.compose(&["up", "--detach"]);
+        assert!(is_up, "{output}");
         Some(original)
     }
 
@@ -228,7 +228,7 @@ async fn copy(original: &Original, home: &Path) -> (Arc<dyn NodeControl>, Arc<Ru
 }
 
 #[tokio::test]
-async fn a_copy_runs_beside_the_project_and_removes_only_itself() {
+async fn a_copy_does_not_affect_the_original_project() {
     let Some(original) = Original::up() else {
         return;
     };
@@ -249,7 +249,7 @@ async fn a_copy_runs_beside_the_project_and_removes_only_itself() {
                 .contains_key(&"container".parse().unwrap())
         );
     }
-    // The job has ended and is still there.
+    // The job has ended and still exists.
     assert_eq!(owned(ledger.run()), [3, 1, 1, 1]);
     control.halt().await.unwrap();
     let log = fs::read_to_string(home.path().join("logs/job/node.log")).unwrap();

@@ -1,8 +1,7 @@
 //! The connection to the API server, its error messages, and the labels of our resources.
 
 use std::{
-    fmt::Debug,
-    io,
+    fmt::{Debug, Display},
     net::TcpListener,
     time::{Duration, SystemTime},
 };
@@ -13,8 +12,7 @@ use kube::{
     config::{KubeConfigOptions, Kubeconfig},
 };
 use serde::de::DeserializeOwned;
-use trellis_bootstrap::{Doing, ProviderError};
-use trellis_domain::NodeName;
+use trellis_bootstrap::{DynError, ProviderError};
 
 /// The name of this backend in features, reports and ledgers.
 pub(crate) const BACKEND: &str = "kubernetes";
@@ -58,7 +56,7 @@ pub(crate) async fn connect(context: Option<&str>) -> Result<Client, ProviderErr
     let unreachable = |error: Error| {
         unusable(format!(
             "cannot connect to Kubernetes at {server} ({}); start the cluster, or set KUBECONFIG to the file of another one",
-            in_words(&error)
+            explain(&error)
         ))
     };
     let client = Client::try_from(config).map_err(unreachable)?;
@@ -114,7 +112,7 @@ pub(crate) fn unusable(detail: String) -> ProviderError {
 }
 
 /// The message of an error, without the fields that follow it in `Display`.
-pub(crate) fn in_words(error: &Error) -> String {
+pub(crate) fn explain(error: &Error) -> String {
     match error {
         Error::Api(status) => status.message.clone(),
         other => readable::in_one_line(other),
@@ -126,7 +124,7 @@ pub(crate) fn is_missing(error: &Error) -> bool {
     matches!(error, Error::Api(status) if status.is_not_found())
 }
 
-/// Deletes an object immediately. A missing one is no error.
+/// Deletes an object immediately. A missing one is not an error.
 pub(crate) async fn delete<K>(api: &Api<K>, name: &str) -> Result<(), Error>
 where
     K: Clone + DeserializeOwned + Debug,
@@ -140,21 +138,9 @@ where
     }
 }
 
-/// Adds the node and the operation to an error of the API server.
-pub(crate) trait Of<T> {
-    /// `detail` is the failed step, such as `cannot create its pod`.
-    fn of(self, doing: Doing, node: &NodeName, detail: &str) -> Result<T, ProviderError>;
-}
-
-impl<T> Of<T> for Result<T, Error> {
-    fn of(self, doing: Doing, node: &NodeName, detail: &str) -> Result<T, ProviderError> {
-        self.map_err(|error| ProviderError::System {
-            doing,
-            node: node.clone(),
-            detail: detail.to_owned(),
-            source: io::Error::other(in_words(&error)),
-        })
-    }
+/// Adds the failed `step`, such as `cannot create its pod`, to an error.
+pub(crate) fn failed(step: impl Display) -> impl FnOnce(Error) -> DynError {
+    move |error| format!("{step}: {}", explain(&error)).into()
 }
 
 /// The namespace of the cluster on `network`.

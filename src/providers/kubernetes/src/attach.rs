@@ -17,13 +17,13 @@ use kube::{
 };
 use tokio_util::sync::{CancellationToken, DropGuard};
 use trellis_bootstrap::{
-    Address, AttachError, AttachProvider, DiscoveredNode, Discovery, Doing, DynError, LogTail,
-    MissingNode, NodeOperations, ProviderError,
+    Address, AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, LogTail,
+    MissingNode, NodeAction, NodeOperations, ProviderError,
 };
 use trellis_domain::{Capability, CapabilitySet, Endpoint, NodeName, Operation};
 
 use crate::{
-    api::{BACKEND, Of as _, connect},
+    api::{BACKEND, connect, explain},
     forward::{Target, forward},
     pods::PodState,
 };
@@ -106,7 +106,7 @@ async fn list(api: &Api<Pod>, selected: &ListParams) -> Result<Vec<Pod>, DynErro
     let found = api.list(selected).await;
     found
         .map(|found| found.items)
-        .map_err(|error| crate::api::in_words(&error).into())
+        .map_err(|error| explain(&error).into())
 }
 
 /// The pods of the `selected` services. Without the right to list services, there are none.
@@ -270,7 +270,7 @@ fn optional<T>(response: kube::Result<T>) -> Result<Option<T>, DynError> {
     match response {
         Ok(object) => Ok(Some(object)),
         Err(kube::Error::Api(status)) if status.is_forbidden() || status.is_not_found() => Ok(None),
-        Err(error) => Err(crate::api::in_words(&error).into()),
+        Err(error) => Err(explain(&error).into()),
     }
 }
 
@@ -335,19 +335,18 @@ struct AttachedPods {
 #[async_trait]
 impl NodeOperations for AttachedPods {
     async fn log_tail(&self, node: &NodeName, lines: usize) -> Result<LogTail, ProviderError> {
-        let doing = Doing::Operating(Operation::ReadLogs);
+        let action = NodeAction::Operate(Operation::ReadLogs);
         let pod = self.names.get(node);
-        let pod = pod.ok_or_else(|| ProviderError::Misplaced {
-            doing,
-            node: node.clone(),
-            detail: "it had no ready pod when the cluster was discovered".to_owned(),
+        let pod = pod.ok_or_else(|| {
+            action.failed(node, "it had no ready pod when the cluster was discovered")
         })?;
         let params = LogParams {
             tail_lines: lines.try_into().ok(),
             ..LogParams::default()
         };
         let log = self.api.logs(pod, &params).await;
-        let log = log.of(doing, node, &format!("cannot read the log of pod {pod}"))?;
+        let log =
+            log.map_err(|error| action.failed(node, format!("pod {pod}: {}", explain(&error))))?;
         let namespace = self.api.namespace().unwrap_or_default();
         Ok(LogTail {
             source: format!("kubectl logs -n {namespace} {pod}"),

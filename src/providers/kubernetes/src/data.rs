@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 
 use kube::api::{LogParams, PostParams};
-use trellis_bootstrap::{Doing, ProviderError, RunEnd};
+use trellis_bootstrap::{DynError, backend::RunEnd};
 use trellis_docker::ContainerProgram;
-use trellis_domain::NodeName;
 
 use crate::{
-    api::{self, Of as _},
+    api::{self, failed},
     manifest::{Container, claimed},
     node::Cluster,
 };
@@ -23,14 +22,8 @@ pub(crate) struct SavedData {
 
 impl Cluster {
     /// Creates the claim `to` with a copy of `data`.
-    pub(crate) async fn copy_data(
-        &self,
-        doing: Doing,
-        node: &NodeName,
-        data: &SavedData,
-        to: &str,
-    ) -> Result<(), ProviderError> {
-        self.create_claim(doing, node, to).await?;
+    pub(crate) async fn copy_data(&self, data: &SavedData, to: &str) -> Result<(), DynError> {
+        self.create_claim(to).await?;
         let mut program = data.program.clone();
         program.entrypoint = Some("cp".to_owned());
         let image = program.image.clone();
@@ -41,10 +34,10 @@ impl Cluster {
             volumes: BTreeMap::from([("/from", claimed(&data.claim)), ("/to", claimed(to))]),
         };
         let name = format!("copy-{to}");
-        let pod = self.pod(doing, node, &name, None, copy)?;
+        let pod = self.pod(&name, None, copy)?;
         let pods = self.api();
         let created = pods.create(&PostParams::default(), &pod).await;
-        created.of(doing, node, "cannot create a pod that copies its data")?;
+        created.map_err(failed("cannot create a pod that copies its data"))?;
         let status = match self.pods.started(&name).await {
             Ok(()) => self.pods.ended(&name).await.status,
             Err(reason) => reason,
@@ -52,13 +45,11 @@ impl Cluster {
         if status != RunEnd::of_code(0).status {
             let log = pods.logs(&name, &LogParams::default()).await;
             let log = log.unwrap_or_default();
-            return Err(ProviderError::Misplaced {
-                doing,
-                node: node.clone(),
-                detail: format!("`cp` in the image {image} failed: {status}; {}", log.trim()),
-            });
+            return Err(
+                format!("`cp` in the image {image} failed: {status}; {}", log.trim()).into(),
+            );
         }
         let deleted = api::delete(&pods, &name).await;
-        deleted.of(doing, node, "cannot delete the pod that copied its data")
+        deleted.map_err(failed("cannot delete the pod that copied its data"))
     }
 }

@@ -5,7 +5,7 @@ use std::{env, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, NodeControl, PortAccess, ProviderError, ReapError,
-    ReapReport,
+    ReapReport, backend::ContainerControl,
 };
 use trellis_docker::Images;
 use trellis_domain::{Capability, CapabilitySet};
@@ -13,7 +13,7 @@ use trellis_domain::{Capability, CapabilitySet};
 use crate::{
     KubernetesConfig,
     api::{BACKEND, HEARTBEAT_EVERY, JOB_IMAGES, connect, is_inside, unusable},
-    control::KubernetesControl,
+    cluster::KubernetesCluster,
     namespace,
 };
 
@@ -69,19 +69,11 @@ impl Deployer for KubernetesDeployer {
     }
 
     async fn reap(&self, run: &AbandonedRun) -> Result<ReapReport, ReapError> {
-        let failed = |left, done| ReapError {
-            run: run.run().clone(),
-            left,
-            done,
+        let (done, left) = match connect(self.config.context.as_deref()).await {
+            Ok(client) => namespace::reap(&client, run.run().as_str()).await,
+            Err(error) => (ReapReport::default(), vec![error.to_string()]),
         };
-        let client = connect(self.config.context.as_deref()).await;
-        let client =
-            client.map_err(|error| failed(vec![error.to_string()], ReapReport::default()))?;
-        let (done, left) = namespace::reap(&client, run.run().as_str()).await;
-        if left.is_empty() {
-            return Ok(done);
-        }
-        Err(failed(left, done))
+        done.into_result(run.run(), left)
     }
 
     async fn reap_stale(
@@ -110,8 +102,8 @@ impl Deployer for KubernetesDeployer {
     async fn open(&self, request: ClusterRequest) -> Result<Arc<dyn NodeControl>, ProviderError> {
         let client = connect(self.config.context.as_deref()).await?;
 
-        let control =
-            KubernetesControl::open(request, client, self.images.clone(), &self.config).await?;
-        Ok(Arc::new(control))
+        let cluster =
+            KubernetesCluster::open(request, client, self.images.clone(), &self.config).await?;
+        Ok(Arc::new(ContainerControl::new(cluster)))
     }
 }

@@ -20,7 +20,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-use crate::api::{in_words, is_inside};
+use crate::api::{explain, is_inside};
 
 /// A pod that may be replaced by another one.
 #[async_trait]
@@ -80,7 +80,7 @@ async fn connect(target: Arc<dyn Target>, port: u16, mut stream: TcpStream) {
     let mut forwarder = match target.api().portforward(&pod, &[port]).await {
         Ok(forwarder) => forwarder,
         Err(error) => {
-            debug!(pod, port, error = in_words(&error), "cannot forward a port");
+            debug!(pod, port, error = explain(&error), "cannot forward a port");
             return;
         }
     };

@@ -29,7 +29,7 @@ use trellis_domain::RunId;
 
 use crate::{
     KubernetesConfig,
-    api::{self, CONTAINER, connect, in_words, unusable},
+    api::{self, CONTAINER, connect, explain, unusable},
     namespace::{OwnedNamespace, keep_alive},
     pods::Pods,
 };
@@ -85,7 +85,7 @@ impl HarnessJob {
         );
         let work = async {
             let created = create_all(&client, &namespace, objects).await;
-            created.map_err(|error| in_words(&error))?;
+            created.map_err(|error| explain(&error))?;
             let started = stop.run_until_cancelled(JobPod::started(api, pods)).await;
             let pod = started.ok_or("it was interrupted before it started")??;
             let print = |line: &str| print(&line.replace(RESULTS, &target.to_string_lossy()));
@@ -98,7 +98,7 @@ impl HarnessJob {
             result = Box::pin(work) => result.map_err(failed),
             _ = Box::pin(background) => unreachable!("a heartbeat has no end"),
         };
-        let removed = namespace.remove().await;
+        let removed = ProviderError::check_nothing_left(namespace.remove().await);
         result.and_then(|code| removed.map(|()| code))
     }
 

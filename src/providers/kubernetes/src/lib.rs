@@ -2,12 +2,12 @@
 //!
 //! Readiness, peers and permissions are decided in `trellis-bootstrap` and `trellis-runtime`.
 //!
-//! Suggested order of reading: [`KubernetesDeployer`], `control` (the cluster, which is a namespace), `node` (creates the objects of a node), `pod` (follows and signals its pod), `pods` (the watch of all pods), `forward` (connections from this machine), `namespace` (creation, heartbeat and deletion). [`KubernetesProvider`] finds pods that are not ours, and [`HarnessJob`] runs the harness itself in the cluster.
+//! Suggested order of reading: [`KubernetesDeployer`], `cluster` (a namespace), `node` (creates the objects of a node), `pod` (follows and signals its pod), `pods` (the watch of all pods), `forward` (connections from this machine), `namespace` (creation, heartbeat and deletion). [`KubernetesProvider`] finds borrowed pods, and [`HarnessJob`] runs the harness itself in the cluster.
 
 mod api;
 mod attach;
+mod cluster;
 mod config;
-mod control;
 mod data;
 mod deployer;
 mod forward;

@@ -15,20 +15,17 @@ use kube::{
 };
 use tokio::time::{Instant, sleep};
 use tracing::warn;
-use trellis_bootstrap::{ProviderError, ReapReport, Resource, RunLedger};
+use trellis_bootstrap::{ProviderError, ReapReport, RunLedger, backend::LedgerEntry};
 
 use crate::{
-    api::{
-        BACKEND, HEARTBEAT, HEARTBEAT_EVERY, RUN, in_words, is_inside, is_missing, now, unusable,
-    },
+    api::{BACKEND, HEARTBEAT, HEARTBEAT_EVERY, RUN, explain, is_inside, is_missing, now},
     manifest,
 };
 
 /// A namespace in the ledger of a run.
 pub(crate) struct OwnedNamespace {
     client: Client,
-    ledger: Arc<RunLedger>,
-    entry: Resource,
+    entry: LedgerEntry,
     /// Whether a run on another machine has a namespace of this name.
     is_taken: AtomicBool,
 }
@@ -40,16 +37,9 @@ impl OwnedNamespace {
         ledger: Arc<RunLedger>,
         name: &str,
     ) -> Result<Self, ProviderError> {
-        let entry = Resource {
-            backend: BACKEND.to_owned(),
-            kind: "namespace".to_owned(),
-            id: name.to_owned(),
-        };
-        let owned = ledger.own(&entry);
-        owned.map_err(|error| unusable(readable::in_one_line(&error)))?;
+        let entry = LedgerEntry::record(&ledger, BACKEND, "namespace", name)?;
         Ok(Self {
             client,
-            ledger,
             entry,
             is_taken: AtomicBool::new(false),
         })
@@ -57,9 +47,9 @@ impl OwnedNamespace {
 
     /// Creates it with the service account of its pods.
     pub(crate) async fn create(&self) -> kube::Result<Namespace> {
-        let (name, create) = (&self.entry.id, PostParams::default());
+        let (name, create) = (self.entry.id(), PostParams::default());
         let namespaces: Api<Namespace> = Api::all(self.client.clone());
-        let mut namespace = manifest::namespace(name, self.ledger.run());
+        let mut namespace = manifest::namespace(name, self.entry.run());
         if is_inside() {
             // The ledger is lost with the Job, so the cluster deletes this namespace with that of the Job.
             let job = namespaces.get(self.client.default_namespace()).await?;
@@ -75,29 +65,23 @@ impl OwnedNamespace {
         Ok(created)
     }
 
-    /// Begins to delete it, and removes it from the ledger.
-    pub(crate) async fn remove(&self) -> Result<(), ProviderError> {
-        let name = &self.entry.id;
-        let deleted = if self.is_taken.load(Ordering::Relaxed) {
-            Ok(())
-        } else {
-            delete(&self.client, name).await
-        };
-        let removed = deleted.and_then(|()| {
-            let removed = self.ledger.removed(&self.entry);
-            removed.map_err(|error| format!("{name} is deleted, but {error}"))
-        });
-        removed.map_err(|left| ProviderError::LeftBehind { left: vec![left] })
+    /// Begins to delete it, and removes it from the ledger. Returns the errors.
+    pub(crate) async fn remove(&self) -> Vec<String> {
+        let mut left = Vec::new();
+        if !self.is_taken.load(Ordering::Relaxed) {
+            left.extend(delete(&self.client, self.entry.id()).await.err());
+        }
+        self.entry.release(left)
     }
 }
 
-/// Begins to delete a namespace. The cluster completes it by itself. A missing one is no error.
+/// Begins to delete a namespace. The cluster completes it by itself. A missing one is not an error.
 pub(crate) async fn delete(client: &Client, namespace: &str) -> Result<(), String> {
     let namespaces: Api<Namespace> = Api::all(client.clone());
     let deleted = namespaces.delete(namespace, &DeleteParams::default()).await;
     match deleted {
         Err(error) if !is_missing(&error) => {
-            let error = in_words(&error);
+            let error = explain(&error);
             Err(format!("namespace {namespace} ({error})"))
         }
         _ => Ok(()),
@@ -113,7 +97,7 @@ pub(crate) async fn keep_alive(client: Client, namespace: String) {
         let alive = Patch::Merge(manifest::heartbeat());
         let patched = namespaces.patch(&namespace, &params, &alive);
         if let Err(error) = patched.await {
-            let error = in_words(&error);
+            let error = explain(&error);
             warn!(namespace, error, "cannot renew the heartbeat of a cluster");
         }
     }
@@ -126,7 +110,7 @@ pub(crate) async fn keep_alive(client: Client, namespace: String) {
 pub(crate) async fn stale(client: &Client, age: Duration) -> Result<Vec<String>, String> {
     let namespaces: Api<Namespace> = Api::all(client.clone());
     let found = namespaces.list(&ListParams::default().labels(RUN)).await;
-    let found = found.map_err(|error| format!("cannot list namespaces: {}", in_words(&error)))?;
+    let found = found.map_err(|error| format!("cannot list namespaces: {}", explain(&error)))?;
     let is_stale = |namespace: &Namespace| {
         let alive = namespace.annotations().get(HEARTBEAT);
         let alive = alive.and_then(|alive| alive.parse::<u64>().ok());
@@ -151,7 +135,7 @@ pub(crate) async fn reap(client: &Client, run: &str) -> (ReapReport, Vec<String>
         let found = match namespaces.list(&labelled).await {
             Ok(found) => found.items,
             Err(error) => {
-                let error = format!("cannot list namespaces: {}", in_words(&error));
+                let error = format!("cannot list namespaces: {}", explain(&error));
                 return (report, vec![error]);
             }
         };

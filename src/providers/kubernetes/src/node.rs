@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use async_trait::async_trait;
 use futures::future;
 use k8s_openapi::{
     NamespaceResourceScope,
@@ -22,14 +23,18 @@ use serde_json::{Value, json};
 use tokio::{sync::Semaphore, time::timeout};
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
-    Address, Doing, Instance, NodeCommand, NodePort, NodeRun, Placement, PortSpec, ProviderError,
-    SavedCopies, StoredFiles, Transport, container_ports, host_name, log_file,
+    Address, DynError, Instance, NodePort, Placement, PortSpec, Transport,
+    backend::{
+        ContainerNode, NodeLock, NodeProcess, NodeRun, SavedCopies, StartRequest, container_ports,
+        host_name,
+    },
+    in_one_line, log_file,
 };
 use trellis_docker::{ContainerProgram, Images};
-use trellis_domain::{EndpointName, NodeName, Operation};
+use trellis_domain::{EndpointName, NodeName};
 
 use crate::{
-    api::{self, Of as _},
+    api::{self, failed},
     data::SavedData,
     forward::{Target as _, forward},
     manifest::{self, CONFIG, Container, DATA, claimed},
@@ -68,16 +73,12 @@ pub(crate) struct Node {
     cluster: Arc<Cluster>,
     specs: Vec<PortSpec>,
     ports: OnceLock<BTreeMap<EndpointName, NodePort>>,
-    pub(crate) pod: Arc<NodePod>,
-    /// The files for the next start.
-    pub(crate) files: StoredFiles,
+    pod: Arc<NodePod>,
     state: Mutex<State>,
 }
 
 struct State {
     starts: u32,
-    /// The command of its launch.
-    command: Option<NodeCommand>,
     /// The claim with its data, and the program of its last start.
     claim: String,
     program: Option<ContainerProgram>,
@@ -93,7 +94,7 @@ impl Cluster {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
-    async fn create<K>(&self, doing: Doing, node: &NodeName, object: &K) -> Result<K, ProviderError>
+    async fn create<K>(&self, object: &K) -> Result<K, DynError>
     where
         K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
         K: Clone + Debug + Serialize + DeserializeOwned,
@@ -101,20 +102,15 @@ impl Cluster {
         let _permit = self.requests.acquire().await;
         let created = self.api().create(&PostParams::default(), object).await;
         let kind = K::kind(&()).to_ascii_lowercase();
-        created.of(doing, node, &format!("cannot create its {kind}"))
+        created.map_err(failed(format!("cannot create its {kind}")))
     }
 
-    pub(crate) async fn create_claim(
-        &self,
-        doing: Doing,
-        node: &NodeName,
-        name: &str,
-    ) -> Result<(), ProviderError> {
+    pub(crate) async fn create_claim(&self, name: &str) -> Result<(), DynError> {
         let Some(size) = &self.claim_size else {
             return Ok(());
         };
         let claim = manifest::claim(name, size);
-        self.create(doing, node, &claim).await?;
+        self.create(&claim).await?;
         // The scheduler delays a pod by seconds if it finds its claim unbound.
         let is_bound = |claim: Option<&PersistentVolumeClaim>| {
             claim.and_then(|claim| claim.status.as_ref()?.phase.as_deref()) == Some("Bound")
@@ -129,18 +125,12 @@ impl Cluster {
 
     pub(crate) fn pod(
         &self,
-        doing: Doing,
-        node: &NodeName,
         name: &str,
         host: Option<&str>,
         container: Container,
-    ) -> Result<Pod, ProviderError> {
+    ) -> Result<Pod, DynError> {
         let pod = manifest::pod(name, host, container, &self.additions);
-        pod.map_err(|error| ProviderError::Misplaced {
-            doing,
-            node: node.clone(),
-            detail: format!("the additions to the manifest of its pod are wrong: {error}"),
-        })
+        pod.map_err(|error| format!("invalid additions to the manifest of its pod: {error}").into())
     }
 
     /// The container whose `sh` sends signals: one called `shell`, if the additions have it.
@@ -169,7 +159,6 @@ impl Node {
         let run = NodeRun::new(name.clone(), log_file(&cluster.logs, name));
         let state = State {
             starts: 0,
-            command: None,
             claim: host.clone(),
             program: None,
             addresses: BTreeMap::new(),
@@ -181,7 +170,6 @@ impl Node {
             ports: OnceLock::new(),
             pod: NodePod::new(cluster.api(), cluster.pods.clone(), cluster.shell(), run),
             cluster,
-            files: StoredFiles::new(name.clone()),
             state: Mutex::new(state),
         }
     }
@@ -190,90 +178,17 @@ impl Node {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Creates the service and the data volume.
-    pub(crate) async fn settle(&self) -> Result<(), ProviderError> {
-        let data = self
-            .cluster
-            .create_claim(Doing::Placing, &self.name, &self.host);
-        let (ports, ()) = future::try_join(self.create_service(), data).await?;
-        self.ports.get_or_init(|| ports);
-        Ok(())
-    }
-
     /// Returns the ports at the address of the service, which peers can use without DNS.
-    async fn create_service(&self) -> Result<BTreeMap<EndpointName, NodePort>, ProviderError> {
+    async fn create_service(&self) -> Result<BTreeMap<EndpointName, NodePort>, DynError> {
         if self.specs.is_empty() {
             return Ok(BTreeMap::new());
         }
         let ports = container_ports(&self.host, &self.specs);
         let numbered = self.specs.iter().map(|spec| (spec, &ports[&spec.endpoint]));
         let service = manifest::service(&self.host, &numbered.collect::<Vec<_>>());
-        let created: Service = self
-            .cluster
-            .create(Doing::Placing, &self.name, &service)
-            .await?;
+        let created: Service = self.cluster.create(&service).await?;
         let address = created.spec.and_then(|spec| spec.cluster_ip);
         Ok(container_ports(&address.unwrap_or_default(), &self.specs))
-    }
-
-    pub(crate) fn placement(&self) -> Placement {
-        Placement {
-            ports: self.ports.get().cloned().unwrap_or_default(),
-            config_dir: CONFIG.into(),
-            data_dir: DATA.into(),
-        }
-    }
-
-    fn misplaced(&self, doing: Doing, detail: &str) -> ProviderError {
-        self.pod.run.misplaced(doing, detail.to_owned())
-    }
-
-    /// Starts the node for the first time.
-    pub(crate) async fn launch(&self, command: &NodeCommand) -> Result<Instance, ProviderError> {
-        self.pod.run.must_be_down(Doing::Launching)?;
-        self.state().command = Some(command.clone());
-        self.start(Doing::Launching).await
-    }
-
-    /// Starts the node in a new pod with the command of its launch.
-    pub(crate) async fn start(&self, doing: Doing) -> Result<Instance, ProviderError> {
-        self.pod.run.must_be_down(doing)?;
-        let command = self.state().command.clone();
-        let command = command.ok_or_else(|| self.misplaced(doing, "it was never launched"))?;
-        let program = self.cluster.images.of_command(&command).await;
-        let program = program.map_err(|detail| self.misplaced(doing, &detail))?;
-        let (number, claim) = {
-            let mut state = self.state();
-            state.program = Some(program.clone());
-            state.starts += 1;
-            (state.starts, state.claim.clone())
-        };
-        let name = self.pod_name(number);
-        let (secret, files) = manifest::files(&name, &self.files.all());
-        let _: Secret = self.cluster.create(doing, &self.name, &secret).await?;
-        let data = match self.cluster.claim_size {
-            Some(_) => claimed(&claim),
-            None => json!({ "emptyDir": {} }),
-        };
-        let container = Container {
-            program,
-            args: command.args,
-            env: command.env,
-            volumes: BTreeMap::from([(CONFIG, files), (DATA, data)]),
-        };
-        let host = Some(&*self.host);
-        let pod = self
-            .cluster
-            .pod(doing, &self.name, &name, host, container)?;
-        self.cluster.create(doing, &self.name, &pod).await?;
-        self.pod.follow(doing, &name).await?;
-        if number > 1 {
-            self.remove_pod(&self.pod_name(number - 1)).await;
-        }
-        Ok(Instance {
-            label: format!("pod {name}"),
-            addresses: self.addresses(doing).await?,
-        })
     }
 
     fn pod_name(&self, start: u32) -> String {
@@ -291,12 +206,9 @@ impl Node {
     }
 
     /// The addresses for the harness, which stay the same for all starts. Only TCP can be forwarded.
-    async fn addresses(
-        &self,
-        doing: Doing,
-    ) -> Result<BTreeMap<EndpointName, Address>, ProviderError> {
+    async fn addresses(&self) -> Result<BTreeMap<EndpointName, Address>, DynError> {
         let mut addresses = self.state().addresses.clone();
-        let placed = self.placement().ports;
+        let placed = self.ports.get().cloned().unwrap_or_default();
         let forwarded = self.specs.iter();
         for spec in forwarded.filter(|spec| spec.transport == Transport::Tcp) {
             if addresses.contains_key(&spec.endpoint) {
@@ -304,11 +216,8 @@ impl Node {
             }
             let port = placed[&spec.endpoint].listen.port();
             let forward = forward(self.pod.clone(), port, self.cluster.end.clone()).await;
-            let local = forward.map_err(|source| ProviderError::System {
-                doing,
-                node: self.name.clone(),
-                detail: format!("cannot listen for its port {port}"),
-                source,
+            let local = forward.map_err(|error| {
+                format!("cannot listen for its port {port}: {}", in_one_line(&error))
             })?;
             let address = Address {
                 host: local.ip().to_string(),
@@ -321,46 +230,106 @@ impl Node {
         Ok(addresses)
     }
 
+    /// The cluster removes it after the last pod that has used it.
+    async fn remove_claim(&self, name: &str) -> Result<(), DynError> {
+        let claims = self.cluster.api::<PersistentVolumeClaim>();
+        let removed = api::delete(&claims, name).await;
+        removed.map_err(failed(format!("cannot remove its data {name}")))
+    }
+}
+
+#[async_trait]
+impl ContainerNode for Node {
+    fn host(&self) -> &str {
+        &self.host
+    }
+
+    fn process(&self) -> &dyn NodeProcess {
+        &*self.pod
+    }
+
+    /// Creates the service and the data volume.
+    async fn place(&self) -> Result<Placement, DynError> {
+        let data = self.cluster.create_claim(&self.host);
+        let (ports, ()) = future::try_join(self.create_service(), data).await?;
+        Ok(Placement {
+            ports: self.ports.get_or_init(|| ports).clone(),
+            config_dir: CONFIG.into(),
+            data_dir: DATA.into(),
+        })
+    }
+
+    /// Starts the node in a new pod with the command of its launch.
+    async fn start(
+        self: Arc<Self>,
+        request: StartRequest,
+        _: NodeLock,
+    ) -> Result<Instance, DynError> {
+        self.pod.run.check_stopped()?;
+        let StartRequest { command, files, .. } = request;
+        let program = self.cluster.images.of_command(&command).await?;
+        let (number, claim) = {
+            let mut state = self.state();
+            state.program = Some(program.clone());
+            state.starts += 1;
+            (state.starts, state.claim.clone())
+        };
+        let name = self.pod_name(number);
+        let (secret, files) = manifest::files(&name, &files);
+        let _: Secret = self.cluster.create(&secret).await?;
+        let data = match self.cluster.claim_size {
+            Some(_) => claimed(&claim),
+            None => json!({ "emptyDir": {} }),
+        };
+        let container = Container {
+            program,
+            args: command.args,
+            env: command.env,
+            volumes: BTreeMap::from([(CONFIG, files), (DATA, data)]),
+        };
+        let host = Some(&*self.host);
+        let pod = self.cluster.pod(&name, host, container)?;
+        self.cluster.create(&pod).await?;
+        self.pod.follow(&name).await?;
+        if number > 1 {
+            self.remove_pod(&self.pod_name(number - 1)).await;
+        }
+        Ok(Instance {
+            label: format!("pod {name}"),
+            addresses: self.addresses().await?,
+        })
+    }
+
     /// Copies the data to another claim.
-    pub(crate) async fn save_data(&self, label: &str) -> Result<(), ProviderError> {
-        let doing = Doing::Operating(Operation::SaveData);
-        self.pod.run.must_be_down(doing)?;
+    async fn save_data(self: Arc<Self>, label: String, _: NodeLock) -> Result<(), DynError> {
         let (program, claim) = {
             let state = self.state();
             (state.program.clone(), state.claim.clone())
         };
-        let program = program.ok_or_else(|| self.misplaced(doing, "it was never launched"))?;
+        let program = program.ok_or("it was never launched")?;
         let mut data = SavedData { claim, program };
         let copy = self.cluster.next_claim("copy");
-        let copied = self.cluster.copy_data(doing, &self.name, &data, &copy);
+        let copied = self.cluster.copy_data(&data, &copy);
         copied.await?;
         data.claim = copy;
-        match self.cluster.copies.insert(label, &self.name, data) {
-            Some(replaced) => self.remove_claim(doing, &replaced.claim).await,
+        match self.cluster.copies.insert(&label, &self.name, data) {
+            Some(replaced) => self.remove_claim(&replaced.claim).await,
             None => Ok(()),
         }
     }
 
     /// Replaces the data by the copy of `source`.
-    pub(crate) async fn restore_data(
-        &self,
-        label: &str,
-        source: &NodeName,
-    ) -> Result<(), ProviderError> {
-        let doing = Doing::Operating(Operation::RestoreData);
-        self.pod.run.must_be_down(doing)?;
-        let data = self.cluster.copies.find(label, source)?;
+    async fn restore_data(
+        self: Arc<Self>,
+        label: String,
+        source: NodeName,
+        _: NodeLock,
+    ) -> Result<(), DynError> {
+        let data = self.cluster.copies.find(&label, &source)?;
         let restored = self.cluster.next_claim(&self.host);
-        let copied = self.cluster.copy_data(doing, &self.name, &data, &restored);
+        let copied = self.cluster.copy_data(&data, &restored);
         copied.await?;
         let replaced = std::mem::replace(&mut self.state().claim, restored);
-        self.remove_claim(doing, &replaced).await
-    }
-
-    /// The cluster removes it after the last pod that has used it.
-    async fn remove_claim(&self, doing: Doing, name: &str) -> Result<(), ProviderError> {
-        let claims = self.cluster.api::<PersistentVolumeClaim>();
-        let removed = api::delete(&claims, name).await;
-        removed.of(doing, &self.name, &format!("cannot remove its data {name}"))
+        self.remove_claim(&replaced).await
     }
 }

@@ -21,11 +21,13 @@ use tokio::{
     time::{sleep, timeout},
 };
 use tracing::warn;
-use trellis_bootstrap::{Doing, EndSignal, EndSignals, NodeRun, ProviderError, RunEnd};
-use trellis_domain::Operation;
+use trellis_bootstrap::{
+    DynError,
+    backend::{NodeProcess, NodeRun, RunEnd, Signal},
+};
 
 use crate::{
-    api::{self, CONTAINER, Of as _, in_words, is_missing},
+    api::{self, CONTAINER, explain, failed, is_missing},
     forward::Target,
     log,
     pods::{PodState, Pods},
@@ -34,7 +36,7 @@ use crate::{
 /// The maximum time until the API server knows that a container has ended.
 const REPORTED_WITHIN: Duration = Duration::from_secs(10);
 
-/// Finds the first process of the container, which has no parent in the pod, and says so before a signal is sent.
+/// Finds the first process of the container, which has no parent in the pod, and reports that before a signal is sent.
 const FIND: &str = r#"
 for file in /proc/[0-9]*/status; do
     pid=${file#/proc/}; pid=${pid%/status}
@@ -80,14 +82,10 @@ impl NodePod {
     }
 
     /// Follows a new pod until it has ended.
-    pub(crate) async fn follow(
-        self: &Arc<Self>,
-        doing: Doing,
-        name: &str,
-    ) -> Result<(), ProviderError> {
+    pub(crate) async fn follow(self: &Arc<Self>, name: &str) -> Result<(), DynError> {
         name.clone_into(&mut self.name.lock().unwrap_or_else(PoisonError::into_inner));
         self.run.log().change_source().await;
-        self.run.begin(doing, format!("pod {name}")).await?;
+        self.run.begin(format!("pod {name}")).await?;
         // Ends with the pod, which is ended by the teardown.
         tokio::spawn(self.clone().watch(name.to_owned()));
         Ok(())
@@ -107,7 +105,7 @@ impl NodePod {
         };
         // It must not start later.
         if let Err(error) = api::delete(&self.api, pod).await {
-            warn!(node = %self.run.node(), pod, error = in_words(&error), "cannot delete a pod");
+            warn!(node = %self.run.node(), pod, error = explain(&error), "cannot delete a pod");
         }
         RunEnd::because(format!("its pod cannot start: {reason}"))
     }
@@ -141,39 +139,12 @@ impl NodePod {
         match self.api.log_stream(pod, &params).await {
             Ok(log) => self.run.log().copy(log::lines(log)).await,
             Err(error) if is_missing(&error) => Ok(()),
-            Err(error) => Err(io::Error::other(in_words(&error))),
-        }
-    }
-
-    /// Stops all processes until they are resumed.
-    pub(crate) async fn pause(&self) -> Result<(), ProviderError> {
-        self.signal_all(Operation::Pause, "kill -STOP -1").await
-    }
-
-    /// Resumes all processes.
-    pub(crate) async fn resume(&self) -> Result<(), ProviderError> {
-        self.signal_all(Operation::Resume, "kill -CONT -1").await
-    }
-
-    async fn signal_all(&self, operation: Operation, signal: &str) -> Result<(), ProviderError> {
-        self.run.must_be_launched(operation)?;
-        let is_sent = self.running().await.is_some() && self.execute(operation, signal).await?;
-        if is_sent {
-            return Ok(());
-        }
-        Err(self.unfinished(operation, "it does not run".to_owned()))
-    }
-
-    fn unfinished(&self, operation: Operation, detail: String) -> ProviderError {
-        ProviderError::Unfinished {
-            node: self.run.node().clone(),
-            operation,
-            detail,
+            Err(error) => Err(io::Error::other(explain(&error))),
         }
     }
 
     /// Runs the script `signal` in the container. Returns `false` if the node has no process.
-    async fn execute(&self, operation: Operation, signal: &str) -> Result<bool, ProviderError> {
+    async fn execute(&self, signal: &str) -> Result<bool, DynError> {
         let pod = self.name();
         let mut output = Vec::new();
         // The end of the container also ends the shell, which some container engines never report.
@@ -188,7 +159,7 @@ impl NodePod {
         let detail = match ran {
             Ok(Some(status)) if exit_code(&status) == Some(NO_PROCESS) => return Ok(false),
             Ok(status) => status.and_then(|status| status.message),
-            Err(error) => Some(in_words(&error)),
+            Err(error) => Some(explain(&error)),
         };
         let ended = timeout(REPORTED_WITHIN, self.pods.ended(&pod)).await;
         if ended.is_ok() {
@@ -198,10 +169,10 @@ impl NodePod {
         let detail = format!(
             "cannot run `sh` in its container, which sends the signal: {detail}; for an image without `sh`, add a container called `shell` with --kube-pod"
         );
-        Err(self.unfinished(operation, detail))
+        Err(detail.into())
     }
 
-    /// Adds what the shell prints to `output`.
+    /// Appends the output of the shell to `output`.
     async fn run_shell(
         &self,
         pod: &str,
@@ -247,19 +218,28 @@ impl Target for NodePod {
 }
 
 #[async_trait]
-impl EndSignals for NodePod {
-    async fn send(&self, operation: Operation, signal: EndSignal) -> Result<bool, ProviderError> {
+impl NodeProcess for NodePod {
+    fn run(&self) -> &NodeRun {
+        &self.run
+    }
+
+    async fn send(&self, signal: Signal) -> Result<bool, DynError> {
         let pod = self.name();
-        if self.pods.is_starting(&pod) {
-            let doing = Doing::Operating(operation);
+        if matches!(signal, Signal::Pause | Signal::Resume) {
+            if self.running().await.is_none() {
+                return Ok(false);
+            }
+        } else if self.pods.is_starting(&pod) {
             let deleted = api::delete(&self.api, &pod).await;
-            deleted.of(doing, self.run.node(), "cannot delete its pod")?;
+            deleted.map_err(failed("cannot delete its pod"))?;
             return Ok(true);
         }
-        let signal = match signal {
-            EndSignal::Stop => "kill -TERM $first; kill -CONT -1",
-            EndSignal::Kill => "kill -KILL -1",
+        let script = match signal {
+            Signal::Stop => "kill -TERM $first; kill -CONT -1",
+            Signal::Kill => "kill -KILL -1",
+            Signal::Pause => "kill -STOP -1",
+            Signal::Resume => "kill -CONT -1",
         };
-        self.execute(operation, signal).await
+        self.execute(script).await
     }
 }

@@ -19,7 +19,7 @@ use kube::{
 };
 use tokio::{sync::watch, time::timeout};
 use tracing::warn;
-use trellis_bootstrap::RunEnd;
+use trellis_bootstrap::backend::RunEnd;
 
 use crate::api::CONTAINER;
 
@@ -46,13 +46,13 @@ pub(crate) enum PodState {
 }
 
 impl Pods {
-    /// Waits until `look` finds a value in the state of `pod`. Cancel-safe.
-    pub(crate) async fn until<T>(&self, pod: &str, look: impl Fn(&PodState) -> Option<T>) -> T {
+    /// Waits until `select` finds a value in the state of `pod`. Cancel-safe.
+    pub(crate) async fn until<T>(&self, pod: &str, select: impl Fn(&PodState) -> Option<T>) -> T {
         let mut pods = self.0.subscribe();
-        let find = |pods: &BTreeMap<String, PodState>| look(pods.get(pod)?);
+        let find = |pods: &BTreeMap<String, PodState>| select(pods.get(pod)?);
         let found = pods.wait_for(|pods| find(pods).is_some()).await;
         let found = found.ok().and_then(|pods| find(&pods));
-        found.expect("the sender is in self, and the value was just seen")
+        found.expect("self owns the sender, and the value was just seen")
     }
 
     /// Waits until `pod` runs or has ended. The error is the reason why it cannot start.
@@ -78,7 +78,7 @@ impl Pods {
         let mut pods = self.0.subscribe();
         let pods = pods.wait_for(|pods| !pods.is_empty()).await;
         let name = pods.ok().and_then(|pods| pods.keys().next().cloned());
-        name.expect("the sender is in self, and a pod was just seen")
+        name.expect("self owns the sender, and a pod was just seen")
     }
 
     /// Waits for the end of `pod`. Cancel-safe.
@@ -180,7 +180,7 @@ impl PodState {
     }
 }
 
-/// Why no machine of the cluster can run the pod, if the scheduler has said so.
+/// Why no machine of the cluster can run the pod, if the scheduler has reported it.
 fn unschedulable(status: &PodStatus) -> Option<String> {
     let mut conditions = status.conditions.iter().flatten();
     let found = conditions.find(|it| it.reason.as_deref() == Some("Unschedulable"))?;
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn reasons_of_the_cluster_are_reported_in_words() {
+    fn a_pod_state_includes_the_reason() {
         check(json!({}), PodState::Waiting);
         let scheduled = json!({
             "type": "PodScheduled", "status": "False", "reason": "Unschedulable",

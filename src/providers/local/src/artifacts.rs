@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use trellis_bootstrap::{ArtifactFile, Doing, ProviderError};
+use trellis_bootstrap::{ArtifactFile, DynError, ProviderError};
 use trellis_domain::NodeName;
 
 use crate::files::{At as _, FileError, replace_folder};
@@ -15,7 +15,7 @@ pub(crate) fn write(
     node: &NodeName,
     config: &Path,
     artifacts: &[ArtifactFile],
-) -> Result<(), ProviderError> {
+) -> Result<(), DynError> {
     let paths: Vec<PathBuf> = artifacts
         .iter()
         .map(|artifact| {
@@ -32,8 +32,8 @@ pub(crate) fn write(
             write_one(&fresh.join(path), artifact)?;
         }
         Ok(())
-    })
-    .map_err(|error| error.of(Doing::Configuring, node))
+    })?;
+    Ok(())
 }
 
 fn write_one(path: &Path, artifact: &ArtifactFile) -> Result<(), FileError> {
@@ -60,7 +60,7 @@ mod tests {
         fs::write(config.join("old"), "").unwrap();
         match write(&"N".parse().unwrap(), &config, artifacts) {
             Ok(()) => Ok(home),
-            Err(error) => Err((home, error.to_string())),
+            Err(error) => Err((home, readable::in_one_line(&*error))),
         }
     }
 
@@ -109,7 +109,7 @@ mod tests {
     fn a_duplicate_path_is_an_error() {
         let (home, error) =
             check(&[ArtifactFile::new("a", "1"), ArtifactFile::new("a", "2")]).unwrap_err();
-        assert!(error.contains("/a failed"), "{error}");
+        assert!(error.contains("/a: File exists"), "{error}");
         assert!(home.path().join("config/old").exists());
     }
 }

@@ -1,32 +1,31 @@
-//! Controls the nodes of one cluster on this machine. `teardown` removes the cluster.
+//! Controls the nodes of one cluster on this machine, and removes the cluster. `reap` does the latter for killed runs.
 
-mod teardown;
-
-use std::{
-    collections::BTreeMap,
-    path::Path,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
+use tokio::{sync::Mutex, task::spawn_blocking};
+use tracing::warn;
 use trellis_bootstrap::{
-    ArtifactFile, ClusterRequest, Doing, ExitReport, Instance, LogTail, NodeCommand, NodeControl,
-    NodeOperations, Placement, PortSpec, ProviderError, Resource, RunLedger, StopReport, node_log,
+    ArtifactFile, ClusterRequest, DynError, ExitReport, Instance, LogTail, NodeAction, NodeCommand,
+    NodeControl, NodeOperations, Placement, PortSpec, ProviderError, StopReport,
+    backend::{LedgerEntry, NodeLock, PlacedNodes, node_log},
+    in_one_line,
 };
 use trellis_domain::{NodeName, Operation, OwnedNode, Permit};
 
 use crate::{
     artifacts,
     copies::Copies,
-    deployer::unusable,
+    deployer::{BACKEND, unusable},
     files::{At as _, copy_public},
     folder::{self, ClusterFolder},
     label::Label,
-    node::{Node, Turn},
+    node::{KILLED_WITHIN, Node},
     ports::PortPool,
-    reap::{folder_entry, processes_entry},
+    process::Process,
+    reap::{FOLDER, PROCESSES},
     spawner::Spawner,
+    survivors,
 };
 
 /// Controls the nodes of one cluster.
@@ -34,20 +33,14 @@ use crate::{
 pub(crate) struct LocalControl {
     label: Label,
     folder: ClusterFolder,
-    ledger: Arc<RunLedger>,
-    entries: [Resource; 2],
+    folder_entry: LedgerEntry,
+    processes_entry: LedgerEntry,
+    copies: Arc<Copies>,
     pool: Arc<PortPool>,
     spawner: Spawner,
-    nodes: Mutex<Nodes>,
+    nodes: PlacedNodes<Node>,
     /// Whether the cluster is removed; locked during the removal.
-    removed: tokio::sync::Mutex<bool>,
-}
-
-#[derive(Debug, Default)]
-struct Nodes {
-    by_name: BTreeMap<NodeName, Arc<Node>>,
-    /// Whether the teardown has begun; then no node can be placed or started.
-    is_closed: bool,
+    removed: Mutex<bool>,
 }
 
 impl LocalControl {
@@ -57,168 +50,117 @@ impl LocalControl {
         pool: Arc<PortPool>,
         spawner: Spawner,
     ) -> Result<Self, ProviderError> {
-        let run = request.ledger.run().clone();
+        let (ledger, run) = (&request.ledger, request.ledger.run());
         let root = std::path::absolute(&request.folder).unwrap_or(request.folder);
-        let entries = [processes_entry(&request.network), folder_entry(&root)];
-        let own = |entry| {
-            request.ledger.own(entry).map_err(|error| {
-                let cause = std::error::Error::source(&error).map(ToString::to_string);
-                unusable(format!("{error}: {}", cause.unwrap_or_default()))
-            })
-        };
-        own(&entries[1])?;
         let logs = std::path::absolute(&request.logs).unwrap_or(request.logs);
-        let folder = ClusterFolder::create(root.clone(), logs, &run).map_err(|error| {
-            if folder::disown(&root, &run) {
-                // Ignored, so that the first error is reported.
-                let _ = request.ledger.removed(&entries[1]);
+        let folder_entry = LedgerEntry::record(ledger, BACKEND, FOLDER, &root.to_string_lossy())?;
+        let folder = ClusterFolder::create(root.clone(), logs, run).map_err(|error| {
+            if folder::disown(&root, run) {
+                // A failure is ignored, so that the first error is reported.
+                folder_entry.release(Vec::new());
             }
             unusable(format!(
                 "its folder cannot be used: {}; choose a folder that is empty and can be written",
-                error.in_words()
+                in_one_line(&error)
             ))
         })?;
-        own(&entries[0])?;
         Ok(Self {
-            label: Label::run(run).cluster(&request.network),
+            label: Label::run(run.clone()).cluster(&request.network),
+            copies: Arc::new(Copies::new(folder.copies())),
             folder,
-            ledger: request.ledger,
-            entries,
+            folder_entry,
+            processes_entry: LedgerEntry::record(ledger, BACKEND, PROCESSES, &request.network)?,
             pool,
             spawner,
-            nodes: Mutex::default(),
-            removed: tokio::sync::Mutex::new(false),
+            nodes: PlacedNodes::default(),
+            removed: Mutex::new(false),
         })
     }
 
-    fn nodes(&self) -> MutexGuard<'_, Nodes> {
-        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn node(&self, doing: Doing, name: &NodeName) -> Result<Arc<Node>, ProviderError> {
-        self.nodes()
-            .by_name
-            .get(name)
-            .cloned()
-            .ok_or_else(|| misplaced(doing, name, "it has no place in this cluster"))
-    }
-
-    /// Returns the node after all earlier operations on it have ended.
-    async fn in_turn(
+    /// Runs blocking `work` on a stopped node. The work continues and keeps the lock if the future is dropped.
+    async fn while_stopped<T: Send + 'static>(
         &self,
-        doing: Doing,
+        action: NodeAction,
         name: &NodeName,
-    ) -> Result<(Arc<Node>, Turn), ProviderError> {
-        let node = self.node(doing, name)?;
-        let turn = node.turn().await;
-        if self.nodes().is_closed {
-            return Err(torn_down(doing, name));
-        }
-        Ok((node, turn))
-    }
-
-    async fn operate(&self, permit: &Permit) -> Result<(Arc<Node>, Turn), ProviderError> {
-        self.in_turn(Doing::Operating(permit.operation()), permit.name())
+        work: impl FnOnce(&Node) -> Result<T, DynError> + Send + 'static,
+    ) -> Result<T, ProviderError> {
+        let work = |node: Arc<Node>, lock: NodeLock| async move {
+            node.check_stopped().await?;
+            node.blocking(move |node| {
+                let _lock = lock;
+                work(node)
+            })
             .await
-    }
-
-    /// Like [`Self::operate`], for blocking work. The work continues and keeps the lock if the future is dropped.
-    async fn rearrange(
-        &self,
-        permit: &Permit,
-        work: impl FnOnce(&Node, Copies) -> Result<(), ProviderError> + Send + 'static,
-    ) -> Result<(), ProviderError> {
-        let doing = Doing::Operating(permit.operation());
-        let (node, turn) = self.operate(permit).await?;
-        node.must_be_down(doing).await?;
-        let copies = Copies {
-            root: self.folder.copies(),
         };
-        node.blocking(doing, move |node| {
-            let _turn = turn;
-            work(node, copies)
-        })
-        .await?
+        self.nodes.locked(action, name, work).await
     }
 
-    /// Adds a new node, and locks it before other tasks can find it.
-    async fn enter(&self, name: &NodeName) -> Result<(Arc<Node>, Turn), ProviderError> {
-        let label = self.label.clone().node(name);
-        let node = Node::new(name.clone(), self.folder.node(name), label);
-        let turn = node.turn().await;
-        let mut nodes = self.nodes();
-        if nodes.is_closed {
-            return Err(torn_down(Doing::Placing, name));
+    /// Closes the cluster and ends all its processes. Returns the remaining ones.
+    async fn end_processes(&self) -> Vec<String> {
+        // All at once, so that no node fails because its peers are gone.
+        self.kill_all();
+        let mut left = self.nodes.end_all(Node::end).await;
+        for node in self.nodes.all() {
+            node.release_ports();
         }
-        if nodes.by_name.contains_key(name) {
-            return Err(misplaced(Doing::Placing, name, "it has a place already"));
+        let label = self.label.clone();
+        match spawn_blocking(move || survivors::end_all(&label, KILLED_WITHIN)).await {
+            Ok(sweep) => left.extend(sweep.left),
+            Err(error) => left.push(format!("cannot search for remaining processes: {error}")),
         }
-        nodes.by_name.insert(name.clone(), node.clone());
-        Ok((node, turn))
+        left
     }
 
-    /// Reserves ports for a stopped node.
-    async fn settle(
-        &self,
-        node: &Arc<Node>,
-        turn: Turn,
-        ports: &[PortSpec],
-    ) -> Result<Placement, ProviderError> {
-        let (pool, ports) = (self.pool.clone(), ports.to_vec());
-        node.blocking(Doing::Placing, move |node| {
-            let _turn = turn;
-            node.settle(&pool, &ports)
-        })
-        .await?
+    async fn remove_folder(&self) -> Vec<String> {
+        let root = self.folder.root().to_owned();
+        let run = self.folder_entry.run().clone();
+        match spawn_blocking(move || folder::remove_marked(&root, &run)).await {
+            Ok(Ok(_)) => Vec::new(),
+            Ok(Err(error)) => vec![in_one_line(&error)],
+            Err(error) => vec![format!("{}: {error}", self.folder.root().display())],
+        }
     }
-}
 
-fn misplaced(doing: Doing, node: &NodeName, detail: &str) -> ProviderError {
-    ProviderError::Misplaced {
-        doing,
-        node: node.clone(),
-        detail: detail.to_owned(),
+    fn kill_all(&self) {
+        for process in self.nodes.all().iter().filter_map(|node| node.process()) {
+            process.kill();
+        }
     }
-}
-
-fn torn_down(doing: Doing, node: &NodeName) -> ProviderError {
-    misplaced(doing, node, "the cluster was torn down")
 }
 
 #[async_trait]
 impl NodeOperations for LocalControl {
     async fn start(&self, permit: &Permit) -> Result<Instance, ProviderError> {
-        let (node, _turn) = self.operate(permit).await?;
-        let doing = Doing::Operating(permit.operation());
-        node.start(&self.spawner, doing).await
+        self.nodes
+            .operate(permit, |node, _| node.start(&self.spawner))
+            .await
     }
 
     async fn stop(&self, permit: &Permit, grace: Duration) -> Result<StopReport, ProviderError> {
-        let (node, _turn) = self.operate(permit).await?;
-        node.stop(grace).await
+        self.nodes.operate(permit, |node, _| node.stop(grace)).await
     }
 
     async fn kill(&self, permit: &Permit) -> Result<(), ProviderError> {
-        let (node, _turn) = self.operate(permit).await?;
-        node.kill().await
+        self.nodes.operate(permit, |node, _| node.kill()).await
     }
 
     async fn pause(&self, permit: &Permit) -> Result<(), ProviderError> {
-        let (node, _turn) = self.operate(permit).await?;
-        node.pause().await
+        self.nodes
+            .operate(permit, |node, _| node.pause_or_resume(Process::pause))
+            .await
     }
 
     async fn resume(&self, permit: &Permit) -> Result<(), ProviderError> {
-        let (node, _turn) = self.operate(permit).await?;
-        node.resume().await
+        self.nodes
+            .operate(permit, |node, _| node.pause_or_resume(Process::resume))
+            .await
     }
 
     async fn save_data(&self, permit: &Permit, label: &str) -> Result<(), ProviderError> {
-        let label = label.to_owned();
-        self.rearrange(permit, move |node, copies| {
-            copies.save(&node.name, &label, &node.folder.data())
-        })
-        .await
+        let (copies, label) = (self.copies.clone(), label.to_owned());
+        let save = move |node: &Node| copies.save(&node.name, &label, &node.folder.data());
+        let action = NodeAction::Operate(permit.operation());
+        self.while_stopped(action, permit.name(), save).await
     }
 
     async fn restore_data(
@@ -227,34 +169,30 @@ impl NodeOperations for LocalControl {
         label: &str,
         source: &NodeName,
     ) -> Result<(), ProviderError> {
-        let (label, source) = (label.to_owned(), source.clone());
-        self.rearrange(permit, move |node, copies| {
-            copies.restore(&node.name, &label, &source, &node.folder.data())
-        })
-        .await
+        let (copies, label, source) = (self.copies.clone(), label.to_owned(), source.clone());
+        let restore = move |node: &Node| copies.restore(&label, &source, &node.folder.data());
+        let action = NodeAction::Operate(permit.operation());
+        self.while_stopped(action, permit.name(), restore).await
     }
 
     async fn log_tail(&self, name: &NodeName, lines: usize) -> Result<LogTail, ProviderError> {
-        let doing = Doing::Operating(Operation::ReadLogs);
-        let node = self.node(doing, name)?;
-        node.blocking(doing, move |node| {
-            let log = node.folder.log_file();
-            node_log::tail(log, lines).at(log)
-        })
-        .await?
-        .map_err(|error| error.of(doing, name))
+        let action = NodeAction::Operate(Operation::ReadLogs);
+        let tail = self.nodes.find(action, name)?.log_tail(lines).await;
+        tail.map_err(|error| action.failed(name, error))
     }
 }
 
 #[async_trait]
 impl NodeControl for LocalControl {
     async fn place(&self, name: &NodeName, ports: &[PortSpec]) -> Result<Placement, ProviderError> {
-        let (node, turn) = self.enter(name).await?;
-        let settled = self.settle(&node, turn, ports).await;
-        if settled.is_err() {
-            self.nodes().by_name.remove(name);
-        }
-        settled
+        let label = self.label.clone().node(name);
+        let node = Node::new(name.clone(), self.folder.node(name), label);
+        self.nodes.insert(name, node)?;
+        let (pool, ports) = (self.pool.clone(), ports.to_vec());
+        let placed = self.while_stopped(NodeAction::Place, name, move |node| {
+            node.place(&pool, &ports)
+        });
+        placed.await.inspect_err(|_| self.nodes.remove(name))
     }
 
     async fn replace_ports(
@@ -262,29 +200,29 @@ impl NodeControl for LocalControl {
         name: &NodeName,
         ports: &[PortSpec],
     ) -> Result<Placement, ProviderError> {
-        let (node, turn) = self.in_turn(Doing::Placing, name).await?;
-        node.must_be_down(Doing::Placing).await?;
-        node.blocking(Doing::Placing, |node| {
+        let (pool, ports) = (self.pool.clone(), ports.to_vec());
+        self.while_stopped(NodeAction::Place, name, move |node| {
             let log = node.folder.log_file();
-            node_log::remove(log).at(log)
+            node_log::remove(log).at(log)?;
+            node.place(&pool, &ports)
         })
-        .await?
-        .map_err(|error| error.of(Doing::Placing, name))?;
-        self.settle(&node, turn, ports).await
+        .await
     }
 
     async fn configure(
         &self,
         name: &NodeName,
-        artifacts: &[ArtifactFile],
+        files: &[ArtifactFile],
     ) -> Result<(), ProviderError> {
-        let (node, turn) = self.in_turn(Doing::Configuring, name).await?;
-        let artifacts = artifacts.to_vec();
-        node.blocking(Doing::Configuring, move |node| {
-            let _turn = turn;
-            artifacts::write(&node.name, &node.folder.config(), &artifacts)
-        })
-        .await?
+        let files = files.to_vec();
+        let write = |node: Arc<Node>, lock: NodeLock| async move {
+            node.blocking(move |node| {
+                let _lock = lock;
+                artifacts::write(&node.name, &node.folder.config(), &files)
+            })
+            .await
+        };
+        self.nodes.locked(NodeAction::Configure, name, write).await
     }
 
     async fn launch(
@@ -292,39 +230,53 @@ impl NodeControl for LocalControl {
         name: &NodeName,
         command: &NodeCommand,
     ) -> Result<Instance, ProviderError> {
-        let (node, _turn) = self.in_turn(Doing::Launching, name).await?;
-        node.launch(&self.spawner, command.clone()).await
+        let launch = |node: Arc<Node>, _| node.launch(&self.spawner, command.clone());
+        self.nodes.locked(NodeAction::Launch, name, launch).await
     }
 
     async fn exited(&self, name: &NodeName) -> ExitReport {
-        match self.node(Doing::Launching, name) {
+        match self.nodes.find(NodeAction::Launch, name) {
             Ok(node) => node.exited().await,
-            // An unknown node has no process.
+            // An unknown node never ends.
             Err(_) => std::future::pending().await,
         }
     }
 
     async fn halt(&self) -> Result<(), ProviderError> {
-        self.nodes().is_closed = true;
-        let left = self.end_processes().await;
-        if left.is_empty() {
-            return Ok(());
-        }
-        Err(ProviderError::LeftBehind { left })
+        ProviderError::check_nothing_left(self.end_processes().await)
     }
 
     async fn collect(&self, node: &OwnedNode, target: &Path) -> Result<(), ProviderError> {
-        let name = node.name();
-        let node = self.node(Doing::Collecting, name)?;
-        let target = target.to_owned();
+        let (name, target) = (node.name(), target.join("config"));
+        let node = self.nodes.find(NodeAction::Collect, name)?;
         // Without data, which may be large, and without secrets.
-        let copy = move |node: &Node| copy_public(&node.folder.config(), &target.join("config"));
-        node.blocking(Doing::Collecting, copy)
-            .await?
-            .map_err(|error| error.of(Doing::Collecting, name))
+        let copy = node.blocking(move |node| Ok(copy_public(&node.folder.config(), &target)?));
+        copy.await
+            .map_err(|error| NodeAction::Collect.failed(name, error))
     }
 
     async fn teardown(&self) -> Result<(), ProviderError> {
-        self.remove().await
+        let mut removed = self.removed.lock().await;
+        if !*removed {
+            let mut left = self.processes_entry.release(self.end_processes().await);
+            left.extend(self.folder_entry.release(self.remove_folder().await));
+            ProviderError::check_nothing_left(left)?;
+            *removed = true;
+        }
+        Ok(())
+    }
+}
+
+/// Kills the processes and keeps the files, which `trellis clean` removes.
+impl Drop for LocalControl {
+    fn drop(&mut self) {
+        if *self.removed.get_mut() {
+            return;
+        }
+        self.kill_all();
+        warn!(
+            folder = %self.folder.root().display(),
+            "a cluster was dropped without a teardown: its processes are killed, its files are kept for `trellis clean`"
+        );
     }
 }

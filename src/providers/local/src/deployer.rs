@@ -39,7 +39,7 @@ impl LocalDeployer {
             return Ok(spawner.clone());
         }
         let started =
-            Spawner::new().map_err(|error| unusable(format!("it gets no thread: {error}")))?;
+            Spawner::new().map_err(|error| unusable(format!("cannot create a thread: {error}")))?;
         Ok(spawner.insert(started).clone())
     }
 }
@@ -77,11 +77,7 @@ impl Deployer for LocalDeployer {
         let (id, resources) = (run.run().clone(), run.left().to_vec());
         let reaping = tokio::task::spawn_blocking(move || reap(&id, &resources));
         reaping.await.unwrap_or_else(|error| {
-            Err(ReapError {
-                run: run.run().clone(),
-                left: vec![error.to_string()],
-                done: ReapReport::default(),
-            })
+            ReapReport::default().into_result(run.run(), vec![error.to_string()])
         })
     }
 
@@ -91,7 +87,7 @@ impl Deployer for LocalDeployer {
             tokio::task::spawn_blocking(move || LocalControl::open(request, pool, spawner));
         let control = opening
             .await
-            .map_err(|error| unusable(format!("a cluster was not opened: {error}")))??;
+            .map_err(|error| unusable(format!("cannot open a cluster: {error}")))??;
         Ok(Arc::new(control))
     }
 }

@@ -67,7 +67,7 @@ pub(crate) fn hint(command: &NodeCommand, error: &std::io::Error) -> String {
     };
     match error.kind() {
         std::io::ErrorKind::NotFound if program.is_file() => {
-            "the file is there, so the interpreter that it names is missing".to_owned()
+            "the file exists, so its interpreter is missing".to_owned()
         }
         std::io::ErrorKind::NotFound if program.is_absolute() => {
             "there is no such file; build it or correct the path".to_owned()
@@ -78,6 +78,6 @@ pub(crate) fn hint(command: &NodeCommand, error: &std::io::Error) -> String {
         std::io::ErrorKind::PermissionDenied => {
             format!("make it executable: chmod +x {}", program.display())
         }
-        _ => "try to run it by hand".to_owned(),
+        _ => "try to run it in a shell".to_owned(),
     }
 }

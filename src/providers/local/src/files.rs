@@ -8,33 +8,14 @@ use std::{
 };
 
 use thiserror::Error;
-use trellis_bootstrap::{Doing, ProviderError};
-use trellis_domain::NodeName;
 
-/// A failed operation on a file or folder.
+/// A failed operation on a file or folder. With its cause, it is shown as `PATH: CAUSE`.
 #[derive(Debug, Error)]
-#[error("{} failed", path.display())]
+#[error("{}", path.display())]
 pub(crate) struct FileError {
     pub(crate) path: PathBuf,
     #[source]
     pub(crate) source: io::Error,
-}
-
-impl FileError {
-    /// This error as one of an operation on a node.
-    pub(crate) fn of(self, doing: Doing, node: &NodeName) -> ProviderError {
-        ProviderError::File {
-            doing,
-            node: node.clone(),
-            path: self.path,
-            source: self.source,
-        }
-    }
-
-    /// The error with its cause, as text.
-    pub(crate) fn in_words(&self) -> String {
-        format!("{}: {}", self.path.display(), self.source)
-    }
 }
 
 /// Adds the path to an I/O result.
@@ -55,27 +36,27 @@ impl<T> At<T> for io::Result<T> {
 ///
 /// Copies symbolic links as links, and leaves out sockets, pipes and devices.
 pub(crate) fn copy_folder(from: &Path, to: &Path) -> Result<(), FileError> {
-    copy_chosen(from, to, |_| true)
+    copy_filtered(from, to, |_| true)
 }
 
 /// Like [`copy_folder`], without files that only their owner may read, which contain secrets.
 pub(crate) fn copy_public(from: &Path, to: &Path) -> Result<(), FileError> {
     const READ_BY_OTHERS: u32 = 0o044;
-    copy_chosen(from, to, |file| file.mode() & READ_BY_OTHERS != 0)
+    copy_filtered(from, to, |file| file.mode() & READ_BY_OTHERS != 0)
 }
 
-fn copy_chosen(from: &Path, to: &Path, chosen: fn(&Metadata) -> bool) -> Result<(), FileError> {
+fn copy_filtered(from: &Path, to: &Path, filter: fn(&Metadata) -> bool) -> Result<(), FileError> {
     fs::create_dir_all(to).at(to)?;
     for entry in fs::read_dir(from).at(from)? {
         let entry = entry.at(from)?;
         let (source, target) = (entry.path(), to.join(entry.file_name()));
         let kind = entry.file_type().at(&source)?;
         if kind.is_dir() {
-            copy_chosen(&source, &target, chosen)?;
+            copy_filtered(&source, &target, filter)?;
         } else if kind.is_symlink() {
             let link = fs::read_link(&source).at(&source)?;
             std::os::unix::fs::symlink(link, &target).at(&target)?;
-        } else if kind.is_file() && chosen(&entry.metadata().at(&source)?) {
+        } else if kind.is_file() && filter(&entry.metadata().at(&source)?) {
             // The source may be the cause, but a full disk is that of the target.
             fs::copy(&source, &target).at(&target)?;
         }
@@ -87,13 +68,13 @@ fn copy_chosen(from: &Path, to: &Path, chosen: fn(&Metadata) -> bool) -> Result<
 
 /// Replaces the folder `target` with the result of `make`, or leaves it unchanged.
 ///
-/// The new folder is created beside the target and renamed when it is complete.
+/// The new folder is created next to the target and renamed when it is complete.
 pub(crate) fn replace_folder(
     target: &Path,
     make: impl FnOnce(&Path) -> Result<(), FileError>,
 ) -> Result<(), FileError> {
     // Node names and labels do not begin with a dot, so these names are free.
-    let (fresh, stale) = (beside(target, ".new-"), beside(target, ".old-"));
+    let (fresh, stale) = (sibling(target, ".new-"), sibling(target, ".old-"));
     remove_folder(&fresh)?;
     remove_folder(&stale)?;
     let made = make(&fresh).and_then(|()| swap(&fresh, target, &stale));
@@ -117,17 +98,17 @@ fn swap(fresh: &Path, target: &Path, stale: &Path) -> Result<(), FileError> {
     remove_folder(stale)
 }
 
-fn beside(target: &Path, prefix: &str) -> PathBuf {
+fn sibling(target: &Path, prefix: &str) -> PathBuf {
     let mut name = std::ffi::OsString::from(prefix);
     name.push(target.file_name().unwrap_or_default());
     target.with_file_name(name)
 }
 
-/// Removes a folder with its contents, including read-only folders. A missing folder is no error.
+/// Removes a folder with its contents, including read-only folders. A missing folder is not an error.
 pub(crate) fn remove_folder(path: &Path) -> Result<(), FileError> {
     match fs::remove_dir_all(path) {
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
-            open_folders(path);
+            make_writable(path);
             fs::remove_dir_all(path).at(path)
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -153,12 +134,12 @@ pub(crate) fn remove_contents(path: &Path, kept: &str) -> Result<(), FileError> 
 }
 
 /// Makes all folders below `path` writable, if possible.
-fn open_folders(path: &Path) {
+fn make_writable(path: &Path) {
     use std::os::unix::fs::PermissionsExt as _;
     let _ = fs::set_permissions(path, fs::Permissions::from_mode(0o700));
     for entry in fs::read_dir(path).into_iter().flatten().flatten() {
         if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-            open_folders(&entry.path());
+            make_writable(&entry.path());
         }
     }
 }

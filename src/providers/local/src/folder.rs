@@ -24,7 +24,7 @@ const TMP: &str = "tmp";
 /// A link to the short alias of the cluster's folder, used to find and remove the alias.
 const ALIAS: &str = ".alias";
 
-/// The folder of one cluster: `nodes/<name>/` and `copies/<label>/<name>/`. Logs are stored elsewhere, because they are kept longer.
+/// The folder of one cluster: `nodes/<name>/` and `copies/<number>/`. Logs are stored elsewhere, because they are kept longer.
 ///
 /// The path of a UNIX socket has at most 107 bytes, which a run folder may exceed. So `nodes` has a short alias: a link in the temporary folder of the machine.
 #[derive(Debug, Clone)]
@@ -71,7 +71,7 @@ impl ClusterFolder {
         }
     }
 
-    /// The folder for saved data, with a folder for each label.
+    /// The folder for saved data, with a folder for each copy.
     pub(crate) fn copies(&self) -> PathBuf {
         self.root.join("copies")
     }
@@ -80,14 +80,14 @@ impl ClusterFolder {
 /// Creates the alias. Its name is recorded in the folder first, so that it can always be found.
 fn make_alias(root: &Path) -> io::Result<PathBuf> {
     /// Longer temporary folders leave too little room for the name of a socket.
-    const PLACE_BYTES_MAX: usize = 32;
-    let place = std::env::temp_dir();
-    let place = if place.as_os_str().len() <= PLACE_BYTES_MAX {
-        std::path::absolute(place)?
+    const PARENT_BYTES_MAX: usize = 32;
+    let parent = std::env::temp_dir();
+    let parent = if parent.as_os_str().len() <= PARENT_BYTES_MAX {
+        std::path::absolute(parent)?
     } else {
         PathBuf::from("/tmp")
     };
-    let alias = place.join(format!("trellis-{:08x}", fastrand::u32(..)));
+    let alias = parent.join(format!("trellis-{:08x}", fastrand::u32(..)));
     symlink(&alias, root.join(ALIAS))?;
     symlink(root.join(NODES), &alias)?;
     Ok(alias)
@@ -106,12 +106,12 @@ fn remove_alias(root: &Path) -> Result<(), FileError> {
 
 /// Gives up a folder that could not be used. Returns `false` if it has the marker of this run, because then another cluster uses it.
 pub(crate) fn disown(root: &Path, run: &RunId) -> bool {
-    let is_ours = fs::read_to_string(root.join(MARKER)).is_ok_and(|owner| owner == run.as_str());
-    if !is_ours {
+    let is_owned = fs::read_to_string(root.join(MARKER)).is_ok_and(|owner| owner == run.as_str());
+    if !is_owned {
         // Removes only an empty folder.
         let _ = fs::remove_dir(root);
     }
-    !is_ours
+    !is_owned
 }
 
 /// Removes the folder `root` of `run`. Returns whether it existed.
@@ -209,18 +209,14 @@ mod tests {
     #[test]
     fn only_folders_with_the_marker_of_the_run_are_removed() {
         let home = tempfile::tempdir().unwrap();
-        let (ours, other): (RunId, RunId) = ("run-1".parse().unwrap(), "run-2".parse().unwrap());
+        let (own, other): (RunId, RunId) = ("run-1".parse().unwrap(), "run-2".parse().unwrap());
         let root = home.path().join("cluster");
-        ClusterFolder::create(root.clone(), home.path().join("logs"), &ours).unwrap();
+        ClusterFolder::create(root.clone(), home.path().join("logs"), &own).unwrap();
         let refused = remove_marked(&root, &other).unwrap_err();
-        assert!(
-            refused
-                .in_words()
-                .contains("no .trellis-run file of run run-2")
-        );
+        assert!(readable::in_one_line(&refused).contains("no .trellis-run file of run run-2"));
         assert!(root.exists());
-        assert!(remove_marked(&root, &ours).unwrap());
-        assert!(!remove_marked(&root, &ours).unwrap());
+        assert!(remove_marked(&root, &own).unwrap());
+        assert!(!remove_marked(&root, &own).unwrap());
     }
 
     #[test]

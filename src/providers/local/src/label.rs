@@ -2,8 +2,6 @@
 //!
 //! Child processes inherit them. A process that changes its own environment is not found; its process group or its parent-death signal must end it.
 
-use std::fmt;
-
 use trellis_domain::{NodeName, RunId};
 
 const RUN: &str = "TRELLIS_RUN";
@@ -53,7 +51,7 @@ impl Label {
     }
 
     /// Whether a process with this environment (as in `/proc/<pid>/environ`) has the label.
-    pub(crate) fn is_on(&self, environ: &[u8]) -> bool {
+    pub(crate) fn matches(&self, environ: &[u8]) -> bool {
         self.variables().all(|(name, value)| {
             environ.split(|byte| *byte == 0).any(|entry| {
                 entry
@@ -65,16 +63,6 @@ impl Label {
     }
 }
 
-impl fmt::Display for Label {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (position, (name, value)) in self.variables().enumerate() {
-            let separator = if position == 0 { "" } else { " " };
-            write!(f, "{separator}{name}={value}")?;
-        }
-        Ok(())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -82,7 +70,7 @@ mod tests {
     #[test]
     fn labels_are_compared_as_a_whole() {
         let run = Label::run("run-1".parse().unwrap());
-        assert!(run.is_on(b"A=1\0TRELLIS_RUN=run-1\0"));
+        assert!(run.matches(b"A=1\0TRELLIS_RUN=run-1\0"));
         for other in [
             b"TRELLIS_RUN=run-10\0".as_slice(),
             b"TRELLIS_RUN=run-\0",
@@ -90,15 +78,11 @@ mod tests {
             b"A=TRELLIS_RUN=run-1\0",
             b"",
         ] {
-            assert!(!run.is_on(other), "{}", String::from_utf8_lossy(other));
+            assert!(!run.matches(other), "{}", String::from_utf8_lossy(other));
         }
         let node = run.clone().cluster("net").node(&"N".parse().unwrap());
         let environ = b"TRELLIS_RUN=run-1\0TRELLIS_CLUSTER=net\0TRELLIS_NODE=N\0";
-        assert!(node.is_on(environ) && run.is_on(environ));
-        assert!(!node.is_on(b"TRELLIS_RUN=run-1\0TRELLIS_CLUSTER=net\0"));
-        assert_eq!(
-            node.to_string(),
-            "TRELLIS_RUN=run-1 TRELLIS_CLUSTER=net TRELLIS_NODE=N"
-        );
+        assert!(node.matches(environ) && run.matches(environ));
+        assert!(!node.matches(b"TRELLIS_RUN=run-1\0TRELLIS_CLUSTER=net\0"));
     }
 }

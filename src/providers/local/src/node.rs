@@ -1,8 +1,8 @@
-//! One node: its ports, its folder, and its current process. `ends` handles the end of the process.
+//! One node: its ports, its folder, and its current process. `exit` handles the end of the process.
 //!
-//! Each method that changes the node requires its lock (see [`Turn`]), so operations on one node never overlap, even if a future is dropped.
+//! Each method that changes the node requires its lock in `PlacedNodes`, so operations on one node never overlap, even if a future is dropped.
 
-mod ends;
+mod exit;
 
 use std::{
     collections::BTreeMap,
@@ -12,15 +12,18 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tokio::sync::{OwnedMutexGuard, watch};
+use tokio::sync::watch;
 use tracing::debug;
 use trellis_bootstrap::{
-    Doing, ExitReport, Instance, NodeCommand, NodePort, Placement, PortSpec, ProviderError,
-    StopReport,
-    exit_status::{crash, in_words},
-    node_log,
+    DynError, ExitReport, Instance, LogTail, NodeCommand, NodePort, Placement, PortSpec,
+    ProviderError, StopReport,
+    backend::{
+        exit_status::{crash, describe},
+        node_log,
+    },
+    in_one_line,
 };
-use trellis_domain::{EndpointName, NodeName, Operation};
+use trellis_domain::{EndpointName, NodeName};
 
 use crate::{
     deployer::BACKEND,
@@ -37,10 +40,7 @@ use crate::{
 pub(crate) const KILLED_WITHIN: Duration = Duration::from_secs(10);
 
 /// The deadline for a process group to pause or resume.
-const FROZEN_WITHIN: Duration = Duration::from_secs(10);
-
-/// The lock of a node; held by one operation at a time.
-pub(crate) type Turn = OwnedMutexGuard<()>;
+const PAUSED_WITHIN: Duration = Duration::from_secs(10);
 
 /// A placed node.
 #[derive(Debug)]
@@ -48,7 +48,6 @@ pub(crate) struct Node {
     pub(crate) name: NodeName,
     pub(crate) folder: NodeFolder,
     label: Label,
-    turn: Arc<tokio::sync::Mutex<()>>,
     state: Mutex<State>,
     /// How the current process ended, if that was not requested.
     report: watch::Sender<Option<ExitReport>>,
@@ -64,37 +63,25 @@ struct State {
 
 impl Node {
     /// A node without ports and folders; `label` identifies its processes.
-    pub(crate) fn new(name: NodeName, folder: NodeFolder, label: Label) -> Arc<Self> {
-        Arc::new(Self {
+    pub(crate) fn new(name: NodeName, folder: NodeFolder, label: Label) -> Self {
+        Self {
             name,
             folder,
             label,
-            turn: Arc::default(),
             state: Mutex::default(),
             report: watch::Sender::new(None),
-        })
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits for earlier operations and locks the node.
-    pub(crate) async fn turn(&self) -> Turn {
-        self.turn.clone().lock_owned().await
-    }
-
     /// Creates the folders and reserves ports; replaces earlier ones. Blocks.
-    pub(crate) fn settle(
-        &self,
-        pool: &PortPool,
-        ports: &[PortSpec],
-    ) -> Result<Placement, ProviderError> {
-        self.folder
-            .create()
-            .map_err(|error| error.of(Doing::Placing, &self.name))?;
+    pub(crate) fn place(&self, pool: &PortPool, ports: &[PortSpec]) -> Result<Placement, DynError> {
+        self.folder.create()?;
         let mut held = BTreeMap::new();
-        let mut settled = BTreeMap::new();
+        let mut placed = BTreeMap::new();
         for spec in ports {
             let port = pool
                 .reserve(spec.transport)
@@ -104,13 +91,13 @@ impl Node {
                     detail,
                 })?;
             let listen = SocketAddr::new(pool.host(), port.number());
-            settled.insert(spec.endpoint.clone(), NodePort::at(listen, spec.scheme));
+            placed.insert(spec.endpoint.clone(), NodePort::at(listen, spec.scheme));
             held.insert(spec.endpoint.clone(), port);
         }
         // The old ports are released after the new ones are reserved, so that none is reused.
         self.state().ports = held;
         Ok(Placement {
-            ports: settled,
+            ports: placed,
             config_dir: self.folder.config(),
             data_dir: self.folder.data(),
         })
@@ -130,21 +117,13 @@ impl Node {
         self.process().filter(|process| process.end().is_none())
     }
 
-    fn misplaced(&self, doing: Doing, detail: impl Into<String>) -> ProviderError {
-        ProviderError::Misplaced {
-            doing,
-            node: self.name.clone(),
-            detail: detail.into(),
-        }
-    }
-
     /// Fails if the node is running.
-    pub(crate) async fn must_be_down(&self, doing: Doing) -> Result<(), ProviderError> {
+    pub(crate) async fn check_stopped(&self) -> Result<(), DynError> {
         let Some(process) = self.running() else {
             return Ok(());
         };
         if self.report.borrow().is_none() {
-            return Err(self.misplaced(doing, format!("it runs as {}", process.label())));
+            return Err(format!("it is running as {}", process.label()).into());
         }
         // The end was reported already, so this wait is short.
         process.wait_for_end().await;
@@ -153,39 +132,35 @@ impl Node {
 
     /// Starts the node for the first time.
     pub(crate) async fn launch(
-        self: &Arc<Self>,
+        self: Arc<Self>,
         spawner: &Spawner,
         command: NodeCommand,
-    ) -> Result<Instance, ProviderError> {
+    ) -> Result<Instance, DynError> {
         if command.program.is_none() {
             let image = command.image.unwrap_or_default();
             let detail = format!(
                 "its application has only the image {image:?}, and the backend {BACKEND:?} runs programs"
             );
-            return Err(self.misplaced(Doing::Launching, detail));
+            return Err(detail.into());
         }
         self.state().command = Some(command);
-        self.start(spawner, Doing::Launching).await
+        self.start(spawner).await
     }
 
     /// Starts the node with the command of its first start.
-    pub(crate) async fn start(
-        self: &Arc<Self>,
-        spawner: &Spawner,
-        doing: Doing,
-    ) -> Result<Instance, ProviderError> {
-        self.must_be_down(doing).await?;
+    pub(crate) async fn start(self: Arc<Self>, spawner: &Spawner) -> Result<Instance, DynError> {
+        self.check_stopped().await?;
         let (command, number) = {
             let mut state = self.state();
             let command = state.command.clone();
             state.starts += 1;
             (command, state.starts)
         };
-        let command = command.ok_or_else(|| self.misplaced(doing, "it was never launched"))?;
-        let child = self.spawn(spawner, doing, command, number).await;
+        let command = command.ok_or("it was never launched")?;
+        let child = self.spawn(spawner, command, number).await;
         let watched = child.inspect_err(|_| {
             // A port conflict does not matter, because the node did not start.
-            self.take_ports_back();
+            self.reclaim_ports();
         })?;
         let process = watched.process();
         let instance = Instance {
@@ -203,66 +178,48 @@ impl Node {
     async fn spawn(
         self: &Arc<Self>,
         spawner: &Spawner,
-        doing: Doing,
         command: NodeCommand,
         number: u32,
-    ) -> Result<Watched, ProviderError> {
+    ) -> Result<Watched, DynError> {
         for port in self.state().ports.values_mut() {
-            port.hand_over();
+            port.release_for_node();
         }
         let (node, assembled) = (self.clone(), command.clone());
         let child = spawner
-            .spawn(move || node.assemble(doing, &assembled, number))
+            .spawn(move || node.assemble(&assembled, number))
             .await?
-            .map_err(|source| ProviderError::Program {
-                node: self.name.clone(),
-                program: environment::program(&command),
-                hint: environment::hint(&command, &source),
-                source,
+            .map_err(|error| {
+                let program = environment::program(&command);
+                let hint = environment::hint(&command, &error);
+                format!(
+                    "{} did not run; {hint}: {}",
+                    program.display(),
+                    in_one_line(&error)
+                )
             })?;
         Watched::new(child)
-            .map_err(|source| self.system(doing, "its process could not be watched", source))
+            .map_err(|error| format!("cannot watch its process: {}", in_one_line(&error)).into())
     }
 
     /// Opens the log and builds the command of start `number`. Blocks.
-    fn assemble(
-        &self,
-        doing: Doing,
-        command: &NodeCommand,
-        number: u32,
-    ) -> Result<Command, ProviderError> {
+    fn assemble(&self, command: &NodeCommand, number: u32) -> Result<Command, DynError> {
         let path = self.folder.log_file();
-        let log = node_log::open(path, number)
-            .at(path)
-            .map_err(|error| error.of(doing, &self.name))?;
-        environment::assemble(command, &self.folder, &self.label, &log)
-            .map_err(|source| self.system(doing, "its log could not be handed over", source))
-    }
-
-    fn system(&self, doing: Doing, detail: &str, source: std::io::Error) -> ProviderError {
-        ProviderError::System {
-            doing,
-            node: self.name.clone(),
-            detail: detail.to_owned(),
-            source,
-        }
+        let log = node_log::open(path, number).at(path)?;
+        Ok(environment::assemble(command, &self.folder, &self.label, &log).at(path)?)
     }
 
     /// Requests the end of the node, and kills it after `grace`.
-    pub(crate) async fn stop(
-        self: &Arc<Self>,
-        grace: Duration,
-    ) -> Result<StopReport, ProviderError> {
+    pub(crate) async fn stop(self: Arc<Self>, grace: Duration) -> Result<StopReport, DynError> {
         let begun = Instant::now();
-        let process = self.launched(Operation::Stop)?;
-        process.ask_to_end();
+        let process = self.launched()?;
+        process.terminate();
         let forced = tokio::time::timeout(grace, process.wait_for_end())
             .await
             .is_err();
         if forced {
             process.kill();
         }
-        let status = self.after_the_end(&process, Operation::Stop).await?;
+        let status = self.confirm_end(&process).await?;
         Ok(StopReport {
             took: begun.elapsed(),
             forced,
@@ -271,95 +228,90 @@ impl Node {
     }
 
     /// Kills the node.
-    pub(crate) async fn kill(self: &Arc<Self>) -> Result<(), ProviderError> {
-        let process = self.launched(Operation::Kill)?;
+    pub(crate) async fn kill(self: Arc<Self>) -> Result<(), DynError> {
+        let process = self.launched()?;
         process.kill();
-        self.after_the_end(&process, Operation::Kill).await?;
+        self.confirm_end(&process).await?;
         Ok(())
     }
 
-    fn launched(&self, operation: Operation) -> Result<Arc<Process>, ProviderError> {
-        self.process()
-            .ok_or_else(|| self.misplaced(Doing::Operating(operation), "it was never launched"))
+    /// Kills the node if it is running.
+    pub(crate) async fn end(self: Arc<Self>) -> Result<(), DynError> {
+        if let Some(process) = self.process() {
+            process.kill();
+            wait_after_kill(&process).await?;
+        }
+        Ok(())
     }
 
-    /// Waits for the end that `operation` requested, and checks that no process of the node is left.
+    fn launched(&self) -> Result<Arc<Process>, DynError> {
+        Ok(self.process().ok_or("it was never launched")?)
+    }
+
+    /// Waits for a requested end, and checks that no process of the node is left.
     ///
     /// # Errors
     /// The node had ended by itself before; its exit report is kept.
-    async fn after_the_end(
-        self: &Arc<Self>,
-        process: &Process,
-        operation: Operation,
-    ) -> Result<ExitStatus, ProviderError> {
-        let still_there = |instance| ProviderError::StillThere {
-            node: self.name.clone(),
-            instance,
-            waited: KILLED_WITHIN,
-        };
-        let ended = tokio::time::timeout(KILLED_WITHIN, process.wait_for_end());
-        let status = ended.await.map_err(|_| still_there(process.label()))?;
-        if !process.is_ordered_to_end() {
-            return Err(ProviderError::Unfinished {
-                node: self.name.clone(),
-                operation,
-                detail: format!("it had ended by itself before ({})", in_words(status)),
-            });
+    async fn confirm_end(self: &Arc<Self>, process: &Process) -> Result<ExitStatus, DynError> {
+        let status = wait_after_kill(process).await?;
+        if !process.is_end_requested() {
+            return Err(format!("it had already ended by itself ({})", describe(status)).into());
         }
         let left = self.end_survivors().await;
-        self.take_ports_back();
-        match left.first() {
-            None => Ok(status),
-            Some(_) => Err(still_there(left.join(", "))),
+        self.reclaim_ports();
+        if !left.is_empty() {
+            return Err(still_running(&left.join(", ")));
         }
+        Ok(status)
     }
 
-    /// Pauses all processes of the node.
-    pub(crate) async fn pause(self: &Arc<Self>) -> Result<(), ProviderError> {
-        self.freeze_or_thaw(Operation::Pause, Process::freeze).await
-    }
-
-    /// Resumes all processes of the node.
-    pub(crate) async fn resume(self: &Arc<Self>) -> Result<(), ProviderError> {
-        self.freeze_or_thaw(Operation::Resume, Process::thaw).await
-    }
-
-    async fn freeze_or_thaw(
-        self: &Arc<Self>,
-        operation: Operation,
-        act: fn(&Process, Duration) -> bool,
-    ) -> Result<(), ProviderError> {
-        let process = self.launched(operation)?;
-        let acting = process.clone();
-        let doing = Doing::Operating(operation);
-        if self
-            .blocking(doing, move |_| act(&acting, FROZEN_WITHIN))
-            .await?
-        {
-            return Ok(());
-        }
-        Err(ProviderError::Unfinished {
-            node: self.name.clone(),
-            operation,
-            detail: match process.end() {
-                Some(status) => format!("{} has ended ({})", process.label(), in_words(status)),
-                None => format!("{} does not follow, or has just ended", process.label()),
-            },
+    /// Pauses or resumes all processes of the node with `signal`.
+    pub(crate) async fn pause_or_resume(
+        self: Arc<Self>,
+        signal: fn(&Process, Duration) -> bool,
+    ) -> Result<(), DynError> {
+        let process = self.launched()?;
+        self.blocking(move |_| {
+            if signal(&process, PAUSED_WITHIN) {
+                return Ok(());
+            }
+            let detail = match process.end() {
+                Some(status) => format!("{} has ended ({})", process.label(), describe(status)),
+                None => format!("{} does not react, or has just ended", process.label()),
+            };
+            Err(detail.into())
         })
+        .await
+    }
+
+    /// The last `lines` lines of its log.
+    pub(crate) async fn log_tail(self: &Arc<Self>, lines: usize) -> Result<LogTail, DynError> {
+        self.blocking(move |node| {
+            let log = node.folder.log_file();
+            Ok(node_log::tail(log, lines).at(log)?)
+        })
+        .await
     }
 
     /// Runs blocking work on a separate thread.
     pub(crate) async fn blocking<T: Send + 'static>(
         self: &Arc<Self>,
-        doing: Doing,
-        work: impl FnOnce(&Self) -> T + Send + 'static,
-    ) -> Result<T, ProviderError> {
+        work: impl FnOnce(&Self) -> Result<T, DynError> + Send + 'static,
+    ) -> Result<T, DynError> {
         let node = self.clone();
-        tokio::task::spawn_blocking(move || work(&node))
-            .await
-            .map_err(|error| match error.try_into_panic() {
-                Ok(panic) => std::panic::resume_unwind(panic),
-                Err(error) => self.system(doing, "the runtime is shutting down", error.into()),
-            })
+        let result = tokio::task::spawn_blocking(move || work(&node)).await;
+        result.unwrap_or_else(|error| match error.try_into_panic() {
+            Ok(panic) => std::panic::resume_unwind(panic),
+            Err(_) => Err("the runtime is shutting down".into()),
+        })
     }
+}
+
+async fn wait_after_kill(process: &Process) -> Result<ExitStatus, DynError> {
+    let ended = tokio::time::timeout(KILLED_WITHIN, process.wait_for_end()).await;
+    ended.map_err(|_| still_running(&process.label()))
+}
+
+fn still_running(processes: &str) -> DynError {
+    format!("{processes} is still running {KILLED_WITHIN:?} after it was killed").into()
 }

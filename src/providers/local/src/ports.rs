@@ -45,7 +45,7 @@ impl PortPool {
         match &self.range {
             None => HeldPort::bind(self.host, 0, transport).map_err(|error| {
                 format!(
-                    "the system gives none at {} ({error}); check the address, and net.ipv4.ip_local_port_range",
+                    "no port is available at {} ({error}); check the address, and net.ipv4.ip_local_port_range",
                     self.host
                 )
             }),
@@ -116,7 +116,7 @@ impl HeldPort {
     }
 
     /// Releases a UDP port for the node.
-    pub(crate) fn hand_over(&mut self) {
+    pub(crate) fn release_for_node(&mut self) {
         if self.transport == Transport::Udp {
             self.holder = None;
         }
@@ -125,7 +125,7 @@ impl HeldPort {
     /// Reserves the port again after the node has ended. Returns whether another process uses it.
     ///
     /// It binds the port like the node would, so it does not depend on the node's log.
-    pub(crate) fn take_back(&mut self) -> bool {
+    pub(crate) fn reclaim(&mut self) -> bool {
         let (host, number) = (self.address.ip(), self.number());
         match (self.transport, &self.holder) {
             (Transport::Tcp, _) => is_in_use(try_to_bind(self.address)),

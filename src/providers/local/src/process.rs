@@ -37,9 +37,9 @@ pub(crate) struct Process {
 #[derive(Debug, Default)]
 struct Leader {
     /// The process was reaped; its pid may belong to another one.
-    is_collected: bool,
+    is_reaped: bool,
     /// The harness requested its end.
-    is_ordered_to_end: bool,
+    is_end_requested: bool,
 }
 
 /// A process that was not reaped yet. Dropping it kills the group.
@@ -80,7 +80,7 @@ impl Watched {
         while !has_ended(self.process.pid)? {
             if self.changes.recv().await.is_none() {
                 return Err(std::io::Error::other(
-                    "the runtime hears no signals any more",
+                    "the runtime no longer receives signals",
                 ));
             }
         }
@@ -91,8 +91,10 @@ impl Watched {
         others.await.map_err(std::io::Error::other)?;
         let mut leader = self.process.lock();
         let collected = self.child.try_wait();
-        leader.is_collected = true;
-        collected?.ok_or_else(|| std::io::Error::other("it has ended, but its status is not there"))
+        leader.is_reaped = true;
+        collected?.ok_or_else(|| {
+            std::io::Error::other("it has ended, but its exit status is not available")
+        })
     }
 }
 
@@ -112,15 +114,15 @@ fn wait_for_others(leader: Pid, within: Duration) {
 
 /// Whether a child has ended, without reaping it.
 fn has_ended(pid: Pid) -> std::io::Result<bool> {
-    let look = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-    Ok(waitid(WaitId::Pid(pid), look)?.is_some())
+    let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+    Ok(waitid(WaitId::Pid(pid), options)?.is_some())
 }
 
 impl Drop for Watched {
     fn drop(&mut self) {
         let mut leader = self.process.lock();
         self.process.signal(&leader, Signal::KILL);
-        leader.is_collected = true;
+        leader.is_reaped = true;
     }
 }
 
@@ -134,18 +136,18 @@ impl Process {
         format!("pid {}", self.pid)
     }
 
-    /// Sends a signal to the whole group, if the leader was not reaped. A group that has just ended is no error.
+    /// Sends a signal to the whole group, if the leader was not reaped. A group that has just ended is not an error.
     fn signal(&self, leader: &Leader, signal: Signal) {
-        if !leader.is_collected {
+        if !leader.is_reaped {
             let _ = kill_process_group(self.pid, signal);
         }
     }
 
     /// Sends SIGTERM to the leader only, like container runtimes do. Resumes a paused group first, because it could not react.
-    pub(crate) fn ask_to_end(&self) {
+    pub(crate) fn terminate(&self) {
         let mut leader = self.lock();
-        self.order_to_end(&mut leader);
-        if !leader.is_collected {
+        self.mark_end_requested(&mut leader);
+        if !leader.is_reaped {
             let _ = kill_process(self.pid, Signal::TERM);
         }
         self.signal(&leader, Signal::CONT);
@@ -154,22 +156,22 @@ impl Process {
     /// Kills the whole group.
     pub(crate) fn kill(&self) {
         let mut leader = self.lock();
-        self.order_to_end(&mut leader);
+        self.mark_end_requested(&mut leader);
         self.signal(&leader, Signal::KILL);
     }
 
     /// A request after the end has no effect: the process has ended by itself.
-    fn order_to_end(&self, leader: &mut Leader) {
-        let has_ended = leader.is_collected || has_ended(self.pid).unwrap_or(true);
-        leader.is_ordered_to_end |= !has_ended;
+    fn mark_end_requested(&self, leader: &mut Leader) {
+        let has_ended = leader.is_reaped || has_ended(self.pid).unwrap_or(true);
+        leader.is_end_requested |= !has_ended;
     }
 
     /// Whether the harness requested its end.
-    pub(crate) fn is_ordered_to_end(&self) -> bool {
-        self.lock().is_ordered_to_end
+    pub(crate) fn is_end_requested(&self) -> bool {
+        self.lock().is_end_requested
     }
 
-    /// Publishes the end, after the process was reaped and its rest was removed.
+    /// Publishes the end, after the process was reaped and its children have ended.
     pub(crate) fn publish_end(&self, status: ExitStatus) {
         self.end.send_replace(Some(status));
     }
@@ -186,23 +188,23 @@ impl Process {
         ended
             .ok()
             .and_then(|end| *end)
-            .expect("the sender is in self, and the value was just seen")
+            .expect("self owns the sender, and the value was just seen")
     }
 
     /// Pauses all processes of the group. Blocks; returns whether they were paused `within` that time.
-    pub(crate) fn freeze(&self, within: Duration) -> bool {
+    pub(crate) fn pause(&self, within: Duration) -> bool {
         self.signal(&self.lock(), Signal::STOP);
-        self.is_soon(within, procfs::is_frozen)
+        self.wait_for_group(within, procfs::is_frozen)
     }
 
     /// Resumes all processes of the group. Blocks; returns whether they were resumed `within` that time.
-    pub(crate) fn thaw(&self, within: Duration) -> bool {
+    pub(crate) fn resume(&self, within: Duration) -> bool {
         self.signal(&self.lock(), Signal::CONT);
-        self.is_soon(within, procfs::is_thawed)
+        self.wait_for_group(within, procfs::is_thawed)
     }
 
     /// Polls, because the kernel reports stops only to the parent, and the harness is not the parent of grandchildren.
-    fn is_soon(&self, within: Duration, condition: fn(Pid) -> bool) -> bool {
+    fn wait_for_group(&self, within: Duration, condition: fn(Pid) -> bool) -> bool {
         const INTERVAL: Duration = Duration::from_millis(1);
         let deadline = Instant::now() + within;
         loop {

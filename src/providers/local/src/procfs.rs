@@ -46,7 +46,7 @@ pub(crate) fn command_line(pid: Pid) -> String {
 }
 
 /// This process and its ancestors.
-pub(crate) fn own_line() -> Vec<Pid> {
+pub(crate) fn self_and_ancestors() -> Vec<Pid> {
     let mut line = vec![rustix::process::getpid()];
     let mut last = line[0];
     while let Some(parent) =
@@ -64,7 +64,7 @@ pub(crate) fn group(leader: Pid) -> Vec<Pid> {
     processes
         .filter(|pid| {
             stat(&format!("/proc/{pid}/stat"))
-                .is_some_and(|s| s.group == leader.as_raw_pid() && !is_over(s.state))
+                .is_some_and(|s| s.group == leader.as_raw_pid() && !is_dead(s.state))
         })
         .collect()
 }
@@ -73,7 +73,7 @@ pub(crate) fn group(leader: Pid) -> Vec<Pid> {
 ///
 /// A thread in uninterruptible sleep counts as stopped: it stops before it runs again. It may stay in that state, for example while it waits for a stopped child between `vfork` and `exec`.
 pub(crate) fn is_frozen(pid: Pid) -> bool {
-    threads(pid).all(|state| matches!(state, 'T' | 't' | 'D') || is_over(state))
+    threads(pid).all(|state| matches!(state, 'T' | 't' | 'D') || is_dead(state))
 }
 
 /// Whether no thread of the process is stopped.
@@ -81,7 +81,7 @@ pub(crate) fn is_thawed(pid: Pid) -> bool {
     threads(pid).all(|state| state != 'T')
 }
 
-fn is_over(state: char) -> bool {
+fn is_dead(state: char) -> bool {
     matches!(state, 'Z' | 'X')
 }
 
@@ -131,8 +131,8 @@ mod tests {
     }
 
     #[test]
-    fn the_own_line_ends_at_the_first_process() {
-        let line = own_line();
+    fn the_ancestors_include_the_parent() {
+        let line = self_and_ancestors();
         assert_eq!(line[0], rustix::process::getpid());
         assert!(line.contains(&rustix::process::getppid().unwrap()));
     }

@@ -9,14 +9,14 @@ use rustix::{
     process::{Resource, Signal, getpid, getppid, set_parent_process_death_signal, setrlimit},
 };
 use tokio::{process::Child, runtime::Handle, sync::oneshot};
-use trellis_bootstrap::{ProviderError, inherited_open_files};
+use trellis_bootstrap::{DynError, inherited_open_files};
 
-type Assemble = Box<dyn FnOnce() -> Result<Command, ProviderError> + Send>;
+type Assemble = Box<dyn FnOnce() -> Result<Command, DynError> + Send>;
 
 /// The started process, or an error of building or running the command.
-type Started = Result<io::Result<Child>, ProviderError>;
+type Started = Result<io::Result<Child>, DynError>;
 
-struct Order {
+struct Request {
     assemble: Assemble,
     runtime: Handle,
     reply: oneshot::Sender<Started>,
@@ -25,18 +25,18 @@ struct Order {
 /// A handle to the thread. Dropping the last clone ends the thread and kills its processes.
 #[derive(Debug, Clone)]
 pub(crate) struct Spawner {
-    orders: mpsc::Sender<Order>,
+    requests: mpsc::Sender<Request>,
 }
 
 impl Spawner {
     /// # Errors
     /// The system has no free threads.
     pub(crate) fn new() -> io::Result<Self> {
-        let (orders, incoming) = mpsc::channel();
+        let (requests, incoming) = mpsc::channel();
         thread::Builder::new()
             .name("trellis-spawner".to_owned())
             .spawn(move || serve(&incoming))?;
-        Ok(Self { orders })
+        Ok(Self { requests })
     }
 
     /// Builds a command and runs it; the process is killed when the harness ends. Both happen on the thread, so `assemble` may block.
@@ -47,10 +47,10 @@ impl Spawner {
     /// The error of `assemble`, or of running the command.
     pub(crate) async fn spawn(
         &self,
-        assemble: impl FnOnce() -> Result<Command, ProviderError> + Send + 'static,
+        assemble: impl FnOnce() -> Result<Command, DynError> + Send + 'static,
     ) -> Started {
         let (reply, answer) = oneshot::channel();
-        let order = Order {
+        let request = Request {
             assemble: Box::new(assemble),
             runtime: Handle::current(),
             reply,
@@ -60,22 +60,22 @@ impl Spawner {
                 "the thread that starts processes has ended",
             )))
         };
-        if self.orders.send(order).is_err() {
+        if self.requests.send(request).is_err() {
             return gone();
         }
         answer.await.unwrap_or_else(|_| gone())
     }
 }
 
-fn serve(orders: &mpsc::Receiver<Order>) {
-    while let Ok(order) = orders.recv() {
-        if order.reply.is_closed() {
+fn serve(requests: &mpsc::Receiver<Request>) {
+    while let Ok(request) = requests.recv() {
+        if request.reply.is_closed() {
             continue;
         }
-        let _runtime = order.runtime.enter();
-        let started = (order.assemble)().map(start);
+        let _runtime = request.runtime.enter();
+        let started = (request.assemble)().map(start);
         // If the caller is gone, this drops the child, which kills it.
-        let _ = order.reply.send(started);
+        let _ = request.reply.send(started);
     }
 }
 

@@ -39,7 +39,7 @@ pub(crate) fn end_all(label: &Label, within: Duration) -> Sweep {
     loop {
         let found = match find(label) {
             Ok(found) => found,
-            Err(error) => return unseen(seen, &error),
+            Err(error) => return unreadable(seen, &error),
         };
         if found.is_empty() {
             return Sweep {
@@ -49,14 +49,14 @@ pub(crate) fn end_all(label: &Label, within: Duration) -> Sweep {
         }
         for survivor in &found {
             seen.entry(survivor.pid.as_raw_pid())
-                .or_insert_with(|| in_words(survivor.pid));
-            // An ended process is no error; one that survives is found again.
+                .or_insert_with(|| describe(survivor.pid));
+            // An ended process is not an error; one that survives is found again.
             let _ = pidfd_send_signal(&survivor.fd, Signal::KILL);
         }
         if !wait_for_ends(&found, deadline) {
             let left = match find(label) {
                 Ok(left) => left,
-                Err(error) => return unseen(seen, &error),
+                Err(error) => return unreadable(seen, &error),
             };
             let left: Vec<Pid> = left.iter().map(|survivor| survivor.pid).collect();
             let is_left = |pid: &i32| left.iter().any(|other| other.as_raw_pid() == *pid);
@@ -71,7 +71,7 @@ pub(crate) fn end_all(label: &Label, within: Duration) -> Sweep {
 }
 
 /// The result if the process table cannot be read. It may still contain our processes.
-fn unseen(seen: BTreeMap<i32, String>, error: &io::Error) -> Sweep {
+fn unreadable(seen: BTreeMap<i32, String>, error: &io::Error) -> Sweep {
     let error = readable::in_one_line(error);
     Sweep {
         ended: seen.into_values().collect(),
@@ -82,8 +82,8 @@ fn unseen(seen: BTreeMap<i32, String>, error: &io::Error) -> Sweep {
 }
 
 fn find(label: &Label) -> io::Result<Vec<Survivor>> {
-    let spared = procfs::own_line();
-    let has_label = |pid: Pid| Ok::<_, io::Error>(label.is_on(&procfs::environ(pid)?));
+    let spared = procfs::self_and_ancestors();
+    let has_label = |pid: Pid| Ok::<_, io::Error>(label.matches(&procfs::environ(pid)?));
     let mut found = Vec::new();
     for pid in procfs::processes()? {
         if spared.contains(&pid) || !has_label(pid)? {
@@ -112,7 +112,7 @@ fn wait_for_ends(survivors: &[Survivor], deadline: Instant) -> bool {
     })
 }
 
-fn in_words(pid: Pid) -> String {
+fn describe(pid: Pid) -> String {
     format!("process {pid} ({})", procfs::command_line(pid))
 }
 
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn no_matching_process_is_no_error() {
+    fn a_sweep_without_matches_succeeds() {
         let sweep = end_all(&label("sweep-none"), WITHIN);
         assert!(sweep.ended.is_empty() && sweep.left.is_empty());
     }

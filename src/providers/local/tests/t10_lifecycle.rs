@@ -26,7 +26,7 @@ async fn family(cluster: &TestCluster, name: &str) -> [String; 3] {
 #[track_caller]
 fn assert_gone(pids: &[String]) {
     for pid in pids {
-        assert!(!is_alive(pid), "process {pid} is still there");
+        assert!(!is_alive(pid), "process {pid} still exists");
     }
 }
 
@@ -239,7 +239,7 @@ async fn a_dropped_control_kills_the_processes_and_keeps_the_files() {
     assert!(is_alive(&stray), "only the label leads to it");
     drop(ledger);
     // A process that another test is starting has a copy of the lock until it runs its program.
-    let run = until("the ledger to be let go", || {
+    let run = until("the ledger to be unlocked", || {
         let mut known = trellis_bootstrap::known_runs(home.path()).unwrap();
         known.abandoned.pop()
     })

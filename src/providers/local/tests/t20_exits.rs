@@ -21,7 +21,7 @@ async fn children_of_a_crashed_node_are_ended_before_the_report() {
     cluster.control.exited(&node("NODE_1")).await;
     for file in ["child", "stray"] {
         let pid = cluster.file("NODE_1", file).await;
-        assert!(!is_alive(&pid), "the {file} is still there");
+        assert!(!is_alive(&pid), "the {file} still exists");
     }
     cluster.control.teardown().await.unwrap();
 }

@@ -6,9 +6,7 @@ use std::{fs, os::unix::fs::PermissionsExt as _, sync::Arc};
 
 use deployer_contract::{node, unique};
 use support::TestCluster;
-use trellis_bootstrap::{
-    ArtifactFile, ClusterRequest, Deployer as _, Doing, FileMode, ProviderError, RunLedger,
-};
+use trellis_bootstrap::{ArtifactFile, ClusterRequest, Deployer as _, FileMode, RunLedger};
 use trellis_local::{LocalConfig, LocalDeployer};
 
 #[tokio::test]
@@ -20,18 +18,12 @@ async fn a_blocking_file_is_named() {
         .place(&node("NODE_1"), &[])
         .await
         .unwrap_err();
-    let ProviderError::File {
-        doing: Doing::Placing,
-        path,
-        ..
-    } = &error
-    else {
-        panic!("{error}");
-    };
-    assert!(
-        path.starts_with(cluster.folder.join("nodes/NODE_1")),
-        "{error}"
+    let path = cluster.folder.join("nodes/NODE_1");
+    let expected = format!(
+        "cannot reserve ports and folders for NODE_1: {}",
+        path.display()
     );
+    assert!(error.to_string().starts_with(&expected), "{error}");
     fs::remove_file(cluster.folder.join("nodes")).unwrap();
     cluster.control.place(&node("NODE_1"), &[]).await.unwrap();
     cluster.control.teardown().await.unwrap();
@@ -54,7 +46,7 @@ async fn a_folder_with_files_is_rejected_and_kept() {
     };
     let deployer = LocalDeployer::new(LocalConfig::default());
     let Err(error) = deployer.open(request).await else {
-        panic!("a folder with something in it was taken");
+        panic!("a folder with files was accepted");
     };
     assert!(
         error

@@ -41,6 +41,6 @@ async fn an_exhausted_range_is_an_error_and_the_node_can_be_placed_later() {
     cluster.control.teardown().await.unwrap();
     assert!(
         std::net::TcpListener::bind("127.0.0.1:23230").is_ok(),
-        "the port was given up"
+        "the port was released"
     );
 }

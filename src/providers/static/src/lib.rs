@@ -1,4 +1,4 @@
-//! Attach provider `static`: clusters that are listed in a YAML file, with addresses and the places of credentials.
+//! Attach provider `static`: clusters that are listed in a YAML file, with addresses and the locations of credentials.
 //!
 //! It reads the file and sends no requests; the readiness barrier finds nodes that do not answer. The nodes can only be queried and submitted to.
 //! The format is described in `docs/src/reference/listing.md`.
@@ -74,19 +74,19 @@ struct ListedNode {
 fn read(file: &Path) -> Result<Discovery, DynError> {
     let text = fs::read_to_string(file)?;
     let listing: Listing =
-        serde_saphyr::from_str(&text).map_err(|error| with_place(file, &error))?;
+        serde_saphyr::from_str(&text).map_err(|error| with_location(file, &error))?;
     let folder = file.parent().unwrap_or(Path::new(""));
     let mut missing = listing.expected;
     let mut nodes: Vec<DiscoveredNode> = Vec::new();
     for node in listing.nodes {
-        let wrong = |problem: &str| format!("{}: {}: {problem}", file.display(), node.name);
-        let because = |error: &(dyn Error + 'static)| wrong(&in_one_line(error));
+        let invalid = |problem: &str| format!("{}: {}: {problem}", file.display(), node.name);
+        let because = |error: &(dyn Error + 'static)| invalid(&in_one_line(error));
         if nodes.iter().any(|known| known.name == node.name) {
-            return Err(wrong("the name is used twice").into());
+            return Err(invalid("the name is used twice").into());
         }
         let endpoints = endpoints(node.url, node.endpoints).map_err(|error| because(&error))?;
         if endpoints.is_empty() {
-            return Err(wrong("it has neither url nor endpoints").into());
+            return Err(invalid("it has neither url nor endpoints").into());
         }
         let source = node.credential.as_ref().or(listing.credential.as_ref());
         let credential = source.map(|source| source.read(folder, process_variable));
@@ -110,16 +110,16 @@ fn read(file: &Path) -> Result<Discovery, DynError> {
     })
 }
 
-fn with_place(file: &Path, error: &serde_saphyr::Error) -> String {
+fn with_location(file: &Path, error: &serde_saphyr::Error) -> String {
     let message = DefaultMessageFormatter.format_message(error.without_snippet());
     let (message, help) = explain("", &message);
     let help = help.map_or_else(String::new, |help| format!("; {help}"));
     let file = file.display();
     match error.location() {
-        Some(place) => format!(
+        Some(location) => format!(
             "{file}:{}:{}: {message}{help}",
-            place.line(),
-            place.column()
+            location.line(),
+            location.column()
         ),
         None => format!("{file}: {message}{help}"),
     }

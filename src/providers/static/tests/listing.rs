@@ -1,4 +1,4 @@
-//! Listings as people write them, right and wrong.
+//! Valid and invalid listings.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ use trellis_static::StaticProvider;
 
 const SECRET: &str = "correct-horse";
 
-/// Discovers the cluster that `text` lists, with the file `password` beside it.
+/// Discovers the cluster that `text` lists, with the file `password` next to it.
 async fn discover(text: &str) -> Result<Discovery, String> {
     let folder = TempDir::new().unwrap();
     let file = folder.path().join("shop.yaml");
@@ -62,7 +62,7 @@ async fn nodes_are_found_with_their_endpoints_and_credentials() {
 }
 
 #[tokio::test]
-async fn a_mistake_is_shown_with_its_place_and_without_values() {
+async fn an_error_has_a_location_and_no_values() {
     for (text, expected) in [
         (
             "nodes:\n- { nam: A }",

@@ -136,7 +136,10 @@ fn anchors_in_an_alarm_pattern_match_each_line() {
         allows: Vec::new(),
     });
     log.write(b"up\nFATAL no quorum\nnot FATAL\nblock is corrupt\r\nbye\n");
-    assert_eq!(log.digest().alarms, [["FATAL no quorum"], ["block is corrupt"]]);
+    assert_eq!(
+        log.digest().alarms,
+        [["FATAL no quorum"], ["block is corrupt"]]
+    );
 }
 
 #[tokio::test]

@@ -33,7 +33,7 @@ fn circular_connections_are_refused() {
     let text = problems(&circle);
     assert!(text.contains("none can start first: A -> B -> A"), "{text}");
     let unknown = problems(&wallet_table("  | A | | | X |\n"));
-    assert!(unknown.contains("A is to be connected to X"), "{unknown}");
+    assert!(unknown.contains("A lists the peer X"), "{unknown}");
 }
 
 #[test]

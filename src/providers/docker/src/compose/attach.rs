@@ -53,15 +53,15 @@ impl AttachProvider for ComposeProvider {
             .await
             .map_err(|error| failed(error.into()))?;
         let all = containers(&docker).await.map_err(failed)?;
-        let (ours, others): (Vec<_>, Vec<_>) =
+        let (own, others): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|it| it.label(PROJECT) == cluster);
-        if ours.is_empty() {
+        if own.is_empty() {
             return Err(AttachError::UnknownCluster {
                 cluster: cluster.to_owned(),
                 hint: projects(&others),
             });
         }
-        discover(&docker, &ours).await.map_err(failed)
+        discover(&docker, &own).await.map_err(failed)
     }
 }
 

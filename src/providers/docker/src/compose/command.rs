@@ -36,23 +36,23 @@ pub(super) fn config(files: &[PathBuf]) -> Result<Vec<u8>, CommandError> {
     finish(CONFIG, output).map(|output| output.stdout)
 }
 
-/// Runs the command `what` for the project `name` with `model`.
+/// Runs the command `subcommand` for the project `name` with `model`.
 ///
 /// # Cancel safety
 /// Dropping the future kills the command. The engine may still finish its last request.
 pub(super) async fn run(
     name: &str,
     model: Vec<u8>,
-    what: &'static str,
+    subcommand: &'static str,
 ) -> Result<(), CommandError> {
     let mut command = compose();
     // Not a file, since the model can contain secrets.
-    command.args(["--project-name", name, "--file", "-", what]);
+    command.args(["--project-name", name, "--file", "-", subcommand]);
     command.stdin(Stdio::piped());
     let mut command = tokio::process::Command::from(command);
     let mut child = match command.kill_on_drop(true).spawn() {
         Ok(child) => child,
-        Err(error) => return finish(what, Err(error)).map(drop),
+        Err(error) => return finish(subcommand, Err(error)).map(drop),
     };
     let stdin = child.stdin.take();
     let write = async {
@@ -61,7 +61,7 @@ pub(super) async fn run(
         let _ = stdin.expect("it is piped").write_all(&model).await;
     };
     let (output, ()) = tokio::join!(child.wait_with_output(), write);
-    finish(what, output).map(drop)
+    finish(subcommand, output).map(drop)
 }
 
 fn compose() -> Command {
@@ -73,10 +73,10 @@ fn compose() -> Command {
     command
 }
 
-fn finish(what: &'static str, output: io::Result<Output>) -> Result<Output, CommandError> {
+fn finish(subcommand: &'static str, output: io::Result<Output>) -> Result<Output, CommandError> {
     let output = match output {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(CommandError::Missing),
-        other => other.map_err(|error| CommandError::System(what, error))?,
+        other => other.map_err(|error| CommandError::System(subcommand, error))?,
     };
     if output.status.success() {
         return Ok(output);
@@ -86,7 +86,7 @@ fn finish(what: &'static str, output: io::Result<Output>) -> Result<Output, Comm
     if text.contains("unknown flag: --ansi") || text.contains("'compose' is not a docker command") {
         return Err(CommandError::Missing);
     }
-    Err(CommandError::Failed(what, last_line(&output.stderr)))
+    Err(CommandError::Failed(subcommand, last_line(&output.stderr)))
 }
 
 /// Checks that an engine answers. Blocks. The error is the last line of `docker version`.

@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ports_are_called_as_in_the_file_or_by_their_number() {
+    fn ports_are_named_by_the_file_or_by_their_number() {
         let ip = |ip: &str, port: &str| json!({"HostIp": ip, "HostPort": port});
         let container = serde_json::from_value(json!({"NetworkSettings": {"Ports": {
             "80/tcp": [ip("0.0.0.0", "32768"), ip("::", "32768")],

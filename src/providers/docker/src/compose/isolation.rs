@@ -13,7 +13,7 @@ type Object = Map<String, Value>;
 pub(super) fn shared(model: &Value) -> Vec<String> {
     let mut shared = Vec::new();
     for (name, service) in entries(model, "services") {
-        let mut refuse = |what: String| shared.push(format!("service {name:?} {what}"));
+        let mut refuse = |reason: String| shared.push(format!("service {name:?} {reason}"));
         for key in ["network_mode", "pid", "ipc"] {
             let value = service[key].as_str().unwrap_or_default();
             if value.starts_with("container:") || (value, key) == ("host", "network_mode") {
@@ -74,9 +74,9 @@ pub(super) fn isolate(mut model: Value, project: &str, run: &RunId) -> Value {
             build.remove("tags");
             service.remove("image");
         } else if let Some(image) = service.get_mut("image") {
-            let ours = built.iter().find(|(name, _)| image == name);
-            if let Some((_, ours)) = ours {
-                *image = json!(ours);
+            let own = built.iter().find(|(name, _)| image == name);
+            if let Some((_, own)) = own {
+                *image = json!(own);
             }
         }
         for port in items_mut(service, "ports") {

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use trellis_bootstrap::DynError;
 use trellis_domain::NodeName;
 
-/// Services with this label and the value `false` run, but are no nodes.
+/// Services with this label and the value `false` run, but are not nodes.
 const NODE_LABEL: &str = "trellis.node";
 
 /// The condition of a dependency on a job.

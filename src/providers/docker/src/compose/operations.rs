@@ -9,18 +9,17 @@ use async_trait::async_trait;
 use bollard::{
     Docker,
     container::LogOutput,
-    models::ContainerInspectResponse,
+    errors::Error,
     query_parameters::{
-        InspectContainerOptions, KillContainerOptions, LogsOptions, StartContainerOptions,
-        StopContainerOptions, WaitContainerOptions,
+        KillContainerOptions, LogsOptions, StopContainerOptions, WaitContainerOptions,
     },
 };
 use futures::{StreamExt as _, TryStreamExt as _};
-use trellis_bootstrap::{Doing, Instance, LogTail, NodeOperations, ProviderError, StopReport};
+use trellis_bootstrap::{Instance, LogTail, NodeAction, NodeOperations, ProviderError, StopReport};
 use trellis_domain::{NodeName, Operation, Permit};
 
 use super::endpoints::all_addresses;
-use crate::{container::PublishedPort, engine::Of as _};
+use crate::{container::PublishedPort, engine::explain};
 
 /// The running containers of an attached project.
 pub(super) struct AttachedContainers {
@@ -34,49 +33,34 @@ pub(super) struct AttachedContainer {
 }
 
 impl AttachedContainers {
-    fn find(&self, doing: Doing, node: &NodeName) -> Result<&AttachedContainer, ProviderError> {
-        let found = self.containers.get(node);
-        found.ok_or_else(|| ProviderError::Misplaced {
-            doing,
-            node: node.clone(),
-            detail: "it had no running container when the project was discovered".to_owned(),
-        })
-    }
-
-    fn permitted(&self, permit: &Permit) -> Result<(Doing, &str), ProviderError> {
-        let doing = Doing::Operating(permit.operation());
-        Ok((doing, &self.find(doing, permit.name())?.name))
-    }
-
-    async fn inspect(
+    /// The container of `node`, and the conversion of engine errors of `operation`.
+    fn find(
         &self,
-        doing: Doing,
         node: &NodeName,
-        container: &str,
-    ) -> Result<ContainerInspectResponse, ProviderError> {
-        let options = None::<InspectContainerOptions>;
-        let seen = self.docker.inspect_container(container, options).await;
-        seen.of(
-            doing,
-            node,
-            &format!("container {container} cannot be inspected"),
-        )
+        operation: Operation,
+    ) -> Result<(&AttachedContainer, impl Fn(Error) -> ProviderError), ProviderError> {
+        let action = NodeAction::Operate(operation);
+        let missing = "it had no running container when the project was discovered";
+        let found = self.containers.get(node);
+        let found = found.ok_or_else(|| action.failed(node, missing))?;
+        Ok((found, move |error| {
+            action.failed(
+                node,
+                format!("container {}: {}", found.name, explain(&error)),
+            )
+        }))
     }
 }
 
 #[async_trait]
 impl NodeOperations for AttachedContainers {
     async fn start(&self, permit: &Permit) -> Result<Instance, ProviderError> {
-        let (doing, name) = self.permitted(permit)?;
-        let options = None::<StartContainerOptions>;
-        let started = self.docker.start_container(name, options).await;
-        started.of(
-            doing,
-            permit.name(),
-            &format!("container {name} did not start"),
-        )?;
-        let seen = self.inspect(doing, permit.name(), name).await?;
-        let ports = &self.find(doing, permit.name())?.ports;
+        let (AttachedContainer { name, ports }, failed) =
+            self.find(permit.name(), permit.operation())?;
+        let started = self.docker.start_container(name, None).await;
+        started.map_err(&failed)?;
+        let seen = self.docker.inspect_container(name, None).await;
+        let seen = seen.map_err(failed)?;
         Ok(Instance {
             label: format!("container {name}"),
             addresses: all_addresses(name, ports, &seen),
@@ -86,20 +70,20 @@ impl NodeOperations for AttachedContainers {
     async fn stop(&self, permit: &Permit, grace: Duration) -> Result<StopReport, ProviderError> {
         /// The exit code of a program that SIGKILL ended.
         const KILLED: i64 = 137;
-        let (doing, name) = self.permitted(permit)?;
+        let (container, failed) = self.find(permit.name(), permit.operation())?;
         let begun = Instant::now();
         let options = StopContainerOptions {
             t: i32::try_from(grace.as_secs()).ok(),
             ..StopContainerOptions::default()
         };
-        let stopped = self.docker.stop_container(name, Some(options)).await;
-        stopped.of(
-            doing,
-            permit.name(),
-            &format!("container {name} did not stop"),
-        )?;
+        let stopped = self
+            .docker
+            .stop_container(&container.name, Some(options))
+            .await;
+        stopped.map_err(&failed)?;
         let took = begun.elapsed();
-        let state = self.inspect(doing, permit.name(), name).await?.state;
+        let seen = self.docker.inspect_container(&container.name, None).await;
+        let state = seen.map_err(failed)?.state;
         Ok(StopReport {
             took,
             forced: state.and_then(|state| state.exit_code) == Some(KILLED),
@@ -108,47 +92,41 @@ impl NodeOperations for AttachedContainers {
     }
 
     async fn kill(&self, permit: &Permit) -> Result<(), ProviderError> {
-        let (doing, name) = self.permitted(permit)?;
+        let (container, failed) = self.find(permit.name(), permit.operation())?;
         let options = KillContainerOptions {
             signal: "SIGKILL".to_owned(),
         };
-        let killed = self.docker.kill_container(name, Some(options)).await;
-        killed.of(
-            doing,
-            permit.name(),
-            &format!("container {name} was not killed"),
-        )?;
+        let killed = self
+            .docker
+            .kill_container(&container.name, Some(options))
+            .await;
+        killed.map_err(failed)?;
         let options = WaitContainerOptions {
             condition: "not-running".to_owned(),
         };
         // The exit code of the kill is returned as an error.
-        let _ = self.docker.wait_container(name, Some(options)).next().await;
+        let _ = self
+            .docker
+            .wait_container(&container.name, Some(options))
+            .next()
+            .await;
         Ok(())
     }
 
     async fn pause(&self, permit: &Permit) -> Result<(), ProviderError> {
-        let (doing, name) = self.permitted(permit)?;
-        let paused = self.docker.pause_container(name).await;
-        paused.of(
-            doing,
-            permit.name(),
-            &format!("container {name} did not pause"),
-        )
+        let (container, failed) = self.find(permit.name(), permit.operation())?;
+        let paused = self.docker.pause_container(&container.name).await;
+        paused.map_err(failed)
     }
 
     async fn resume(&self, permit: &Permit) -> Result<(), ProviderError> {
-        let (doing, name) = self.permitted(permit)?;
-        let resumed = self.docker.unpause_container(name).await;
-        resumed.of(
-            doing,
-            permit.name(),
-            &format!("container {name} did not resume"),
-        )
+        let (container, failed) = self.find(permit.name(), permit.operation())?;
+        let resumed = self.docker.unpause_container(&container.name).await;
+        resumed.map_err(failed)
     }
 
     async fn log_tail(&self, node: &NodeName, lines: usize) -> Result<LogTail, ProviderError> {
-        let doing = Doing::Operating(Operation::ReadLogs);
-        let name = &self.find(doing, node)?.name;
+        let (AttachedContainer { name, .. }, failed) = self.find(node, Operation::ReadLogs)?;
         let options = LogsOptions {
             stdout: true,
             stderr: true,
@@ -159,11 +137,7 @@ impl NodeOperations for AttachedContainers {
             .docker
             .logs(name, Some(options))
             .map_ok(LogOutput::into_bytes);
-        let logged: Vec<_> = logged.try_collect().await.of(
-            doing,
-            node,
-            &format!("the log of container {name} cannot be read"),
-        )?;
+        let logged: Vec<_> = logged.try_collect().await.map_err(failed)?;
         let text = String::from_utf8_lossy(&logged.concat()).into_owned();
         Ok(LogTail {
             source: format!("docker logs {name}"),

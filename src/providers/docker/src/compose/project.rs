@@ -12,13 +12,14 @@ use serde_json::Value;
 use trellis_bootstrap::{
     AbandonedRun, Application, ClusterFileError, ClusterFiles, ClusterRequest, Deployer,
     DescribedCluster, DynError, NodeControl, ProviderError, ReapError, ReapReport,
+    backend::ContainerControl,
 };
 use trellis_domain::{Capability, CapabilitySet};
 
 use super::{
     ComposeServices, PROVIDER,
+    cluster::ComposeCluster,
     command::{self, CommandError},
-    control::ComposeControl,
     isolation::{isolate, shared},
     model::{Model, ServiceContainer},
 };
@@ -55,8 +56,8 @@ impl ClusterFiles for ComposeFiles {
             error => ClusterFileError::Invalid(error.into()),
         })?;
         let engine = self.engine.get_or_init(command::find_engine);
-        if let Err(said) = engine {
-            return Err(unavailable("a running Docker engine", said.clone()));
+        if let Err(message) = engine {
+            return Err(unavailable("a running Docker engine", message.clone()));
         }
         let project = ComposeProject::parse(&config).map_err(ClusterFileError::Invalid)?;
         let nodes = project.containers.iter().filter(|it| it.is_node);
@@ -120,7 +121,7 @@ impl Deployer for ComposeProject {
         let docker = engine::connect().await?;
         let project = engine::project(&request.network);
         let model = isolate(self.model.clone(), &project, request.ledger.run());
-        let control = ComposeControl::open(request, docker, project, &model, &self.containers)?;
-        Ok(Arc::new(control))
+        let cluster = ComposeCluster::open(request, docker, project, &model, &self.containers)?;
+        Ok(Arc::new(ContainerControl::new(cluster)))
     }
 }

@@ -1,4 +1,4 @@
-//! The application `compose`: any service of a Compose project. Its health check, or else its ports, say whether it is ready.
+//! The application `compose`: any service of a Compose project. Readiness depends on its health check, or else on its ports.
 
 use std::{fs, path::Path};
 
@@ -67,7 +67,7 @@ impl Application for ComposeServices {
         let container = container_of(node)?;
         let docker = self.docker.get_or_try_init(engine::connect).await?;
         let found = docker.inspect_container(&container, None).await?;
-        Ok(judge(&found))
+        Ok(readiness(&found))
     }
 
     async fn identify(&self, _node: &NodeHandle) -> Result<SelfDescription, DynError> {
@@ -76,7 +76,7 @@ impl Application for ComposeServices {
 }
 
 /// Whether a container is ready: by its health check, or else when its program listens on all TCP ports that it publishes.
-pub(super) fn judge(container: &ContainerInspectResponse) -> Probe {
+pub(super) fn readiness(container: &ContainerInspectResponse) -> Probe {
     let state = container.state.as_ref();
     let status = state.and_then(|state| state.status);
     let status = status.map(|status| status.to_string()).unwrap_or_default();
@@ -94,7 +94,7 @@ pub(super) fn judge(container: &ContainerInspectResponse) -> Probe {
         }
         _ => {}
     }
-    match silent_port(container) {
+    match closed_port(container) {
         Some(port) => Probe::NotYet(format!("its program does not listen on port {port} yet")),
         None => Probe::Ready,
     }
@@ -103,7 +103,7 @@ pub(super) fn judge(container: &ContainerInspectResponse) -> Probe {
 /// A published TCP port on which nothing listens in the container, although the proxy of the engine accepts connections.
 ///
 /// Only works for an engine on this machine; other ports count as open.
-fn silent_port(container: &ContainerInspectResponse) -> Option<u16> {
+fn closed_port(container: &ContainerInspectResponse) -> Option<u16> {
     let id = container.id.as_deref()?;
     let process = container.state.as_ref()?.pid.filter(|pid| *pid > 0)?;
     let process = Path::new("/proc").join(process.to_string());
@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_port_is_open_when_its_program_listens_to_others() {
+    fn only_listeners_outside_of_loopback_count() {
         let sockets = "  sl  local_address rem_address   st tx_queue rx_queue\n   \
             0: 00000000:0050 00000000:0000 0A 00000000:00000000 00:00000000\n   \
             1: 0100007F:0051 00000000:0000 0A 00000000:00000000 00:00000000\n   \

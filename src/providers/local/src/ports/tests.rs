@@ -48,14 +48,14 @@ fn a_reserved_port_refuses_connections() {
 fn a_listening_process_is_detected() {
     let _none = forks::none();
     let mut port = tcp();
-    assert!(!port.take_back());
+    assert!(!port.reclaim());
     let listener = TcpListener::bind(port.address).unwrap();
-    assert!(port.take_back());
+    assert!(port.reclaim());
     drop(listener);
     let everywhere = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port.number())).unwrap();
-    assert!(port.take_back());
+    assert!(port.reclaim());
     drop(everywhere);
-    assert!(!port.take_back());
+    assert!(!port.reclaim());
 }
 
 #[test]
@@ -87,17 +87,17 @@ fn the_system_does_not_choose_a_reserved_port() {
 }
 
 /// All threads reserve ports, start servers on them and release them, in one narrow range and with ports of the system.
-fn crowd(transport: Transport) {
+fn reserve_concurrently(transport: Transport) {
     let _none = forks::none();
-    let everyone = Barrier::new(8);
+    let barrier = Barrier::new(8);
     let reserved = Mutex::new(BTreeSet::new());
     thread::scope(|scope| {
         for number in 0..8 {
-            let (everyone, reserved) = (&everyone, &reserved);
+            let (barrier, reserved) = (&barrier, &reserved);
             scope.spawn(move || {
                 // Each thread has its own pool, like concurrent harnesses.
                 let pool = PortPool::new(HOST, (number % 2 == 0).then_some(CROWDED));
-                everyone.wait();
+                barrier.wait();
                 for _ in 0..300 {
                     let mut port = pool.reserve(transport).unwrap();
                     assert!(
@@ -106,7 +106,7 @@ fn crowd(transport: Transport) {
                         port.number()
                     );
                     if transport == Transport::Tcp {
-                        assert!(!port.take_back(), "{} is listened on", port.number());
+                        assert!(!port.reclaim(), "{} is listened on", port.number());
                         drop(TcpListener::bind(port.address).unwrap());
                     }
                     reserved.lock().unwrap().remove(&port.number());
@@ -119,12 +119,12 @@ fn crowd(transport: Transport) {
 
 #[test]
 fn concurrent_reservations_never_share_a_tcp_port() {
-    crowd(Transport::Tcp);
+    reserve_concurrently(Transport::Tcp);
 }
 
 #[test]
 fn concurrent_reservations_never_share_a_udp_port() {
-    crowd(Transport::Udp);
+    reserve_concurrently(Transport::Udp);
 }
 
 #[test]
@@ -153,11 +153,11 @@ fn a_udp_port_is_free_while_its_node_runs() {
     let _none = forks::none();
     let mut port = any().reserve(Transport::Udp).unwrap();
     UdpSocket::bind(port.address).unwrap_err();
-    port.hand_over();
+    port.release_for_node();
     let node = UdpSocket::bind(port.address).unwrap();
-    assert!(port.take_back());
+    assert!(port.reclaim());
     drop(node);
-    assert!(!port.take_back());
+    assert!(!port.reclaim());
     UdpSocket::bind(port.address).unwrap_err();
 }
 
@@ -174,7 +174,7 @@ proptest! {
         for (step, which) in steps {
             match step {
                 Step::Reserve => held.extend(pools[which % 3].reserve(Transport::Tcp)),
-                Step::GiveUp if !held.is_empty() => drop(held.swap_remove(which % held.len())),
+                Step::Release if !held.is_empty() => drop(held.swap_remove(which % held.len())),
                 Step::Serve if !held.is_empty() => {
                     let port = &held[which % held.len()];
                     prop_assert!(TcpListener::bind(port.address).is_ok());
@@ -190,10 +190,10 @@ proptest! {
 #[derive(Debug, Clone, Copy)]
 enum Step {
     Reserve,
-    GiveUp,
+    Release,
     Serve,
 }
 
 fn any_step() -> impl Strategy<Value = Step> {
-    prop_oneof![Just(Step::Reserve), Just(Step::GiveUp), Just(Step::Serve)]
+    prop_oneof![Just(Step::Reserve), Just(Step::Release), Just(Step::Serve)]
 }

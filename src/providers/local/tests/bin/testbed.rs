@@ -54,7 +54,7 @@ fn serve(address: &str) -> ExitCode {
     println!("listening on {address}");
     for stream in listener.incoming().flatten() {
         let mut stream = stream;
-        // A closed connection is no error.
+        // A closed connection is not an error.
         let _ = stream.read(&mut [0; 1024]);
         let _ = stream
             .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\nconnection: close\r\n\r\nok");

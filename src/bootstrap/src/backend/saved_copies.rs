@@ -1,4 +1,4 @@
-//! The saved data of stopped nodes. For backends.
+//! The saved data of stopped nodes.
 
 use std::{
     collections::BTreeMap,
@@ -9,7 +9,7 @@ use trellis_domain::NodeName;
 
 use crate::ProviderError;
 
-/// The copies of a cluster by label and node. `C` says where a copy is.
+/// The copies of a cluster by label and node. `C` is the location of a copy.
 #[derive(Debug)]
 pub struct SavedCopies<C>(Mutex<BTreeMap<String, BTreeMap<NodeName, C>>>);
 
@@ -39,10 +39,20 @@ impl<C: Clone> SavedCopies<C> {
         let all = self.all();
         let found = all.get(label).and_then(|nodes| nodes.get(source));
         found.cloned().ok_or_else(|| {
-            let known = all.iter();
-            let known =
-                known.map(|(label, nodes)| (label.clone(), nodes.keys().cloned().collect()));
-            ProviderError::unknown_copy(source, label, known.collect())
+            let saved = all.iter().map(|(label, nodes)| {
+                let nodes: Vec<&str> = nodes.keys().map(NodeName::as_str).collect();
+                format!("{label:?} of {}", nodes.join(", "))
+            });
+            let known = if all.is_empty() {
+                "nothing was saved yet".to_owned()
+            } else {
+                format!("saved copies: {}", saved.collect::<Vec<_>>().join("; "))
+            };
+            ProviderError::UnknownCopy {
+                source_node: source.clone(),
+                label: label.to_owned(),
+                known,
+            }
         })
     }
 }

@@ -1,4 +1,4 @@
-//! A Compose file that brings a cluster up again by hand, with the collected configuration of its nodes.
+//! Exports a cluster as a Compose file, with the collected configuration of its nodes.
 
 use std::{collections::BTreeMap, io, path::Path};
 
@@ -9,7 +9,7 @@ use trellis_domain::NodeName;
 use crate::files::{CONFIG, DATA};
 
 const HEADING: &str = "\
-# Brings the cluster up again: docker compose up
+# Starts the cluster again: docker compose up
 # Secrets are not in this folder: add such files to NODE/config, and set the variables that have no value here.
 ";
 

@@ -51,17 +51,6 @@ impl CopiedLog {
         opening.await.map_err(io::Error::other)?.map(drop)
     }
 
-    /// Removes the file. A missing one is no error.
-    ///
-    /// # Errors
-    /// A folder that cannot be written.
-    pub async fn remove(&self) -> io::Result<()> {
-        match tokio::fs::remove_file(&self.path).await {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            other => other,
-        }
-    }
-
     /// Accepts all lines of the next stream, because it has another source, whose clock may differ.
     pub async fn change_source(&self) {
         self.written_until.lock().await.clear();

@@ -1,10 +1,10 @@
-//! Exit statuses as text. For backends.
+//! Exit statuses as text.
 
 use std::{os::unix::process::ExitStatusExt as _, process::ExitStatus};
 
 use rustix::process::Signal;
 
-/// The signal of a crash, if the status contains one. A process that was asked to end may have any exit code.
+/// The signal of a crash, if the status contains one. A process that was requested to end may have any exit code.
 pub fn crash(status: ExitStatus) -> Option<String> {
     let signal = Signal::from_named_raw(status.signal()?)?;
     let is_crash = matches!(
@@ -17,11 +17,11 @@ pub fn crash(status: ExitStatus) -> Option<String> {
             | Signal::SEGV
             | Signal::SYS
     );
-    is_crash.then(|| in_words(status))
+    is_crash.then(|| describe(status))
 }
 
 /// An exit status as text.
-pub fn in_words(status: ExitStatus) -> String {
+pub fn describe(status: ExitStatus) -> String {
     match (status.code(), status.signal()) {
         (Some(code), _) => format!("exit code {code}"),
         (None, Some(signal)) => match signal_name(signal) {
@@ -61,12 +61,12 @@ mod tests {
 
     #[test]
     fn an_exit_status_is_shown_as_text() {
-        assert_eq!(in_words(ExitStatus::from_raw(3 << 8)), "exit code 3");
+        assert_eq!(describe(ExitStatus::from_raw(3 << 8)), "exit code 3");
         assert_eq!(
-            in_words(ExitStatus::from_raw(9)),
+            describe(ExitStatus::from_raw(9)),
             "killed by signal 9 (SIGKILL)"
         );
-        assert_eq!(in_words(ExitStatus::from_raw(40)), "killed by signal 40");
+        assert_eq!(describe(ExitStatus::from_raw(40)), "killed by signal 40");
         assert_eq!(crash(ExitStatus::from_raw(15)), None);
         assert!(crash(ExitStatus::from_raw(6)).unwrap().contains("SIGABRT"));
     }

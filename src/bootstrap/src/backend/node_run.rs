@@ -1,4 +1,4 @@
-//! The state of a node in a container or pod: whether it runs, how it ended, and its log. For backends.
+//! The state of a node in a container or pod: whether it runs, how it ended, and its log.
 
 use std::{
     io,
@@ -15,13 +15,13 @@ use tokio::{
     task::JoinHandle,
 };
 use tracing::debug;
-use trellis_domain::{NodeName, Operation};
+use trellis_domain::NodeName;
 
-use crate::{
-    Doing, ExitReport, LogTail, ProviderError, StopReport,
-    exit_status::{crash, in_words},
+use super::{
+    exit_status::{crash, describe},
     node_log::{self, CopiedLog},
 };
+use crate::{DynError, ExitReport, LogTail, StopReport, in_one_line};
 
 /// The maximum time until a killed node has ended and its log is complete.
 const KILLED_WITHIN: Duration = Duration::from_mins(1);
@@ -29,23 +29,27 @@ const KILLED_WITHIN: Duration = Duration::from_mins(1);
 /// The number of log lines in an exit report.
 const REPORT_LINES: usize = 20;
 
-/// A signal that ends a node.
+/// A signal to a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum EndSignal {
+pub enum Signal {
     /// Requests its end. A paused node must get it, too.
     Stop,
     /// Kills it.
     Kill,
+    /// Pauses all its processes.
+    Pause,
+    /// Resumes them.
+    Resume,
 }
 
-/// Sends signals to a node.
+/// The container or pod of a node.
 #[async_trait]
-pub trait EndSignals: Sync {
-    /// Sends `signal` for `operation`. Returns `false` if the node has already ended.
-    ///
-    /// # Errors
-    /// The signal was not sent.
-    async fn send(&self, operation: Operation, signal: EndSignal) -> Result<bool, ProviderError>;
+pub trait NodeProcess: Send + Sync {
+    /// Its state and log.
+    fn run(&self) -> &NodeRun;
+
+    /// Sends `signal`. Returns `false` if the node has already ended.
+    async fn send(&self, signal: Signal) -> Result<bool, DynError>;
 }
 
 /// The end of a container or pod.
@@ -69,7 +73,7 @@ impl RunEnd {
         };
         let status = ExitStatus::from_raw(i32::try_from(raw).unwrap_or_default());
         Self {
-            status: in_words(status),
+            status: describe(status),
             crash: crash(status),
         }
     }
@@ -90,7 +94,7 @@ pub struct NodeRun {
     log: CopiedLog,
     log_error: OnceLock<String>,
     /// Whether its end was requested. Locked while a signal is sent, so that the end is not evaluated earlier.
-    is_ordered_to_end: Mutex<bool>,
+    is_end_requested: Mutex<bool>,
     phase: watch::Sender<Phase>,
 }
 
@@ -117,7 +121,7 @@ impl NodeRun {
             node,
             log: CopiedLog::new(log),
             log_error: OnceLock::new(),
-            is_ordered_to_end: Mutex::new(false),
+            is_end_requested: Mutex::new(false),
             phase: watch::Sender::default(),
         }
     }
@@ -133,7 +137,7 @@ impl NodeRun {
     }
 
     /// Why its log file is incomplete, if it is.
-    pub fn log_error(&self) -> Option<String> {
+    pub(super) fn log_error(&self) -> Option<String> {
         self.log_error.get().cloned()
     }
 
@@ -142,48 +146,29 @@ impl NodeRun {
         matches!(*self.phase.borrow(), Phase::Running(_))
     }
 
-    /// Rejects a running node.
-    ///
-    /// # Errors
-    /// It runs.
-    pub fn must_be_down(&self, doing: Doing) -> Result<(), ProviderError> {
+    /// Fails if the node is running.
+    pub fn check_stopped(&self) -> Result<(), DynError> {
         match &*self.phase.borrow() {
-            Phase::Running(instance) => {
-                Err(self.misplaced(doing, format!("it runs as {instance}")))
-            }
+            Phase::Running(instance) => Err(format!("it is running as {instance}").into()),
             _ => Ok(()),
         }
     }
 
-    /// Rejects a node that was never started.
-    ///
-    /// # Errors
-    /// It was never started.
-    pub fn must_be_launched(&self, operation: Operation) -> Result<(), ProviderError> {
+    pub(super) fn check_launched(&self) -> Result<(), DynError> {
         if *self.phase.borrow() == Phase::NeverStarted {
-            let doing = Doing::Operating(operation);
-            return Err(self.misplaced(doing, "it was never launched".to_owned()));
+            return Err("it was never launched".into());
         }
         Ok(())
-    }
-
-    /// An error for an unsuitable state.
-    pub fn misplaced(&self, doing: Doing, detail: String) -> ProviderError {
-        ProviderError::Misplaced {
-            doing,
-            node: self.node.clone(),
-            detail,
-        }
     }
 
     /// Records a start as `instance`, such as `container node-1`. The backend watches it from now on, and calls [`NodeRun::finish`].
     ///
     /// # Errors
     /// A log that cannot be written.
-    pub async fn begin(&self, doing: Doing, instance: String) -> Result<(), ProviderError> {
+    pub async fn begin(&self, instance: String) -> Result<(), DynError> {
         let begun = self.log.begin().await;
-        begun.map_err(|source| self.log_failure(doing, source))?;
-        *self.is_ordered_to_end.lock().await = false;
+        begun.map_err(|error| self.log_failure(&error))?;
+        *self.is_end_requested.lock().await = false;
         self.phase.send_replace(Phase::Running(instance));
         Ok(())
     }
@@ -196,13 +181,13 @@ impl NodeRun {
         if let Err(error) = copied.map_err(io::Error::other).flatten() {
             self.log_error.get_or_init(|| error.to_string());
         }
-        let is_ordered = self.is_ordered_to_end.lock().await;
+        let is_requested = self.is_end_requested.lock().await;
         let mut report = None;
-        if !*is_ordered {
+        if !*is_requested {
             debug!(node = %self.node, status = %end.status, "a node ended by itself");
             report = Some(ExitReport {
                 status: end.status.clone(),
-                log: self.tail(REPORT_LINES).await.unwrap_or_default(),
+                log: self.log_tail(REPORT_LINES).await.unwrap_or_default(),
                 taken_port: None,
             });
         }
@@ -213,21 +198,17 @@ impl NodeRun {
     ///
     /// # Errors
     /// It was never started, had ended before, or still runs.
-    pub async fn stop(
+    pub(super) async fn stop(
         &self,
-        signals: &impl EndSignals,
+        process: &dyn NodeProcess,
         grace: Duration,
-    ) -> Result<StopReport, ProviderError> {
-        let (begun, operation) = (Instant::now(), Operation::Stop);
-        self.must_be_launched(operation)?;
-        self.order_to_end(signals, operation, EndSignal::Stop)
-            .await?;
+    ) -> Result<StopReport, DynError> {
+        let begun = Instant::now();
+        self.check_launched()?;
+        self.request_end(process, Signal::Stop).await?;
         let is_late = tokio::time::timeout(grace, self.ended()).await.is_err();
-        let forced = is_late
-            && self
-                .order_to_end(signals, operation, EndSignal::Kill)
-                .await?;
-        let end = self.after_the_end(operation).await?;
+        let forced = is_late && self.request_end(process, Signal::Kill).await?;
+        let end = self.confirm_end().await?;
         Ok(StopReport {
             took: begun.elapsed(),
             forced,
@@ -239,72 +220,47 @@ impl NodeRun {
     ///
     /// # Errors
     /// It was never started, had ended before, or still runs.
-    pub async fn kill(&self, signals: &impl EndSignals) -> Result<(), ProviderError> {
-        self.must_be_launched(Operation::Kill)?;
-        self.order_to_end(signals, Operation::Kill, EndSignal::Kill)
-            .await?;
-        self.after_the_end(Operation::Kill).await.map(drop)
+    pub(super) async fn kill(&self, process: &dyn NodeProcess) -> Result<(), DynError> {
+        self.check_launched()?;
+        self.request_end(process, Signal::Kill).await?;
+        self.confirm_end().await.map(drop)
     }
 
     /// Kills the node if it runs.
     ///
     /// # Errors
     /// It still runs.
-    pub async fn end(&self, signals: &impl EndSignals) -> Result<(), ProviderError> {
+    pub async fn end(&self, process: &dyn NodeProcess) -> Result<(), DynError> {
         if self.is_running() {
-            self.order_to_end(signals, Operation::Kill, EndSignal::Kill)
-                .await?;
-            self.ended_soon().await?;
+            self.request_end(process, Signal::Kill).await?;
+            self.wait_after_kill().await?;
         }
         Ok(())
     }
 
     /// Sends a signal. If the node has already ended, its end counts as not requested.
-    async fn order_to_end(
+    async fn request_end(
         &self,
-        signals: &impl EndSignals,
-        operation: Operation,
-        signal: EndSignal,
-    ) -> Result<bool, ProviderError> {
-        let mut is_ordered = self.is_ordered_to_end.lock().await;
-        let is_sent = self.is_running() && signals.send(operation, signal).await?;
-        *is_ordered = *is_ordered || is_sent;
+        process: &dyn NodeProcess,
+        signal: Signal,
+    ) -> Result<bool, DynError> {
+        let mut is_requested = self.is_end_requested.lock().await;
+        let is_sent = self.is_running() && process.send(signal).await?;
+        *is_requested = *is_requested || is_sent;
         Ok(is_sent)
     }
 
-    /// Resets a stopped node to its initial state, and removes its log.
-    ///
-    /// # Errors
-    /// It runs, or the log cannot be removed.
-    pub async fn begin_anew(&self) -> Result<(), ProviderError> {
-        let doing = Doing::Placing;
-        self.must_be_down(doing)?;
-        let removed = self.log.remove().await;
-        removed.map_err(|source| self.log_failure(doing, source))?;
-        self.phase.send_replace(Phase::NeverStarted);
-        Ok(())
-    }
-
-    async fn ended_soon(&self) -> Result<Ended, ProviderError> {
+    async fn wait_after_kill(&self) -> Result<Ended, DynError> {
         let ended = tokio::time::timeout(KILLED_WITHIN, self.ended()).await;
-        ended.map_err(|_| ProviderError::StillThere {
-            node: self.node.clone(),
-            instance: match &*self.phase.borrow() {
-                Phase::Running(instance) => instance.clone(),
-                _ => String::new(),
-            },
-            waited: KILLED_WITHIN,
+        ended.map_err(|_| {
+            format!("it is still running {KILLED_WITHIN:?} after it was killed").into()
         })
     }
 
-    async fn after_the_end(&self, operation: Operation) -> Result<RunEnd, ProviderError> {
-        let Ended { end, report } = self.ended_soon().await?;
+    async fn confirm_end(&self) -> Result<RunEnd, DynError> {
+        let Ended { end, report } = self.wait_after_kill().await?;
         if report.is_some() {
-            return Err(ProviderError::Unfinished {
-                node: self.node.clone(),
-                operation,
-                detail: format!("it had ended by itself before ({})", end.status),
-            });
+            return Err(format!("it had already ended by itself ({})", end.status).into());
         }
         Ok(end)
     }
@@ -326,34 +282,24 @@ impl NodeRun {
         .await
     }
 
-    async fn until<T>(&self, look: impl Fn(&Phase) -> Option<T>) -> T {
+    async fn until<T>(&self, select: impl Fn(&Phase) -> Option<T>) -> T {
         let mut phase = self.phase.subscribe();
-        let found = phase.wait_for(|phase| look(phase).is_some()).await;
-        let found = found.ok().and_then(|phase| look(&phase));
-        found.expect("the sender is in self, and the value was just seen")
+        let found = phase.wait_for(|phase| select(phase).is_some()).await;
+        let found = found.ok().and_then(|phase| select(&phase));
+        found.expect("self owns the sender, and the value was just seen")
     }
 
     /// The last `lines` lines of its log.
     ///
     /// # Errors
     /// A log that cannot be read.
-    pub async fn log_tail(&self, lines: usize) -> Result<LogTail, ProviderError> {
-        let tail = self.tail(lines).await;
-        tail.map_err(|source| self.log_failure(Doing::Operating(Operation::ReadLogs), source))
-    }
-
-    fn log_failure(&self, doing: Doing, source: io::Error) -> ProviderError {
-        ProviderError::File {
-            doing,
-            node: self.node.clone(),
-            path: self.log.path().to_owned(),
-            source,
-        }
-    }
-
-    async fn tail(&self, lines: usize) -> io::Result<LogTail> {
+    pub(super) async fn log_tail(&self, lines: usize) -> Result<LogTail, DynError> {
         let path = self.log.path().to_owned();
         let reading = tokio::task::spawn_blocking(move || node_log::tail(&path, lines));
-        reading.await.map_err(io::Error::other)?
+        reading.await?.map_err(|error| self.log_failure(&error))
+    }
+
+    fn log_failure(&self, error: &io::Error) -> DynError {
+        format!("{}: {}", self.log.path().display(), in_one_line(error)).into()
     }
 }

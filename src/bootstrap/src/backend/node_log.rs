@@ -1,4 +1,4 @@
-//! The log file of a node, and its last lines. For backends.
+//! The log file of a node, and its last lines.
 
 mod copied;
 
@@ -34,7 +34,7 @@ pub fn open(path: &Path, start: u32) -> io::Result<File> {
     Ok(file)
 }
 
-/// Removes the log of a failed start. A missing log is no error.
+/// Removes the log of a failed start. A missing log is not an error.
 ///
 /// # Errors
 /// A folder that cannot be written.

@@ -1,0 +1,112 @@
+//! The interface of backends that run nodes in containers or pods, and the host names and ports of such nodes.
+
+use std::{
+    collections::BTreeMap,
+    net::{Ipv4Addr, SocketAddr},
+    path::Path,
+    sync::Arc,
+};
+
+use async_trait::async_trait;
+use trellis_domain::{EndpointName, NodeName};
+
+use super::{NodeLock, NodeProcess};
+use crate::{
+    Address, ArtifactFile, DynError, Instance, NodeCommand, NodePort, Placement, PortSpec,
+};
+
+/// The resources of one cluster, such as a project or a namespace.
+#[async_trait]
+pub trait ContainerCluster: Send + Sync + 'static {
+    /// Its name on the backend.
+    fn name(&self) -> &str;
+
+    /// Describes a new node, without creating anything.
+    fn node(&self, name: &NodeName, ports: &[PortSpec])
+    -> Result<Arc<dyn ContainerNode>, DynError>;
+
+    /// Adds files about the whole cluster to the folder with the collected configurations.
+    async fn collect(&self, _folder: &Path) -> Result<(), DynError> {
+        Ok(())
+    }
+
+    /// Ends the containers that are not nodes, after the nodes. Returns the errors.
+    async fn halt(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Removes all resources, including running containers, then the ledger entry. Returns the remaining resources.
+    async fn remove(&self) -> Vec<String>;
+}
+
+/// A node of a [`ContainerCluster`]. Calls do not overlap, and the caller adds the node and the action to errors.
+#[async_trait]
+pub trait ContainerNode: Send + Sync + 'static {
+    /// Its host name, which must be unique in the cluster.
+    fn host(&self) -> &str;
+
+    /// Its container or pod.
+    fn process(&self) -> &dyn NodeProcess;
+
+    /// Creates the resources that it needs before its first start.
+    async fn place(&self) -> Result<Placement, DynError>;
+
+    /// Starts it; fails if it is running.
+    async fn start(
+        self: Arc<Self>,
+        request: StartRequest,
+        lock: NodeLock,
+    ) -> Result<Instance, DynError>;
+
+    /// Saves the data of the stopped node.
+    async fn save_data(self: Arc<Self>, _label: String, _lock: NodeLock) -> Result<(), DynError> {
+        Err("its backend cannot copy data".into())
+    }
+
+    /// Replaces the data of the stopped node with a copy of any node.
+    async fn restore_data(
+        self: Arc<Self>,
+        _label: String,
+        _source: NodeName,
+        _lock: NodeLock,
+    ) -> Result<(), DynError> {
+        Err("its backend cannot copy data".into())
+    }
+}
+
+/// The parameters of a start of a node.
+pub struct StartRequest {
+    /// Whether it is the first start.
+    pub is_launch: bool,
+    /// The command of the first start.
+    pub command: NodeCommand,
+    /// The current configuration files.
+    pub files: Vec<ArtifactFile>,
+}
+
+/// The first port for ports without a fixed number.
+const PORTS_FROM: u16 = 8000;
+
+/// The host name of `node`: `node-1` for `NODE_1`, which is not a valid host name.
+pub fn host_name(node: &NodeName) -> String {
+    let name = node.as_str().to_ascii_lowercase();
+    name.replace(['_', '.'], "-")
+        .trim_end_matches('-')
+        .to_owned()
+}
+
+/// The ports of a node that has its own address, which is `host` for other nodes.
+pub fn container_ports(host: &str, ports: &[PortSpec]) -> BTreeMap<EndpointName, NodePort> {
+    let numbered = ports.iter().zip(PORTS_FROM..);
+    let port = |(spec, number): (&PortSpec, u16)| {
+        let port = spec.container_port.unwrap_or(number);
+        let address = Address {
+            host: host.to_owned(),
+            port,
+            scheme: spec.scheme.into(),
+        };
+        let listen = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port);
+        (spec.endpoint.clone(), NodePort { listen, address })
+    };
+    numbered.map(port).collect()
+}

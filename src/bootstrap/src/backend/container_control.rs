@@ -1,0 +1,265 @@
+//! Controls a cluster of containers or pods on any backend.
+
+use std::{
+    io,
+    path::Path,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use tokio::fs;
+use tracing::warn;
+use trellis_domain::{NodeName, Operation, OwnedNode, Permit};
+
+use super::{
+    ContainerCluster, ContainerNode, NodeLock, NodeRun, PlacedNodes, Signal, StartRequest,
+};
+use crate::{
+    ArtifactFile, DynError, ExitReport, Instance, LogTail, NodeAction, NodeCommand, NodeControl,
+    NodeOperations, Placement, PortSpec, ProviderError, StopReport,
+};
+
+/// The [`NodeControl`] of a [`ContainerCluster`].
+pub struct ContainerControl {
+    cluster: Box<dyn ContainerCluster>,
+    nodes: PlacedNodes<Node>,
+    /// Whether everything was removed. Locked during the removal.
+    removed: tokio::sync::Mutex<bool>,
+}
+
+struct Node {
+    backend: Arc<dyn ContainerNode>,
+    config: Mutex<NodeConfig>,
+}
+
+/// The command and files for the next start.
+#[derive(Clone, Default)]
+struct NodeConfig {
+    command: Option<NodeCommand>,
+    files: Vec<ArtifactFile>,
+}
+
+impl ContainerControl {
+    /// Controls `cluster`, which has no nodes yet.
+    pub fn new(cluster: impl ContainerCluster) -> Self {
+        Self {
+            cluster: Box::new(cluster),
+            nodes: PlacedNodes::default(),
+            removed: tokio::sync::Mutex::new(false),
+        }
+    }
+
+    fn new_node(&self, name: &NodeName, ports: &[PortSpec]) -> Result<Node, DynError> {
+        let backend = self.cluster.node(name, ports)?;
+        for node in self.nodes.all() {
+            let (other, host) = (node.run().node(), node.backend.host());
+            if other != name && host == backend.host() {
+                return Err(
+                    format!("{other} has the same host name, {host}; choose another name").into(),
+                );
+            }
+        }
+        let config = Mutex::default();
+        Ok(Node { backend, config })
+    }
+}
+
+impl Node {
+    fn run(&self) -> &NodeRun {
+        self.backend.process().run()
+    }
+
+    fn config(&self) -> MutexGuard<'_, NodeConfig> {
+        self.config.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn start(self: Arc<Self>, is_launch: bool, lock: NodeLock) -> Result<Instance, DynError> {
+        let NodeConfig { command, files } = self.config().clone();
+        let request = StartRequest {
+            is_launch,
+            command: command.ok_or("it was never launched")?,
+            files,
+        };
+        self.backend.clone().start(request, lock).await
+    }
+
+    async fn signal(self: Arc<Self>, signal: Signal) -> Result<(), DynError> {
+        self.run().check_launched()?;
+        if !self.backend.process().send(signal).await? {
+            return Err("it is not running".into());
+        }
+        Ok(())
+    }
+
+    async fn end(self: Arc<Self>) -> Result<(), DynError> {
+        self.run().end(self.backend.process()).await
+    }
+}
+
+#[async_trait]
+impl NodeOperations for ContainerControl {
+    async fn start(&self, permit: &Permit) -> Result<Instance, ProviderError> {
+        self.nodes
+            .operate(permit, |node, lock| node.start(false, lock))
+            .await
+    }
+
+    async fn stop(&self, permit: &Permit, grace: Duration) -> Result<StopReport, ProviderError> {
+        self.nodes
+            .operate(permit, |node, _| async move {
+                node.run().stop(node.backend.process(), grace).await
+            })
+            .await
+    }
+
+    async fn kill(&self, permit: &Permit) -> Result<(), ProviderError> {
+        self.nodes
+            .operate(permit, |node, _| async move {
+                node.run().kill(node.backend.process()).await
+            })
+            .await
+    }
+
+    async fn pause(&self, permit: &Permit) -> Result<(), ProviderError> {
+        self.nodes
+            .operate(permit, |node, _| node.signal(Signal::Pause))
+            .await
+    }
+
+    async fn resume(&self, permit: &Permit) -> Result<(), ProviderError> {
+        self.nodes
+            .operate(permit, |node, _| node.signal(Signal::Resume))
+            .await
+    }
+
+    async fn save_data(&self, permit: &Permit, label: &str) -> Result<(), ProviderError> {
+        self.nodes
+            .operate(permit, |node, lock| async move {
+                node.run().check_stopped()?;
+                node.backend.clone().save_data(label.to_owned(), lock).await
+            })
+            .await
+    }
+
+    async fn restore_data(
+        &self,
+        permit: &Permit,
+        label: &str,
+        source: &NodeName,
+    ) -> Result<(), ProviderError> {
+        let (label, source) = (label.to_owned(), source.clone());
+        self.nodes
+            .operate(permit, |node, lock| async move {
+                node.run().check_stopped()?;
+                node.backend.clone().restore_data(label, source, lock).await
+            })
+            .await
+    }
+
+    async fn log_tail(&self, name: &NodeName, lines: usize) -> Result<LogTail, ProviderError> {
+        let action = NodeAction::Operate(Operation::ReadLogs);
+        let node = self.nodes.find(action, name)?;
+        let tail = node.run().log_tail(lines).await;
+        tail.map_err(|error| action.failed(name, error))
+    }
+}
+
+#[async_trait]
+impl NodeControl for ContainerControl {
+    async fn place(&self, name: &NodeName, ports: &[PortSpec]) -> Result<Placement, ProviderError> {
+        let node = self.new_node(name, ports);
+        let node = node.map_err(|error| NodeAction::Place.failed(name, error))?;
+        self.nodes.insert(name, node)?;
+        let place = |node: Arc<Node>, _| async move { node.backend.place().await };
+        self.nodes.locked(NodeAction::Place, name, place).await
+    }
+
+    async fn configure(
+        &self,
+        name: &NodeName,
+        files: &[ArtifactFile],
+    ) -> Result<(), ProviderError> {
+        if let Some(outside) = files.iter().find(|file| file.relative_path().is_none()) {
+            let (node, path) = (name.clone(), outside.path.clone());
+            return Err(ProviderError::PathEscape { node, path });
+        }
+        self.nodes.find(NodeAction::Configure, name)?.config().files = files.to_vec();
+        Ok(())
+    }
+
+    async fn launch(
+        &self,
+        name: &NodeName,
+        command: &NodeCommand,
+    ) -> Result<Instance, ProviderError> {
+        let launch = |node: Arc<Node>, lock| {
+            node.config().command = Some(command.clone());
+            node.start(true, lock)
+        };
+        self.nodes.locked(NodeAction::Launch, name, launch).await
+    }
+
+    async fn exited(&self, name: &NodeName) -> ExitReport {
+        match self.nodes.find(NodeAction::Launch, name) {
+            Ok(node) => node.run().exited().await,
+            // An unknown node never ends.
+            Err(_) => std::future::pending().await,
+        }
+    }
+
+    fn log_error(&self, name: &NodeName) -> Option<String> {
+        let node = self.nodes.find(NodeAction::Collect, name).ok()?;
+        node.run().log_error()
+    }
+
+    async fn halt(&self) -> Result<(), ProviderError> {
+        let mut left = self.nodes.end_all(Node::end).await;
+        left.extend(self.cluster.halt().await);
+        ProviderError::check_nothing_left(left)
+    }
+
+    async fn collect(&self, node: &OwnedNode, target: &Path) -> Result<(), ProviderError> {
+        let (action, name) = (NodeAction::Collect, node.name());
+        let files = self.nodes.find(action, name)?.config().files.clone();
+        let folder = target.join("config");
+        let written = write_public(&folder, &files).await;
+        written.map_err(|error| action.failed(name, format!("{}: {error}", folder.display())))?;
+        let collected = self.cluster.collect(target.parent().unwrap_or(target));
+        collected.await.map_err(|error| action.failed(name, error))
+    }
+
+    async fn teardown(&self) -> Result<(), ProviderError> {
+        let mut removed = self.removed.lock().await;
+        if !*removed {
+            // The removal also ends the containers that are left.
+            let _ = self.halt().await;
+            ProviderError::check_nothing_left(self.cluster.remove().await)?;
+            *removed = true;
+        }
+        Ok(())
+    }
+}
+
+/// Only warns, because the removal is asynchronous.
+impl Drop for ContainerControl {
+    fn drop(&mut self) {
+        if !*self.removed.get_mut() {
+            let cluster = self.cluster.name();
+            warn!(%cluster, "a cluster was dropped without a teardown; remove it with `trellis clean`");
+        }
+    }
+}
+
+/// Writes the files without secrets to `folder`.
+async fn write_public(folder: &Path, files: &[ArtifactFile]) -> io::Result<()> {
+    const READ_BY_OTHERS: u32 = 0o044;
+    for file in files {
+        if file.mode.bits() & READ_BY_OTHERS != 0 {
+            let path = folder.join(file.relative_path().unwrap_or_default());
+            fs::create_dir_all(path.parent().unwrap_or(folder)).await?;
+            fs::write(path, &file.content).await?;
+        }
+    }
+    Ok(())
+}

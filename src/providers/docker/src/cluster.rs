@@ -1,0 +1,111 @@
+//! A cluster, which is a Compose project.
+
+use std::{path::Path, sync::Arc};
+
+use async_trait::async_trait;
+use bollard::{Docker, models::NetworkCreateRequest};
+use tokio::sync::Mutex;
+use trellis_bootstrap::{
+    ClusterRequest, DynError, PortSpec, ProviderError,
+    backend::{ContainerCluster, ContainerNode, LedgerEntry, SavedCopies},
+};
+use trellis_domain::NodeName;
+
+use crate::{
+    DockerConfig,
+    engine::{self, BACKEND, PROJECT, labels, unusable},
+    export,
+    image::Images,
+    node::{Cluster, Node},
+    removal::Removal,
+};
+
+/// The resources of one cluster.
+pub(crate) struct DockerCluster {
+    cluster: Arc<Cluster>,
+    entry: LedgerEntry,
+}
+
+impl DockerCluster {
+    /// Adds the project to the ledger, then creates its network.
+    pub(crate) async fn open(
+        request: ClusterRequest,
+        docker: Docker,
+        images: Arc<Images>,
+        config: DockerConfig,
+    ) -> Result<Self, ProviderError> {
+        let project = engine::project(&request.network);
+        let entry = LedgerEntry::record(&request.ledger, BACKEND, "project", &project)?;
+        let cluster = Cluster {
+            docker,
+            images,
+            config,
+            run: request.ledger.run().clone(),
+            project,
+            logs: request.logs,
+            copies: SavedCopies::default(),
+            created: Mutex::default(),
+            reaches: request.reaches,
+        };
+        let opened = Self {
+            cluster: Arc::new(cluster),
+            entry,
+        };
+        if let Err(error) = opened.create_network().await {
+            // The first error is the relevant one.
+            opened.remove().await;
+            return Err(error);
+        }
+        Ok(opened)
+    }
+
+    async fn create_network(&self) -> Result<(), ProviderError> {
+        let mut labels = labels(&self.cluster.run, &self.cluster.project);
+        labels.insert(
+            "com.docker.compose.network".to_owned(),
+            "default".to_owned(),
+        );
+        let network = NetworkCreateRequest {
+            name: self.cluster.network(),
+            labels: Some(labels),
+            ..NetworkCreateRequest::default()
+        };
+        let created = self.cluster.docker.create_network(network).await;
+        created.map(drop).map_err(|error| {
+            unusable(format!(
+                "cannot create a network ({}); remove unused networks with `trellis clean` and `docker network prune`, or run fewer scenarios in parallel",
+                readable::in_one_line(&error)
+            ))
+        })
+    }
+}
+
+#[async_trait]
+impl ContainerCluster for DockerCluster {
+    fn name(&self) -> &str {
+        &self.cluster.project
+    }
+
+    fn node(
+        &self,
+        name: &NodeName,
+        ports: &[PortSpec],
+    ) -> Result<Arc<dyn ContainerNode>, DynError> {
+        Ok(Arc::new(Node::new(self.cluster.clone(), name, ports)))
+    }
+
+    /// Writes a Compose file.
+    async fn collect(&self, folder: &Path) -> Result<(), DynError> {
+        let created = self.cluster.created.lock().await;
+        let containers: Vec<_> = created.values().cloned().collect();
+        let target = folder.to_owned();
+        let writing = tokio::task::spawn_blocking(move || export::write(&target, &containers));
+        let written = writing.await?;
+        written.map_err(|error| format!("{}: {error}", folder.display()).into())
+    }
+
+    async fn remove(&self) -> Vec<String> {
+        let removal = Removal::run(&self.cluster.docker, PROJECT, self.name()).await;
+        self.entry.release(removal.left)
+    }
+}

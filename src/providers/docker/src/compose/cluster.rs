@@ -1,0 +1,252 @@
+//! One copy of a Compose project: Compose creates its containers and starts them in the order of their dependencies; all later operations use the engine directly.
+
+use std::{
+    collections::BTreeMap,
+    net::{Ipv4Addr, SocketAddr},
+    sync::Arc,
+};
+
+use async_trait::async_trait;
+use bollard::{
+    Docker,
+    models::{ContainerStateStatusEnum as Status, HealthStatusEnum},
+};
+use serde_json::Value;
+use tokio::sync::OnceCell;
+use trellis_bootstrap::{
+    ClusterRequest, DynError, Instance, NodeAction, NodePort, Placement, PortSpec, Probe,
+    ProviderError,
+    backend::{ContainerCluster, ContainerNode, LedgerEntry, NodeLock, NodeProcess, StartRequest},
+    log_file,
+};
+use trellis_domain::{NodeName, Operation};
+
+use super::{
+    command,
+    endpoints::{container_endpoint, ports},
+    model::ServiceContainer,
+    services::readiness,
+};
+use crate::{
+    container::Container,
+    engine::{BACKEND, PROJECT, unusable},
+    removal::Removal,
+};
+
+/// The resources of one copy.
+pub(super) struct ComposeCluster {
+    copy: Arc<ProjectCopy>,
+    entry: LedgerEntry,
+}
+
+struct ServiceNode {
+    copy: Arc<ProjectCopy>,
+    container: Arc<Container>,
+}
+
+struct ProjectCopy {
+    docker: Docker,
+    project: String,
+    /// The model of the copy, for the standard input of Compose.
+    model: Vec<u8>,
+    builds: bool,
+    services: BTreeMap<NodeName, Service>,
+    created: OnceCell<Result<(), String>>,
+    started: OnceCell<Result<BTreeMap<NodeName, Instance>, Failure>>,
+}
+
+struct Service {
+    container: Arc<Container>,
+    is_node: bool,
+}
+
+/// Why the project did not start.
+struct Failure {
+    node: NodeName,
+    detail: String,
+}
+
+impl ComposeCluster {
+    /// Records the copy in the ledger. Nothing is created yet.
+    pub(super) fn open(
+        request: ClusterRequest,
+        docker: Docker,
+        project: String,
+        model: &Value,
+        containers: &[ServiceContainer],
+    ) -> Result<Self, ProviderError> {
+        let mut services = BTreeMap::new();
+        for it in containers {
+            let numbers = it
+                .ports
+                .iter()
+                .filter(|port| port.is_tcp())
+                .map(|port| port.target);
+            let ports = ports(&numbers.collect(), &it.ports);
+            let ports = ports.map_err(|error| unusable(format!("port of {}: {error}", it.name)))?;
+            let name = format!("{project}-{}", it.suffix);
+            let log = log_file(&request.logs, &it.name);
+            let service = Service {
+                container: Container::new(docker.clone(), it.name.clone(), name, ports, log),
+                is_node: it.is_node,
+            };
+            services.insert(it.name.clone(), service);
+        }
+        let entry = LedgerEntry::record(&request.ledger, BACKEND, "project", &project)?;
+        let mut all = model["services"].as_object().into_iter().flatten();
+        let copy = Arc::new(ProjectCopy {
+            docker,
+            project,
+            model: model.to_string().into_bytes(),
+            builds: all.any(|(_, service)| service["build"].is_object()),
+            services,
+            created: OnceCell::new(),
+            started: OnceCell::new(),
+        });
+        Ok(Self { copy, entry })
+    }
+}
+
+impl ProjectCopy {
+    async fn compose(&self, subcommand: &'static str) -> Result<(), String> {
+        let done = command::run(&self.project, self.model.clone(), subcommand).await;
+        done.map_err(|error| readable::in_one_line(&error))
+    }
+
+    /// Builds and pulls images, and creates everything without starting it.
+    async fn create(&self) -> Result<(), String> {
+        if self.builds {
+            // First, since other services may use the images, too.
+            self.compose("build").await?;
+        }
+        self.compose("create").await
+    }
+
+    /// Starts everything, and follows the containers that were started.
+    async fn start_all(&self) -> Result<BTreeMap<NodeName, Instance>, Failure> {
+        let started = self.compose("start").await;
+        let mut instances = BTreeMap::new();
+        let mut failure = None;
+        for (name, service) in &self.services {
+            let failed = |detail| Failure {
+                node: name.clone(),
+                detail,
+            };
+            let found = service.container.inspect().await;
+            let found = found.map_err(|error| failed(readable::in_one_line(&error)))?;
+            let state = found.state.clone().unwrap_or_default();
+            if state.status == Some(Status::CREATED) {
+                continue;
+            }
+            let followed = service.container.follow().await;
+            let instance = followed.map_err(|error| failed(readable::in_one_line(&*error)))?;
+            instances.insert(name.clone(), with_container(&service.container, instance));
+            let health = state.health.and_then(|health| health.status);
+            if state.status == Some(Status::EXITED) && state.exit_code != Some(0) {
+                let report = service.container.run.exited().await;
+                failure.get_or_insert(failed(report.to_string()));
+            } else if health == Some(HealthStatusEnum::UNHEALTHY)
+                && let Probe::NotYet(seen) = readiness(&found)
+            {
+                failure.get_or_insert(failed(seen));
+            }
+        }
+        let Err(error) = started else {
+            return Ok(instances);
+        };
+        let (first, _) = self.services.first_key_value().expect("it has a node");
+        let mut failure = failure.unwrap_or_else(|| Failure {
+            node: first.clone(),
+            detail: "no service has failed or is unhealthy".to_owned(),
+        });
+        failure.detail = format!("{error}\n{}", failure.detail);
+        Err(failure)
+    }
+}
+
+/// Adds the endpoint of the container.
+fn with_container(container: &Container, mut instance: Instance) -> Instance {
+    instance
+        .addresses
+        .extend([container_endpoint(container.name())]);
+    instance
+}
+
+#[async_trait]
+impl ContainerCluster for ComposeCluster {
+    fn name(&self) -> &str {
+        &self.copy.project
+    }
+
+    fn node(&self, name: &NodeName, _: &[PortSpec]) -> Result<Arc<dyn ContainerNode>, DynError> {
+        let service = self.copy.services.get(name).filter(|it| it.is_node);
+        let service = service.ok_or("the Compose file has no such service")?;
+        Ok(Arc::new(ServiceNode {
+            copy: self.copy.clone(),
+            container: service.container.clone(),
+        }))
+    }
+
+    async fn halt(&self) -> Vec<String> {
+        let mut left = Vec::new();
+        for Service { container, .. } in self.copy.services.values() {
+            if let Err(error) = container.run.end(&**container).await {
+                left.push(format!("{container}: {error}"));
+            }
+        }
+        left
+    }
+
+    async fn remove(&self) -> Vec<String> {
+        let mut removal = Removal::run(&self.copy.docker, PROJECT, self.name()).await;
+        // The engine may still execute requests of a cancelled command.
+        if !self.copy.created.initialized() || !self.copy.started.initialized() {
+            removal.repeat().await;
+        }
+        self.entry.release(removal.left)
+    }
+}
+
+#[async_trait]
+impl ContainerNode for ServiceNode {
+    fn host(&self) -> &str {
+        self.container.name()
+    }
+
+    fn process(&self) -> &dyn NodeProcess {
+        &*self.container
+    }
+
+    async fn place(&self) -> Result<Placement, DynError> {
+        let created = self.copy.created.get_or_init(|| self.copy.create()).await;
+        created.clone()?;
+        // Its ports are published when it starts; until then, the container is its identity.
+        let (endpoint, address) = container_endpoint(self.container.name());
+        let listen = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), address.port);
+        Ok(Placement {
+            ports: BTreeMap::from([(endpoint, NodePort { listen, address })]),
+            config_dir: "/".into(),
+            data_dir: "/".into(),
+        })
+    }
+
+    /// The first launch starts the whole project. The Compose file defines commands and files.
+    async fn start(
+        self: Arc<Self>,
+        request: StartRequest,
+        _: NodeLock,
+    ) -> Result<Instance, DynError> {
+        let Self { copy, container } = &*self;
+        if !request.is_launch {
+            return Ok(with_container(container, container.start().await?));
+        }
+        let started = copy.started.get_or_init(|| copy.start_all()).await;
+        let instances = started.as_ref().map_err(|failure| ProviderError::Failed {
+            action: NodeAction::Operate(Operation::Start),
+            node: failure.node.clone(),
+            detail: failure.detail.clone(),
+        })?;
+        let instance = instances.get(container.run.node());
+        Ok(instance.ok_or("Compose did not start it")?.clone())
+    }
+}
