@@ -125,6 +125,16 @@ impl Place {
         publish(&self.context, number).await
     }
 
+    /// Publishes one event for each account and JSON amount.
+    pub(crate) async fn deposit(&self, deposits: &[(&str, &str)]) {
+        for (account, amount) in deposits {
+            let sent = self
+                .context
+                .publish(subject('x'), event(account, amount).into());
+            sent.await.unwrap().await.unwrap();
+        }
+    }
+
     pub(crate) async fn publish_all(&self, numbers: std::ops::RangeInclusive<u64>) -> u64 {
         let mut last = 0;
         for number in numbers {

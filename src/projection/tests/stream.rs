@@ -11,7 +11,7 @@ use async_nats::jetstream::{
 };
 use futures::StreamExt;
 use place::{
-    MANIFEST, Place, ask, dump, event,
+    Place, ask, dump, event,
     nats::{STREAM, subject},
     stop, until,
 };
@@ -107,6 +107,13 @@ async fn a_stream_that_was_created_anew_blocks_until_its_views_are_rebuilt() {
         one.blocked == Some(BlockedReason::StreamRecreated)
     };
     until(&node, |status| status.generations.iter().all(is_blocked)).await;
+    let account = "account".into();
+    let verifying = tokio::time::timeout(place::WITHIN, node.verify(&account));
+    let error = verifying.await.expect("verification ends").unwrap_err();
+    assert!(
+        error.to_string().contains("deleted and created again"),
+        "{error}"
+    );
     for view_type in ["account", "kind"] {
         let rebuild = Decision::Rebuild {
             projection: view_type.into(),
@@ -241,82 +248,6 @@ async fn nodes_of_one_name_have_consumers_of_their_own_which_are_acknowledged() 
 }
 
 #[tokio::test]
-async fn an_event_that_cannot_be_applied_holds_up_its_view_until_an_operator_does_without_it() {
-    let Some(place) = Place::new().await else {
-        return;
-    };
-    std::fs::write(place.path("manifest.yaml"), MANIFEST).unwrap();
-    for (account, amount) in [
-        ("a", "1"),
-        ("a", "\"?\""),
-        ("a", "2"),
-        ("b", "3"),
-        ("a", "4"),
-    ] {
-        let sent = place
-            .context
-            .publish(subject('x'), event(account, amount).into());
-        sent.await.unwrap().await.unwrap();
-    }
-    let node = place.start("a", "").await;
-    until(&node, |status| status.has_reached(5)).await;
-    let balance = |account: &str| {
-        let views = dump(&node.store());
-        let view = views.get(&format!("account :{account}")).unwrap();
-        let view: serde_json::Value = serde_json::from_str(view).unwrap();
-        view["v"]["balance"].clone()
-    };
-    assert_eq!((balance("a"), balance("b")), (1.into(), 3.into()));
-    let drop = Decision::Drop {
-        projection: "account".into(),
-        sequence: 2,
-    };
-    node.decide(drop).await.unwrap();
-    until(&node, |status| {
-        status.generations.iter().all(|one| one.quarantined == 0)
-    })
-    .await;
-    ask("the events behind it are applied", async || {
-        (balance("a") == 7).then_some(())
-    })
-    .await;
-    // Built again, they are the same.
-    let verified = node.verify(&"account".into()).await.unwrap();
-    assert_eq!((verified.compared, verified.different), (2, 0));
-    stop(node).await;
-}
-
-#[tokio::test]
-async fn a_full_quarantine_stops_the_projection_until_an_operator_makes_room() {
-    let Some(place) = Place::new().await else {
-        return;
-    };
-    for (account, amount) in [("a", "1"), ("b", "\"?\""), ("c", "\"?\""), ("d", "1")] {
-        let sent = place
-            .context
-            .publish(subject('x'), event(account, amount).into());
-        sent.await.unwrap().await.unwrap();
-    }
-    let node = place.start("a", "quarantine_events_max: 1").await;
-    let full = Some(BlockedReason::QuarantineFull { events: 1 });
-    let stopped = until(&node, |status| {
-        let mut generations = status.generations.iter();
-        generations.any(|one| one.blocked == full && one.checkpoint == 2)
-    });
-    stopped.await;
-    assert!(!dump(&node.store()).contains_key("account :d"));
-    let drop = Decision::Drop {
-        projection: "account".into(),
-        sequence: 2,
-    };
-    node.decide(drop).await.unwrap();
-    let status = until(&node, |status| status.has_reached(4)).await;
-    assert!(status.generations.iter().all(|one| one.quarantined <= 1));
-    assert!(dump(&node.store()).contains_key("account :d"));
-    stop(node).await;
-}
-
-#[tokio::test]
 async fn a_node_that_has_caught_up_continues_with_its_durable_consumer() {
     let Some(place) = Place::new().await else {
         return;
@@ -338,4 +269,28 @@ async fn a_node_that_has_caught_up_continues_with_its_durable_consumer() {
         },
     )
     .await;
+}
+
+#[tokio::test]
+async fn a_gap_can_be_accepted_when_the_stream_is_empty() {
+    let Some(place) = Place::new().await else {
+        return;
+    };
+    place.publish_all(1..=20).await;
+    let stream = place.context.get_stream(&*STREAM).await.unwrap();
+    stream.purge().await.unwrap();
+    let node = place.start("a", "").await;
+    until(&node, |status| {
+        status.generations.iter().any(|one| one.blocked.is_some())
+    })
+    .await;
+    for view_type in ["account", "kind"] {
+        let projection = view_type.into();
+        node.decide(Decision::AcceptGap { projection })
+            .await
+            .unwrap();
+    }
+    let last = place.publish(21).await;
+    until(&node, |status| status.has_reached(last)).await;
+    stop(node).await;
 }

@@ -90,3 +90,13 @@ fn decisions_and_plans_are_read_back_as_they_were_written() {
     let read = serde_json::from_slice(&serde_json::to_vec(&plan).unwrap());
     assert_eq!(read.ok(), Some(plan));
 }
+
+#[test]
+fn another_poison_policy_starts_a_generation() {
+    let mut projection = projection(1, "1");
+    let first = ViewPlan::first(&projection);
+    projection.policy = PoisonPolicy::Skip;
+    let second = first.with(&projection).unwrap();
+    assert_eq!(second.generations[&2].policy, PoisonPolicy::Skip);
+    assert_eq!(second.with(&projection), None);
+}

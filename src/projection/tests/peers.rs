@@ -1,0 +1,106 @@
+//! Requests that one node answers for a group of three.
+
+mod place;
+
+use std::sync::Arc;
+
+use place::{Place, WITHIN, ask, until};
+use projection::{
+    health::Health,
+    http::{Api, Server},
+    manifest::ProjectionManifest,
+    node::Node,
+    settings::Settings,
+    shards::SHARDS,
+};
+use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
+
+/// A node whose HTTP server accepts connections, and answers after [`Peer::serve`].
+struct Peer {
+    node: Node,
+    server: Server,
+    settings: Settings,
+}
+
+impl Peer {
+    /// Returns the URL of the node.
+    fn serve(self) -> String {
+        let manifest = ProjectionManifest::load(&self.settings.manifest).unwrap();
+        let health = Arc::new(Health::new(&self.settings, &manifest, self.node.status()));
+        let api = Api::new(&self.settings, manifest, self.node, health, Arc::default());
+        tokio::spawn(self.server.serve(api, CancellationToken::new()));
+        self.settings.node_address.unwrap()
+    }
+}
+
+/// Starts three nodes of the same name, and waits until each of 101 views has two copies.
+async fn start_three(place: &Place) -> Vec<Peer> {
+    let last = place.publish_all(1..=101).await;
+    let mut peers = Vec::new();
+    for name in ["a", "b", "c"] {
+        let server = Server::bind(([127, 0, 0, 1], 0).into()).await.unwrap();
+        let mut settings = place::read(&place.settings(name, "copies: 2\nquery_timeout: 1s"));
+        settings.node = "node".into();
+        settings.node_address = Some(format!("http://{}", server.address()));
+        let node = place::start_with(&settings).await;
+        until(&node, |status| status.has_reached(last)).await;
+        peers.push(Peer {
+            node,
+            server,
+            settings,
+        });
+    }
+    ask("each shard has two copies", async || {
+        let members = peers[0].node.members().borrow().clone();
+        let held = members
+            .values()
+            .filter_map(|member| member.holds.get("account@1"));
+        let held: Vec<u32> = held.map(|held| held.caught_up.len()).collect();
+        let is_shared = held.iter().all(|shards| (1..SHARDS).contains(shards));
+        (is_shared && held.iter().sum::<u32>() == 2 * SHARDS).then_some(())
+    })
+    .await;
+    peers
+}
+
+async fn post(url: String, body: Value) -> Value {
+    let request = node_http::client().post(url).json(&body).timeout(WITHIN);
+    request.send().await.unwrap().json().await.unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_query_uses_the_other_copy_when_a_node_does_not_answer() {
+    let Some(place) = Place::new().await else {
+        return;
+    };
+    let peers = start_three(&place).await;
+    let (preferred, _) = peers[0].node.route(&"account".into()).there.remove(0);
+    let is_preferred = |peer: &Peer| peer.settings.node_address == preferred.address;
+    let (hanging, others): (Vec<_>, Vec<_>) = peers.into_iter().partition(is_preferred);
+    let urls: Vec<_> = others.into_iter().map(Peer::serve).collect();
+    let check = async || {
+        let query = json!({"view": "account", "limit": 200, "min_seq": 101});
+        let answer = post(format!("{}/v1/query", urls[0]), query).await;
+        assert_eq!(
+            answer["rows"].as_array().map(Vec::len),
+            Some(101),
+            "{answer}"
+        );
+    };
+    check().await;
+    // Its port is closed now, as after a kill.
+    drop(hanging);
+    check().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn verification_includes_nodes_of_the_same_name() {
+    let Some(place) = Place::new().await else {
+        return;
+    };
+    let peers = start_three(&place).await;
+    let urls: Vec<_> = peers.into_iter().map(Peer::serve).collect();
+    let results = post(format!("{}/v1/verify/account", urls[0]), Value::Null).await;
+    assert_eq!(results.as_array().map(Vec::len), Some(3), "{results}");
+}
