@@ -190,10 +190,11 @@ impl ViewPlan {
 
     /// The plan with what the manifest of a node declares; `None` if nothing changes.
     ///
-    /// A new program or a higher number starts a generation. A known program does not: its node may not be updated yet.
+    /// A new program, a new poison policy or a higher number starts a generation. A known program does not: its node may not be updated yet.
     pub(crate) fn with(&self, projection: &Projection) -> Option<Self> {
         let hash = projection.program.hash();
-        let is_known = self.generations.values().any(|known| known.hash == hash);
+        let mut known = self.generations.values();
+        let is_known = known.any(|known| known.hash == hash && known.policy == projection.policy);
         if is_known && projection.table.generation <= self.newest() {
             return None;
         }
@@ -242,7 +243,7 @@ impl ViewPlan {
         let mut plan = self.clone();
         match decision {
             Decision::Drop { sequence, .. } => drop(plan.dropped.insert(*sequence)),
-            Decision::AcceptGap { .. } => plan.gap = plan.gap.max(known.last),
+            Decision::AcceptGap { .. } => plan.gap = plan.gap.max(known.last + 1),
             Decision::Rebuild { from, .. } => {
                 let projection = known.projection.ok_or_else(|| DecisionError::Unknown {
                     view_type: view_type.clone(),
@@ -281,7 +282,7 @@ impl ViewPlan {
 pub(crate) struct Known<'k> {
     /// The projection in its manifest.
     pub(crate) projection: Option<&'k Projection>,
-    /// The last sequence of the stream. An accepted gap reaches up to it, since the stream may remove more events meanwhile.
+    /// The last sequence of the stream. An accepted gap includes it, since the stream may remove more events meanwhile.
     pub(crate) last: u64,
     /// Whether every shard of a generation has a copy that has caught up.
     pub(crate) is_complete: &'k dyn Fn(&ViewTable) -> bool,

@@ -51,12 +51,12 @@ impl Fault {
     }
 }
 
-/// The key of a record: the event, and the view that is parked because of it.
+/// The key of a record: the event, and the view that it was not applied to.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct RecordKey {
     /// The sequence of the event.
     pub sequence: u64,
-    /// The stored key of the parked view; empty if there is none.
+    /// The stored key of the view; empty if there is none.
     pub in_table: String,
 }
 

@@ -110,6 +110,13 @@ impl FromIterator<ShardId> for ShardSet {
     }
 }
 
+/// The union of all sets.
+impl FromIterator<Self> for ShardSet {
+    fn from_iter<I: IntoIterator<Item = Self>>(sets: I) -> Self {
+        sets.into_iter().fold(Self::NONE, BitOr::bitor)
+    }
+}
+
 impl BitOr for ShardSet {
     type Output = Self;
 

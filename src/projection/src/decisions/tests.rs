@@ -86,7 +86,7 @@ fn decisions_and_plans_are_read_back_as_they_were_written() {
     ] {
         plan = decided(&plan, &decision, true).unwrap();
     }
-    assert_eq!((plan.dropped.contains(&7), plan.gap), (true, 500));
+    assert_eq!((plan.dropped.contains(&7), plan.gap), (true, 501));
     let read = serde_json::from_slice(&serde_json::to_vec(&plan).unwrap());
     assert_eq!(read.ok(), Some(plan));
 }

@@ -57,7 +57,7 @@ pub(super) struct Generation {
 }
 
 impl Generation {
-    /// Opens the generation with its stored checkpoints.
+    /// Opens the generation with its stored checkpoints. [`Generation::arrange`] must follow.
     pub(super) fn open(
         wanted: &Wanted,
         options: &FoldOptions,
@@ -70,10 +70,6 @@ impl Generation {
         // Views of another program are from another group, and are built again.
         let mut stored = snapshot.checkpoints(table)?;
         stored.retain(|checkpoint| checkpoint.program == program);
-        let records = snapshot.records(table)?;
-        let parked = records
-            .iter()
-            .filter_map(|(key, _)| ViewKey::from_table(&table.view_type, &key.in_table));
         Ok(Self {
             program: program.into(),
             role: wanted.role,
@@ -83,8 +79,8 @@ impl Generation {
             shares: stored.into_iter().map(Share::new).collect(),
             clearing: BTreeMap::new(),
             views: Views::default(),
-            parked: parked.collect(),
-            quarantined: records.len(),
+            parked: HashSet::new(),
+            quarantined: 0,
             records: Vec::new(),
             is_moved: false,
             lines: 0,
@@ -122,11 +118,6 @@ impl Generation {
         let cleared = new | surplus;
         if !cleared.is_empty() {
             self.views.forget(cleared);
-            self.parked
-                .retain(|key| !cleared.contains(ShardId::of(key)));
-            let mut records = snapshot.records(&self.projection.table)?;
-            records.retain(|(key, _)| !cleared.contains(key.shard()));
-            self.quarantined = records.len();
         }
         if !new.is_empty() {
             self.shares.push(Share::new(Checkpoint {
@@ -143,8 +134,11 @@ impl Generation {
         if self.gap != wanted.gap || self.dropped != wanted.dropped {
             self.gap = wanted.gap;
             self.dropped = Arc::clone(&wanted.dropped);
-            self.release(batch, snapshot)?;
+            self.unblock();
         }
+        // Also without a new decision: events may have been dropped while the node was stopped.
+        let kept = has - surplus - self.shards_in_clearing();
+        self.load_quarantine(kept, batch, snapshot)?;
         Ok(cleared)
     }
 

@@ -124,6 +124,11 @@ impl NodeStatus {
         Ok(status)
     }
 
+    /// The entries of one generation.
+    pub(super) fn of(&self, table: &ViewTable) -> impl Iterator<Item = &GenerationStatus> {
+        self.generations.iter().filter(move |one| one.table == *table)
+    }
+
     /// Whether everything that is served is at `sequence` or further.
     pub fn has_reached(&self, sequence: u64) -> bool {
         let served = self.generations.iter();

@@ -12,6 +12,7 @@ use crate::{
     fold::Wanted,
     shards::{ShardId, ShardSet},
     storage::{StorageError, ViewStore},
+    stream::BlockedReason,
     types::{ViewTable, ViewType},
 };
 
@@ -54,19 +55,11 @@ impl Verified {
 #[non_exhaustive]
 pub enum VerifyError {
     /// No such views are served.
-    #[error("this node serves no views of {view_type}")]
-    NothingServed {
-        /// The type of the views.
-        view_type: ViewType,
-    },
-    /// The views cannot be rebuilt.
-    #[error("{view_type} cannot be built from the stream: {why}")]
-    Blocked {
-        /// The type of the views.
-        view_type: ViewType,
-        /// Why not.
-        why: String,
-    },
+    #[error("this node serves no views of {0}")]
+    NothingServed(ViewType),
+    /// The served views or the replay are blocked.
+    #[error("cannot verify {0}: {1}")]
+    Blocked(ViewTable, BlockedReason),
     /// The store cannot be read.
     #[error(transparent)]
     Storage(#[from] StorageError),
@@ -96,14 +89,8 @@ impl Node {
     pub async fn verify(&self, view_type: &ViewType) -> Result<Verified, VerifyError> {
         let node = &self.inner;
         let served = node.store.snapshot()?.served(view_type)?;
-        let served = served.ok_or_else(|| VerifyError::NothingServed {
-            view_type: view_type.clone(),
-        })?;
-        let is_kept = |status: &NodeStatus| {
-            let mut generations = status.generations.iter();
-            generations.any(|one| one.table == served)
-        };
-        if !is_kept(&self.status().borrow()) {
+        let served = served.ok_or_else(|| VerifyError::NothingServed(view_type.clone()))?;
+        if node.status.borrow().of(&served).next().is_none() {
             // Other nodes have all of them.
             return Ok(Verified::nothing(served));
         }
@@ -126,12 +113,12 @@ impl Node {
         let mut status = self.status();
         loop {
             let shards = {
-                let waiting = status.wait_for(|status| comparison.is_due(status));
+                let waiting = status.wait_for(|status| !matches!(comparison.shards(status), Ok(None)));
                 let status = tokio::select! {
                     status = waiting => status.map_err(|_| VerifyError::Stopping)?,
                     () = node.stop.cancelled() => return Err(VerifyError::Stopping),
                 };
-                comparison.shards(&status)?
+                comparison.shards(&status)?.expect("the wait has ended")
             };
             let store = Arc::clone(&node.store);
             let compared = tokio::task::spawn_blocking(move || {
@@ -166,8 +153,6 @@ struct Comparison {
     check: ViewTable,
     /// The first key that is not compared yet.
     next: Vec<u8>,
-    /// The last checkpoint at which the generations were not at the same event, so that the next comparison waits for another one.
-    apart: Option<u64>,
     verified: Verified,
 }
 
@@ -176,44 +161,23 @@ impl Comparison {
         Self {
             check,
             next: Vec::new(),
-            apart: None,
-            verified: Verified::nothing(served),
+                        verified: Verified::nothing(served),
         }
     }
 
-    /// Whether the second generation has caught up, or never will.
-    fn is_due(&self, status: &NodeStatus) -> bool {
-        let check = status
-            .generations
-            .iter()
-            .filter(|one| one.table == self.check);
-        let mut check = check.peekable();
-        let is_there = check.peek().is_some();
-        let mut check = check.clone();
-        let is_blocked = check.clone().any(|one| one.blocked.is_some());
-        let is_new = |checkpoint| self.apart != Some(checkpoint);
-        is_blocked || is_there && check.all(|one| one.caught_up && is_new(one.checkpoint))
-    }
 
-    /// The shards that can be compared.
-    fn shards(&self, status: &NodeStatus) -> Result<ShardSet, VerifyError> {
-        let of = |table: &ViewTable| {
-            let shares = status.generations.iter().filter(|one| one.table == *table);
-            shares.cloned().collect::<Vec<_>>()
-        };
-        let check = of(&self.check);
-        if let Some(reason) = check.iter().find_map(|one| one.blocked.as_ref()) {
-            return Err(VerifyError::Blocked {
-                view_type: self.check.view_type.clone(),
-                why: reason.to_string(),
-            });
+    /// The shards to compare; `None` until both generations have caught up and are at the same event.
+    fn shards(&self, status: &NodeStatus) -> Result<Option<ShardSet>, VerifyError> {
+        let both = || status.of(&self.verified.table).chain(status.of(&self.check));
+        if let Some(reason) = both().find_map(|one| one.blocked.clone()) {
+            return Err(VerifyError::Blocked(self.verified.table.clone(), reason));
         }
-        let complete = |all: ShardSet, one: &super::GenerationStatus| {
-            if one.complete { all | one.shards } else { all }
+        let Some(served) = status.of(&self.verified.table).next() else {
+            return Err(VerifyError::NothingServed(self.check.view_type.clone()));
         };
-        let served = of(&self.verified.table);
-        let served = served.iter().fold(ShardSet::NONE, complete);
-        Ok(check.iter().fold(ShardSet::NONE, complete) & served)
+        let is_due = both().all(|one| one.caught_up && one.checkpoint == served.checkpoint);
+        let shards: ShardSet = status.of(&self.check).map(|one| one.shards).collect();
+        Ok((is_due && !shards.is_empty()).then_some(shards))
     }
 
     /// Compares the next views. Whether those were the last.
@@ -223,11 +187,9 @@ impl Comparison {
         let second = snapshot.checkpoint(&self.check, shards)?;
         if checkpoint != second || checkpoint.is_none() {
             // They are not at the same event yet.
-            self.apart = second;
-            return Ok(false);
+                        return Ok(false);
         }
-        self.apart = None;
-        self.verified.checkpoint = checkpoint.unwrap_or_default();
+                self.verified.checkpoint = checkpoint.unwrap_or_default();
         let mut pieces = Vec::new();
         // If one piece was cut off, the other counts only up to the same key.
         let mut end: Option<Vec<u8>> = None;

@@ -92,6 +92,10 @@ impl Generation {
         Ok(blocked)
     }
 
+    pub(super) fn parks(&self) -> bool {
+        self.projection.policy == PoisonPolicy::ParkKey
+    }
+
     fn halts(&self) -> bool {
         self.projection.policy == PoisonPolicy::Halt
     }
@@ -199,13 +203,11 @@ impl Generation {
             );
         }
         let record = decoded.record(verdict, &self.program.to_string(), key.as_ref());
-        let parks = self.projection.policy == PoisonPolicy::ParkKey;
-        let waits = key.filter(|_| parks);
-        let in_table = waits.as_ref().map(ViewKey::in_table).unwrap_or_default();
+        let in_table = key.as_ref().map(ViewKey::in_table).unwrap_or_default();
         self.records
             .push((RecordKey { sequence, in_table }, Some(record)));
         self.quarantined += 1;
-        self.parked.extend(waits);
+        if self.parks() { self.parked.extend(key); }
     }
 }
 

@@ -6,46 +6,38 @@ use super::{Generation, Snapshot, StorageError, apply::Change};
 use crate::{
     fold::decode::{Verdict, envelope},
     quarantine::{Record, RecordKey},
-    stream::BlockedReason,
+    shards::ShardSet,
     types::ViewKey,
 };
 
 impl Generation {
-    /// Removes dropped events from quarantine, and applies the events that waited for them, in order, as a rebuild would.
+    /// Reads the quarantine of `shards`. Removes dropped events, and applies the events that waited for them, in order, as a rebuild would.
     ///
-    /// Everything that was folded must be in the store.
-    pub(super) fn release(&mut self, batch: u64, snapshot: &Snapshot) -> Result<(), StorageError> {
-        let mut waiting: BTreeMap<String, Vec<(RecordKey, Record)>> = BTreeMap::new();
-        for (key, record) in snapshot.records(&self.projection.table)? {
-            if !key.in_table.is_empty() {
-                waiting
-                    .entry(key.in_table.clone())
-                    .or_default()
-                    .push((key, record));
-            } else if self.dropped.contains(&key.sequence) {
-                self.remove_record(key);
+    /// All folded events must be committed.
+    pub(super) fn load_quarantine(&mut self, shards: ShardSet, batch: u64, snapshot: &Snapshot) -> Result<(), StorageError> {
+        let mut records = snapshot.records(&self.projection.table)?;
+        records.retain(|(key, _)| shards.contains(key.shard()));
+        self.quarantined = records.len();
+        let mut waiting: BTreeMap<ViewKey, Vec<_>> = BTreeMap::new();
+        for (key, record) in records {
+            match ViewKey::from_table(&self.projection.table.view_type, &key.in_table) {
+                Some(view) if self.parks() => waiting.entry(view).or_default().push((key, record)),
+                _ if self.dropped.contains(&key.sequence) => self.remove_record(key),
+                _ => {}
             }
         }
-        for (in_table, events) in waiting {
-            let key = ViewKey::from_table(&self.projection.table.view_type, &in_table);
-            if let Some(key) = key {
-                self.release_view(&key, events, batch, snapshot)?;
-            }
-        }
-        let has_room = self.quarantined < self.options.quarantine_events_max;
-        for share in &mut self.shares {
-            let is_over = match &share.blocked {
-                Some(BlockedReason::Poison { sequence, .. }) => self.dropped.contains(sequence),
-                Some(BlockedReason::QuarantineFull { .. }) => has_room,
-                // Examined again before it is read.
-                Some(_) => true,
-                None => false,
-            };
-            if is_over {
-                share.blocked = None;
-            }
+        self.parked = waiting.keys().cloned().collect();
+        for (view, events) in waiting {
+            self.release_view(&view, events, batch, snapshot)?;
         }
         Ok(())
+    }
+
+    /// Retries blocked shards after a decision. They block again if the cause remains.
+    pub(super) fn unblock(&mut self) {
+        for share in &mut self.shares {
+            share.blocked = None;
+        }
     }
 
     fn remove_record(&mut self, key: RecordKey) {
