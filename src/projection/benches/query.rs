@@ -5,7 +5,6 @@
 use std::{
     env,
     hint::black_box,
-    ops::ControlFlow,
     time::{Duration, Instant},
 };
 
@@ -33,11 +32,9 @@ fn main() {
     let table = fill(&store, views);
     let bare = median(|| {
         let snapshot = store.snapshot().expect("a snapshot");
-        let scanned = snapshot.entries(&table, &[], &mut |_, bytes| {
-            black_box(StoredView::decode(bytes).expect("a view"));
-            ControlFlow::Continue(())
-        });
-        scanned.expect("a scan");
+        for (_, bytes) in snapshot.entries(&table, &[]).unwrap().map(Result::unwrap) {
+            black_box(StoredView::decode(&bytes).expect("a view"));
+        }
     });
     println!("{views} views, median of {ROUNDS}");
     println!(
@@ -101,10 +98,7 @@ fn median(mut run: impl FnMut()) -> f64 {
 }
 
 fn fill(store: &ViewStore, views: u64) -> ViewTable {
-    let table = ViewTable {
-        view_type: "account".into(),
-        generation: 1,
-    };
+    let table = ViewTable::new(&"account".into(), 1);
     for first in (1..=views).step_by(50_000) {
         let last = views.min(first + 49_999);
         let checkpoint = Checkpoint {

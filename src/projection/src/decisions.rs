@@ -14,33 +14,36 @@ use std::{
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-pub(crate) use self::bucket::{Bucket, BucketError};
+pub(crate) use self::bucket::Bucket;
 use crate::{
     manifest::{ProgramText, Projection},
     quarantine::PoisonPolicy,
+    stream::StreamError,
     types::{ViewTable, ViewType},
 };
 
 /// A decision of an operator. `projection` is a view type.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, clap::Subcommand)]
 #[serde(tag = "decision", rename_all = "kebab-case")]
 pub enum Decision {
-    /// Continue without an event that cannot be applied.
+    /// Continue without an event that cannot be applied. Events that wait for it are applied.
     Drop {
         /// The type of the views.
         projection: ViewType,
         /// The sequence of the event.
         sequence: u64,
     },
-    /// Build a new generation by the program in the manifest of the node that is asked.
+    /// Build a new generation with the program in the node's manifest, while the current one is served.
     Rebuild {
         /// The type of the views.
         projection: ViewType,
         /// The first event that is read.
         #[serde(default = "first_sequence")]
+        #[arg(long, default_value_t = 1)]
         from: u64,
     },
-    /// Answer queries from another generation.
+    /// Serve another generation: a new one, or the previous one to roll back.
+    #[command(name = "cutover")]
     Serve {
         /// The type of the views.
         projection: ViewType,
@@ -80,38 +83,25 @@ impl Decision {
 
 /// Why a decision was refused.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum DecisionError {
     /// There are no such views.
-    #[error("there is no projection {view_type}")]
-    Unknown {
-        /// The type of the views.
-        view_type: ViewType,
-    },
+    #[error("unknown projection {0}")]
+    Unknown(ViewType),
     /// There is no such generation.
-    #[error("there is no generation {table}")]
-    NoGeneration {
-        /// The generation.
-        table: ViewTable,
-    },
+    #[error("unknown generation {0}")]
+    NoGeneration(ViewTable),
     /// The generation is served.
-    #[error("{table} is served; serve another generation first")]
-    Served {
-        /// The generation.
-        table: ViewTable,
-    },
+    #[error("{0} is served; serve another generation first")]
+    Served(ViewTable),
     /// The generation is not complete.
-    #[error("{table} has not caught up on all shards; wait, or see projection status")]
-    NotComplete {
-        /// The generation.
-        table: ViewTable,
-    },
+    #[error("{0} has not caught up on all shards; wait, or see projection status")]
+    NotComplete(ViewTable),
     /// The plan of the views was not known in time, or others kept changing it.
     #[error("the plan of these views is not available; see projection status, and try again")]
     Late,
     /// The bucket cannot be used.
     #[error("cannot store the decision")]
-    Bucket(#[source] BucketError),
+    Bucket(#[from] StreamError),
 }
 
 /// The decisions about the views of one type.
@@ -236,28 +226,25 @@ impl ViewPlan {
         known: &Known<'_>,
     ) -> Result<Self, DecisionError> {
         let view_type = decision.projection();
-        let table = |generation| ViewTable {
-            view_type: view_type.clone(),
-            generation,
-        };
+        let table = |generation| ViewTable::new(view_type, generation);
         let mut plan = self.clone();
         match decision {
             Decision::Drop { sequence, .. } => drop(plan.dropped.insert(*sequence)),
             Decision::AcceptGap { .. } => plan.gap = plan.gap.max(known.last + 1),
             Decision::Rebuild { from, .. } => {
-                let projection = known.projection.ok_or_else(|| DecisionError::Unknown {
-                    view_type: view_type.clone(),
-                })?;
+                let projection = known
+                    .projection
+                    .ok_or_else(|| DecisionError::Unknown(view_type.clone()))?;
                 plan.add(projection, (*from).max(1));
             }
             Decision::Serve { generation, .. } => {
                 let table = table(*generation);
                 let found = plan.generations.get(generation);
                 if found.is_none_or(|found| found.state == GenerationState::Retired) {
-                    return Err(DecisionError::NoGeneration { table });
+                    return Err(DecisionError::NoGeneration(table));
                 }
                 if !(known.is_complete)(&table) {
-                    return Err(DecisionError::NotComplete { table });
+                    return Err(DecisionError::NotComplete(table));
                 }
                 if *generation != plan.served {
                     plan.serve(*generation);
@@ -266,10 +253,10 @@ impl ViewPlan {
             Decision::Retire { generation, .. } => {
                 let table = table(*generation);
                 if *generation == plan.served {
-                    return Err(DecisionError::Served { table });
+                    return Err(DecisionError::Served(table));
                 }
                 let Some(found) = plan.generations.get_mut(generation) else {
-                    return Err(DecisionError::NoGeneration { table });
+                    return Err(DecisionError::NoGeneration(table));
                 };
                 found.state = GenerationState::Retired;
             }

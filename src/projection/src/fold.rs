@@ -213,14 +213,14 @@ impl Folder {
         }
     }
 
+    fn is_cache_full(&self) -> bool {
+        let used = self.generations.values().map(Generation::cached_bytes);
+        used.sum::<usize>() > self.options.memory_max
+    }
+
     /// Removes committed views from memory if they take too much of it.
     fn make_room(&mut self) {
-        let used: usize = self
-            .generations
-            .values()
-            .map(Generation::cached_bytes)
-            .sum();
-        if used > self.options.memory_max {
+        if self.is_cache_full() {
             let committed = self.batch - 1 - u64::from(self.is_writing);
             for generation in self.generations.values_mut() {
                 generation.make_room(committed);
@@ -243,13 +243,8 @@ impl Folder {
     fn is_full(&self) -> bool {
         let events_max = self.options.batch_events_max * self.growth();
         let changed: usize = self.generations.values().map(Generation::changed).sum();
-        let used: usize = self
-            .generations
-            .values()
-            .map(Generation::cached_bytes)
-            .sum();
         changed >= events_max
-            || used > self.options.memory_max && changed > 0
+            || self.is_cache_full() && changed > 0
             // Events that change nothing are not free either.
             || self.open.events >= 100 * events_max
     }

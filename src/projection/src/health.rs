@@ -6,14 +6,13 @@ use std::{
         Mutex, PoisonError,
         atomic::{AtomicBool, Ordering},
     },
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::{Duration, Instant, UNIX_EPOCH},
 };
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::{
-    manifest::ProjectionManifest,
     node::{GenerationStatus, NodeState, NodeStatus, Role},
     settings::Settings,
     shards::ShardSet,
@@ -56,6 +55,14 @@ pub struct Report {
     pub store_limit_bytes: u64,
     /// Each generation of views that the node keeps.
     pub generations: Vec<GenerationReport>,
+}
+
+impl Report {
+    /// One line for each failed check.
+    pub fn problems(&self) -> Vec<String> {
+        let line = |check: &Check| format!("{}: {}", check.name, check.message);
+        self.checks.iter().filter(|it| !it.ok).map(line).collect()
+    }
 }
 
 /// Something that a ready node needs.
@@ -110,7 +117,6 @@ pub struct Info {
 /// The health of a node.
 pub struct Health {
     status: watch::Receiver<NodeStatus>,
-    info: Info,
     store_limit: usize,
     lag_max: Option<u64>,
     started: Instant,
@@ -121,23 +127,9 @@ pub struct Health {
 
 impl Health {
     /// The health of the node that reports `status`.
-    pub fn new(
-        settings: &Settings,
-        manifest: &ProjectionManifest,
-        status: watch::Receiver<NodeStatus>,
-    ) -> Self {
-        let projections = manifest.projections().iter().map(|projection| {
-            let hash = projection.program.hash().to_owned();
-            (projection.table.view_type.to_string(), hash)
-        });
+    pub fn new(settings: &Settings, status: watch::Receiver<NodeStatus>) -> Self {
         Self {
             status,
-            info: Info {
-                version: env!("CARGO_PKG_VERSION").to_owned(),
-                commit: COMMIT.to_owned(),
-                stream: settings.stream.clone(),
-                projections: projections.collect(),
-            },
             store_limit: settings.storage_bytes_max,
             lag_max: settings.ready_lag_max,
             started: Instant::now(),
@@ -149,11 +141,6 @@ impl Health {
     /// Reports from now on that the node is not ready, because it is about to stop.
     pub fn stop(&self) {
         self.is_stopping.store(true, Ordering::Relaxed);
-    }
-
-    /// The description of the running node.
-    pub fn info(&self) -> Info {
-        self.info.clone()
     }
 
     /// The state of everything.
@@ -169,17 +156,23 @@ impl Health {
             NodeState::Stopped => ("stopped", None),
         };
         let stalled = self.stalled(&status, Instant::now());
+        let process = (state != "running").then(|| waits_for.unwrap_or(state).to_owned());
+        let nats = "not connected; start the server with JetStream, or set nats_url";
+        let storage = status.storage_trouble.as_ref();
+        let storage = storage.map(|error| format!("{error}; free some space, the node retries"));
+        let stall = format!("no progress on pending events for {} s", stalled.as_secs());
         let mut checks = vec![
-            Check::new("process", state == "running", waits_for.unwrap_or(state)),
-            nats(&status),
-            storage(&status),
+            Check::new("process", state, process),
+            Check::new(
+                "nats",
+                "connected",
+                (!status.connected).then(|| nats.into()),
+            ),
+            Check::new("storage", "writable", storage),
             Check::new(
                 "progress",
-                stalled < STALLED_AFTER,
-                match stalled.as_secs() {
-                    0 => "no event waits".to_owned(),
-                    seconds => format!("events wait for {seconds} s without progress"),
-                },
+                "ok",
+                (stalled >= STALLED_AFTER).then_some(stall),
             ),
         ];
         checks.extend(status.generations.iter().filter_map(|of| self.lag(of)));
@@ -220,43 +213,23 @@ impl Health {
         if of.role != Role::Served {
             return None;
         }
-        let (ok, message) = match (&of.blocked, self.lag_max) {
-            (Some(reason), _) => (false, blocked(of, reason)),
-            (None, Some(max)) if of.behind > max => (
-                false,
-                format!("{} events behind, more than ready_lag_max", of.behind),
-            ),
-            (None, _) => (true, format!("{} events behind", of.behind)),
+        let lag = format!("{} events behind", of.behind);
+        let problem = match (&of.blocked, self.lag_max) {
+            (Some(reason), _) => Some(blocked(of, reason)),
+            (None, Some(max)) if of.behind > max => Some(format!("{lag}, more than ready_lag_max")),
+            (None, _) => None,
         };
-        Some(Check::new(&of.table.to_string(), ok, message))
+        Some(Check::new(&of.table.to_string(), &lag, problem))
     }
 }
 
 impl Check {
-    fn new(name: &str, ok: bool, message: impl Into<String>) -> Self {
+    /// A check that fails with `problem`, or passes with the message `passed`.
+    fn new(name: &str, passed: &str, problem: Option<String>) -> Self {
         Self {
             name: name.to_owned(),
-            ok,
-            message: message.into(),
-        }
-    }
-}
-
-fn nats(status: &NodeStatus) -> Check {
-    let message = if status.connected {
-        "connected"
-    } else {
-        "not connected; start the server with JetStream, or set nats_url"
-    };
-    Check::new("nats", status.connected, message)
-}
-
-fn storage(status: &NodeStatus) -> Check {
-    match &status.storage_trouble {
-        None => Check::new("storage", true, "writable"),
-        Some(trouble) => {
-            let message = format!("{trouble}; make room, the node continues by itself");
-            Check::new("storage", false, message)
+            ok: problem.is_none(),
+            message: problem.unwrap_or_else(|| passed.to_owned()),
         }
     }
 }
@@ -297,19 +270,17 @@ fn report(of: &GenerationStatus) -> GenerationReport {
         checkpoint: of.checkpoint,
         behind: of.behind,
         caught_up: of.caught_up,
-        lag_seconds: published.map_or(0.0, age),
+        lag_seconds: published.map(age).unwrap_or_default().as_secs_f64(),
         quarantined: of.quarantined,
         parked: of.parked,
         blocked: of.blocked.as_ref().map(|reason| blocked(of, reason)),
     }
 }
 
-/// The age in seconds of something that was published so many nanoseconds after 1970.
-fn age(published: i128) -> f64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    let now = now.unwrap_or_default();
-    let published = u64::try_from(published).map_or(now, Duration::from_nanos);
-    now.saturating_sub(published).as_secs_f64()
+/// The age of a message, from its time in nanoseconds since 1970 and the clock of this machine.
+pub(crate) fn age(published: i128) -> Duration {
+    let published = UNIX_EPOCH + Duration::from_nanos(published.try_into().unwrap_or(0));
+    published.elapsed().unwrap_or_default()
 }
 
 #[cfg(test)]

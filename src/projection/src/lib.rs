@@ -2,18 +2,17 @@
 //!
 //! The views of a projection and its checkpoint are written in one transaction. That checkpoint is the only authority on what was applied, and delivery always starts right behind it, in order.
 //!
-//! Suggested order of reading: [`types`], [`settings`], [`program`], [`manifest`], [`quarantine`], [`shards`], [`storage`], [`decisions`], [`stream`], [`fold`], [`node`], [`query`], [`health`], [`metrics`], [`http`], [`command`].
+//! Suggested order of reading: [`types`], [`settings`], [`program`], [`manifest`], [`quarantine`], [`shards`], [`storage`], [`decisions`], [`stream`], `fold`, [`node`], [`query`], [`health`], `metrics`, [`http`], [`command`].
 
-mod hex;
+mod fold;
+mod metrics;
 mod nats;
 
 pub mod command;
 pub mod decisions;
-pub mod fold;
 pub mod health;
 pub mod http;
 pub mod manifest;
-pub mod metrics;
 pub mod node;
 pub mod program;
 pub mod quarantine;

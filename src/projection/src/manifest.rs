@@ -13,7 +13,7 @@ use thiserror::Error;
 use crate::{
     program::{CompileError, Program},
     quarantine::PoisonPolicy,
-    settings::read_document,
+    settings::{is_plain, read_document},
     types::ViewTable,
 };
 
@@ -22,32 +22,18 @@ const GAS_MAX: u64 = 100_000;
 /// How long the name of a type may be, which is part of names in metrics and in NATS.
 const TYPE_BYTES_MAX: usize = 64;
 
-/// Why a manifest cannot be used.
+/// All problems of a manifest.
 #[derive(Debug, Error)]
-#[non_exhaustive]
-pub enum ManifestError {
-    /// The file cannot be read.
-    #[error("cannot read the manifest {}: {what}", file.display())]
-    File {
-        /// The manifest.
-        file: PathBuf,
-        /// The reason.
-        what: String,
-    },
-    /// Projections are not valid.
-    #[error("invalid manifest {}: {}", file.display(), problems.join("; "))]
-    Projections {
-        /// The manifest.
-        file: PathBuf,
-        /// All problems.
-        problems: Vec<String>,
-    },
+#[error("cannot load the manifest {}: {}", file.display(), problems.join("; "))]
+pub struct ManifestError {
+    file: PathBuf,
+    problems: Vec<String>,
 }
 
-/// The projections of a node. Cheap to clone.
+/// The projections of a node.
 #[derive(Clone)]
 pub struct ProjectionManifest {
-    projections: Arc<[Projection]>,
+    projections: Vec<Projection>,
 }
 
 /// One projection.
@@ -92,22 +78,12 @@ struct Document {
 #[serde(deny_unknown_fields)]
 struct Entry {
     view_type: String,
-    #[serde(default = "first_generation")]
-    generation: u32,
+    generation: Option<u32>,
     /// The program, or the name of its file in the folder of the manifest.
     program: Value,
     #[serde(default)]
     poison: PoisonPolicy,
-    #[serde(default = "gas_max")]
-    gas_max: u64,
-}
-
-fn first_generation() -> u32 {
-    1
-}
-
-fn gas_max() -> u64 {
-    GAS_MAX
+    gas_max: Option<u64>,
 }
 
 impl ProjectionManifest {
@@ -116,10 +92,11 @@ impl ProjectionManifest {
     /// # Errors
     /// A file that cannot be read, or all that is wrong with its projections.
     pub fn load(file: &Path) -> Result<Self, ManifestError> {
-        let document: Document = read_document(file).map_err(|what| ManifestError::File {
+        let invalid = |problems| ManifestError {
             file: file.to_owned(),
-            what,
-        })?;
+            problems,
+        };
+        let document: Document = read_document(file).map_err(|problem| invalid(vec![problem]))?;
         let folder = file.parent().unwrap_or(Path::new(""));
         let (mut types, mut projections, mut problems) = (BTreeSet::new(), Vec::new(), Vec::new());
         for entry in document.projections {
@@ -135,20 +112,10 @@ impl ProjectionManifest {
         if types.is_empty() {
             problems.push("there are no projections".to_owned());
         }
-        if problems.is_empty() {
-            return Ok(Self::of(projections));
+        if !problems.is_empty() {
+            return Err(invalid(problems));
         }
-        Err(ManifestError::Projections {
-            file: file.to_owned(),
-            problems,
-        })
-    }
-
-    /// The manifest of these projections.
-    pub fn of(projections: Vec<Projection>) -> Self {
-        Self {
-            projections: projections.into(),
-        }
+        Ok(Self { projections })
     }
 
     /// The projections.
@@ -165,7 +132,6 @@ impl ProjectionManifest {
 
 fn projection(entry: Entry, folder: &Path) -> Result<Projection, String> {
     let name = &entry.view_type;
-    let is_plain = |sign: char| sign.is_ascii_alphanumeric() || matches!(sign, '_' | '-');
     if name.is_empty() || name.len() > TYPE_BYTES_MAX || !name.chars().all(is_plain) {
         let what = format!("view_type must be 1 to {TYPE_BYTES_MAX} letters, digits, _ and -");
         return Err(what);
@@ -180,13 +146,10 @@ fn projection(entry: Entry, folder: &Path) -> Result<Projection, String> {
     };
     let text = ProgramText {
         source,
-        gas_max: entry.gas_max,
+        gas_max: entry.gas_max.unwrap_or(GAS_MAX),
     };
     Ok(Projection {
-        table: ViewTable {
-            view_type: entry.view_type.into(),
-            generation: entry.generation,
-        },
+        table: ViewTable::new(&entry.view_type.into(), entry.generation.unwrap_or(1)),
         program: text.compile().map_err(|error| error.to_string())?,
         text,
         policy: entry.poison,

@@ -1,6 +1,9 @@
 //! Metrics: counters and histograms of the pipeline, and values from the report of the node.
 
-use std::{fmt::Write, time::Duration};
+use std::{
+    fmt::{Display, Write},
+    time::Duration,
+};
 
 use prometheus_client::{
     encoding::text::encode,
@@ -19,103 +22,73 @@ use crate::{
 };
 
 /// The format of [`Metrics::text`].
-pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+pub(crate) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 type Labels = Vec<(&'static str, String)>;
 type Histograms = Family<Labels, Histogram, fn() -> Histogram>;
-/// The labels and values of a metric in a report.
-type Samples = Vec<(String, f64)>;
 
-/// Metrics that are read from the report: name, type, help, values.
-type FromReport = (
-    &'static str,
-    &'static str,
-    &'static str,
-    fn(&Report) -> Samples,
-);
-const FROM_REPORT: &[FromReport] = &[
-    ("ready", "gauge", "1 if the node is ready", |report| {
-        one(report.ready.into())
-    }),
-    (
-        "stream_last",
-        "gauge",
-        "The last sequence of the stream",
-        |report| one(number(report.stream_last)),
-    ),
-    ("events_received", "counter", "Events received", |report| {
-        one(number(report.received))
-    }),
-    (
-        "restarts",
-        "counter",
-        "How often reading began again",
-        |report| {
-            let restarts = report.restarts.iter();
-            let label = |reason| format!("{{reason=\"{reason}\"}}");
-            restarts
-                .map(|(reason, times)| (label(reason), number(*times)))
-                .collect()
-        },
-    ),
-    (
-        "checkpoint",
-        "gauge",
-        "All events up to this sequence are in the views",
-        |report| each(report, |of| number(of.checkpoint)),
-    ),
-    (
-        "lag_events",
-        "gauge",
-        "Events that are not in the views",
-        |report| each(report, |of| number(of.behind)),
-    ),
-    (
-        "lag_seconds",
-        "gauge",
-        "Age of the event at the checkpoint while others wait",
-        |report| each(report, |of| of.lag_seconds),
-    ),
-    (
-        "blocked",
-        "gauge",
-        "1 if the projection has stopped",
-        |report| each(report, |of| of.blocked.is_some().into()),
-    ),
-    (
-        "quarantine_events",
-        "gauge",
-        "Events in quarantine",
-        |report| each(report, |of| number(of.quarantined as u64)),
-    ),
-    (
-        "parked_views",
-        "gauge",
-        "Views that wait for an operator",
-        |report| each(report, |of| number(of.parked as u64)),
-    ),
-    (
-        "store_used_bytes",
-        "gauge",
-        "The size of the store",
-        |report| one(number(report.store_used_bytes)),
-    ),
-    (
-        "store_limit_bytes",
-        "gauge",
-        "The size up to which it may grow",
-        |report| one(number(report.store_limit_bytes)),
-    ),
-];
-
-fn one(value: f64) -> Samples {
-    vec![(String::new(), value)]
+/// The metrics that are read from a report, in the text format.
+struct ReportWriter<'r> {
+    text: String,
+    report: &'r Report,
 }
 
-fn each(report: &Report, value: fn(&GenerationReport) -> f64) -> Samples {
-    let label = |of: &GenerationReport| format!("{{projection=\"{}\"}}", of.projection);
-    let generations = report.generations.iter();
-    generations.map(|of| (label(of), value(of))).collect()
+impl ReportWriter<'_> {
+    fn write_all(&mut self) {
+        let report = self.report;
+        let version = env!("CARGO_PKG_VERSION");
+        let build = format!("{{version=\"{version}\",commit=\"{COMMIT}\"}}");
+        self.family("build_info", "gauge", "The version", [(build, 1)]);
+        self.gauge("ready", "1 if the node is ready", report.ready.into());
+        self.gauge("stream_last", "Last stream sequence", report.stream_last);
+        let received = [("_total".to_owned(), report.received)];
+        self.family("events_received", "counter", "Events received", received);
+        let restarts = report.restarts.iter();
+        let restarts = restarts.map(|(reason, n)| (format!("_total{{reason=\"{reason}\"}}"), n));
+        self.family("restarts", "counter", "Subscription restarts", restarts);
+        self.each("checkpoint", "Last committed sequence", |it| it.checkpoint);
+        self.each("lag_events", "Pending events", |it| it.behind);
+        self.each(
+            "lag_seconds",
+            "Age of the checkpoint while events are pending",
+            |it| it.lag_seconds,
+        );
+        self.each("blocked", "1 if the projection has stopped", |it| {
+            u8::from(it.blocked.is_some())
+        });
+        self.each("quarantine_events", "Events in quarantine", |it| {
+            it.quarantined
+        });
+        self.each("parked_views", "Parked views", |it| it.parked);
+        self.gauge("store_used_bytes", "Store size", report.store_used_bytes);
+        self.gauge("store_limit_bytes", "Store limit", report.store_limit_bytes);
+    }
+
+    fn gauge(&mut self, name: &str, help: &str, value: u64) {
+        self.family(name, "gauge", help, [(String::new(), value)]);
+    }
+
+    /// A gauge for each generation.
+    fn each<T: Display>(&mut self, name: &str, help: &str, value: fn(&GenerationReport) -> T) {
+        let all = self.report.generations.iter();
+        let samples = all.map(|it| (format!("{{projection=\"{}\"}}", it.projection), value(it)));
+        self.family(name, "gauge", help, samples);
+    }
+
+    /// Each sample has the suffix of its name, with labels, and a value.
+    fn family(
+        &mut self,
+        name: &str,
+        kind: &str,
+        help: &str,
+        samples: impl IntoIterator<Item = (String, impl Display)>,
+    ) {
+        let _ = writeln!(self.text, "# HELP projection_{name} {help}");
+        let _ = writeln!(self.text, "# TYPE projection_{name} {kind}");
+        for (suffix, value) in samples {
+            let _ = writeln!(self.text, "projection_{name}{suffix} {value}");
+        }
+    }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "Prometheus has floats only")]
@@ -125,7 +98,7 @@ fn number(value: u64) -> f64 {
 
 /// The metrics of a node.
 #[derive(Debug)]
-pub struct Metrics {
+pub(crate) struct Metrics {
     registry: Registry,
     commit_seconds: Histogram,
     commit_views: Histogram,
@@ -185,23 +158,12 @@ fn amounts() -> Histogram {
 
 impl Metrics {
     /// All metrics, with those of `report`.
-    pub fn text(&self, report: &Report) -> String {
-        let version = env!("CARGO_PKG_VERSION");
-        let mut text = format!(
-            "# HELP projection_build_info The version\n# TYPE projection_build_info gauge\nprojection_build_info{{version=\"{version}\",commit=\"{COMMIT}\"}} 1\n"
-        );
-        for (name, kind, help, samples) in FROM_REPORT {
-            let total = if *kind == "counter" { "_total" } else { "" };
-            let _ = writeln!(
-                text,
-                "# HELP projection_{name} {help}\n# TYPE projection_{name} {kind}"
-            );
-            for (labels, value) in samples(report) {
-                let _ = writeln!(text, "projection_{name}{total}{labels} {value}");
-            }
-        }
-        encode(&mut text, &self.registry).expect("a text takes what is written to it");
-        text
+    pub(crate) fn text(&self, report: &Report) -> String {
+        let text = String::new();
+        let mut output = ReportWriter { text, report };
+        output.write_all();
+        encode(&mut output.text, &self.registry).expect("writing to a string cannot fail");
+        output.text
     }
 
     /// Notes a commit.
@@ -247,10 +209,7 @@ mod tests {
     #[test]
     fn the_manual_lists_all_metrics() {
         let metrics = Metrics::default();
-        let table = ViewTable {
-            view_type: "account".into(),
-            generation: 1,
-        };
+        let table = ViewTable::new(&"account".into(), 1);
         // What was never counted is not shown.
         metrics.visible(&table, Duration::ZERO);
         metrics.gas(&table).observe(1.0);

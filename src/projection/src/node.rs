@@ -28,7 +28,7 @@ pub use self::{
     verify::{Verified, VerifyError},
 };
 use crate::{
-    decisions::{Bucket, BucketError, Decision, DecisionError, Known, ViewPlan},
+    decisions::{Bucket, Decision, DecisionError, Known, ViewPlan},
     fold::{FoldHandle, FoldOptions, Tenancy},
     manifest::ProjectionManifest,
     metrics::Metrics,
@@ -45,7 +45,6 @@ const DECIDED_WITHIN: Duration = Duration::from_secs(5);
 
 /// Why a node cannot start.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum StartError {
     /// The store cannot be opened.
     #[error(transparent)]
@@ -55,15 +54,11 @@ pub enum StartError {
     Stream(#[from] StreamError),
 }
 
-/// A running node. Clones share it.
-#[derive(Clone)]
+/// A running node.
 pub struct Node {
-    inner: Arc<Inner>,
-}
-
-struct Inner {
-    settings: Settings,
-    manifest: ProjectionManifest,
+    pub(crate) settings: Settings,
+    pub(crate) manifest: ProjectionManifest,
+    pub(crate) metrics: Arc<Metrics>,
     store: Arc<ViewStore>,
     stream: StreamClient,
     bucket: Bucket,
@@ -87,8 +82,8 @@ impl Node {
     pub async fn start(
         settings: &Settings,
         manifest: ProjectionManifest,
-        metrics: Arc<Metrics>,
-    ) -> Result<Self, StartError> {
+    ) -> Result<Arc<Self>, StartError> {
+        let metrics = Arc::default();
         let store = ViewStore::open(&settings.storage_path, settings.storage_bytes_max)?;
         let store = Arc::new(store);
         let changed = Arc::new(Notify::new());
@@ -99,15 +94,16 @@ impl Node {
         let fold = FoldHandle::start(
             Arc::clone(&store),
             fold_options(settings),
-            metrics,
+            Arc::clone(&metrics),
             status.clone(),
             committing,
             Arc::clone(&changed),
         );
-        let inner = Arc::new(Inner {
+        let node = Arc::new(Self {
             bucket: Bucket::new(stream.context().clone(), &settings.group),
             settings: settings.clone(),
             manifest,
+            metrics,
             store,
             stream,
             fold,
@@ -119,45 +115,31 @@ impl Node {
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
         });
-        let following = Arc::clone(&inner);
-        inner.tasks.spawn(async move {
-            let stop = following.stop.cancelled();
-            tokio::select! {
-                () = following.bucket.follow() => {}
-                () = stop => {}
-            }
+        let following = Arc::clone(&node);
+        node.tasks.spawn(async move {
+            following
+                .stop
+                .run_until_cancelled(following.bucket.follow())
+                .await;
         });
-        inner.tasks.spawn(Arc::clone(&inner).keep());
-        inner.tasks.close();
-        Ok(Self { inner })
+        node.tasks.spawn(Arc::clone(&node).keep());
+        node.tasks.close();
+        Ok(node)
     }
 
     /// The status of the node, and its changes.
     pub fn status(&self) -> watch::Receiver<NodeStatus> {
-        self.inner.status.subscribe()
+        self.status.subscribe()
     }
 
     /// The store with the views.
     pub fn store(&self) -> Arc<ViewStore> {
-        Arc::clone(&self.inner.store)
+        Arc::clone(&self.store)
     }
 
     /// The live nodes of the group.
     pub fn members(&self) -> watch::Receiver<Members> {
-        self.inner.members.subscribe()
-    }
-
-    /// The plan of each type of views.
-    pub fn plans(&self) -> BTreeMap<ViewType, ViewPlan> {
-        let plans = self.inner.plans().into_iter();
-        plans
-            .map(|(view_type, (plan, _))| (view_type, plan))
-            .collect()
-    }
-
-    /// The nodes that can answer a query on `view_type`, each with its shards.
-    pub fn route(&self, view_type: &ViewType) -> Route {
-        self.inner.route(view_type)
+        self.members.subscribe()
     }
 
     /// Stores a decision, which all nodes follow. Returns the new plan of the views.
@@ -165,32 +147,29 @@ impl Node {
     /// # Errors
     /// The decision is refused, or cannot be stored now.
     pub async fn decide(&self, decision: Decision) -> Result<ViewPlan, DecisionError> {
-        let decided = timeout(DECIDED_WITHIN, self.inner.decide(&decision)).await;
+        let decided = timeout(DECIDED_WITHIN, self.store_decision(&decision)).await;
         let plan = decided.unwrap_or(Err(DecisionError::Late))?;
         tracing::info!(?decision, "decided");
         Ok(plan)
     }
 
-    /// Stops reading, commits what was folded, and acknowledges it. The store is closed with the last clone.
+    /// Stops reading, commits what was folded, and acknowledges it. The store is closed when the node is dropped.
     pub async fn stop(&self) {
-        self.inner.stop.cancel();
-        self.inner.fold.stop();
-        self.inner.tasks.wait().await;
-        let mut committed = self.inner.committed.clone();
+        self.stop.cancel();
+        self.fold.stop();
+        self.tasks.wait().await;
+        let mut committed = self.committed.clone();
         // Closed when both threads have dropped the store.
         while committed.changed().await.is_ok() {}
-        self.inner
-            .status
+        self.status
             .send_modify(|status| status.state = NodeState::Stopped);
     }
-}
 
-impl Inner {
     fn checks(&self) -> MutexGuard<'_, BTreeMap<ViewTable, ViewTable>> {
         self.checks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn decide(&self, decision: &Decision) -> Result<ViewPlan, DecisionError> {
+    async fn store_decision(&self, decision: &Decision) -> Result<ViewPlan, DecisionError> {
         let view_type = decision.projection();
         let declared = self.manifest.find(view_type.as_str());
         let mut entries = self.bucket.entries();
@@ -198,9 +177,7 @@ impl Inner {
             entries.borrow_and_update();
             let plan = self.plans().remove(view_type);
             if plan.is_none() && declared.is_none() {
-                return Err(DecisionError::Unknown {
-                    view_type: view_type.clone(),
-                });
+                return Err(DecisionError::Unknown(view_type.clone()));
             }
             if let Some((plan, revision)) = plan {
                 let decided = plan.decided(
@@ -212,10 +189,8 @@ impl Inner {
                     },
                 )?;
                 let key = plan_key(view_type);
-                match self.bucket.update(&key, &decided, revision).await {
-                    Ok(()) => return Ok(decided),
-                    Err(BucketError::Changed { .. }) => {}
-                    Err(error) => return Err(DecisionError::Bucket(error)),
+                if self.bucket.update(&key, &decided, revision).await? {
+                    return Ok(decided);
                 }
             }
             // The plan is not known yet, or another node has just changed it.
@@ -224,7 +199,7 @@ impl Inner {
     }
 
     /// The plans of the bucket, with their revisions.
-    fn plans(&self) -> BTreeMap<ViewType, (ViewPlan, u64)> {
+    pub(crate) fn plans(&self) -> BTreeMap<ViewType, (ViewPlan, u64)> {
         let entries = self.bucket.entries();
         let entries = entries.borrow();
         let plans = entries.iter().filter_map(|(key, entry)| {

@@ -18,10 +18,9 @@ use thiserror::Error;
 
 use self::{
     eval::Run,
-    node::{Emit, Node, Slot},
+    node::{Emit, Node},
 };
 use crate::{
-    hex,
     quarantine::Fault,
     types::{Envelope, TenantId, ViewId, ViewType},
 };
@@ -38,7 +37,7 @@ const BYTES_PER_GAS: usize = 64;
 pub struct Program {
     hash: String,
     gas_max: u64,
-    slots: Vec<Slot>,
+    slots: Vec<Node>,
     when: Option<Node>,
     skip: Option<Node>,
     emits: Vec<Emit>,
@@ -103,10 +102,7 @@ impl Source {
                     .map(|(at, emit)| (format!("emit[{at}]"), emit))
                     .collect())
             }
-            _ => Err(CompileError {
-                place: "program".to_owned(),
-                what: "has either key and view, or emit".to_owned(),
-            }),
+            _ => Err(wrong("program", "has either key and view, or emit")),
         }
     }
 }
@@ -123,18 +119,12 @@ impl Program {
             .chain_update(&bytes)
             .chain_update(gas_max.to_be_bytes())
             .finalize();
-        let hash = hex::short(&digest);
-        let mut source: Source =
-            serde_json::from_value(source.clone()).map_err(|error| CompileError {
-                place: "program".to_owned(),
-                what: error.to_string(),
-            })?;
+        let hash = hex::encode(&digest[..8]);
+        let mut source: Source = serde_json::from_value(source.clone())
+            .map_err(|error| wrong("program", error.to_string()))?;
         if source.language != LANGUAGE {
             let what = format!("{:?} is not {LANGUAGE}", source.language);
-            return Err(CompileError {
-                place: "language".to_owned(),
-                what,
-            });
+            return Err(wrong("language", what));
         }
         let emits = source.emits()?;
         let mut compiler = compile::Compiler::new(&source.named);
@@ -212,8 +202,7 @@ impl Program {
                 .map_or(view, |made| Some(made).filter(|made| !made.is_null()));
             let mut next = run.on(seen);
             let new = next.eval(&emit.new_view)?.into_value();
-            let left = next.gas_left();
-            run.go_on_with(left);
+            run.gas_left = next.gas_left;
             made = Some(new);
         }
         Ok(made)
@@ -294,7 +283,6 @@ pub enum Outcome {
 
 /// Why a program cannot apply an event. The same event fails in the same way on every node.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum ProgramError {
     /// The event or the view does not have the expected form.
     #[error("at {node}: {what}")]
@@ -330,6 +318,13 @@ impl ProgramError {
             Self::Gas { .. } => Fault::Gas,
             Self::Size { .. } => Fault::Size,
         }
+    }
+}
+
+fn wrong(place: &str, what: impl Into<String>) -> CompileError {
+    CompileError {
+        place: place.to_owned(),
+        what: what.into(),
     }
 }
 

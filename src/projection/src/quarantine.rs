@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{hex::hex, shards::ShardId, types::ViewId};
+use crate::{shards::ShardId, types::ViewId};
 
 /// The handling of events that cannot be applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -124,7 +124,7 @@ impl Body {
     pub fn keep(bytes: &[u8]) -> Self {
         match std::str::from_utf8(bytes) {
             Ok(text) => Self::Text(text.to_owned()),
-            Err(_) => Self::Hex(hex(bytes)),
+            Err(_) => Self::Hex(hex::encode(bytes)),
         }
     }
 
@@ -132,24 +132,8 @@ impl Body {
     pub fn bytes(&self) -> Vec<u8> {
         match self {
             Self::Text(text) => text.as_bytes().to_vec(),
-            Self::Hex(hex) => {
-                let digits = (0..hex.len() / 2).filter_map(|at| hex.get(2 * at..2 * at + 2));
-                digits
-                    .filter_map(|pair| u8::from_str_radix(pair, 16).ok())
-                    .collect()
-            }
+            Self::Hex(digits) => hex::decode(digits).unwrap_or_default(),
         }
-    }
-}
-
-impl Record {
-    /// The bytes that a store keeps.
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        serde_json::to_vec(self).expect("text and numbers are always JSON")
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, serde_json::Error> {
-        serde_json::from_slice(bytes)
     }
 }
 

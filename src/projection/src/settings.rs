@@ -241,7 +241,7 @@ impl Settings {
     }
 }
 
-fn is_plain(sign: char) -> bool {
+pub(crate) fn is_plain(sign: char) -> bool {
     sign.is_ascii_alphanumeric() || matches!(sign, '-' | '_')
 }
 

@@ -48,12 +48,6 @@ impl ShardId {
     }
 }
 
-impl fmt::Display for ShardId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.0)
-    }
-}
-
 /// Spreads the bits of `hash` over all of it.
 pub(crate) fn mix(mut hash: u64) -> u64 {
     const MIX: u64 = 0xff51_afd7_ed55_8ccd;

@@ -14,21 +14,17 @@ mod error;
 mod snapshot;
 
 use std::{
-    borrow::Cow,
     fs,
     path::{Path, PathBuf},
 };
 
+use serde::Serialize;
 use signet_libmdbx::{
-    Database, DatabaseFlags, Environment, EnvironmentFlags, Geometry, MdbxError, Mode, ReadError,
-    SyncMode, WriteFlags, tx::aliases::RwTxUnsync,
+    Database, DatabaseFlags, Environment, EnvironmentFlags, Geometry, MdbxError, Mode, SyncMode,
+    WriteFlags, tx::aliases::RwTxUnsync,
 };
 
-pub use self::{
-    checkpoint::Checkpoint,
-    error::{EngineError, StorageError},
-    snapshot::Snapshot,
-};
+pub use self::{checkpoint::Checkpoint, error::StorageError, snapshot::Snapshot};
 use crate::{
     quarantine::{Record, RecordKey},
     shards::{ShardId, ShardSet},
@@ -73,13 +69,16 @@ impl Tables {
     }
 }
 
+/// A key with its new value; `None` removes it.
+type Change = (Vec<u8>, Option<Vec<u8>>);
+
 /// Changes of one generation of views.
 #[derive(Debug)]
 pub struct Part {
     table: ViewTable,
     checkpoints: Vec<Checkpoint>,
-    views: Vec<(Vec<u8>, Option<Vec<u8>>)>,
-    records: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+    views: Vec<Change>,
+    records: Vec<Change>,
 }
 
 impl Part {
@@ -102,7 +101,7 @@ impl Part {
     /// Writes the record of an event in quarantine; `None` removes it.
     pub fn put_record(&mut self, key: &RecordKey, record: Option<&Record>) {
         let key = of_table(&self.table, &key.encode());
-        self.records.push((key, record.map(Record::encode)));
+        self.records.push((key, record.map(encode)));
     }
 
     /// How many views it writes or removes, and how many bytes it writes.
@@ -131,10 +130,8 @@ impl ViewStore {
     /// # Errors
     /// Another node has it open, another version wrote it, or it cannot be opened.
     pub fn open(folder: &Path, bytes_max: usize) -> Result<Self, StorageError> {
-        fs::create_dir_all(folder).map_err(|source| StorageError::Folder {
-            folder: folder.to_owned(),
-            source,
-        })?;
+        fs::create_dir_all(folder)
+            .map_err(|source| StorageError::Folder(folder.to_owned(), source))?;
         let flags = EnvironmentFlags {
             mode: Mode::ReadWrite {
                 sync_mode: SyncMode::Durable,
@@ -153,23 +150,22 @@ impl ViewStore {
             .set_flags(flags)
             .open(folder);
         let environment = opened.map_err(|error| match error {
-            MdbxError::Busy | MdbxError::Other(system::EAGAIN) => StorageError::Owned {
-                folder: folder.to_owned(),
-            },
-            error => classify("open", error),
+            MdbxError::Busy | MdbxError::Other(error::EAGAIN) => {
+                StorageError::Locked(folder.to_owned())
+            }
+            error => error.into(),
         })?;
-        let failed = |error| classify("create its tables", error);
-        let transaction = environment.begin_rw_unsync().map_err(failed)?;
-        let tables = Tables::create(&transaction).map_err(failed)?;
+        let transaction = environment.begin_rw_unsync()?;
+        let tables = Tables::create(&transaction)?;
         let format = get_or_put(&transaction, tables.meta, b"format", || FORMAT.to_vec())?;
         if format != FORMAT {
             let found = String::from_utf8_lossy(&format).into_owned();
-            return Err(StorageError::Format { found });
+            return Err(StorageError::Format(found));
         }
         let id = get_or_put(&transaction, tables.meta, b"id", || {
             format!("{:08x}", fastrand::u32(..)).into_bytes()
         })?;
-        transaction.commit().map_err(failed)?;
+        transaction.commit()?;
         Ok(Self {
             environment,
             tables,
@@ -184,43 +180,34 @@ impl ViewStore {
     }
 
     /// A snapshot of the store. It must be short-lived, because old pages cannot be reused while it exists.
-    ///
-    /// # Errors
-    /// The store cannot be read.
     pub fn snapshot(&self) -> Result<Snapshot, StorageError> {
-        let transaction = self.environment.begin_ro_unsync();
-        let transaction = transaction.map_err(|error| classify("begin to read", error))?;
-        Ok(Snapshot::new(transaction, self.tables))
-    }
-
-    /// Writes all of `parts` in one transaction, durably.
-    ///
-    /// # Errors
-    /// The store cannot be written.
-    pub fn commit(&self, parts: &mut [Part]) -> Result<(), StorageError> {
-        self.write(|transaction| {
-            for part in parts {
-                // In the order of their keys, so that each page is visited once.
-                part.views.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
-                put_all(transaction, self.tables.views, &part.views)?;
-                put_all(transaction, self.tables.records, &part.records)?;
-                let checkpoints = Checkpoint::encode_all(&part.checkpoints);
-                let checkpoints = (!part.checkpoints.is_empty()).then_some(checkpoints);
-                let entry = (of_table(&part.table, &[]), checkpoints);
-                put_all(transaction, self.tables.checkpoints, &[entry])?;
-            }
-            Ok(())
+        Ok(Snapshot {
+            transaction: self.environment.begin_ro_unsync()?,
+            tables: self.tables,
         })
     }
 
+    /// Writes all of `parts` in one transaction, durably.
+    pub fn commit(&self, parts: &mut [Part]) -> Result<(), StorageError> {
+        let transaction = self.environment.begin_rw_unsync()?;
+        for part in parts {
+            // In the order of their keys, so that each page is visited once.
+            part.views.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+            put_all(&transaction, self.tables.views, &part.views)?;
+            put_all(&transaction, self.tables.records, &part.records)?;
+            let checkpoints = encode(&part.checkpoints);
+            let checkpoints = (!part.checkpoints.is_empty()).then_some(checkpoints);
+            let entry = (of_table(&part.table, &[]), checkpoints);
+            put_all(&transaction, self.tables.checkpoints, &[entry])?;
+        }
+        Ok(transaction.commit()?)
+    }
+
     /// Serves queries from `table`.
-    ///
-    /// # Errors
-    /// The store cannot be written.
     pub(crate) fn serve(&self, table: &ViewTable) -> Result<(), StorageError> {
         let generation = table.generation.to_be_bytes().to_vec();
         let entry = (served_key(&table.view_type), Some(generation));
-        self.write(|transaction| put_all(transaction, self.tables.meta, &[entry]))
+        self.write(self.tables.meta, &[entry])
     }
 
     /// Continues `clearing` with the next `entries_max` entries. Returns whether any are left.
@@ -238,32 +225,19 @@ impl ViewStore {
             self.tables.views
         };
         let prefix = of_table(&clearing.table, &[]);
-        let from = clearing.next.clone().unwrap_or_else(|| prefix.clone());
-        let mut keys = Vec::new();
-        let mut next = None;
-        self.write(|transaction| {
-            let failed = |error| classify("clear views", error);
-            let mut cursor = transaction.cursor(table).map_err(failed)?;
-            let mut seen = 0;
-            let mut entry: Entry<'_> = cursor.set_range(&from).map_err(unreadable)?;
-            while let Some((key, _)) = &entry {
-                let Some(rest) = key.strip_prefix(&prefix[..]) else {
-                    break;
-                };
-                if seen == entries_max {
-                    next = Some(key.to_vec());
-                    break;
-                }
-                seen += 1;
-                if clearing.shards.contains(clearing.shard_of(rest)) {
-                    keys.push((key.to_vec(), None));
-                }
-                entry = cursor.next().map_err(unreadable)?;
-            }
-            drop(entry);
-            drop(cursor);
-            put_all(transaction, table, &keys)
-        })?;
+        let from = clearing.next.as_deref().unwrap_or_default();
+        let snapshot = self.snapshot()?;
+        let entries = snapshot
+            .range(table, prefix.clone(), from)?
+            .take(entries_max + 1);
+        let keys = entries.map(|entry| entry.map(|(key, _)| key));
+        let mut keys = keys.collect::<Result<Vec<_>, _>>()?;
+        drop(snapshot);
+        let next = keys.get(entries_max).cloned();
+        keys.truncate(entries_max);
+        keys.retain(|key| clearing.shards.contains(clearing.shard_of(key)));
+        let removals = keys.iter().map(|key| ([&prefix[..], key].concat(), None));
+        self.write(table, &removals.collect::<Vec<_>>())?;
         clearing.next = next;
         let table_is_done = clearing.next.is_none();
         let is_done = table_is_done && clearing.views_are_done;
@@ -271,29 +245,15 @@ impl ViewStore {
         Ok(!is_done)
     }
 
-    /// The size of the store on disk.
-    ///
-    /// # Errors
-    /// The file cannot be read.
-    pub fn used_bytes(&self) -> Result<u64, StorageError> {
-        let described = fs::metadata(&self.file).map(|described| described.len());
-        described.map_err(|source| StorageError::Folder {
-            folder: self.file.clone(),
-            source,
-        })
+    /// The size of the store on disk; 0 if its file cannot be read.
+    pub fn used_bytes(&self) -> u64 {
+        fs::metadata(&self.file).map_or(0, |file| file.len())
     }
 
-    fn write(
-        &self,
-        change: impl FnOnce(&RwTxUnsync) -> Result<(), StorageError>,
-    ) -> Result<(), StorageError> {
-        let transaction = self.environment.begin_rw_unsync();
-        let transaction = transaction.map_err(|error| classify("begin to write", error))?;
-        // Without a commit, dropping the transaction undoes it.
-        change(&transaction)?;
-        transaction
-            .commit()
-            .map_err(|error| classify("commit", error))
+    fn write(&self, table: Database, changes: &[Change]) -> Result<(), StorageError> {
+        let transaction = self.environment.begin_rw_unsync()?;
+        put_all(&transaction, table, changes)?;
+        Ok(transaction.commit()?)
     }
 }
 
@@ -325,7 +285,9 @@ impl Clearing {
     }
 }
 
-type Entry<'t> = Option<(Cow<'t, [u8]>, Cow<'t, [u8]>)>;
+fn encode(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value).expect("strings and numbers are valid JSON")
+}
 
 fn get_or_put(
     transaction: &RwTxUnsync,
@@ -333,7 +295,7 @@ fn get_or_put(
     key: &[u8],
     new: impl FnOnce() -> Vec<u8>,
 ) -> Result<Vec<u8>, StorageError> {
-    if let Some(found) = transaction.get(table.dbi(), key).map_err(unreadable)? {
+    if let Some(found) = transaction.get(table.dbi(), key)? {
         return Ok(found);
     }
     let new = new();
@@ -344,49 +306,15 @@ fn get_or_put(
 fn put_all(
     transaction: &RwTxUnsync,
     table: Database,
-    entries: &[(Vec<u8>, Option<Vec<u8>>)],
+    entries: &[Change],
 ) -> Result<(), StorageError> {
     for (key, value) in entries {
-        let written = match value {
-            Some(value) => transaction.put(table, key, value, WriteFlags::UPSERT),
-            None => transaction.del(table, key, None).map(drop),
-        };
-        written.map_err(|error| classify("write", error))?;
+        match value {
+            Some(value) => transaction.put(table, key, value, WriteFlags::UPSERT)?,
+            None => _ = transaction.del(table, key, None)?,
+        }
     }
     Ok(())
-}
-
-fn unreadable(error: ReadError) -> StorageError {
-    match error {
-        ReadError::Mdbx(error) => classify("read", error),
-        ReadError::Decoding(source) => StorageError::Engine {
-            operation: "read",
-            source: EngineError::boxed(source),
-        },
-    }
-}
-
-/// Errors of the system that MDBX passes on, by their numbers on Linux.
-mod system {
-    pub(super) const EIO: i32 = 5;
-    pub(super) const EAGAIN: i32 = 11;
-    pub(super) const ENOSPC: i32 = 28;
-    pub(super) const EROFS: i32 = 30;
-    pub(super) const EDQUOT: i32 = 122;
-}
-
-fn classify(operation: &'static str, error: MdbxError) -> StorageError {
-    let source = EngineError::new(error);
-    match error {
-        MdbxError::MapFull | MdbxError::UnableExtendMapSize => StorageError::Full { source },
-        MdbxError::Other(system::EIO | system::ENOSPC | system::EDQUOT) => {
-            StorageError::Disk { source }
-        }
-        MdbxError::Other(system::EROFS) | MdbxError::Access | MdbxError::Permission => {
-            StorageError::ReadOnly { source }
-        }
-        _ => StorageError::Engine { operation, source },
-    }
 }
 
 #[cfg(test)]

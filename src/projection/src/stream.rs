@@ -91,7 +91,6 @@ impl Interruption {
 
 /// Why a stream could not be read. It is tried again; nothing is skipped.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum StreamError {
     /// The subscription has to begin again.
     #[error("the subscription ended: {}", _0.name())]
@@ -155,7 +154,7 @@ pub enum StreamError {
 }
 
 impl StreamError {
-    fn server(
+    pub(crate) fn server(
         operation: &'static str,
         source: impl Into<Box<dyn std::error::Error + Send + Sync>>,
     ) -> Self {

@@ -29,7 +29,10 @@ async fn a_node_on_a_full_disk_waits_and_goes_on_when_there_is_room() {
         .expect("unshare is part of util-linux");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let said = text(&output.stdout) + &text(&output.stderr);
-    assert!(output.status.success(), "{said}");
+    assert!(
+        output.status.success() && said.contains("1 passed"),
+        "{said}"
+    );
 }
 
 async fn fill(disk: PathBuf) {

@@ -47,7 +47,7 @@ async fn a_rebuild_under_load_is_the_served_generation_byte_by_byte_and_takes_it
     ask("the new generation is complete", async || {
         match node.decide(serve(2)).await {
             Ok(_) => Some(()),
-            Err(DecisionError::NotComplete { .. }) => None,
+            Err(DecisionError::NotComplete(..)) => None,
             Err(error) => panic!("{error}"),
         }
     })

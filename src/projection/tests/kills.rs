@@ -2,7 +2,7 @@
 
 mod place;
 
-use std::{collections::BTreeMap, ops::ControlFlow, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use place::{Load, Place, Process, ask, dump, stop, until};
 use projection::{node::Node, shards::ShardSet, types::TenantScope};
@@ -69,12 +69,14 @@ async fn held(node: &Node, last: u64) -> BTreeMap<String, String> {
     for one in status.generations {
         let scope = TenantScope::new(&"".into());
         let snapshot = node.store().snapshot().unwrap();
-        let walked = snapshot.walk(&one.table, one.shards, &scope, "", &mut |id, bytes| {
-            let view = String::from_utf8_lossy(bytes).into_owned();
+        for (id, bytes) in snapshot
+            .scan(&one.table, one.shards, &scope, "")
+            .unwrap()
+            .map(Result::unwrap)
+        {
+            let view = String::from_utf8_lossy(&bytes).into_owned();
             views.insert(format!("{} :{id}", one.table.view_type), view);
-            ControlFlow::Continue(())
-        });
-        walked.unwrap();
+        }
     }
     views
 }
@@ -105,7 +107,7 @@ async fn the_shards_of_nodes_that_are_killed_and_joined_under_load_lose_and_doub
     }
     assert_eq!(views, place.clean_replay(last).await);
     ask("any node reaches all views", async || {
-        let route = c.route(&"account".into());
+        let route = c.route(&"account".into(), &[]);
         (route.missing.is_empty() && !route.there.is_empty()).then_some(())
     })
     .await;
@@ -135,7 +137,7 @@ async fn with_two_copies_every_shard_is_there_at_once_when_a_node_is_killed() {
     })
     .await;
     drop(b);
-    assert_eq!(a.route(&"account".into()).here, ShardSet::ALL);
+    assert_eq!(a.route(&"account".into(), &[]).here, ShardSet::ALL);
     assert_eq!(dump(&a.store()), place.clean_replay(last).await);
     stop(a).await;
 }

@@ -89,18 +89,14 @@ impl Nats {
                     _turn: TURN.lock().unwrap_or_else(PoisonError::into_inner),
                 },
             },
-            _ => Self::start_process(program),
+            _ => Self::start_with(program, &[]),
         }
-    }
-
-    fn start_process(program: &Path) -> Self {
-        Self::start_with(program, &[])
     }
 
     /// Starts the program with more arguments.
     pub(crate) fn start_with(program: &Path, arguments: &[&str]) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
-        let mut child = spawn_with(program, folder.path(), None, arguments);
+        let mut child = spawn(program, folder.path(), None, arguments);
         let port = wait_for_port(&mut child, folder.path());
         let program = program.to_owned();
         Self {
@@ -153,7 +149,7 @@ impl Nats {
             .next()
             .and_then(|port| port.parse().ok());
         let (program, folder, child) = self.process();
-        *child = spawn(program, folder, port);
+        *child = spawn(program, folder, port, &[]);
         wait_for_port(child, folder);
     }
 
@@ -179,7 +175,7 @@ impl Nats {
     pub(crate) async fn stream(&self, retention: stream::RetentionPolicy) -> Context {
         let context = self.context().await;
         let config = stream::Config {
-            name: STREAM.to_owned(),
+            name: STREAM.clone(),
             subjects: vec![subject('>')],
             retention,
             ..stream::Config::default()
@@ -264,30 +260,12 @@ fn docker(arguments: &[&str]) -> Option<String> {
 }
 
 /// The only stream, and what its subjects begin with. The same in all of a process, and in no other one.
-pub(crate) static STREAM: Name = Name(LazyLock::new(|| {
-    format!("projection-test-{}", std::process::id())
-}));
-
-/// A name that is made when it is first used.
-pub(crate) struct Name(LazyLock<String>);
-
-impl std::ops::Deref for Name {
-    type Target = str;
-
-    fn deref(&self) -> &str {
-        &self.0
-    }
-}
-
-impl std::fmt::Display for Name {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self)
-    }
-}
+pub(crate) static STREAM: LazyLock<String> =
+    LazyLock::new(|| format!("projection-test-{}", std::process::id()));
 
 /// A subject of the stream.
 pub(crate) fn subject(rest: impl std::fmt::Display) -> String {
-    format!("{STREAM}.{rest}")
+    format!("{}.{rest}", *STREAM)
 }
 
 /// Removes what tests make, and nothing else.
@@ -296,11 +274,7 @@ async fn remove_ours(context: &Context) {
     let _ = context.delete_key_value(&*STREAM).await;
 }
 
-fn spawn(program: &Path, folder: &Path, port: Option<u16>) -> Child {
-    spawn_with(program, folder, port, &[])
-}
-
-fn spawn_with(program: &Path, folder: &Path, port: Option<u16>, arguments: &[&str]) -> Child {
+fn spawn(program: &Path, folder: &Path, port: Option<u16>, arguments: &[&str]) -> Child {
     let port = port.map_or_else(|| "-1".to_owned(), |port| port.to_string());
     Command::new(program)
         .args(["-js", "-a", "127.0.0.1", "-p", &port, "--ports_file_dir"])

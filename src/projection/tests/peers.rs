@@ -5,31 +5,22 @@ mod place;
 use std::sync::Arc;
 
 use place::{Place, WITHIN, ask, until};
-use projection::{
-    health::Health,
-    http::{Api, Server},
-    manifest::ProjectionManifest,
-    node::Node,
-    settings::Settings,
-    shards::SHARDS,
-};
+use projection::{http::Api, node::Node, settings::Settings, shards::SHARDS};
 use serde_json::{Value, json};
+use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 /// A node whose HTTP server accepts connections, and answers after [`Peer::serve`].
 struct Peer {
-    node: Node,
-    server: Server,
+    node: Arc<Node>,
+    listener: TcpListener,
     settings: Settings,
 }
 
 impl Peer {
     /// Returns the URL of the node.
     fn serve(self) -> String {
-        let manifest = ProjectionManifest::load(&self.settings.manifest).unwrap();
-        let health = Arc::new(Health::new(&self.settings, &manifest, self.node.status()));
-        let api = Api::new(&self.settings, manifest, self.node, health, Arc::default());
-        tokio::spawn(self.server.serve(api, CancellationToken::new()));
+        tokio::spawn(Api::new(self.node).serve(self.listener, CancellationToken::new()));
         self.settings.node_address.unwrap()
     }
 }
@@ -39,15 +30,15 @@ async fn start_three(place: &Place) -> Vec<Peer> {
     let last = place.publish_all(1..=101).await;
     let mut peers = Vec::new();
     for name in ["a", "b", "c"] {
-        let server = Server::bind(([127, 0, 0, 1], 0).into()).await.unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut settings = place::read(&place.settings(name, "copies: 2\nquery_timeout: 1s"));
         settings.node = "node".into();
-        settings.node_address = Some(format!("http://{}", server.address()));
+        settings.node_address = Some(format!("http://{}", listener.local_addr().unwrap()));
         let node = place::start_with(&settings).await;
         until(&node, |status| status.has_reached(last)).await;
         peers.push(Peer {
             node,
-            server,
+            listener,
             settings,
         });
     }
@@ -75,7 +66,7 @@ async fn a_query_uses_the_other_copy_when_a_node_does_not_answer() {
         return;
     };
     let peers = start_three(&place).await;
-    let (preferred, _) = peers[0].node.route(&"account".into()).there.remove(0);
+    let (preferred, _) = peers[0].node.route(&"account".into(), &[]).there.remove(0);
     let is_preferred = |peer: &Peer| peer.settings.node_address == preferred.address;
     let (hanging, others): (Vec<_>, Vec<_>) = peers.into_iter().partition(is_preferred);
     let urls: Vec<_> = others.into_iter().map(Peer::serve).collect();

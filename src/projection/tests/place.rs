@@ -4,7 +4,6 @@
 use std::{
     collections::BTreeMap,
     io::{BufRead, BufReader},
-    ops::ControlFlow,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     sync::{
@@ -17,7 +16,6 @@ use std::{
 use async_nats::jetstream::{Context, stream::RetentionPolicy};
 use projection::{
     manifest::ProjectionManifest,
-    metrics::Metrics,
     node::{Node, NodeStatus},
     settings::Settings,
     storage::ViewStore,
@@ -89,10 +87,11 @@ impl Place {
             std::fs::write(&manifest, MANIFEST).unwrap();
         }
         let text = format!(
-            "nats_url: {}\nstream: {STREAM}\ngroup: {STREAM}\nnode: {name}\nstorage_path: {}\nstorage_bytes_max: 1GiB\nmanifest: {}\n{more}\n",
+            "nats_url: {}\nstream: {stream}\ngroup: {stream}\nnode: {name}\nstorage_path: {}\nstorage_bytes_max: 1GiB\nmanifest: {}\n{more}\n",
             self.nats.url(),
             self.path(name).display(),
             manifest.display(),
+            stream = *STREAM,
         );
         let file = self.path(&format!("{name}.yaml"));
         std::fs::write(&file, text).unwrap();
@@ -100,7 +99,7 @@ impl Place {
     }
 
     /// A node in this process.
-    pub(crate) async fn start(&self, name: &str, more: &str) -> Node {
+    pub(crate) async fn start(&self, name: &str, more: &str) -> Arc<Node> {
         start(&self.settings(name, more)).await
     }
 
@@ -175,16 +174,15 @@ pub(crate) fn read(file: &Path) -> Settings {
     Settings::load(Some(file), &BTreeMap::new()).unwrap()
 }
 
-pub(crate) async fn start(file: &Path) -> Node {
+pub(crate) async fn start(file: &Path) -> Arc<Node> {
     start_with(&read(file)).await
 }
 
-pub(crate) async fn start_with(settings: &Settings) -> Node {
+pub(crate) async fn start_with(settings: &Settings) -> Arc<Node> {
     let manifest = ProjectionManifest::load(&settings.manifest).unwrap();
     let begun = Instant::now();
     loop {
-        let metrics = Arc::new(Metrics::default());
-        match Node::start(settings, manifest.clone(), metrics).await {
+        match Node::start(settings, manifest.clone()).await {
             Ok(node) => return node,
             // The process before it has been killed, and the system has not noticed yet.
             Err(error) => assert!(begun.elapsed() < WITHIN, "{error}"),
@@ -194,7 +192,7 @@ pub(crate) async fn start_with(settings: &Settings) -> Node {
 }
 
 /// Stops a node and lets its store go.
-pub(crate) async fn stop(node: Node) {
+pub(crate) async fn stop(node: Arc<Node>) {
     node.stop().await;
 }
 
@@ -219,24 +217,22 @@ pub(crate) async fn ask<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) 
 }
 
 pub(crate) fn table(view_type: &str, generation: u32) -> ViewTable {
-    ViewTable {
-        view_type: view_type.into(),
-        generation,
-    }
+    ViewTable::new(&view_type.into(), generation)
 }
 
 /// All bytes of all views of a generation.
 pub(crate) fn dump_of(store: &ViewStore, table: &ViewTable) -> BTreeMap<String, String> {
     let mut all = BTreeMap::new();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let walked = store
+    for (key, value) in store
         .snapshot()
         .unwrap()
-        .entries(table, b"", &mut |key, value| {
-            all.insert(format!("{} {}", table.view_type, text(key)), text(value));
-            ControlFlow::Continue(())
-        });
-    walked.unwrap();
+        .entries(table, b"")
+        .unwrap()
+        .map(Result::unwrap)
+    {
+        all.insert(format!("{} {}", table.view_type, text(&key)), text(&value));
+    }
     all
 }
 

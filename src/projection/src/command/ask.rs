@@ -3,7 +3,7 @@
 use std::{error::Error, io::Write, process::ExitCode};
 
 use clap::{Args, Subcommand};
-use reqwest::{Method, StatusCode};
+use reqwest::Method;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -54,28 +54,6 @@ pub(super) enum Ask {
     },
     /// Print views, one JSON object a line.
     Query(QueryArguments),
-    /// Build the views again as a new generation, while the current one is served.
-    Rebuild {
-        /// The type of the views.
-        projection: ViewType,
-        /// The first event to read.
-        #[arg(long, default_value_t = 1)]
-        from: u64,
-    },
-    /// Serve another generation: a new one, or the previous one to go back.
-    Cutover {
-        /// The type of the views.
-        projection: ViewType,
-        /// The generation.
-        generation: u32,
-    },
-    /// Remove a generation that is not served.
-    Retire {
-        /// The type of the views.
-        projection: ViewType,
-        /// The generation.
-        generation: u32,
-    },
     /// Compare the views with a clean replay of the stream.
     Verify {
         /// The type of the views.
@@ -89,18 +67,8 @@ pub(super) enum Ask {
         #[arg(long)]
         json: bool,
     },
-    /// Continue without an event that cannot be applied. Events that wait for it are applied.
-    Drop {
-        /// The type of the views.
-        projection: ViewType,
-        /// The sequence of the event.
-        sequence: u64,
-    },
-    /// Continue without events that the stream removed before they were read.
-    AcceptGap {
-        /// The type of the views.
-        projection: ViewType,
-    },
+    #[command(flatten)]
+    Decide(Decision),
 }
 
 #[derive(Args)]
@@ -133,39 +101,14 @@ fn json_value(text: &str) -> Result<Value, serde_json::Error> {
 
 impl Ask {
     pub(super) async fn run(self, target: &Target) -> Outcome {
-        let decision = match self {
-            Self::Status { json } => return status(target, json).await,
-            Self::Healthcheck { ready } => return healthcheck(target, ready).await,
-            Self::Query(query) => return query.run(target).await,
-            Self::Verify { projection } => return verify(target, &projection).await,
-            Self::Quarantine { projection, json } => {
-                return quarantine(target, &projection, json).await;
-            }
-            Self::Rebuild { projection, from } => Decision::Rebuild { projection, from },
-            Self::Cutover {
-                projection,
-                generation,
-            } => Decision::Serve {
-                projection,
-                generation,
-            },
-            Self::Retire {
-                projection,
-                generation,
-            } => Decision::Retire {
-                projection,
-                generation,
-            },
-            Self::Drop {
-                projection,
-                sequence,
-            } => Decision::Drop {
-                projection,
-                sequence,
-            },
-            Self::AcceptGap { projection } => Decision::AcceptGap { projection },
-        };
-        target.decide(decision).await
+        match self {
+            Self::Status { json } => status(target, json).await,
+            Self::Healthcheck { ready } => healthcheck(target, ready).await,
+            Self::Query(query) => query.run(target).await,
+            Self::Verify { projection } => verify(target, &projection).await,
+            Self::Quarantine { projection, json } => quarantine(target, &projection, json).await,
+            Self::Decide(decision) => target.decide(decision).await,
+        }
     }
 }
 
@@ -175,7 +118,7 @@ impl Target {
         method: Method,
         path: &str,
         body: Option<&Value>,
-    ) -> Result<(StatusCode, T), Box<dyn Error>> {
+    ) -> Result<T, Box<dyn Error>> {
         let url = format!("{}{path}", self.url.trim_end_matches('/'));
         let mut request = node_http::client().request(method, &url);
         if let Some(token) = &self.token {
@@ -192,19 +135,17 @@ impl Target {
             )
         })?;
         let (status, body) = (response.status(), response.bytes().await?);
-        serde_json::from_slice(&body)
-            .map(|answer| (status, answer))
-            .map_err(|_| {
-                let refusal: Value = serde_json::from_slice(&body).unwrap_or_default();
-                let message = refusal["message"].as_str();
-                let unknown = || format!("{url} answers {status}; is it a projection node?");
-                message.map_or_else(unknown, str::to_owned).into()
-            })
+        serde_json::from_slice(&body).map_err(|_| {
+            let refusal: Value = serde_json::from_slice(&body).unwrap_or_default();
+            let message = refusal["message"].as_str();
+            let unknown = || format!("{url} answers {status}; is it a projection node?");
+            message.map_or_else(unknown, str::to_owned).into()
+        })
     }
 
     async fn decide(&self, decision: Decision) -> Outcome {
         let body = serde_json::to_value(&decision)?;
-        let (_, plan): (_, ViewPlan) = self.ask(Method::POST, "/v1/decisions", Some(&body)).await?;
+        let plan: ViewPlan = self.ask(Method::POST, "/v1/decisions", Some(&body)).await?;
         let name = decision.projection();
         let newest = plan.generations.keys().next_back().unwrap_or(&plan.served);
         print(&match &decision {
@@ -231,16 +172,15 @@ fn print(line: &str) -> std::io::Result<()> {
 }
 
 async fn status(target: &Target, json: bool) -> Outcome {
+    let report: Report = target.ask(Method::GET, "/status", None).await?;
     if json {
-        let (_, report): (_, Value) = target.ask(Method::GET, "/status", None).await?;
-        print(&report.to_string())?;
+        print(&serde_json::to_string(&report)?)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let (_, report): (_, Report) = target.ask(Method::GET, "/status", None).await?;
     let ready = if report.ready { "ready" } else { "not ready" };
     print(&format!("{ready}, {}", report.state))?;
-    for check in report.checks.iter().filter(|check| !check.ok) {
-        print(&format!("{}: {}", check.name, check.message))?;
+    for problem in report.problems() {
+        print(&problem)?;
     }
     for of in &report.generations {
         let role = serde_json::to_value(of.role)?;
@@ -258,13 +198,12 @@ async fn status(target: &Target, json: bool) -> Outcome {
 }
 
 async fn healthcheck(target: &Target, ready: bool) -> Outcome {
-    let path = if ready { "/ready" } else { "/health" };
-    let (status, report): (_, Report) = target.ask(Method::GET, path, None).await?;
-    if status.is_success() {
+    let report: Report = target.ask(Method::GET, "/status", None).await?;
+    if report.ready || report.healthy && !ready {
         return Ok(ExitCode::SUCCESS);
     }
-    for check in report.checks.iter().filter(|check| !check.ok) {
-        print(&format!("{}: {}", check.name, check.message))?;
+    for problem in report.problems() {
+        print(&problem)?;
     }
     Ok(ExitCode::FAILURE)
 }
@@ -284,8 +223,7 @@ impl QueryArguments {
             "min_seq": self.min_seq,
         });
         loop {
-            let asked = target.ask(Method::POST, "/v1/query", Some(&query)).await;
-            let (_, answer): (_, Answer) = asked?;
+            let answer: Answer = target.ask(Method::POST, "/v1/query", Some(&query)).await?;
             for row in &answer.rows {
                 print(&serde_json::to_string(row)?)?;
             }
@@ -299,7 +237,7 @@ impl QueryArguments {
 
 async fn quarantine(target: &Target, projection: &ViewType, json: bool) -> Outcome {
     let path = format!("/v1/quarantine/{projection}");
-    let (_, events): (_, Vec<Quarantined>) = target.ask(Method::GET, &path, None).await?;
+    let events: Vec<Quarantined> = target.ask(Method::GET, &path, None).await?;
     for event in events {
         let line = if json {
             serde_json::to_string(&event)?
@@ -320,7 +258,7 @@ async fn quarantine(target: &Target, projection: &ViewType, json: bool) -> Outco
 
 async fn verify(target: &Target, projection: &ViewType) -> Outcome {
     let path = format!("/v1/verify/{projection}");
-    let (_, verified): (_, Vec<Verified>) = target.ask(Method::POST, &path, None).await?;
+    let verified: Vec<Verified> = target.ask(Method::POST, &path, None).await?;
     let mut code = ExitCode::SUCCESS;
     for of in verified {
         print(&format!(

@@ -14,10 +14,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::Outcome;
 use crate::{
-    health::Health,
-    http::{Api, Server},
+    http::{Api, listen},
     manifest::ProjectionManifest,
-    metrics::Metrics,
     node::Node,
     settings::Settings,
 };
@@ -30,30 +28,21 @@ const INTERRUPTED: i32 = 130;
 const REQUESTS_END_WITHIN: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(settings: &Settings, manifest: ProjectionManifest) -> Outcome {
-    let (mut terminate, mut interrupt) = (
-        signal(SignalKind::terminate())?,
-        signal(SignalKind::interrupt())?,
-    );
-    let server = Server::bind(settings.http_listen).await?;
-    let metrics = Arc::new(Metrics::default());
-    let node = Node::start(settings, manifest.clone(), Arc::clone(&metrics)).await?;
-    let health = Arc::new(Health::new(settings, &manifest, node.status()));
-    let api = Api::new(
-        settings,
-        manifest,
-        node.clone(),
-        Arc::clone(&health),
-        metrics,
-    );
-    tracing::info!(address = %server.address(), node = settings.node, "started");
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let listener = listen(settings.http_listen).await?;
+    let address = listener.local_addr()?;
+    let node = Node::start(settings, manifest).await?;
+    let api = Api::new(Arc::clone(&node));
+    tracing::info!(%address, node = settings.node, "started");
     let stop = CancellationToken::new();
-    let serving = tokio::spawn(server.serve(api, stop.clone()));
+    let serving = tokio::spawn(api.clone().serve(listener, stop.clone()));
     tokio::select! {
         _ = terminate.recv() => {}
         _ = interrupt.recv() => {}
     }
     // First not ready, so that no new requests come.
-    health.stop();
+    api.health.stop();
     tracing::info!("stopping: committing what was folded");
     tokio::select! {
         stopped = timeout(settings.shutdown_timeout, node.stop()) => {

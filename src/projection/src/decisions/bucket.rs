@@ -14,41 +14,9 @@ use async_nats::jetstream::{
 use bytes::Bytes;
 use futures::StreamExt;
 use serde::Serialize;
-use thiserror::Error;
 use tokio::{sync::watch, time::sleep};
 
-/// Why the bucket cannot be used.
-#[derive(Debug, Error)]
-#[non_exhaustive]
-pub enum BucketError {
-    /// Another node has changed the key.
-    #[error("{key} was changed by another node; try again")]
-    Changed {
-        /// The key.
-        key: String,
-    },
-    /// A request to the server failed.
-    #[error("the NATS server failed to {operation}")]
-    Server {
-        /// The request.
-        operation: &'static str,
-        /// Why not.
-        #[source]
-        source: Box<dyn std::error::Error + Send + Sync>,
-    },
-}
-
-impl BucketError {
-    fn server(
-        operation: &'static str,
-        source: impl std::error::Error + Send + Sync + 'static,
-    ) -> Self {
-        Self::Server {
-            operation,
-            source: Box::new(source),
-        }
-    }
-}
+use crate::stream::StreamError;
 
 /// The entries of the bucket by their keys.
 pub(crate) type Entries = BTreeMap<String, Entry>;
@@ -99,8 +67,8 @@ impl Bucket {
     }
 
     /// Follows the bucket until the watcher ends, or another bucket of that name has taken its place. The watcher would wait there for revisions that are above those of the old one.
-    async fn follow_once(&self) -> Result<(), BucketError> {
-        let failed = |error| BucketError::server("show the bucket", error);
+    async fn follow_once(&self) -> Result<(), StreamError> {
+        let failed = |error| StreamError::server("show the bucket", error);
         let store = self.open().await?;
         let followed = created(&store);
         let last = store.stream.cached_info().state.last_sequence;
@@ -116,7 +84,7 @@ impl Bucket {
             let Some(changed) = changed else {
                 return Ok(());
             };
-            let changed = changed.map_err(|error| BucketError::server("show a key", error))?;
+            let changed = changed.map_err(|error| StreamError::server("show a key", error))?;
             // How many entries follow is no help: servers before 2.10 miscount them.
             let is_complete = changed.revision >= last;
             match &mut stored {
@@ -129,11 +97,11 @@ impl Bucket {
         }
     }
 
-    async fn open(&self) -> Result<Store, BucketError> {
+    async fn open(&self) -> Result<Store, StreamError> {
         let store = match self.context.get_key_value(&self.name).await {
             Ok(store) => store,
             Err(error) if error.kind() == KeyValueErrorKind::GetBucket => self.create().await?,
-            Err(error) => return Err(BucketError::server("open the bucket", error)),
+            Err(error) => return Err(StreamError::server("open the bucket", error)),
         };
         let created = created(&store);
         self.created
@@ -142,7 +110,7 @@ impl Bucket {
     }
 
     /// Creates the stream of the bucket. The call of the client library cannot be used, because it does not understand the account information of servers before 2.10.
-    async fn create(&self) -> Result<Store, BucketError> {
+    async fn create(&self) -> Result<Store, StreamError> {
         let name = &self.name;
         let config = Config {
             name: format!("KV_{name}"),
@@ -159,50 +127,46 @@ impl Bucket {
         // Another node may have created it first, or an operator with more replicas.
         match (self.context.get_key_value(name).await, created) {
             (Ok(store), _) => Ok(store),
-            (Err(_), Err(error)) => Err(BucketError::server("create the bucket", error)),
-            (Err(error), Ok(_)) => Err(BucketError::server("open the bucket", error)),
+            (Err(_), Err(error)) => Err(StreamError::server("create the bucket", error)),
+            (Err(error), Ok(_)) => Err(StreamError::server("open the bucket", error)),
         }
     }
 
     /// Writes `value` unconditionally.
-    pub(crate) async fn put(&self, key: &str, value: &impl Serialize) -> Result<(), BucketError> {
+    pub(crate) async fn put(&self, key: &str, value: &impl Serialize) -> Result<(), StreamError> {
         let store = self.open().await?;
         let put = store.put(key, encode(value)).await;
         put.map(drop)
-            .map_err(|error| BucketError::server("store a key", error))
+            .map_err(|error| StreamError::server("store a key", error))
     }
 
-    /// Writes `value` if the key still has `revision`, which is 0 for a new key.
+    /// Writes `value` if the key still has `revision`, which is 0 for a new key. Returns `false` if another node has changed it.
     pub(crate) async fn update(
         &self,
         key: &str,
         value: &impl Serialize,
         revision: u64,
-    ) -> Result<(), BucketError> {
+    ) -> Result<bool, StreamError> {
         let store = self.open().await?;
         let value = encode(value);
         let updated = store.update(key, value.clone(), revision).await;
-        let revision = updated.map_err(|error| match error.kind() {
-            UpdateErrorKind::WrongLastRevision => BucketError::Changed {
-                key: key.to_owned(),
-            },
-            _ => BucketError::server("store a key", error),
-        })?;
+        let revision = match updated {
+            Ok(revision) => revision,
+            Err(error) if error.kind() == UpdateErrorKind::WrongLastRevision => return Ok(false),
+            Err(error) => return Err(StreamError::server("store a key", error)),
+        };
         // The watcher may be late, and the next decision is based on this one.
         self.entries
             .send_modify(|entries| put(entries, key, value, revision));
-        Ok(())
+        Ok(true)
     }
 
     /// Removes the key without a delete marker, since those of old nodes would accumulate.
-    pub(crate) async fn remove(&self, key: &str) -> Result<(), BucketError> {
-        let failed = |error| BucketError::server("remove a key", error);
-        let stream = self.context.get_stream(format!("KV_{}", self.name));
-        let stream = stream
-            .await
-            .map_err(|error| BucketError::server("remove a key", error))?;
+    pub(crate) async fn remove(&self, key: &str) -> Result<(), StreamError> {
+        let stream = self.open().await?.stream;
         let subject = format!("$KV.{}.{key}", self.name);
-        stream.purge().filter(subject).await.map_err(failed)?;
+        let purged = stream.purge().filter(subject).await;
+        purged.map_err(|error| StreamError::server("remove a key", error))?;
         self.entries.send_modify(|entries| {
             entries.remove(key);
         });

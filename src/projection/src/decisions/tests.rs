@@ -50,7 +50,7 @@ fn a_complete_generation_is_served_and_the_way_back_stays_until_it_is_old() {
         generation,
     };
     let refused = decided(&plan, &serve(2), false);
-    assert!(matches!(refused, Err(DecisionError::NotComplete { .. })));
+    assert!(matches!(refused, Err(DecisionError::NotComplete(..))));
     plan = decided(&plan, &serve(2), true).unwrap();
     plan = decided(&plan, &serve(1), true).unwrap();
     assert_eq!(plan.served, 1);
@@ -59,13 +59,13 @@ fn a_complete_generation_is_served_and_the_way_back_stays_until_it_is_old() {
     assert_ne!(plan.generations[&2].state, GenerationState::Retired);
     plan.retire_old(0);
     let gone = decided(&plan, &serve(2), true);
-    assert!(matches!(gone, Err(DecisionError::NoGeneration { .. })));
+    assert!(matches!(gone, Err(DecisionError::NoGeneration(..))));
     let retire = Decision::Retire {
         projection: "account".into(),
         generation: 1,
     };
     let served = decided(&plan, &retire, true);
-    assert!(matches!(served, Err(DecisionError::Served { .. })));
+    assert!(matches!(served, Err(DecisionError::Served(..))));
 }
 
 #[test]

@@ -8,13 +8,14 @@ use std::{
         mpsc::{self, Receiver},
     },
     thread,
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::Instant,
 };
 
 use tokio::sync::watch;
 
 use super::{Input, PAUSE, PAUSE_MAX};
 use crate::{
+    health::age,
     metrics::Metrics,
     node::NodeStatus,
     storage::{Clearing, Part, StorageError, ViewStore},
@@ -87,25 +88,18 @@ impl Committer {
     fn commit(&self, mut closed: Closed) -> Result<(), GivenUp> {
         let begun = Instant::now();
         self.persist(|| self.store.commit(&mut closed.parts))?;
-        let (views, bytes) = closed
-            .parts
-            .iter()
-            .map(Part::size)
-            .fold((0, 0), |(views, bytes), (more_views, more_bytes)| {
-                (views + more_views, bytes + more_bytes)
-            });
+        let sizes = closed.parts.iter().map(Part::size);
+        let (views, bytes) = sizes.fold((0, 0), |sum, size| (sum.0 + size.0, sum.1 + size.1));
         self.metrics.committed(views, bytes, begun.elapsed());
         for (table, published) in &closed.published {
-            self.metrics.visible(table, since(*published));
+            self.metrics.visible(table, age(*published));
         }
         if let Some(through) = closed.through {
             self.committed.send_replace(through);
         }
-        let used_bytes = self.store.used_bytes().unwrap_or_default();
-        self.status.send_modify(|status| {
-            status.used_bytes = used_bytes;
-            status.last_commit = Some(Instant::now());
-        });
+        let used_bytes = self.store.used_bytes();
+        self.status
+            .send_modify(|status| status.used_bytes = used_bytes);
         self.tell(Input::Committed);
         Ok(())
     }
@@ -114,11 +108,7 @@ impl Committer {
         let Some((views, number)) = clearing.front_mut() else {
             return Ok(());
         };
-        let mut has_more = false;
-        self.persist(|| {
-            has_more = self.store.clear(views, CLEARED_AT_ONCE)?;
-            Ok(())
-        })?;
+        let has_more = self.persist(|| self.store.clear(views, CLEARED_AT_ONCE))?;
         if !has_more {
             self.tell(Input::Cleared(views.table.clone(), *number));
             clearing.pop_front();
@@ -132,18 +122,21 @@ impl Committer {
     }
 
     /// Retries with pauses until `attempt` succeeds or the node stops.
-    fn persist(
+    fn persist<T>(
         &self,
-        mut attempt: impl FnMut() -> Result<(), StorageError>,
-    ) -> Result<(), GivenUp> {
+        mut attempt: impl FnMut() -> Result<T, StorageError>,
+    ) -> Result<T, GivenUp> {
         let mut pause = PAUSE;
         loop {
-            let Err(error) = attempt() else {
-                if pause > PAUSE {
-                    self.status
-                        .send_modify(|status| status.storage_trouble = None);
+            let error = match attempt() {
+                Err(error) => error,
+                Ok(value) => {
+                    if pause > PAUSE {
+                        self.status
+                            .send_modify(|status| status.storage_trouble = None);
+                    }
+                    return Ok(value);
                 }
-                return Ok(());
             };
             tracing::warn!(%error, "cannot write to the store; trying again");
             self.metrics.commit_failed();
@@ -157,11 +150,4 @@ impl Committer {
             pause = (pause * 2).min(PAUSE_MAX);
         }
     }
-}
-
-/// The time since a publication, by the clock of this machine.
-fn since(published: i128) -> Duration {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    let published = Duration::from_nanos(u64::try_from(published).unwrap_or(0));
-    now.unwrap_or_default().saturating_sub(published)
 }

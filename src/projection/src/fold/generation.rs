@@ -20,7 +20,7 @@ use crate::{
     metrics::Metrics,
     node::{GenerationStatus, Role},
     quarantine::{Record, RecordKey},
-    shards::{ShardId, ShardSet},
+    shards::ShardSet,
     storage::{Checkpoint, Part, Snapshot, StorageError},
     stream::{StreamFacts, examine},
     types::{StoredView, Text, ViewKey},
@@ -93,8 +93,7 @@ impl Generation {
     }
 
     fn shards(&self) -> ShardSet {
-        let shares = self.shares.iter();
-        shares.fold(ShardSet::NONE, |all, share| all | share.checkpoint.shards)
+        self.shares.iter().map(|it| it.checkpoint.shards).collect()
     }
 
     /// Changes role, shards and decisions to what is `wanted`. Returns the shards whose stored views must be removed: those that are not wanted any more, and new ones, of which an earlier run may have left some views.
@@ -164,8 +163,7 @@ impl Generation {
     }
 
     fn shards_in_clearing(&self) -> ShardSet {
-        let clearing = self.clearing.values();
-        clearing.fold(ShardSet::NONE, |all, shards| all | *shards)
+        self.clearing.values().copied().collect()
     }
 
     pub(super) fn shares(&self) -> &[Share] {
@@ -292,19 +290,12 @@ impl Generation {
 
     /// Joins shares with the same checkpoint.
     fn join_shares(&mut self) {
-        let mut at = 0;
-        while at < self.shares.len() {
-            let (joined, rest) = self.shares.split_at_mut(at);
-            let share = &rest[0];
-            match joined
-                .iter_mut()
-                .find(|joined| joined.has_equal_place(share))
-            {
-                Some(joined) => {
-                    joined.checkpoint.shards = joined.checkpoint.shards | share.checkpoint.shards;
-                    self.shares.remove(at);
+        for share in std::mem::take(&mut self.shares) {
+            match self.shares.iter_mut().find(|it| it.has_equal_place(&share)) {
+                Some(same) => {
+                    same.checkpoint.shards = same.checkpoint.shards | share.checkpoint.shards;
                 }
-                None => at += 1,
+                None => self.shares.push(share),
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Whatever happens to a node, its views are those of one that read the stream in one go: seeded runs of feeds that end, shards that come and go, generations that are added later, and decisions of operators.
 
-use std::{collections::BTreeSet, ops::ControlFlow};
+use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 use tokio::sync::oneshot;
@@ -233,11 +233,9 @@ impl Run {
             let mut all = Vec::new();
             let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
             let table = projection(generation).table;
-            let walked = snapshot.entries(&table, b"", &mut |key, bytes| {
-                all.push((text(key), text(bytes)));
-                ControlFlow::Continue(())
-            });
-            walked.unwrap();
+            for (key, bytes) in snapshot.entries(&table, b"").unwrap().map(Result::unwrap) {
+                all.push((text(&key), text(&bytes)));
+            }
             let records = snapshot.records(&table).unwrap();
             all.extend(records.into_iter().map(|(key, record)| {
                 let view = record.view.as_ref().map_or("", ViewId::as_str);

@@ -5,10 +5,7 @@ use crate::{shards::ShardSet, stream::BlockedReason};
 
 fn served(checkpoint: u64, behind: u64) -> GenerationStatus {
     GenerationStatus {
-        table: ViewTable {
-            view_type: "account".into(),
-            generation: 1,
-        },
+        table: ViewTable::new(&"account".into(), 1),
         role: Role::Served,
         shards: ShardSet::ALL,
         checkpoint,
@@ -33,8 +30,7 @@ fn running(generations: Vec<GenerationStatus>) -> NodeStatus {
 }
 
 fn health(status: NodeStatus, settings: &Settings) -> Health {
-    let manifest = ProjectionManifest::of(Vec::new());
-    Health::new(settings, &manifest, watch::Sender::new(status).subscribe())
+    Health::new(settings, watch::Sender::new(status).subscribe())
 }
 
 /// The names of the checks that fail.

@@ -22,15 +22,15 @@ pub(super) struct Access {
 impl Access {
     /// Uses the tokens of `settings`. Without any, and with one tenant only, everything is open.
     pub(super) fn of(settings: &Settings) -> Self {
-        let tenants = settings.query_tokens.iter();
-        let is_open = settings.query_tokens.is_empty() && !settings.multi_tenant;
+        let tenants = settings.query_tokens.0.iter();
+        let is_open = settings.query_tokens.0.is_empty() && !settings.multi_tenant;
         let operator = settings.operator_token.as_ref();
         Self {
             tenants: tenants
                 .map(|(token, tenant)| (hash(token), tenant.clone()))
                 .collect(),
             open: is_open.then(|| settings.default_tenant.clone()),
-            operator: operator.map(|token| hash(token.expose())),
+            operator: operator.map(|token| hash(&token.0)),
         }
     }
 
@@ -78,13 +78,14 @@ fn refused(message: &str) -> ApiError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::settings::{Secret, Tokens};
 
     fn access(operator: Option<&str>, tenants: &[&str]) -> Access {
         let tokens = tenants.iter();
         let tokens = tokens.map(|tenant| (format!("of-{tenant}"), (*tenant).into()));
         Access::of(&Settings {
-            operator_token: operator.map(Into::into),
-            query_tokens: tokens.collect(),
+            operator_token: operator.map(|token| Secret(token.into())),
+            query_tokens: Tokens(tokens.collect()),
             ..Settings::default()
         })
     }

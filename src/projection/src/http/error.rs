@@ -1,7 +1,5 @@
 //! Errors as they are answered: a status, and a body of `code` for programs and `message` for people.
 
-use std::borrow::Cow;
-
 use axum::{
     Json,
     http::StatusCode,
@@ -12,15 +10,11 @@ use serde::{Deserialize, Serialize};
 use crate::{decisions::DecisionError, node::VerifyError};
 
 /// An answer that is not what was requested.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct ApiError {
+    #[serde(skip)]
     status: StatusCode,
-    body: Body,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Body {
-    code: Cow<'static, str>,
+    code: String,
     message: String,
 }
 
@@ -29,10 +23,8 @@ impl ApiError {
     pub fn new(status: StatusCode, code: &'static str, message: impl Into<String>) -> Self {
         Self {
             status,
-            body: Body {
-                code: code.into(),
-                message: message.into(),
-            },
+            code: code.into(),
+            message: message.into(),
         }
     }
 
@@ -46,10 +38,15 @@ impl ApiError {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", message)
     }
 
+    /// Whether another node may be able to answer instead.
+    pub(super) fn is_unavailable(&self) -> bool {
+        self.code == "unavailable"
+    }
+
     /// The error that another node answered with.
     pub(super) fn forwarded(status: StatusCode, body: &[u8]) -> Self {
         match serde_json::from_slice(body) {
-            Ok(body) => Self { status, body },
+            Ok(body) => Self { status, ..body },
             Err(_) => Self::unavailable(format!("another node answered {status}")),
         }
     }
@@ -57,7 +54,7 @@ impl ApiError {
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        (self.status, Json(self.body)).into_response()
+        (self.status, Json(self)).into_response()
     }
 }
 
@@ -65,7 +62,7 @@ impl From<DecisionError> for ApiError {
     fn from(error: DecisionError) -> Self {
         let message = readable::in_one_line(&error);
         match error {
-            DecisionError::Unknown { .. } | DecisionError::NoGeneration { .. } => {
+            DecisionError::Unknown(..) | DecisionError::NoGeneration(..) => {
                 Self::not_found(message)
             }
             DecisionError::Late | DecisionError::Bucket(_) => Self::unavailable(message),

@@ -14,7 +14,10 @@ use futures::future::try_join_all;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::task::spawn_blocking;
 
-use super::{Api, ApiError, peers::asked_shards};
+use super::{
+    Api, ApiError,
+    peers::{Forwarded, asked_shards},
+};
 use crate::{
     decisions::{Decision, ViewPlan},
     node::{Member, Verified},
@@ -44,23 +47,24 @@ pub(super) fn routes(api: &Api) -> Router<Api> {
 }
 
 async fn guard(State(api): State<Api>, request: Request, next: Next) -> Result<Response, ApiError> {
-    api.0.access.operator(request.headers())?;
+    api.access.operator(request.headers())?;
     Ok(next.run(request).await)
 }
 
 async fn nodes(State(api): State<Api>) -> Json<Vec<Member>> {
-    Json(api.0.node.members().borrow().values().cloned().collect())
+    Json(api.node.members().borrow().values().cloned().collect())
 }
 
 async fn projections(State(api): State<Api>) -> Json<BTreeMap<ViewType, ViewPlan>> {
-    Json(api.0.node.plans())
+    let plans = api.node.plans().into_iter();
+    Json(plans.map(|(name, (plan, _))| (name, plan)).collect())
 }
 
 async fn decide(
     State(api): State<Api>,
     Json(decision): Json<Decision>,
 ) -> Result<Json<ViewPlan>, ApiError> {
-    Ok(Json(api.0.node.decide(decision).await?))
+    Ok(Json(api.node.decide(decision).await?))
 }
 
 async fn quarantine(
@@ -68,7 +72,7 @@ async fn quarantine(
     headers: HeaderMap,
     Path(view_type): Path<ViewType>,
 ) -> Result<Json<Vec<Quarantined>>, ApiError> {
-    let (store, of) = (api.0.node.store(), view_type.clone());
+    let (store, of) = (api.node.store(), view_type.clone());
     let reading = spawn_blocking(move || {
         let snapshot = store.snapshot()?;
         let Some(table) = snapshot.served(&of)? else {
@@ -86,18 +90,11 @@ async fn quarantine(
     let path = format!("/v1/quarantine/{view_type}");
     let there: Vec<Vec<_>> = api.ask_others(&headers, Method::GET, &path).await?;
     // Copies of a view have the same records.
-    let all = there.into_iter().flatten().chain(here);
-    let all = all.map(|of| {
-        (
-            (
-                of.sequence,
-                of.record.tenant.clone(),
-                of.record.view.clone(),
-            ),
-            of,
-        )
-    });
-    let all: BTreeMap<_, _> = all.collect();
+    let mut all = BTreeMap::new();
+    for event in there.into_iter().flatten().chain(here) {
+        let Record { tenant, view, .. } = &event.record;
+        all.insert((event.sequence, tenant.clone(), view.clone()), event);
+    }
     Ok(Json(all.into_values().collect()))
 }
 
@@ -107,7 +104,7 @@ async fn verify(
     Path(view_type): Path<ViewType>,
 ) -> Result<Json<Vec<Verified>>, ApiError> {
     let path = format!("/v1/verify/{view_type}");
-    let here = async { Ok(api.0.node.verify(&view_type).await?) };
+    let here = async { Ok(api.node.verify(&view_type).await?) };
     let there = api.ask_others(&headers, Method::POST, &path);
     let (here, there): (_, Vec<Vec<_>>) = tokio::try_join!(here, there)?;
     let all = std::iter::once(here).chain(there.into_iter().flatten());
@@ -125,12 +122,17 @@ impl Api {
         if asked_shards(headers).is_some() {
             return Ok(Vec::new());
         }
-        let members = self.0.node.members().borrow().clone();
-        let request = || (method.clone(), path, None);
-        let asking = members
-            .values()
-            .filter(|member| member.node != self.0.name)
-            .map(|member| self.0.peers.ask(member, ShardSet::ALL, headers, request()));
-        try_join_all(asking).await
+        // Only reads have a timeout: a verification replays the whole stream.
+        let timeout = (method == Method::GET).then(|| self.peer_timeout());
+        let request = Forwarded {
+            method,
+            path,
+            headers,
+            body: None,
+            timeout,
+        };
+        let peers = self.node.peers();
+        let forward = |peer| self.forward(peer, ShardSet::ALL, &request);
+        try_join_all(peers.iter().map(forward)).await
     }
 }

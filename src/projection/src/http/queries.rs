@@ -9,15 +9,18 @@ use axum::{
     http::{HeaderMap, Method},
     routing::{get, post},
 };
-use futures::future::try_join_all;
+use futures::future::{OptionFuture, join_all};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::{task::spawn_blocking, time::timeout};
 
-use super::{Api, ApiError, peers::asked_shards};
+use super::{
+    Api, ApiError,
+    peers::{Forwarded, asked_shards},
+};
 use crate::{
     node::{NodeStatus, Role},
-    query::{Answer, Query, QueryError, Row, read},
+    query::{Answer, Query, QueryError, QueryLimits, Row, read},
     shards::ShardSet,
     types::TenantId,
 };
@@ -36,10 +39,9 @@ async fn query(
     body: Bytes,
 ) -> Result<Json<Answer>, ApiError> {
     // Before anything is said about the query.
-    let tenant = api.0.access.tenant(&headers)?;
-    let body = serde_json::from_slice(&body).map_err(|error| QueryError::Malformed {
-        what: error.to_string(),
-    })?;
+    let tenant = api.access.tenant(&headers)?;
+    let body =
+        serde_json::from_slice(&body).map_err(|error| QueryError::Malformed(error.to_string()))?;
     api.answer(&headers, tenant, body).await.map(Json)
 }
 
@@ -58,7 +60,7 @@ async fn view(
     Path((view, id)): Path<(String, String)>,
     Parameters(parameters): Parameters<ViewParameters>,
 ) -> Result<Json<Row>, ApiError> {
-    let tenant = api.0.access.tenant(&headers)?;
+    let tenant = api.access.tenant(&headers)?;
     let fields = parameters.fields.split(',');
     let fields: Vec<_> = fields.filter(|field| !field.is_empty()).collect();
     let query = json!({
@@ -86,8 +88,8 @@ impl Api {
     ) -> Result<Answer, ApiError> {
         let query = Query::read(&body)?;
         let view_type = query.view_type();
-        if self.0.manifest.find(view_type.as_str()).is_none() {
-            let projections = self.0.manifest.projections().iter();
+        if self.node.manifest.find(view_type.as_str()).is_none() {
+            let projections = self.node.manifest.projections().iter();
             let known = projections.map(|known| known.table.view_type.to_string());
             return Err(ApiError::from(QueryError::UnknownView {
                 view: query.view,
@@ -97,36 +99,61 @@ impl Api {
         if let Some(shards) = asked_shards(headers) {
             return self.read(shards, &tenant, &query).await;
         }
-        let wanted = query.shards(&tenant);
-        let route = self.0.node.route(&view_type);
-        if route.here.covers(wanted) {
-            return self.read(wanted, &tenant, &query).await;
-        }
-        let missing = route.missing & wanted;
-        if !missing.is_empty() {
-            let view = query.view;
-            let message = format!("no node has {missing} shards of {view} ready; try again");
-            return Err(ApiError::unavailable(message));
-        }
-        // Views are merged by members that the answer may not show.
+        // Rows are merged by sort fields that the answer may omit.
         body["fields"] = json!([]);
-        let whole = Query::read(&body)?;
-        let request = || (Method::POST, QUERY, Some(&body));
-        let there = route.there.iter();
-        let there = there.map(|(member, shards)| (member, *shards & wanted));
-        let there = there
-            .filter(|(_, shards)| !shards.is_empty())
-            .map(|(member, shards)| self.0.peers.ask(member, shards, headers, request()));
-        let here = async {
-            let here = route.here & wanted;
-            if here.is_empty() {
-                return Ok(None);
-            }
-            self.read(here, &tenant, &whole).await.map(Some)
-        };
-        let (here, mut answers) = tokio::try_join!(here, try_join_all(there))?;
-        answers.extend(here);
+        let answers = self.gather(headers, &tenant, &body).await?;
         Ok(Answer::merged(&query, answers)?)
+    }
+
+    /// Collects one answer for each shard. The shards of an unreachable node are read from another copy.
+    async fn gather(
+        &self,
+        headers: &HeaderMap,
+        tenant: &TenantId,
+        body: &Value,
+    ) -> Result<Vec<Answer>, ApiError> {
+        let query = Query::read(body)?;
+        let request = Forwarded {
+            method: Method::POST,
+            path: QUERY,
+            headers,
+            body: Some(body),
+            timeout: Some(self.peer_timeout()),
+        };
+        let mut wanted = query.shards(tenant);
+        let (mut answers, mut unreachable, mut failure) = (Vec::new(), Vec::new(), None);
+        while !wanted.is_empty() {
+            let mut route = self.node.route(&query.view_type(), &unreachable);
+            let (missing, view) = (route.missing & wanted, &query.view);
+            if !missing.is_empty() {
+                let message = format!("no node has {missing} shards of {view} ready; try again");
+                return Err(failure.unwrap_or_else(|| ApiError::unavailable(message)));
+            }
+            route
+                .there
+                .retain(|(_, shards)| !(*shards & wanted).is_empty());
+            let there = route.there.iter();
+            let there = there.map(|(peer, shards)| self.forward(peer, *shards & wanted, &request));
+            let here = Some(route.here & wanted).filter(|shards| !shards.is_empty());
+            let here = OptionFuture::from(here.map(|shards| self.read(shards, tenant, &query)));
+            let (here, there) = tokio::join!(here, join_all(there));
+            answers.extend(here.transpose()?);
+            wanted = wanted - route.here;
+            for ((peer, shards), answer) in route.there.into_iter().zip(there) {
+                match answer {
+                    Ok(answer) => {
+                        answers.push(answer);
+                        wanted = wanted - shards;
+                    }
+                    Err(error) if error.is_unavailable() => {
+                        unreachable.push(peer);
+                        failure = Some(error);
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        Ok(answers)
     }
 
     /// Answers from this node alone, as soon as the event that the query needs is in the views.
@@ -136,18 +163,21 @@ impl Api {
         tenant: &TenantId,
         query: &Query,
     ) -> Result<Answer, ApiError> {
-        let limits = self.0.limits;
+        let limits = QueryLimits {
+            rows_max: self.node.settings.query_rows_max,
+            timeout: self.node.settings.query_timeout,
+        };
         if query.min_seq > 0 {
-            let mut status = self.0.node.status();
+            let mut status = self.node.status();
             let settled = status.wait_for(|status| is_settled(status, shards, query));
             // Reading tells how far the views are.
             let _ = timeout(limits.timeout, settled).await;
         }
-        let reader = Arc::clone(&self.0.readers).acquire_owned();
+        let reader = Arc::clone(&self.readers).acquire_owned();
         let reader = timeout(limits.timeout, reader).await;
         let reader = reader.map_err(|_| QueryError::Busy)?;
         let reader = reader.expect("the semaphore is never closed");
-        let (store, tenant, query) = (self.0.node.store(), tenant.clone(), query.clone());
+        let (store, tenant, query) = (self.node.store(), tenant.clone(), query.clone());
         // The permit is held until the read ends, even if the caller has gone.
         let reading = spawn_blocking(move || {
             let _reader = reader;

@@ -10,7 +10,7 @@ use axum::{
 
 use super::Api;
 use crate::{
-    health::{Info, Report},
+    health::{COMMIT, Info, Report},
     metrics,
 };
 
@@ -36,24 +36,31 @@ fn code(is_right: bool) -> StatusCode {
 }
 
 async fn health(State(api): State<Api>) -> impl IntoResponse {
-    let report = api.0.health.report();
+    let report = api.health.report();
     (code(report.healthy), Json(report))
 }
 
 async fn ready(State(api): State<Api>) -> impl IntoResponse {
-    let report = api.0.health.report();
+    let report = api.health.report();
     (code(report.ready), Json(report))
 }
 
 async fn info(State(api): State<Api>) -> Json<Info> {
-    Json(api.0.health.info())
+    let projections = api.node.manifest.projections().iter();
+    let hashes = projections.map(|it| (it.table.view_type.to_string(), it.program.hash().into()));
+    Json(Info {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        commit: COMMIT.to_owned(),
+        stream: api.node.settings.stream.clone(),
+        projections: hashes.collect(),
+    })
 }
 
 async fn status(State(api): State<Api>) -> Json<Report> {
-    Json(api.0.health.report())
+    Json(api.health.report())
 }
 
 async fn metrics(State(api): State<Api>) -> impl IntoResponse {
-    let text = api.0.metrics.text(&api.0.health.report());
+    let text = api.node.metrics.text(&api.health.report());
     ([(header::CONTENT_TYPE, metrics::CONTENT_TYPE)], text)
 }

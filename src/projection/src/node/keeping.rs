@@ -8,13 +8,13 @@ use tokio::{
 };
 
 use super::{
-    Inner, NodeState, Role,
-    members::{ANNOUNCED_EVERY, FORGOTTEN_AFTER, MEMBER_PREFIX, Member, Members, keepers},
+    Node, NodeState, Role,
+    members::{ANNOUNCED_EVERY, FORGOTTEN_AFTER, MEMBER_PREFIX, Member, keepers},
     plan_key,
     reading::Readers,
 };
 use crate::{
-    decisions::{BucketError, GenerationState, ViewPlan},
+    decisions::{GenerationState, ViewPlan},
     fold::{Input, Wanted},
     manifest::Projection,
     program::Program,
@@ -41,7 +41,7 @@ struct LoopState {
     programs: BTreeMap<String, Arc<Program>>,
 }
 
-impl Inner {
+impl Node {
     /// Runs the control loop until the node is stopped.
     pub(super) async fn keep(self: Arc<Self>) {
         let mut state = LoopState::default();
@@ -63,8 +63,7 @@ impl Inner {
             self.members.send_replace(self.look_for_members());
             self.announce(&mut state).await;
             // Until the watcher has shown this announcement, other nodes may be unknown.
-            let own = format!("{MEMBER_PREFIX}{}", self.id());
-            if self.bucket.entries().borrow().contains_key(&own) {
+            if self.bucket.entries().borrow().contains_key(&self.key()) {
                 self.plan().await;
                 self.arrange(&mut state);
             }
@@ -75,8 +74,7 @@ impl Inner {
             holds: BTreeMap::new(),
             ..self.announcement()
         };
-        let key = format!("{MEMBER_PREFIX}{}", self.id());
-        let _ = timeout(FAREWELL_MAX, self.bucket.put(&key, &farewell)).await;
+        let _ = timeout(FAREWELL_MAX, self.bucket.put(&self.key(), &farewell)).await;
         state.readers.end().await;
     }
 
@@ -95,12 +93,7 @@ impl Inner {
     fn waits(&self, state: &mut LoopState, error: &StreamError) {
         const TRY_AGAIN: Duration = Duration::from_millis(500);
         state.waits_until = Some(Instant::now() + TRY_AGAIN);
-        let mut why = error.to_string();
-        let mut source = std::error::Error::source(error);
-        while let Some(cause) = source {
-            why = format!("{why}: {cause}");
-            source = cause.source();
-        }
+        let why = readable::in_one_line(error);
         let waiting = NodeState::Waiting { why: why.clone() };
         self.status.send_if_modified(|status| {
             let is_new = status.state != waiting;
@@ -127,8 +120,7 @@ impl Inner {
             self.waits(state, error);
         }
         if connected {
-            let key = format!("{MEMBER_PREFIX}{}", self.id());
-            match self.bucket.put(&key, &member).await {
+            match self.bucket.put(&self.key(), &member).await {
                 Ok(()) => state.announced = Some((Instant::now(), member)),
                 Err(error) => tracing::debug!(%error, "cannot announce this node"),
             }
@@ -170,12 +162,12 @@ impl Inner {
             let Some(plan) = plan else { continue };
             let key = plan_key(view_type);
             match self.bucket.update(&key, &plan, revision).await {
-                Ok(()) => {
+                Ok(true) => {
                     let newest = plan.generations.len();
                     tracing::info!(%view_type, served = plan.served, newest, "new plan");
                 }
                 // Another node has changed the plan first.
-                Err(BucketError::Changed { .. }) => {}
+                Ok(false) => {}
                 Err(error) => tracing::warn!(%error, "cannot store a plan"),
             }
         }
@@ -190,10 +182,7 @@ impl Inner {
         });
         if let Some((number, _)) = newest
             && self.settings.cutover == Cutover::Automatic
-            && self.is_complete(&ViewTable {
-                view_type: view_type.clone(),
-                generation: *number,
-            })
+            && self.is_complete(&ViewTable::new(view_type, *number))
         {
             next.serve(*number);
         }
@@ -220,25 +209,19 @@ impl Inner {
                     GenerationState::Retired => continue,
                 };
                 let known = state.programs.get(&generation.hash).cloned();
-                let program = match known {
-                    Some(program) => program,
-                    None => match generation.program.compile() {
-                        Ok(program) => program,
-                        Err(error) => {
-                            tracing::error!(%view_type, number, %error, "cannot compile the program of the plan");
-                            continue;
-                        }
-                    },
+                let program = match known.map_or_else(|| generation.program.compile(), Ok) {
+                    Ok(program) => program,
+                    Err(error) => {
+                        tracing::error!(%view_type, number, %error, "cannot compile the program of the plan");
+                        continue;
+                    }
                 };
                 state
                     .programs
                     .insert(generation.hash.clone(), Arc::clone(&program));
                 wanted.push(Wanted {
                     projection: Projection {
-                        table: ViewTable {
-                            view_type: view_type.clone(),
-                            generation: *number,
-                        },
+                        table: ViewTable::new(view_type, *number),
                         program,
                         text: generation.program.clone(),
                         policy: generation.policy,
@@ -269,38 +252,25 @@ impl Inner {
     fn shards(&self, plans: &BTreeMap<ViewType, (ViewPlan, u64)>) -> ShardSet {
         let members = self.members.borrow();
         let copies = self.settings.copies as usize;
-        let served: Vec<String> = self
-            .manifest
-            .projections()
+        let served = self.manifest.projections().iter().filter_map(|declared| {
+            let view_type = &declared.table.view_type;
+            Some(ViewTable::new(view_type, plans.get(view_type)?.0.served))
+        });
+        let served: Vec<_> = served.collect();
+        let own = served
             .iter()
-            .filter_map(|declared| {
-                let view_type = &declared.table.view_type;
-                let (plan, _) = plans.get(view_type)?;
-                Some(format!("{view_type}@{}", plan.served))
-            })
-            .collect();
-        let has = |member: &str, table: &String, shard: ShardId| {
-            let held = members[member].holds.get(table);
-            held.is_some_and(|held| held.caught_up.contains(shard))
-        };
-        let holds = self.holds(&members, &served);
+            .map(|table| members[self.id()].held(table).complete);
+        let own: ShardSet = own.collect();
         let keeps = |shard: &ShardId| {
             let keepers = keepers(&members, *shard, copies);
-            if keepers.iter().any(|id| *id == self.id()) {
-                return true;
-            }
-            let mut keepers = keepers.into_iter();
-            let is_covered = keepers.all(|id| served.iter().all(|table| has(id, table, *shard)));
-            holds.contains(*shard) && !is_covered
+            let has_caught_up = |id: &&String| {
+                let mut held = served.iter().map(|table| members[*id].held(table));
+                held.all(|held| held.caught_up.contains(*shard))
+            };
+            keepers.iter().any(|id| *id == self.id())
+                || own.contains(*shard) && !keepers.iter().all(has_caught_up)
         };
         ShardSet::ALL.iter().filter(keeps).collect()
-    }
-
-    /// The shards of served views that this node has.
-    fn holds(&self, members: &Members, served: &[String]) -> ShardSet {
-        let own = &members[self.id()].holds;
-        let held = served.iter().filter_map(|table| own.get(table));
-        held.fold(ShardSet::NONE, |all, held| all | held.complete)
     }
 
     /// Subscribes for generations that are not read yet, after checking the stream.

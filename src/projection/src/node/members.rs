@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Inner, Role};
+use super::{Node, Role};
 use crate::{
     shards::{ShardId, ShardSet, mix},
     types::{ViewTable, ViewType},
@@ -28,6 +28,15 @@ pub struct Member {
     pub address: Option<String>,
     /// Its shards of each generation, such as `account@2`.
     pub holds: BTreeMap<String, Held>,
+}
+
+impl Member {
+    pub(super) fn held(&self, table: &ViewTable) -> Held {
+        self.holds
+            .get(&table.to_string())
+            .copied()
+            .unwrap_or_default()
+    }
 }
 
 /// Which shards of a generation a node keeps.
@@ -69,19 +78,15 @@ pub(super) fn keepers(members: &Members, shard: ShardId, copies: usize) -> Vec<&
     ranked
 }
 
-/// The shards of `table` that at least one member has caught up on.
-pub(super) fn caught_up(members: &Members, table: &ViewTable) -> ShardSet {
-    let name = table.to_string();
-    let held = members
-        .values()
-        .filter_map(|member| member.holds.get(&name));
-    held.fold(ShardSet::NONE, |all, held| all | held.caught_up)
-}
-
-impl Inner {
+impl Node {
     /// The identity of this node is that of its store, so that two nodes with the same name do not conflict.
     pub(super) fn id(&self) -> &str {
         self.store.id()
+    }
+
+    /// The key of this node in the bucket.
+    pub(super) fn key(&self) -> String {
+        format!("{MEMBER_PREFIX}{}", self.id())
     }
 
     /// The announcement of this node.
@@ -125,22 +130,29 @@ impl Inner {
 
     /// Whether every shard of `table` has a copy that has caught up.
     pub(super) fn is_complete(&self, table: &ViewTable) -> bool {
-        caught_up(&self.members.borrow(), table) == ShardSet::ALL
+        let members = self.members.borrow();
+        let shards = members.values().map(|member| member.held(table).caught_up);
+        shards.collect::<ShardSet>() == ShardSet::ALL
     }
 
     /// The generation that queries on `view_type` are answered from.
     fn served(&self, view_type: &ViewType) -> Option<ViewTable> {
         if let Some((plan, _)) = self.plans().remove(view_type) {
-            return Some(ViewTable {
-                view_type: view_type.clone(),
-                generation: plan.served,
-            });
+            return Some(ViewTable::new(view_type, plan.served));
         }
         // The server is away, and what was served is still here.
         self.store.snapshot().ok()?.served(view_type).ok()?
     }
 
-    pub(super) fn route(&self, view_type: &ViewType) -> Route {
+    /// The other live members.
+    pub(crate) fn peers(&self) -> Vec<Member> {
+        let mut members = self.members.borrow().clone();
+        members.remove(self.id());
+        members.into_values().collect()
+    }
+
+    /// The nodes that can answer a query on `view_type`, except the `unreachable` ones, each with its shards.
+    pub fn route(&self, view_type: &ViewType, unreachable: &[Member]) -> Route {
         let mut route = Route {
             missing: ShardSet::ALL,
             ..Route::default()
@@ -148,11 +160,11 @@ impl Inner {
         let Some(table) = self.served(view_type) else {
             return route;
         };
-        let name = table.to_string();
-        let here = self.announcement().holds.remove(&name).unwrap_or_default();
-        let mut members = self.members.borrow().clone();
-        members.remove(self.id());
-        members.retain(|_, member| member.address.is_some());
+        let here = self.announcement().held(&table);
+        let mut peers = self.peers();
+        peers.retain(|peer| {
+            peer.address.is_some() && unreachable.iter().all(|it| it.address != peer.address)
+        });
         // Copies that are up to date come first, and among equals the local one.
         for up_to_date in [true, false] {
             let chosen = |held: &Held| {
@@ -165,9 +177,8 @@ impl Inner {
             let taken = chosen(&here) & route.missing;
             route.here = route.here | taken;
             route.missing = route.missing - taken;
-            for member in members.values() {
-                let held = member.holds.get(&name).copied().unwrap_or_default();
-                let taken = chosen(&held) & route.missing;
+            for member in &peers {
+                let taken = chosen(&member.held(&table)) & route.missing;
                 if !taken.is_empty() {
                     route.missing = route.missing - taken;
                     route.there.push((member.clone(), taken));

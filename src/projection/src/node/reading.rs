@@ -5,10 +5,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::{sync::Semaphore, task::JoinSet, time::sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::{Inner, NodeState};
+use super::{Node, NodeState};
 use crate::{
     fold::{Feed, Input, Piece},
-    stream::{Delivery, StreamError, Subscription},
+    stream::{StreamError, Subscription},
 };
 
 /// How many events are sent to the fold thread at once: few enough to stay in the caches of the processor until they are folded.
@@ -27,7 +27,7 @@ pub(super) struct Readers {
 
 impl Readers {
     /// Starts and stops readers, so that exactly `feeds` are read.
-    pub(super) fn read(&mut self, node: &Arc<Inner>, feeds: Vec<Feed>) {
+    pub(super) fn read(&mut self, node: &Arc<Node>, feeds: Vec<Feed>) {
         self.tokens.retain(|id, stop| {
             let stays = feeds.iter().any(|feed| feed.id == *id);
             if !stays {
@@ -70,7 +70,7 @@ impl Readers {
     }
 }
 
-impl Inner {
+impl Node {
     /// The name of the consumer: no two nodes share one.
     fn durable(&self) -> String {
         let Self { settings, .. } = self;
@@ -91,7 +91,7 @@ impl Inner {
             self.status
                 .send_modify(|status| status.state = NodeState::Running);
         }
-        self.send(&feed, Vec::new(), None, subscription.pending());
+        self.send_progress(&feed, None, subscription.pending());
         let queue_bytes = u32::try_from(self.settings.memory_max / 8)
             .map_or(QUEUE_BYTES_MAX, |bytes| bytes.min(QUEUE_BYTES_MAX));
         let room = Arc::new(Semaphore::new(queue_bytes as usize));
@@ -139,7 +139,7 @@ impl Inner {
                 }
                 () = sleep(IDLE) => {
                     if let Some(end) = subscription.end_of_stream().await? {
-                        self.send(&feed, Vec::new(), Some(end), 0);
+                        self.send_progress(&feed, Some(end), 0);
                     }
                 }
             }
@@ -150,10 +150,10 @@ impl Inner {
         Ok(())
     }
 
-    fn send(&self, feed: &Feed, events: Vec<Delivery>, end: Option<(u64, i128)>, pending: u64) {
+    fn send_progress(&self, feed: &Feed, end: Option<(u64, i128)>, pending: u64) {
         self.fold.send(Input::Piece(Piece {
             feed: feed.id,
-            events,
+            events: Vec::new(),
             end,
             pending,
             _room: None,

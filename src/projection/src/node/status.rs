@@ -1,6 +1,6 @@
 //! The status of a node.
 
-use std::{collections::BTreeMap, time::Instant};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -30,8 +30,6 @@ pub struct NodeStatus {
     pub failed: Option<String>,
     /// The size of the store on disk.
     pub used_bytes: u64,
-    /// When the last batch was written.
-    pub last_commit: Option<Instant>,
     /// The generations. One has several entries if its shards are at different checkpoints.
     pub generations: Vec<GenerationStatus>,
     /// Whether the subscriptions must change.
@@ -126,7 +124,9 @@ impl NodeStatus {
 
     /// The entries of one generation.
     pub(super) fn of(&self, table: &ViewTable) -> impl Iterator<Item = &GenerationStatus> {
-        self.generations.iter().filter(move |one| one.table == *table)
+        self.generations
+            .iter()
+            .filter(move |one| one.table == *table)
     }
 
     /// Whether everything that is served is at `sequence` or further.

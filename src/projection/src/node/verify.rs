@@ -2,12 +2,15 @@
 //!
 //! The second generation is read with the first one as soon as it is near, so that both have the same checkpoint in every transaction. They are compared piece by piece, each piece in a short transaction of its own, while both are updated.
 
-use std::{collections::BTreeMap, ops::ControlFlow, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::{Inner, Node, NodeStatus, Role};
+use super::{Node, NodeStatus, Role};
 use crate::{
     fold::Wanted,
     shards::{ShardId, ShardSet},
@@ -52,7 +55,6 @@ impl Verified {
 
 /// Why views could not be compared.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum VerifyError {
     /// No such views are served.
     #[error("this node serves no views of {0}")]
@@ -69,12 +71,12 @@ pub enum VerifyError {
 }
 
 /// Removes the second generation when the verification ends or is cancelled.
-struct Guard {
-    node: Arc<Inner>,
+struct Guard<'n> {
+    node: &'n Node,
     table: ViewTable,
 }
 
-impl Drop for Guard {
+impl Drop for Guard<'_> {
     fn drop(&mut self) {
         self.node.checks().remove(&self.table);
         self.node.changed.notify_one();
@@ -87,40 +89,37 @@ impl Node {
     /// # Errors
     /// The views are not served here, or cannot be rebuilt.
     pub async fn verify(&self, view_type: &ViewType) -> Result<Verified, VerifyError> {
-        let node = &self.inner;
-        let served = node.store.snapshot()?.served(view_type)?;
+        let served = self.store.snapshot()?.served(view_type)?;
         let served = served.ok_or_else(|| VerifyError::NothingServed(view_type.clone()))?;
-        if node.status.borrow().of(&served).next().is_none() {
+        if self.status.borrow().of(&served).next().is_none() {
             // Other nodes have all of them.
             return Ok(Verified::nothing(served));
         }
         let check = {
-            let mut checks = node.checks();
+            let mut checks = self.checks();
             let last = checks.keys().map(|table| table.generation).max();
-            let check = ViewTable {
-                view_type: view_type.clone(),
-                generation: last.map_or(CHECKS_FROM, |last| last + 1),
-            };
+            let check = ViewTable::new(view_type, last.map_or(CHECKS_FROM, |last| last + 1));
             checks.insert(check.clone(), served.clone());
             check
         };
-        node.changed.notify_one();
-        let guard = Guard {
-            node: Arc::clone(node),
+        self.changed.notify_one();
+        let _guard = Guard {
+            node: self,
             table: check.clone(),
         };
         let mut comparison = Comparison::new(served, check);
         let mut status = self.status();
         loop {
             let shards = {
-                let waiting = status.wait_for(|status| !matches!(comparison.shards(status), Ok(None)));
+                let waiting =
+                    status.wait_for(|status| !matches!(comparison.shards(status), Ok(None)));
                 let status = tokio::select! {
                     status = waiting => status.map_err(|_| VerifyError::Stopping)?,
-                    () = node.stop.cancelled() => return Err(VerifyError::Stopping),
+                    () = self.stop.cancelled() => return Err(VerifyError::Stopping),
                 };
                 comparison.shards(&status)?.expect("the wait has ended")
             };
-            let store = Arc::clone(&node.store);
+            let store = Arc::clone(&self.store);
             let compared = tokio::task::spawn_blocking(move || {
                 let compared = comparison.compare(&store, shards);
                 compared.map(|is_over| (is_over, comparison))
@@ -128,14 +127,11 @@ impl Node {
             let (is_over, next) = compared.await.expect("comparing does not panic")?;
             comparison = next;
             if is_over {
-                drop(guard);
                 return Ok(comparison.verified);
             }
         }
     }
-}
 
-impl Inner {
     /// Adds the generations that are built for verification.
     pub(super) fn add_checks(&self, wanted: &mut Vec<Wanted>) {
         for (check, served) in &*self.checks() {
@@ -161,14 +157,17 @@ impl Comparison {
         Self {
             check,
             next: Vec::new(),
-                        verified: Verified::nothing(served),
+            verified: Verified::nothing(served),
         }
     }
 
-
     /// The shards to compare; `None` until both generations have caught up and are at the same event.
     fn shards(&self, status: &NodeStatus) -> Result<Option<ShardSet>, VerifyError> {
-        let both = || status.of(&self.verified.table).chain(status.of(&self.check));
+        let both = || {
+            status
+                .of(&self.verified.table)
+                .chain(status.of(&self.check))
+        };
         if let Some(reason) = both().find_map(|one| one.blocked.clone()) {
             return Err(VerifyError::Blocked(self.verified.table.clone(), reason));
         }
@@ -187,41 +186,21 @@ impl Comparison {
         let second = snapshot.checkpoint(&self.check, shards)?;
         if checkpoint != second || checkpoint.is_none() {
             // They are not at the same event yet.
-                        return Ok(false);
+            return Ok(false);
         }
-                self.verified.checkpoint = checkpoint.unwrap_or_default();
-        let mut pieces = Vec::new();
-        // If one piece was cut off, the other counts only up to the same key.
-        let mut end: Option<Vec<u8>> = None;
-        for table in [&self.verified.table, &self.check] {
-            let mut piece = BTreeMap::new();
-            let mut seen = 0;
-            snapshot.entries(table, &self.next, &mut |key, bytes| {
-                if seen == PIECE {
-                    end = Some(
-                        end.take()
-                            .map_or_else(|| key.to_vec(), |end| end.min(key.to_vec())),
-                    );
-                    return ControlFlow::Break(());
-                }
-                seen += 1;
-                if shards.contains(ShardId::of_key(key)) {
-                    piece.insert(key.to_vec(), bytes.to_vec());
-                }
-                ControlFlow::Continue(())
-            })?;
-            pieces.push(piece);
-        }
-        let within = |key: &Vec<u8>| end.as_ref().is_none_or(|end| key < end);
-        for piece in &mut pieces {
-            piece.retain(|key, _| within(key));
-        }
-        let [served, check] = &pieces[..] else {
-            unreachable!("there are two tables")
+        self.verified.checkpoint = checkpoint.unwrap_or_default();
+        let read = |table: &ViewTable| -> Result<BTreeMap<_, _>, StorageError> {
+            snapshot
+                .entries(table, &self.next)?
+                .take(PIECE + 1)
+                .collect()
         };
-        let surplus = check.keys().filter(|key| !served.contains_key(*key));
-        let keys = served.keys().chain(surplus);
-        for key in keys {
+        let (served, check) = (read(&self.verified.table)?, read(&self.check)?);
+        let keys: BTreeSet<_> = served.keys().chain(check.keys()).collect();
+        // Both generations were read at least up to this key.
+        let end = keys.iter().copied().nth(PIECE).cloned();
+        let keys = keys.into_iter().take(PIECE);
+        for key in keys.filter(|key| shards.contains(ShardId::of_key(key))) {
             self.verified.compared += 1;
             if served.get(key) != check.get(key) {
                 self.verified.different += 1;
@@ -249,10 +228,7 @@ mod tests {
     fn views_are_compared_in_short_transactions_between_which_both_generations_go_on() {
         let folder = tempfile::tempdir().unwrap();
         let store = ViewStore::open(folder.path(), 64 << 20).unwrap();
-        let tables = [1, 2].map(|generation| ViewTable {
-            view_type: "account".into(),
-            generation,
-        });
+        let tables = [1, 2].map(|generation| ViewTable::new(&"account".into(), generation));
         let commit = |sequence: u64, ids: std::ops::Range<usize>| {
             let parts = tables.clone().map(|table| {
                 let checkpoint = Checkpoint {

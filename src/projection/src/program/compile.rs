@@ -9,10 +9,11 @@ use std::collections::HashMap;
 
 use serde_json::{Map, Value};
 
-use self::arguments::{list, literal, wrong};
+use self::arguments::{list, literal};
 use super::{
     CompileError, EmitSource,
-    node::{Emit, Node, Slot, Type},
+    node::{Emit, Node, Type},
+    wrong,
 };
 
 /// How many steps a program may have.
@@ -20,6 +21,7 @@ const NODES_MAX: usize = 1_000;
 /// The maximum nesting depth of steps, so that running them does not exhaust the stack.
 const DEPTH_MAX: usize = 64;
 
+type Compiled<T> = Result<T, CompileError>;
 type Typed = (Node, Type);
 
 /// A compiled named step.
@@ -38,7 +40,7 @@ pub(super) struct Compiler<'s> {
     open: Vec<String>,
     /// The variables of the loops around a step, outermost first.
     locals: Vec<String>,
-    slots: Vec<Slot>,
+    slots: Vec<Node>,
     /// Whether the view may be read, which keys must not.
     view_allowed: bool,
     nodes: usize,
@@ -63,21 +65,18 @@ impl<'s> Compiler<'s> {
     }
 
     /// A condition on the event alone.
-    pub(super) fn when(&mut self, source: &Value, place: &str) -> Result<Node, CompileError> {
+    pub(super) fn when(&mut self, source: &Value, place: &str) -> Compiled<Node> {
         self.expect(source, place, Type::Bool)
     }
 
     /// A condition that may read the view.
-    pub(super) fn skip(&mut self, source: &Value) -> Result<Node, CompileError> {
+    pub(super) fn skip(&mut self, source: &Value) -> Compiled<Node> {
         self.view_allowed = true;
         self.expect(source, "skip", Type::Bool)
     }
 
     /// First all ids: a named step that is compiled there must not read the view, wherever it is used again.
-    pub(super) fn emits(
-        &mut self,
-        sources: &[(String, EmitSource)],
-    ) -> Result<Vec<Emit>, CompileError> {
+    pub(super) fn emits(&mut self, sources: &[(String, EmitSource)]) -> Compiled<Vec<Emit>> {
         let ids = sources.iter().map(|(place, source)| self.id(source, place));
         let ids = ids.collect::<Result<Vec<_>, _>>()?;
         self.view_allowed = true;
@@ -94,11 +93,7 @@ impl<'s> Compiler<'s> {
         whole.collect()
     }
 
-    fn id(
-        &mut self,
-        source: &EmitSource,
-        place: &str,
-    ) -> Result<(Option<Node>, Node), CompileError> {
+    fn id(&mut self, source: &EmitSource, place: &str) -> Compiled<(Option<Node>, Node)> {
         let when = source.when.as_ref();
         let when = when.map(|when| self.when(when, &format!("{place}.when")));
         let place = &match place {
@@ -112,7 +107,7 @@ impl<'s> Compiler<'s> {
         Ok((when.transpose()?, view_id))
     }
 
-    fn new_view(&mut self, source: &EmitSource, place: &str) -> Result<Node, CompileError> {
+    fn new_view(&mut self, source: &EmitSource, place: &str) -> Compiled<Node> {
         match (&source.new_view, source.delete) {
             (Some(view), false) if place.is_empty() => Ok(self.node(view, "view")?.0),
             (Some(view), false) => Ok(self.node(view, &format!("{place}.new_view"))?.0),
@@ -122,7 +117,7 @@ impl<'s> Compiler<'s> {
     }
 
     /// Compiles unused named steps too, so that mistakes in them are found.
-    pub(super) fn finish(mut self) -> Result<Vec<Slot>, CompileError> {
+    pub(super) fn finish(mut self) -> Compiled<Vec<Node>> {
         self.view_allowed = true;
         for name in self.named.keys() {
             self.reference(name, "let")?;
@@ -130,7 +125,7 @@ impl<'s> Compiler<'s> {
         Ok(self.slots)
     }
 
-    fn expect(&mut self, source: &Value, place: &str, wanted: Type) -> Result<Node, CompileError> {
+    fn expect(&mut self, source: &Value, place: &str, wanted: Type) -> Compiled<Node> {
         let (node, kind) = self.node(source, place)?;
         if kind.fits(wanted) {
             return Ok(node);
@@ -141,7 +136,7 @@ impl<'s> Compiler<'s> {
         ))
     }
 
-    fn node(&mut self, source: &Value, place: &str) -> Result<Typed, CompileError> {
+    fn node(&mut self, source: &Value, place: &str) -> Compiled<Typed> {
         self.nodes += 1;
         if self.nodes > NODES_MAX {
             return Err(wrong(place, format!("more than {NODES_MAX} steps")));
@@ -157,7 +152,7 @@ impl<'s> Compiler<'s> {
         compiled
     }
 
-    fn reference(&mut self, name: &str, place: &str) -> Result<(usize, Type), CompileError> {
+    fn reference(&mut self, name: &str, place: &str) -> Compiled<(usize, Type)> {
         if let Some(&Named { slot, kind, height }) = self.known.get(name) {
             // It runs at this depth.
             self.reach(self.depth + height, place)?;
@@ -177,14 +172,14 @@ impl<'s> Compiler<'s> {
         self.deepest = self.deepest.max(deepest_before);
         self.locals = locals;
         self.open.pop();
-        self.slots.push(Slot { node });
+        self.slots.push(node);
         let slot = self.slots.len() - 1;
         self.known
             .insert(name.to_owned(), Named { slot, kind, height });
         Ok((slot, kind))
     }
 
-    fn reach(&mut self, depth: usize, place: &str) -> Result<(), CompileError> {
+    fn reach(&mut self, depth: usize, place: &str) -> Compiled<()> {
         self.deepest = self.deepest.max(depth);
         if depth > DEPTH_MAX {
             return Err(wrong(
@@ -202,36 +197,22 @@ impl<'s> Compiler<'s> {
         place: &str,
         least: usize,
         wanted: Type,
-    ) -> Result<Vec<Node>, CompileError> {
+    ) -> Compiled<Vec<Node>> {
         self.all(list(argument, place, least)?, place, wanted)
     }
 
-    fn all(
-        &mut self,
-        items: &[Value],
-        place: &str,
-        wanted: Type,
-    ) -> Result<Vec<Node>, CompileError> {
+    fn all(&mut self, items: &[Value], place: &str, wanted: Type) -> Compiled<Vec<Node>> {
         let numbered = items.iter().enumerate();
         numbered
             .map(|(at, item)| self.expect(item, &format!("{place}[{at}]"), wanted))
             .collect()
     }
 
-    fn boxed(
-        &mut self,
-        argument: &Value,
-        place: &str,
-        wanted: Type,
-    ) -> Result<Box<Node>, CompileError> {
+    fn boxed(&mut self, argument: &Value, place: &str, wanted: Type) -> Compiled<Box<Node>> {
         Ok(Box::new(self.expect(argument, place, wanted)?))
     }
 
-    fn members(
-        &mut self,
-        argument: &Value,
-        place: &str,
-    ) -> Result<Vec<(String, Node)>, CompileError> {
+    fn members(&mut self, argument: &Value, place: &str) -> Compiled<Vec<(String, Node)>> {
         let members = argument
             .as_object()
             .ok_or_else(|| wrong(place, "must be an object"))?;

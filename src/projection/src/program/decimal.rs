@@ -80,11 +80,7 @@ fn nearest(numerator: i128, denominator: i128) -> Option<i128> {
         Ordering::Equal => quotient % 2 != 0,
         Ordering::Greater => true,
     };
-    let step = if (numerator < 0) == (denominator < 0) {
-        1
-    } else {
-        -1
-    };
+    let step = numerator.signum() * denominator.signum();
     quotient.checked_add(if away { step } else { 0 })
 }
 
@@ -105,29 +101,16 @@ impl FromStr for Decimal {
     type Err = NoDecimal;
 
     fn from_str(text: &str) -> Result<Self, NoDecimal> {
-        let (negative, digits) = match text.strip_prefix('-') {
-            Some(digits) => (true, digits),
-            None => (false, text),
-        };
-        let (whole, fraction) = match digits.split_once('.') {
+        let (whole, fraction) = match text.split_once('.') {
             Some((_, "")) => return Err(NoDecimal),
             Some(parts) => parts,
-            None => (digits, ""),
+            None => (text, ""),
         };
         let scale = u32::try_from(fraction.len()).map_err(|_| NoDecimal)?;
-        if whole.is_empty() || scale > SCALE_MAX {
+        if matches!(whole, "" | "-") || whole.starts_with('+') || scale > SCALE_MAX {
             return Err(NoDecimal);
         }
-        let mut units: i128 = 0;
-        for digit in whole.bytes().chain(fraction.bytes()) {
-            let digit = digit.checked_sub(b'0').filter(|digit| *digit < 10);
-            let digit = i128::from(digit.ok_or(NoDecimal)?);
-            let longer = units.checked_mul(10).and_then(|units| {
-                // Negative numbers are built downwards, since the least one has no positive counterpart.
-                units.checked_add(if negative { -digit } else { digit })
-            });
-            units = longer.ok_or(NoDecimal)?;
-        }
+        let units = [whole, fraction].concat().parse().map_err(|_| NoDecimal)?;
         Ok(Self { units, scale })
     }
 }

@@ -12,7 +12,7 @@ mod texts;
 use serde_json::Value;
 
 pub(super) use self::given::Given;
-use super::node::{Emit, MetaField, Node, Slot};
+use super::node::{Emit, MetaField, Node};
 use crate::{
     program::{BYTES_PER_GAS, Meta, ProgramError, weight},
     types::Envelope,
@@ -20,7 +20,7 @@ use crate::{
 
 /// One run of a program.
 pub(super) struct Run<'a> {
-    slots: &'a [Slot],
+    slots: &'a [Node],
     /// The results of named steps. Empty until there is one.
     results: Vec<Option<Given<'a>>>,
     /// The loop variables, innermost last.
@@ -29,7 +29,7 @@ pub(super) struct Run<'a> {
     event: &'a Envelope,
     meta: &'a Meta<'a>,
     gas_max: u64,
-    gas_left: u64,
+    pub(super) gas_left: u64,
 }
 
 /// Boxed, because results are moved at every node and errors are rare.
@@ -51,7 +51,7 @@ type Evaluated<'a> = Result<Given<'a>, Failure>;
 
 impl<'a> Run<'a> {
     pub(super) fn new(
-        slots: &'a [Slot],
+        slots: &'a [Node],
         view: Option<&'a Value>,
         event: &'a Envelope,
         meta: &'a Meta<'a>,
@@ -75,29 +75,14 @@ impl<'a> Run<'a> {
         'a: 'b,
     {
         Run {
-            slots: self.slots,
-            results: Vec::new(),
-            locals: Vec::new(),
-            view,
-            event: self.event,
-            meta: self.meta,
-            gas_max: self.gas_max,
             gas_left: self.gas_left,
+            ..Run::new(self.slots, view, self.event, self.meta, self.gas_max)
         }
     }
 
     /// The gas that was used.
     pub(super) fn gas_used(&self) -> u64 {
         self.gas_max - self.gas_left
-    }
-
-    pub(super) fn gas_left(&self) -> u64 {
-        self.gas_left
-    }
-
-    /// Continues with the gas that another run has left.
-    pub(super) fn go_on_with(&mut self, gas_left: u64) {
-        self.gas_left = gas_left;
     }
 
     pub(super) fn condition(&mut self, node: &'a Node) -> Result<bool, Failure> {
@@ -211,7 +196,7 @@ impl<'a> Run<'a> {
         }
         if self.results[slot].is_none() {
             let slots = self.slots;
-            let result = self.eval(&slots[slot].node)?;
+            let result = self.eval(&slots[slot])?;
             self.results[slot] = Some(result);
         }
         let result = self.results[slot].clone().expect("it was just put there");

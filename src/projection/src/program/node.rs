@@ -91,12 +91,6 @@ pub(super) struct Emit {
     pub(super) new_view: Node,
 }
 
-/// A named step.
-#[derive(Debug)]
-pub(super) struct Slot {
-    pub(super) node: Node,
-}
-
 #[derive(Debug, Clone, Copy)]
 pub(super) enum MetaField {
     StreamSeq,

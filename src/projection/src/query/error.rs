@@ -7,14 +7,10 @@ use crate::{http::ApiError, storage::StorageError};
 
 /// Why a query has no answer.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum QueryError {
     /// The query is not valid.
-    #[error("invalid query: {what}")]
-    Malformed {
-        /// The problem, with the expected value.
-        what: String,
-    },
+    #[error("invalid query: {0}")]
+    Malformed(String),
     /// The manifest has no such view type.
     #[error("unknown view {view:?}; expected one of {}", known.join(", "))]
     UnknownView {
@@ -43,11 +39,8 @@ pub enum QueryError {
         checkpoint: u64,
     },
     /// This node does not have the views (any more).
-    #[error("the views of {view} are not stored here; try again")]
-    NotStored {
-        /// The requested type.
-        view: String,
-    },
+    #[error("the views of {0} are not stored here; try again")]
+    NotStored(String),
     /// Too many queries run at the same time.
     #[error("too many queries at the same time; try again later")]
     Busy,
@@ -59,12 +52,12 @@ pub enum QueryError {
 impl From<QueryError> for ApiError {
     fn from(error: QueryError) -> Self {
         let (status, code) = match &error {
-            QueryError::Malformed { .. } => (StatusCode::BAD_REQUEST, "malformed"),
+            QueryError::Malformed(_) => (StatusCode::BAD_REQUEST, "malformed"),
             QueryError::Cursor => (StatusCode::BAD_REQUEST, "cursor"),
             QueryError::UnknownView { .. } => (StatusCode::NOT_FOUND, "unknown_view"),
             QueryError::TooManyViews { .. } => (StatusCode::UNPROCESSABLE_ENTITY, "too_many_views"),
             QueryError::Busy => (StatusCode::TOO_MANY_REQUESTS, "busy"),
-            QueryError::NotStored { .. } => (StatusCode::SERVICE_UNAVAILABLE, "not_stored"),
+            QueryError::NotStored(_) => (StatusCode::SERVICE_UNAVAILABLE, "not_stored"),
             QueryError::Behind { .. } => (StatusCode::SERVICE_UNAVAILABLE, "behind"),
             QueryError::Storage(_) => (StatusCode::SERVICE_UNAVAILABLE, "storage"),
         };

@@ -97,17 +97,15 @@ impl Position {
 /// The first views in the order of a query, at most as many as its limit.
 pub(super) struct Page<'q> {
     query: &'q Query,
-    limit: usize,
     rows: BTreeMap<Position, Row>,
     /// The last position for which the page is complete; `None` if there is nothing behind it.
     end: Option<Position>,
 }
 
 impl<'q> Page<'q> {
-    pub(super) fn new(query: &'q Query, limit: usize) -> Self {
+    pub(super) fn new(query: &'q Query) -> Self {
         Self {
             query,
-            limit,
             rows: BTreeMap::new(),
             end: None,
         }
@@ -116,7 +114,7 @@ impl<'q> Page<'q> {
     /// Adds a view, and drops the last one if there are too many. Returns whether that was so.
     pub(super) fn push(&mut self, position: Position, row: Row) -> bool {
         self.rows.insert(position, row);
-        let is_full = self.rows.len() > self.limit;
+        let is_full = self.rows.len() > self.query.limit();
         if is_full {
             self.rows.pop_last();
             let last = self.rows.last_key_value();
@@ -149,7 +147,7 @@ impl Answer {
     /// # Errors
     /// A cursor that is not one of this query.
     pub(crate) fn merged(query: &Query, answers: Vec<Self>) -> Result<Self, QueryError> {
-        let mut page = Page::new(query, query.limit());
+        let mut page = Page::new(query);
         let scanned = answers.iter().map(|answer| answer.scanned).sum();
         let checkpoint = answers.iter().map(|answer| answer.checkpoint).min();
         let ends = answers

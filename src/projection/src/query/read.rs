@@ -1,8 +1,8 @@
 //! Reading: answers a query from one store, within its limits.
 
 use std::{
+    borrow::Cow,
     cmp::max,
-    ops::ControlFlow,
     time::{Duration, Instant},
 };
 
@@ -12,9 +12,8 @@ use super::{
     page::{Page, Position},
 };
 use crate::{
-    settings::Settings,
     shards::ShardSet,
-    storage::{Snapshot, StorageError, ViewStore},
+    storage::{StorageError, ViewStore},
     types::{StoredView, TenantId, TenantScope, ViewId, ViewTable, escape},
 };
 
@@ -30,16 +29,6 @@ pub struct QueryLimits {
     pub timeout: Duration,
 }
 
-impl QueryLimits {
-    /// The limits of `settings`.
-    pub fn of(settings: &Settings) -> Self {
-        Self {
-            rows_max: settings.query_rows_max,
-            timeout: settings.query_timeout,
-        }
-    }
-}
-
 /// Answers `query` from the views of `tenant` in `shards`, as they are stored now. Blocks.
 ///
 /// # Errors
@@ -52,118 +41,86 @@ pub fn read(
     limits: QueryLimits,
 ) -> Result<Answer, QueryError> {
     let snapshot = store.snapshot()?;
+    let not_stored = || QueryError::NotStored(query.view.clone());
+    let view_type = query.view_type();
     let table = match query.generation() {
-        Some(generation) => Some(ViewTable {
-            view_type: query.view_type(),
-            generation,
-        }),
-        None => snapshot.served(&query.view_type())?,
+        Some(generation) => ViewTable::new(&view_type, generation),
+        None => snapshot.served(&view_type)?.ok_or_else(not_stored)?,
     };
-    let stored = table.map(|table| {
-        let checkpoint = snapshot.checkpoint(&table, shards);
-        checkpoint.map(|checkpoint| Some((table, checkpoint?)))
-    });
-    let stored = stored.transpose()?.flatten();
-    let (table, checkpoint) = stored.ok_or_else(|| QueryError::NotStored {
-        view: query.view.clone(),
-    })?;
+    let checkpoint = snapshot.checkpoint(&table, shards)?;
+    let checkpoint = checkpoint.ok_or_else(not_stored)?;
     if checkpoint < query.min_seq {
         return Err(QueryError::Behind {
             min_seq: query.min_seq,
             checkpoint,
         });
     }
-    let reading = Reading {
-        snapshot,
-        table,
-        scope: TenantScope::new(tenant),
-        limits,
+    let cursor = query.cursor.as_deref();
+    let after = cursor.map(|it| Position::read(it, query)).transpose()?;
+    let (Ids::One(first) | Ids::StartingWith(first)) = query.filter.ids();
+    let from = match &after {
+        // The smallest id after the cursor.
+        Some(after) if query.is_by_id() => max(escape(first), format!("{}\0", after.id).into()),
+        _ => escape(first),
     };
-    let (page, scanned) = reading.page(query, shards)?;
+    let scope = TenantScope::new(tenant);
+    let views = snapshot.scan(&table, shards, &scope, &from)?;
+    let (page, scanned) = fill_page(views, query, after.as_ref(), limits)?;
     let mut answer = page.answer(scanned, checkpoint);
-    reading.mark_stale(&mut answer.rows)?;
+    if !answer.rows.is_empty() {
+        let stale = snapshot.stale(&table, &scope)?;
+        for row in &mut answer.rows {
+            row.stale = stale.contains(&row.id);
+        }
+    }
     query.select(&mut answer.rows);
     Ok(answer)
 }
 
-struct Reading {
-    snapshot: Snapshot,
-    table: ViewTable,
-    scope: TenantScope,
+/// Returns the page that follows `after`, and the number of views that were read.
+fn fill_page<'q, 's>(
+    views: impl Iterator<Item = Result<(ViewId, Cow<'s, [u8]>), StorageError>>,
+    query: &'q Query,
+    after: Option<&Position>,
     limits: QueryLimits,
-}
-
-impl Reading {
-    /// The page of `query`, and how many views were read for it.
-    fn page<'q>(&self, query: &'q Query, shards: ShardSet) -> Result<(Page<'q>, u64), QueryError> {
-        let after = query.cursor.as_deref();
-        let after = after.map(|cursor| Position::read(cursor, query));
-        let after = after.transpose()?;
-        let ids = query.filter.ids();
-        let (Ids::One(first) | Ids::StartingWith(first)) = ids;
-        let mut from = escape(first);
-        if let (Some(after), true) = (&after, query.is_by_id()) {
-            // The least id behind it.
-            from = max(from, format!("{}\0", after.id).into());
-        }
-        let until = Instant::now() + self.limits.timeout;
-        let mut page = Page::new(query, query.limit());
-        let (mut scanned, mut last, mut is_cut, mut undecodable) = (0_u64, None, false, None);
-        let mut visit = |id: ViewId, bytes: &[u8]| {
-            let is_wanted = match ids {
-                Ids::One(one) => id.as_str() == one,
-                Ids::StartingWith(start) => id.as_str().starts_with(start),
-            };
-            if !is_wanted {
-                return ControlFlow::Break(());
-            }
-            let is_late = || scanned.is_multiple_of(VIEWS_PER_CHECK) && Instant::now() >= until;
-            // Every page reads at least one view, so that pages come to an end.
-            if scanned > 0 && (scanned >= self.limits.rows_max || is_late()) {
-                is_cut = true;
-                return ControlFlow::Break(());
-            }
-            let row = match StoredView::decode(bytes) {
-                Ok(stored) => Row::of(id.clone(), stored),
-                Err(source) => {
-                    undecodable = Some(source);
-                    return ControlFlow::Break(());
-                }
-            };
-            scanned += 1;
-            if query.filter.admits(&row) {
-                let position = query.position(&row);
-                let is_new = after.as_ref().is_none_or(|after| position > *after);
-                if is_new && page.push(position, row) && query.is_by_id() {
-                    return ControlFlow::Break(());
-                }
-            }
-            last = Some(id);
-            ControlFlow::Continue(())
+) -> Result<(Page<'q>, u64), QueryError> {
+    let deadline = Instant::now() + limits.timeout;
+    let ids = query.filter.ids();
+    let mut page = Page::new(query);
+    let (mut scanned, mut last) = (0_u64, None);
+    for view in views {
+        let (id, bytes) = view?;
+        let is_in_range = match ids {
+            Ids::One(one) => id.as_str() == one,
+            Ids::StartingWith(start) => id.as_str().starts_with(start),
         };
-        self.snapshot
-            .walk(&self.table, shards, &self.scope, &from, &mut visit)?;
-        if let Some(source) = undecodable {
-            let what = "view";
-            return Err(StorageError::Undecodable { what, source }.into());
+        if !is_in_range {
+            break;
         }
-        match last.filter(|_| is_cut) {
-            Some(last) if query.is_by_id() => page.cut(Position::by_id(&last)),
-            Some(_) => return Err(QueryError::TooManyViews { scanned }),
-            None => {}
+        let is_late = scanned.is_multiple_of(VIEWS_PER_CHECK) && Instant::now() >= deadline;
+        // Every page reads at least one view, so that paging ends.
+        if let Some(last) = last.replace(id.clone())
+            && (scanned >= limits.rows_max || is_late)
+        {
+            if !query.is_by_id() {
+                return Err(QueryError::TooManyViews { scanned });
+            }
+            page.cut(Position::by_id(&last));
+            break;
         }
-        Ok((page, scanned))
-    }
-
-    fn mark_stale(&self, rows: &mut [Row]) -> Result<(), QueryError> {
-        if !rows.is_empty() {
-            let parked = self.snapshot.parked(&self.table, &self.scope)?;
-            for row in rows {
-                row.stale = parked.contains(&row.id);
+        let stored = StoredView::decode(&bytes);
+        let stored = stored.map_err(|source| StorageError::Undecodable("view", source))?;
+        let row = Row::of(id, stored);
+        scanned += 1;
+        if query.filter.admits(&row) {
+            let position = query.position(&row);
+            let is_new = after.is_none_or(|after| position > *after);
+            if is_new && page.push(position, row) && query.is_by_id() {
+                break;
             }
         }
-        Ok(())
     }
+    Ok((page, scanned))
 }
 
 #[cfg(test)]

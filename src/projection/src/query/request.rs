@@ -66,7 +66,7 @@ impl Query {
     /// # Errors
     /// The first member that is wrong.
     pub fn read(value: &Value) -> Result<Self, QueryError> {
-        let malformed = |what: String| QueryError::Malformed { what };
+        let malformed = QueryError::Malformed;
         let mut query = Self::deserialize(value).map_err(|error| malformed(error.to_string()))?;
         if query.view.is_empty() || (query.view.contains('@') && query.generation().is_none()) {
             let what = "view must be a type such as account, or a generation such as account@2";

@@ -10,20 +10,7 @@ use crate::types::TenantId;
 /// A text that is not shown.
 #[derive(Clone, PartialEq, Eq, Deserialize)]
 #[serde(transparent)]
-pub struct Secret(String);
-
-impl Secret {
-    /// The text.
-    pub fn expose(&self) -> &str {
-        &self.0
-    }
-}
-
-impl From<&str> for Secret {
-    fn from(text: &str) -> Self {
-        Self(text.to_owned())
-    }
-}
+pub struct Secret(pub(crate) String);
 
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -33,26 +20,7 @@ impl fmt::Debug for Secret {
 
 /// Tokens of queries, each with its tenant.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Tokens(BTreeMap<String, TenantId>);
-
-impl Tokens {
-    /// Each token with its tenant.
-    pub fn iter(&self) -> impl Iterator<Item = (&str, &TenantId)> {
-        let tokens = self.0.iter();
-        tokens.map(|(token, tenant)| (token.as_str(), tenant))
-    }
-
-    /// Whether there are none.
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-}
-
-impl FromIterator<(String, TenantId)> for Tokens {
-    fn from_iter<I: IntoIterator<Item = (String, TenantId)>>(tokens: I) -> Self {
-        Self(tokens.into_iter().collect())
-    }
-}
+pub struct Tokens(pub(crate) BTreeMap<String, TenantId>);
 
 /// An object, or a text such as `token=tenant,other=tenant`. Errors do not quote it.
 impl<'de> Deserialize<'de> for Tokens {
@@ -61,7 +29,7 @@ impl<'de> Deserialize<'de> for Tokens {
             let is_valid = !token.is_empty() && !token.contains(char::is_whitespace);
             is_valid.then(|| (token.to_owned(), tenant.into()))
         };
-        let tokens: Option<Self> = match Value::deserialize(from)? {
+        let tokens: Option<BTreeMap<String, TenantId>> = match Value::deserialize(from)? {
             Value::Object(members) => members
                 .iter()
                 .map(|(token, tenant)| pair(token, tenant.as_str()?))
@@ -75,7 +43,9 @@ impl<'de> Deserialize<'de> for Tokens {
                 .collect(),
             _ => None,
         };
-        tokens.ok_or_else(|| D::Error::custom("expected tokens with their tenants: token=tenant"))
+        tokens
+            .map(Self)
+            .ok_or_else(|| D::Error::custom("expected tokens with their tenants: token=tenant"))
     }
 }
 

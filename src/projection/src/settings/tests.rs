@@ -54,7 +54,7 @@ fn variables_override_the_file() {
     assert_eq!(read.subjects, ["a.>", "b.>"]);
     assert_eq!((read.multi_tenant, read.ready_lag_max), (true, Some(7)));
     assert_eq!(read.storage_bytes_max, 1 << 30);
-    assert_eq!(read.query_tokens.iter().count(), 2);
+    assert_eq!(read.query_tokens.0.len(), 2);
 }
 
 #[test]
@@ -81,10 +81,8 @@ fn an_invalid_setting_is_named_with_what_is_expected() {
 #[test]
 fn secrets_are_not_shown() {
     let settings = Settings {
-        query_tokens: [("s3cret".to_owned(), "north".into())]
-            .into_iter()
-            .collect(),
-        operator_token: Some("s3cret".into()),
+        query_tokens: Tokens([("s3cret".to_owned(), "north".into())].into()),
+        operator_token: Some(Secret("s3cret".into())),
         ..Settings::default()
     };
     assert!(!format!("{settings:?}").contains("s3cret"));

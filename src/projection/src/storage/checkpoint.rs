@@ -26,14 +26,6 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
-    pub(super) fn encode_all(all: &[Self]) -> Vec<u8> {
-        serde_json::to_vec(all).expect("text and numbers are always JSON")
-    }
-
-    pub(super) fn decode_all(bytes: &[u8]) -> Result<Vec<Self>, serde_json::Error> {
-        serde_json::from_slice(bytes)
-    }
-
     /// Whether both are equal except for their shards, so that they can be joined.
     pub(crate) fn has_equal_place(&self, other: &Self) -> bool {
         let other = Self {

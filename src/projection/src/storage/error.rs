@@ -2,87 +2,63 @@
 
 use std::{io, path::PathBuf};
 
+use signet_libmdbx::{MdbxError, ReadError};
 use thiserror::Error;
 
 /// Why the store cannot be used.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum StorageError {
     /// The folder cannot be used.
-    #[error("cannot use {}", folder.display())]
-    Folder {
-        /// The folder.
-        folder: PathBuf,
-        /// Why.
-        #[source]
-        source: io::Error,
-    },
-    /// Another node works with the folder.
-    #[error("the store in {} is open in another process; stop it, or set another storage_path", folder.display())]
-    Owned {
-        /// The folder.
-        folder: PathBuf,
-    },
+    #[error("cannot use {}", .0.display())]
+    Folder(PathBuf, #[source] io::Error),
+    /// Another process has the store open.
+    #[error("the store in {} is open in another process; stop it, or set another storage_path", .0.display())]
+    Locked(PathBuf),
     /// Another version wrote the store.
-    #[error(
-        "the store has format {found}, which this version does not read; remove it, and the views are rebuilt from the stream"
-    )]
-    Format {
-        /// The value that was found.
-        found: String,
-    },
+    #[error("unsupported store format {0}; remove the store to rebuild the views from the stream")]
+    Format(String),
     /// The disk is full, or reports the same error as a full one.
     #[error("the disk is full or failing")]
-    Disk {
-        /// Why.
-        #[source]
-        source: EngineError,
-    },
-    /// The store has reached the size that it may have.
+    Disk(#[source] MdbxError),
+    /// The store has reached its maximum size.
     #[error("the store is full; raise storage_bytes_max")]
-    Full {
-        /// Why.
-        #[source]
-        source: EngineError,
-    },
-    /// The store may not be written.
+    Full(#[source] MdbxError),
+    /// The store is read-only.
     #[error("the store cannot be written")]
-    ReadOnly {
-        /// Why.
-        #[source]
-        source: EngineError,
-    },
+    ReadOnly(#[source] MdbxError),
     /// Any other error of MDBX.
-    #[error("the store failed to {operation}")]
-    Engine {
-        /// The operation.
-        operation: &'static str,
-        /// Why.
-        #[source]
-        source: EngineError,
-    },
-    /// An entry of the store cannot be read.
-    #[error("the store holds a {what} that cannot be read")]
-    Undecodable {
-        /// The kind of entry.
-        what: &'static str,
-        /// Why not.
-        #[source]
-        source: serde_json::Error,
-    },
+    #[error("the store failed: {0}")]
+    Engine(ReadError),
+    /// An entry of the store cannot be decoded.
+    #[error("the store contains an invalid {0}")]
+    Undecodable(&'static str, #[source] serde_json::Error),
 }
 
-/// An error of MDBX.
-#[derive(Debug, Error)]
-#[error(transparent)]
-pub struct EngineError(Box<dyn std::error::Error + Send + Sync>);
+// MDBX passes on errors of the system, by their numbers on Linux.
+const EIO: i32 = 5;
+pub(super) const EAGAIN: i32 = 11;
+const ENOSPC: i32 = 28;
+const EROFS: i32 = 30;
+const EDQUOT: i32 = 122;
 
-impl EngineError {
-    pub(crate) fn new(source: impl std::error::Error + Send + Sync + 'static) -> Self {
-        Self::boxed(Box::new(source))
+impl From<MdbxError> for StorageError {
+    fn from(error: MdbxError) -> Self {
+        match error {
+            MdbxError::MapFull | MdbxError::UnableExtendMapSize => Self::Full(error),
+            MdbxError::Other(EIO | ENOSPC | EDQUOT) => Self::Disk(error),
+            MdbxError::Other(EROFS) | MdbxError::Access | MdbxError::Permission => {
+                Self::ReadOnly(error)
+            }
+            _ => Self::Engine(ReadError::Mdbx(error)),
+        }
     }
+}
 
-    pub(crate) fn boxed(source: Box<dyn std::error::Error + Send + Sync>) -> Self {
-        Self(source)
+impl From<ReadError> for StorageError {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::Mdbx(error) => error.into(),
+            ReadError::Decoding(_) => Self::Engine(error),
+        }
     }
 }

@@ -1,7 +1,5 @@
 //! Tests of the store. Those that kill processes are in `tests/kills.rs`.
 
-use std::ops::ControlFlow;
-
 use serde_json::json;
 
 use super::*;
@@ -10,10 +8,7 @@ use crate::types::{StoredView, TenantScope};
 const BYTES_MAX: usize = 64 << 20;
 
 fn table(generation: u32) -> ViewTable {
-    ViewTable {
-        view_type: "account".into(),
-        generation,
-    }
+    ViewTable::new(&"account".into(), generation)
 }
 
 fn key(tenant: &str, id: &str) -> ViewKey {
@@ -49,15 +44,10 @@ fn ids(
     tenant: &str,
     from: &str,
 ) -> Vec<String> {
-    let mut ids = Vec::new();
     let scope = TenantScope::new(&tenant.into());
     let snapshot = store.snapshot().unwrap();
-    let walked = snapshot.walk(table, shards, &scope, from, &mut |id, _| {
-        ids.push(id.to_string());
-        ControlFlow::Continue(())
-    });
-    walked.unwrap();
-    ids
+    let views = snapshot.scan(table, shards, &scope, from).unwrap();
+    views.map(|view| view.unwrap().0.to_string()).collect()
 }
 
 #[test]
@@ -123,7 +113,7 @@ fn a_second_process_is_refused_and_the_store_is_unchanged() {
     let store = ViewStore::open(folder.path(), BYTES_MAX).unwrap();
     let second = ViewStore::open(folder.path(), BYTES_MAX).err();
     assert!(
-        matches!(second, Some(StorageError::Owned { .. })),
+        matches!(second, Some(StorageError::Locked(_))),
         "{second:?}"
     );
     assert_eq!(
@@ -154,15 +144,17 @@ fn the_store_can_be_read_while_another_thread_writes() {
             }
         });
         while !writing.is_finished() {
-            assert!(store.used_bytes().unwrap() > 0);
+            assert!(store.used_bytes() > 0);
             let snapshot = store.snapshot().unwrap();
             let sequence = snapshot.checkpoint(&table(1), ShardSet::ALL).unwrap();
-            let walked = snapshot.entries(&table(1), b"", &mut |_, bytes| {
-                let view = StoredView::decode(bytes).unwrap();
+            for (_, bytes) in snapshot
+                .entries(&table(1), b"")
+                .unwrap()
+                .map(Result::unwrap)
+            {
+                let view = StoredView::decode(&bytes).unwrap();
                 assert_eq!(Some(view.last_seq), sequence);
-                ControlFlow::Continue(())
-            });
-            walked.unwrap();
+            }
         }
     });
 }
@@ -184,7 +176,7 @@ fn a_full_store_reports_it_and_continues_with_more_room() {
         }
         assert!(last < 1_000, "the store never became full");
     };
-    assert!(matches!(error, StorageError::Full { .. }), "{error:?}");
+    assert!(matches!(error, StorageError::Full(_)), "{error:?}");
     drop(store);
     let store = ViewStore::open(folder.path(), BYTES_MAX).unwrap();
     let found = store

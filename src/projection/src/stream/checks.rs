@@ -2,18 +2,19 @@
 //!
 //! Streams are deleted and created again, and may lose their last messages when a machine loses power. Then sequences are used again, and reading on would skip events without notice.
 
-use std::fmt;
+use thiserror::Error;
 
 use super::StreamFacts;
 use crate::{storage::Checkpoint, types::ViewType};
 
 /// Why views are not updated.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum BlockedReason {
     /// The stream was deleted and created again.
+    #[error("the stream was deleted and created again")]
     StreamRecreated,
     /// The stream ends before the checkpoint.
+    #[error("the stream lost messages: it ends at {last}, before the checkpoint {checkpoint}")]
     StreamTruncated {
         /// The checkpoint.
         checkpoint: u64,
@@ -21,11 +22,13 @@ pub enum BlockedReason {
         last: u64,
     },
     /// The message at the checkpoint is another one.
+    #[error("the stream lost messages and reused the sequence of the checkpoint {checkpoint}")]
     StreamRewritten {
         /// The checkpoint.
         checkpoint: u64,
     },
     /// The stream removed events that were not read yet.
+    #[error("the stream removed the events between the checkpoint {checkpoint} and event {first}")]
     EventsLost {
         /// The checkpoint.
         checkpoint: u64,
@@ -33,8 +36,10 @@ pub enum BlockedReason {
         first: u64,
     },
     /// The settings name another stream, other subjects or other tenants than the views are made of.
+    #[error("the stream, subject or tenant settings have changed since the views were built")]
     SourceChanged,
     /// An event cannot be applied, and the policy is to halt.
+    #[error("event {sequence} cannot be applied: {reason}")]
     Poison {
         /// The event.
         sequence: u64,
@@ -42,6 +47,7 @@ pub enum BlockedReason {
         reason: String,
     },
     /// The quarantine is full.
+    #[error("{events} events are in quarantine")]
     QuarantineFull {
         /// How many events it holds.
         events: usize,
@@ -68,33 +74,6 @@ impl BlockedReason {
     /// Whether it depends on the stream, so that the next check may end it.
     pub(crate) fn is_of_stream(&self) -> bool {
         !matches!(self, Self::Poison { .. } | Self::QuarantineFull { .. })
-    }
-}
-
-impl fmt::Display for BlockedReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::StreamRecreated => f.write_str("the stream was deleted and created again"),
-            Self::StreamTruncated { checkpoint, last } => write!(
-                f,
-                "the stream ends at {last}, before the checkpoint {checkpoint}: it has lost its last messages"
-            ),
-            Self::StreamRewritten { checkpoint } => write!(
-                f,
-                "the message at the checkpoint {checkpoint} has changed: the stream has lost messages and reused their sequences"
-            ),
-            Self::EventsLost { checkpoint, first } => write!(
-                f,
-                "the stream begins at {first}, and the checkpoint is {checkpoint}: the events between were removed"
-            ),
-            Self::SourceChanged => f.write_str(
-                "the settings name another stream, other subjects or other tenants than the views are made of",
-            ),
-            Self::Poison { sequence, reason } => {
-                write!(f, "event {sequence} cannot be applied: {reason}")
-            }
-            Self::QuarantineFull { events } => write!(f, "{events} events are in quarantine"),
-        }
     }
 }
 

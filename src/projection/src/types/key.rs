@@ -18,7 +18,6 @@ pub const KEY_BYTES_MAX: usize = 1_900;
 
 /// Why a key cannot be composed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum KeyError {
     /// The id is empty.
     #[error("the view id is empty")]

@@ -51,6 +51,16 @@ pub struct ViewTable {
     pub generation: u32,
 }
 
+impl ViewTable {
+    /// A generation of `view_type`.
+    pub fn new(view_type: &ViewType, generation: u32) -> Self {
+        Self {
+            view_type: view_type.clone(),
+            generation,
+        }
+    }
+}
+
 /// `{type}@{generation}`
 impl fmt::Display for ViewTable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

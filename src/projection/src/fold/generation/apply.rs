@@ -207,7 +207,9 @@ impl Generation {
         self.records
             .push((RecordKey { sequence, in_table }, Some(record)));
         self.quarantined += 1;
-        if self.parks() { self.parked.extend(key); }
+        if self.parks() {
+            self.parked.extend(key);
+        }
     }
 }
 

@@ -14,7 +14,12 @@ impl Generation {
     /// Reads the quarantine of `shards`. Removes dropped events, and applies the events that waited for them, in order, as a rebuild would.
     ///
     /// All folded events must be committed.
-    pub(super) fn load_quarantine(&mut self, shards: ShardSet, batch: u64, snapshot: &Snapshot) -> Result<(), StorageError> {
+    pub(super) fn load_quarantine(
+        &mut self,
+        shards: ShardSet,
+        batch: u64,
+        snapshot: &Snapshot,
+    ) -> Result<(), StorageError> {
         let mut records = snapshot.records(&self.projection.table)?;
         records.retain(|(key, _)| shards.contains(key.shard()));
         self.quarantined = records.len();

@@ -23,10 +23,7 @@ fn what_the_store_does_not_have_is_never_forgotten() {
     let folder = tempfile::tempdir().unwrap();
     let store = ViewStore::open(folder.path(), 1 << 20).unwrap();
     let snapshot = store.snapshot().unwrap();
-    let table = ViewTable {
-        view_type: "account".into(),
-        generation: 1,
-    };
+    let table = ViewTable::new(&"account".into(), 1);
     let mut views = Views::default();
     for batch in 1..=3 {
         for id in 0..100 {

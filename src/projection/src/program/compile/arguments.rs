@@ -2,20 +2,13 @@
 
 use serde_json::Value;
 
-use super::{CompileError, Typed};
+use super::{Compiled, Typed, wrong};
 use crate::program::{
     decimal::SCALE_MAX,
     node::{Node, Type},
 };
 
-pub(super) fn wrong(place: &str, what: impl Into<String>) -> CompileError {
-    CompileError {
-        place: place.to_owned(),
-        what: what.into(),
-    }
-}
-
-pub(super) fn literal(value: &Value, place: &str) -> Result<Typed, CompileError> {
+pub(super) fn literal(value: &Value, place: &str) -> Compiled<Typed> {
     if has_fractions(value) {
         return Err(wrong(
             place,
@@ -33,11 +26,7 @@ fn has_fractions(value: &Value) -> bool {
     }
 }
 
-pub(super) fn list<'v>(
-    argument: &'v Value,
-    place: &str,
-    least: usize,
-) -> Result<&'v [Value], CompileError> {
+pub(super) fn list<'v>(argument: &'v Value, place: &str, least: usize) -> Compiled<&'v [Value]> {
     let items = argument.as_array().filter(|items| items.len() >= least);
     let items = items.ok_or_else(|| wrong(place, format!("must be a list of at least {least}")))?;
     Ok(items)
@@ -46,7 +35,7 @@ pub(super) fn list<'v>(
 pub(super) fn fixed<'v, const N: usize>(
     argument: &'v Value,
     place: &str,
-) -> Result<[&'v Value; N], CompileError> {
+) -> Compiled<[&'v Value; N]> {
     let items: Vec<&Value> = list(argument, place, N)?.iter().collect();
     items
         .try_into()
@@ -58,7 +47,7 @@ pub(super) fn named_parts<'v, const N: usize>(
     argument: &'v Value,
     place: &str,
     names: [&str; N],
-) -> Result<[&'v Value; N], CompileError> {
+) -> Compiled<[&'v Value; N]> {
     let members = argument.as_object().filter(|members| members.len() == N);
     let parts: Option<Vec<&Value>> =
         members.and_then(|members| names.iter().map(|name| members.get(*name)).collect());
@@ -67,13 +56,13 @@ pub(super) fn named_parts<'v, const N: usize>(
         .ok_or_else(|| wrong(place, format!("must be an object of {}", names.join(", "))))
 }
 
-pub(super) fn text<'v>(argument: &'v Value, place: &str) -> Result<&'v str, CompileError> {
+pub(super) fn text<'v>(argument: &'v Value, place: &str) -> Compiled<&'v str> {
     argument
         .as_str()
         .ok_or_else(|| wrong(place, "must be a name"))
 }
 
-pub(super) fn path(argument: &Value, place: &str) -> Result<Vec<String>, CompileError> {
+pub(super) fn path(argument: &Value, place: &str) -> Compiled<Vec<String>> {
     let text = argument
         .as_str()
         .ok_or_else(|| wrong(place, "must be a path such as a.b"))?;
@@ -88,21 +77,16 @@ pub(super) fn path(argument: &Value, place: &str) -> Result<Vec<String>, Compile
 }
 
 /// The first name of a path, and the rest of it.
-pub(super) fn longer_path(
-    argument: &Value,
-    place: &str,
-) -> Result<(String, Vec<String>), CompileError> {
+pub(super) fn longer_path(argument: &Value, place: &str) -> Compiled<(String, Vec<String>)> {
     let mut path = path(argument, place)?;
     if path.is_empty() {
         return Err(wrong(place, "must be a path such as a.b"));
     }
-    let rest = path.split_off(1);
-    let first = path.pop().expect("one was left");
-    Ok((first, rest))
+    Ok((path.remove(0), path))
 }
 
 /// The name of a loop variable.
-pub(super) fn local_name(argument: &Value, place: &str) -> Result<String, CompileError> {
+pub(super) fn local_name(argument: &Value, place: &str) -> Compiled<String> {
     let (name, rest) = longer_path(argument, place)?;
     if rest.is_empty() {
         return Ok(name);
@@ -111,14 +95,14 @@ pub(super) fn local_name(argument: &Value, place: &str) -> Result<String, Compil
 }
 
 /// The maximum length of a list.
-pub(super) fn cap(argument: &Value, place: &str) -> Result<usize, CompileError> {
+pub(super) fn cap(argument: &Value, place: &str) -> Compiled<usize> {
     let cap = argument.as_u64().and_then(|cap| usize::try_from(cap).ok());
     cap.filter(|cap| *cap > 0)
         .ok_or_else(|| wrong(place, "cap must be a number above 0"))
 }
 
 /// The number of decimal places.
-pub(super) fn scale(argument: &Value, place: &str) -> Result<u32, CompileError> {
+pub(super) fn scale(argument: &Value, place: &str) -> Compiled<u32> {
     let scale = argument
         .as_u64()
         .and_then(|scale| u32::try_from(scale).ok());

@@ -3,10 +3,9 @@
 use serde_json::{Map, Value};
 
 use super::{
-    CompileError, Compiler, Typed,
-    arguments::{
-        cap, fixed, literal, local_name, longer_path, named_parts, path, scale, text, wrong,
-    },
+    Compiled, Compiler, Typed,
+    arguments::{cap, fixed, literal, local_name, longer_path, named_parts, path, scale, text},
+    wrong,
 };
 use crate::program::node::{
     Arithmetic, Comparison, EventField, MetaField, Node, TextOperation, Type,
@@ -17,7 +16,7 @@ impl Compiler<'_> {
         &mut self,
         members: &Map<String, Value>,
         place: &str,
-    ) -> Result<Typed, CompileError> {
+    ) -> Compiled<Typed> {
         let mut members_left = members.iter();
         let (Some((name, argument)), None) = (members_left.next(), members_left.next()) else {
             return Err(wrong(
@@ -56,61 +55,46 @@ impl Compiler<'_> {
         }
     }
 
-    fn plain(&mut self, name: &str, argument: &Value, place: &str) -> Result<Typed, CompileError> {
+    fn plain(&mut self, name: &str, argument: &Value, place: &str) -> Compiled<Typed> {
         if let Some(operation) = text_operation(name) {
             let node = self.boxed(argument, place, Type::Text)?;
             return Ok((Node::Text(operation, node), Type::Text));
         }
-        Ok(match name {
-            "coalesce" => (
-                Node::Coalesce(self.several(argument, place, 1, Type::Any)?),
-                Type::Any,
-            ),
-            "and" => (
-                Node::And(self.several(argument, place, 1, Type::Bool)?),
-                Type::Bool,
-            ),
-            "or" => (
-                Node::Or(self.several(argument, place, 1, Type::Bool)?),
-                Type::Bool,
-            ),
-            "not" => (
+        let mut each = |node: fn(Vec<Node>) -> Node, least, input, output| {
+            Ok((node(self.several(argument, place, least, input)?), output))
+        };
+        match name {
+            "coalesce" => each(Node::Coalesce, 1, Type::Any, Type::Any),
+            "and" => each(Node::And, 1, Type::Bool, Type::Bool),
+            "or" => each(Node::Or, 1, Type::Bool, Type::Bool),
+            "concat" => each(Node::Concat, 1, Type::Any, Type::Text),
+            "list" => each(Node::List, 0, Type::Any, Type::List),
+            "merge" => each(Node::Merge, 1, Type::Any, Type::Object),
+            "not" => Ok((
                 Node::Not(self.boxed(argument, place, Type::Bool)?),
                 Type::Bool,
-            ),
-            "concat" => (
-                Node::Concat(self.several(argument, place, 1, Type::Any)?),
-                Type::Text,
-            ),
-            "hash" => (
+            )),
+            "hash" => Ok((
                 Node::Hash(self.boxed(argument, place, Type::Text)?),
                 Type::Text,
-            ),
-            "len" => (
+            )),
+            "len" => Ok((
                 Node::Len(self.boxed(argument, place, Type::Any)?),
                 Type::Int,
-            ),
+            )),
             "slice" => {
                 let parts = self.fixed(argument, place, [Type::Text, Type::Int, Type::Int])?;
-                (Node::Slice(Box::new(parts)), Type::Text)
+                Ok((Node::Slice(Box::new(parts)), Type::Text))
             }
-            "list" => (
-                Node::List(self.several(argument, place, 0, Type::Any)?),
-                Type::List,
-            ),
-            "object" => (Node::Object(self.members(argument, place)?), Type::Object),
-            "merge" => (
-                Node::Merge(self.several(argument, place, 1, Type::Any)?),
-                Type::Object,
-            ),
-            "set" => self.set(argument, place)?,
-            "remove" => self.remove(argument, place)?,
-            "append" => self.append(argument, place)?,
-            _ => return Err(wrong(place, "there is no such operation")),
-        })
+            "object" => Ok((Node::Object(self.members(argument, place)?), Type::Object)),
+            "set" => self.set(argument, place),
+            "remove" => self.remove(argument, place),
+            "append" => self.append(argument, place),
+            _ => Err(wrong(place, "there is no such operation")),
+        }
     }
 
-    fn meta(&self, argument: &Value, place: &str) -> Result<Typed, CompileError> {
+    fn meta(&self, argument: &Value, place: &str) -> Compiled<Typed> {
         match argument.as_str() {
             Some("stream_seq") => Ok((Node::Meta(MetaField::StreamSeq), Type::Int)),
             Some("tenant") => Ok((Node::Meta(MetaField::Tenant), Type::Text)),
@@ -126,7 +110,7 @@ impl Compiler<'_> {
         }
     }
 
-    fn local(&self, argument: &Value, place: &str) -> Result<Typed, CompileError> {
+    fn local(&self, argument: &Value, place: &str) -> Compiled<Typed> {
         let (name, rest) = longer_path(argument, place)?;
         let further_out = self.locals.iter().rev().position(|local| *local == name);
         let unknown = || wrong(place, format!("no loop around this step names {name:?}"));
@@ -134,12 +118,7 @@ impl Compiler<'_> {
         Ok((Node::Local(further_out, rest), Type::Any))
     }
 
-    fn over_list(
-        &mut self,
-        name: &str,
-        argument: &Value,
-        place: &str,
-    ) -> Result<Typed, CompileError> {
+    fn over_list(&mut self, name: &str, argument: &Value, place: &str) -> Compiled<Typed> {
         match name {
             "map" => {
                 let [over, local, give] = named_parts(argument, place, ["over", "as", "give"])?;
@@ -164,7 +143,7 @@ impl Compiler<'_> {
         }
     }
 
-    fn list_of(&mut self, over: &Value, place: &str) -> Result<Box<Node>, CompileError> {
+    fn list_of(&mut self, over: &Value, place: &str) -> Compiled<Box<Node>> {
         self.boxed(over, &format!("{place}.over"), Type::List)
     }
 
@@ -175,7 +154,7 @@ impl Compiler<'_> {
         step: &Value,
         place: &str,
         wanted: Type,
-    ) -> Result<Box<Node>, CompileError> {
+    ) -> Compiled<Box<Node>> {
         let around = self.locals.len();
         for name in names {
             let name = local_name(name, place)?;
@@ -189,12 +168,7 @@ impl Compiler<'_> {
         step
     }
 
-    fn decimal(
-        &mut self,
-        name: &str,
-        argument: &Value,
-        place: &str,
-    ) -> Result<Typed, CompileError> {
+    fn decimal(&mut self, name: &str, argument: &Value, place: &str) -> Compiled<Typed> {
         let quotient = |of, by, scale| (Node::DecimalQuotient { of, by, scale }, Type::Text);
         match name {
             "decimal_div" => {
@@ -222,7 +196,7 @@ impl Compiler<'_> {
         }
     }
 
-    fn branch(&mut self, argument: &Value, place: &str) -> Result<Typed, CompileError> {
+    fn branch(&mut self, argument: &Value, place: &str) -> Compiled<Typed> {
         let [condition, then, otherwise] = fixed(argument, place)?;
         let condition = self.expect(condition, place, Type::Bool)?;
         let (then, one) = self.node(then, place)?;
@@ -233,7 +207,7 @@ impl Compiler<'_> {
         ))
     }
 
-    fn switch(&mut self, argument: &Value, place: &str) -> Result<Typed, CompileError> {
+    fn switch(&mut self, argument: &Value, place: &str) -> Compiled<Typed> {
         let [on, cases, default] = named_parts(argument, place, ["on", "cases", "default"])?;
         let on = self.boxed(on, place, Type::Text)?;
         let cases = self.members(cases, place)?;
@@ -241,7 +215,7 @@ impl Compiler<'_> {
         Ok((Node::Switch { on, cases, default }, Type::Any))
     }
 
-    fn set(&mut self, argument: &Value, place: &str) -> Result<Typed, CompileError> {
+    fn set(&mut self, argument: &Value, place: &str) -> Compiled<Typed> {
         let [within, path, to] = named_parts(argument, place, ["in", "path", "to"])?;
         let within = self.boxed(within, place, Type::Any)?;
         let to = self.boxed(to, place, Type::Any)?;
@@ -249,14 +223,14 @@ impl Compiler<'_> {
         Ok((Node::Set { within, path, to }, Type::Object))
     }
 
-    fn remove(&mut self, argument: &Value, place: &str) -> Result<Typed, CompileError> {
+    fn remove(&mut self, argument: &Value, place: &str) -> Compiled<Typed> {
         let [within, path] = named_parts(argument, place, ["in", "path"])?;
         let within = self.boxed(within, place, Type::Any)?;
         let path = whole_path(path, place)?;
         Ok((Node::Remove { within, path }, Type::Object))
     }
 
-    fn append(&mut self, argument: &Value, place: &str) -> Result<Typed, CompileError> {
+    fn append(&mut self, argument: &Value, place: &str) -> Compiled<Typed> {
         let [to, value, most] = named_parts(argument, place, ["to", "value", "cap"])?;
         let to = self.boxed(to, place, Type::Any)?;
         let value = self.boxed(value, place, Type::Any)?;
@@ -269,7 +243,7 @@ impl Compiler<'_> {
         argument: &Value,
         place: &str,
         wanted: [Type; N],
-    ) -> Result<[Node; N], CompileError> {
+    ) -> Compiled<[Node; N]> {
         let parts: [&Value; N] = fixed(argument, place)?;
         let nodes = parts
             .iter()
@@ -280,7 +254,7 @@ impl Compiler<'_> {
     }
 }
 
-fn whole_path(argument: &Value, place: &str) -> Result<Vec<String>, CompileError> {
+fn whole_path(argument: &Value, place: &str) -> Compiled<Vec<String>> {
     longer_path(argument, place)?;
     path(argument, place)
 }

@@ -6,10 +6,7 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 
 use super::{Evaluated, Failure, Run, contract, given::Given};
-use crate::{
-    hex::hex,
-    program::node::{Node, TextOperation},
-};
+use crate::program::node::{Node, TextOperation};
 
 impl<'a> Run<'a> {
     pub(super) fn concat(&mut self, nodes: &'a [Node]) -> Evaluated<'a> {
@@ -56,7 +53,7 @@ impl<'a> Run<'a> {
         let given = self.eval(node)?;
         let text = text(&given, "hash")?;
         self.charge_bytes(text.len())?;
-        self.made(Value::String(hex(&Sha256::digest(text))))
+        self.made(Value::String(hex::encode(Sha256::digest(text))))
     }
 
     pub(super) fn len(&mut self, node: &'a Node) -> Evaluated<'a> {

@@ -30,10 +30,7 @@ struct Stored {
 }
 
 fn table() -> ViewTable {
-    ViewTable {
-        view_type: "thing".into(),
-        generation: 1,
-    }
+    ViewTable::new(&"thing".into(), 1)
 }
 
 fn key(tenant: &str, id: &str) -> ViewKey {
