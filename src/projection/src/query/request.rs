@@ -67,6 +67,9 @@ impl Query {
     /// The first member that is wrong.
     pub fn read(value: &Value) -> Result<Self, QueryError> {
         let malformed = QueryError::Malformed;
+        if !value.is_object() {
+            return Err(malformed("expected an object".to_owned()));
+        }
         let mut query = Self::deserialize(value).map_err(|error| malformed(error.to_string()))?;
         if query.view.is_empty() || (query.view.contains('@') && query.generation().is_none()) {
             let what = "view must be a type such as account, or a generation such as account@2";

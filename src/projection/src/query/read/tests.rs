@@ -264,6 +264,7 @@ fn views_that_are_not_here_or_too_old_are_refused() {
 fn an_invalid_query_is_refused_with_what_is_expected() {
     let filter = |filter: Value| json!({"view": "thing", "filter": filter});
     let cases = [
+        (json!(["thing"]), "expected an object"),
         (json!({}), "missing field `view`"),
         (json!({"view": "a@b"}), "a generation such as account@2"),
         (
