@@ -3,8 +3,8 @@
 //! `cargo bench -p projection --bench consumption`. Ratios within one run mean something; rates of a shared machine do not.
 //! `PROJECTION_BENCH_EVENTS` sets how many events there are.
 
-#[path = "../tests/place.rs"]
-mod place;
+#[path = "../tests/group.rs"]
+mod group;
 
 use std::{
     env,
@@ -17,8 +17,8 @@ use async_nats::jetstream::{
     stream::RetentionPolicy,
 };
 use futures::{StreamExt, future::join};
-use place::{
-    Place,
+use group::{
+    Group,
     nats::{STREAM, subject},
 };
 use rustix::time::{ClockId, clock_gettime};
@@ -28,7 +28,7 @@ use rustix::time::{ClockId, clock_gettime};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// The median of so many rounds counts.
+/// The median of these rounds counts.
 const ROUNDS: usize = 5;
 const ACCOUNTS: u64 = 20_000;
 const MANIFEST: &str = "projections:
@@ -89,13 +89,13 @@ async fn receive(context: &Context, events: u64) {
 }
 
 /// Folds all events into views, and commits them.
-async fn fold(place: &Place, events: u64) {
+async fn fold(group: &Group, events: u64) {
     let name = format!("node-{}", fastrand::u32(..));
-    let mut settings = place::read(&place.settings(&name, ""));
+    let mut settings = group::read(&group.settings(&name, ""));
     settings.group.clone_from(&name);
-    let node = place::start_with(&settings).await;
-    place::until(&node, |status| status.has_reached(events)).await;
-    place::stop(node).await;
+    let node = group::start_with(&settings).await;
+    group::until(&node, |status| status.has_reached(events)).await;
+    group::stop(node).await;
 }
 
 struct Taken {
@@ -129,15 +129,15 @@ async fn main() {
     }
     let events = env::var("PROJECTION_BENCH_EVENTS").ok();
     let events = events.and_then(|text| text.parse().ok()).unwrap_or(200_000);
-    let Some(place) = Place::new().await else {
+    let Some(group) = Group::new().await else {
         return;
     };
-    std::fs::write(place.path("manifest.yaml"), MANIFEST).expect("a file");
-    publish(&place.context, events).await;
+    std::fs::write(group.path("manifest.yaml"), MANIFEST).expect("a file");
+    publish(&group.context, events).await;
     let (mut raw, mut node) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
-        raw.push(take(events, receive(&place.context, events)).await);
-        node.push(take(events, fold(&place, events)).await);
+        raw.push(take(events, receive(&group.context, events)).await);
+        node.push(take(events, fold(&group, events)).await);
     }
     println!("{events} events of {} bytes", event(1).len());
     let raw = median("received, no more", events, raw);
@@ -146,13 +146,13 @@ async fn main() {
 
     let (mut raw, mut node) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
-        place.nats.stream(RetentionPolicy::Limits).await;
-        let publishing = publish(&place.context, events);
-        let receiving = Box::pin(receive(&place.context, events));
+        group.nats.stream(RetentionPolicy::Limits).await;
+        let publishing = publish(&group.context, events);
+        let receiving = Box::pin(receive(&group.context, events));
         raw.push(take(events, join(Box::pin(publishing), receiving)).await);
-        place.nats.stream(RetentionPolicy::Limits).await;
-        let publishing = publish(&place.context, events);
-        let folding = Box::pin(fold(&place, events));
+        group.nats.stream(RetentionPolicy::Limits).await;
+        let publishing = publish(&group.context, events);
+        let folding = Box::pin(fold(&group, events));
         node.push(take(events, join(Box::pin(publishing), folding)).await);
     }
     let raw = median("published and received", events, raw);

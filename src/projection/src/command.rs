@@ -1,6 +1,6 @@
-//! The command: runs a node, and asks nodes that run over HTTP.
+//! The command: runs a node, or sends requests to a running node.
 
-mod ask;
+mod client;
 mod run;
 
 use std::{
@@ -15,7 +15,7 @@ use std::{
 use clap::{Parser, Subcommand};
 use tracing_subscriber::EnvFilter;
 
-use self::ask::{Ask, Target};
+use self::client::{Request, Target};
 use crate::{
     manifest::ProjectionManifest,
     settings::{LogFormat, Settings},
@@ -33,16 +33,16 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Run a node until it is told to stop.
-    Run(Configured),
+    /// Run a node until it receives SIGTERM or SIGINT.
+    Run(SettingsArguments),
     /// Check settings and manifest, and start nothing.
-    Check(Configured),
+    Check(SettingsArguments),
     #[command(flatten)]
-    Ask(Ask),
+    Request(Request),
 }
 
 #[derive(clap::Args)]
-struct Configured {
+struct SettingsArguments {
     /// The settings, as .yaml, .toml or .json. `PROJECTION_...` variables override them.
     #[arg(long, env = "PROJECTION_SETTINGS")]
     settings: Option<PathBuf>,
@@ -57,7 +57,7 @@ pub async fn main() -> ExitCode {
     let outcome = match command {
         Command::Run(configured) => configured.run().await,
         Command::Check(configured) => configured.check(),
-        Command::Ask(ask) => ask.run(&target).await,
+        Command::Request(request) => request.run(&target).await,
     };
     outcome.unwrap_or_else(|error| {
         // The output may be closed.
@@ -70,7 +70,7 @@ pub async fn main() -> ExitCode {
     })
 }
 
-impl Configured {
+impl SettingsArguments {
     fn load(&self) -> Result<(Settings, ProjectionManifest), Box<dyn Error>> {
         let variables: BTreeMap<String, String> = env::vars().collect();
         let settings = Settings::load(self.settings.as_deref(), &variables)?;

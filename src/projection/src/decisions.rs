@@ -1,8 +1,8 @@
-//! Decisions: what operators and nodes have decided about the views of a group, in one key-value bucket.
+//! Decisions of operators and nodes about the views of a group, stored in one key-value bucket.
 //!
-//! The bucket holds one [`ViewPlan`] for each type of views, and what each node announces about itself.
+//! The bucket holds one [`ViewPlan`] for each type of views, and the announcement of each node.
 //! Every copy, every new generation and every verification follows the plan, so all of them come to the same views.
-//! A plan is changed by compare-and-set, by whichever node was asked.
+//! A plan is changed by compare-and-set, by the node that received the request.
 
 mod bucket;
 
@@ -142,7 +142,7 @@ pub enum GenerationState {
     Kept,
     /// It was served, and is kept up to date for a while.
     Old {
-        /// When another generation took its place, in seconds since 1970.
+        /// When it was replaced, in seconds since 1970.
         since: u64,
     },
     /// Its views are removed.
@@ -178,7 +178,7 @@ impl ViewPlan {
         self.generations.insert(number, generation);
     }
 
-    /// The plan with what the manifest of a node declares; `None` if nothing changes.
+    /// The plan with the projection that a manifest declares; `None` if nothing changes.
     ///
     /// A new program, a new poison policy or a higher number starts a generation. A known program does not: its node may not be updated yet.
     pub(crate) fn with(&self, projection: &Projection) -> Option<Self> {
@@ -223,7 +223,7 @@ impl ViewPlan {
     pub(crate) fn decided(
         &self,
         decision: &Decision,
-        known: &Known<'_>,
+        known: &DecisionContext<'_>,
     ) -> Result<Self, DecisionError> {
         let view_type = decision.projection();
         let table = |generation| ViewTable::new(view_type, generation);
@@ -266,7 +266,7 @@ impl ViewPlan {
 }
 
 /// The state of the node that takes a decision.
-pub(crate) struct Known<'k> {
+pub(crate) struct DecisionContext<'k> {
     /// The projection in its manifest.
     pub(crate) projection: Option<&'k Projection>,
     /// The last sequence of the stream. An accepted gap includes it, since the stream may remove more events meanwhile.

@@ -3,9 +3,9 @@
 //! An event is read and decoded once for all generations that are at the same position in the stream. Those that are far behind, because they are new or were moved from another node, have a feed of their own until they have caught up.
 //! A batch is folded while the previous one is written, so batches grow with the load, and without load nothing waits.
 //!
-//! Suggested order of reading: `handle`, `decode`, `views`, `generation`, `feeds`, `commit`, `arrange`, and the loop in this file.
+//! Suggested order of reading: `handle`, `decode`, `views`, `generation`, `feeds`, `commit`, `assign`, and the loop in this file.
 
-mod arrange;
+mod assign;
 mod commit;
 mod decode;
 mod feeds;
@@ -24,7 +24,7 @@ use std::{
 use tokio::sync::{Notify, watch};
 
 use self::{
-    commit::{Closed, Job},
+    commit::{Batch, Job},
     decode::decode,
     feeds::Feeds,
     generation::Generation,
@@ -32,7 +32,7 @@ use self::{
 pub(crate) use self::{
     decode::Tenancy,
     feeds::Feed,
-    handle::{FoldHandle, FoldOptions, Input, Piece, Wanted},
+    handle::{Assignment, Chunk, FoldHandle, FoldOptions, Input},
 };
 use crate::{
     metrics::Metrics,
@@ -52,7 +52,7 @@ const FAR_BATCHES: usize = 10;
 
 /// The batch that is being folded.
 #[derive(Default)]
-struct Open {
+struct OpenBatch {
     events: usize,
     since: Option<Instant>,
     /// Whether it has the last event of the stream.
@@ -61,7 +61,7 @@ struct Open {
     pending: u64,
 }
 
-struct Folder {
+struct FoldWorker {
     store: Arc<ViewStore>,
     options: FoldOptions,
     metrics: Arc<Metrics>,
@@ -73,7 +73,7 @@ struct Folder {
     waiting: VecDeque<Input>,
     generations: BTreeMap<ViewTable, Generation>,
     feeds: Feeds,
-    open: Open,
+    open: OpenBatch,
     /// The number of the open batch.
     batch: u64,
     /// Whether the committer writes the batch before it.
@@ -81,7 +81,7 @@ struct Folder {
     clearings: u64,
 }
 
-impl Folder {
+impl FoldWorker {
     fn run(mut self, inputs: &mpsc::Receiver<Input>) {
         if let Err(error) = self.fold_all(inputs) {
             tracing::error!(%error, "the store cannot be read; nothing is folded any more");
@@ -99,8 +99,8 @@ impl Folder {
                 }
             }
             let may_fold = !(self.is_writing && self.is_full());
-            if let Some(piece) = may_fold.then(|| self.feeds.next()).flatten() {
-                self.fold(piece)?;
+            if let Some(chunk) = may_fold.then(|| self.feeds.next()).flatten() {
+                self.fold(chunk)?;
             } else if let Some(input) = self.wait(inputs) {
                 self.waiting.push_back(input);
             }
@@ -125,32 +125,32 @@ impl Folder {
     /// Handles a message. Returns whether the thread must end.
     fn take(&mut self, input: Input, inputs: &mpsc::Receiver<Input>) -> Result<bool, StorageError> {
         match input {
-            Input::Piece(piece) => self.feeds.push(piece),
-            Input::Arrange(wanted) => {
+            Input::Chunk(chunk) => self.feeds.push(chunk),
+            Input::Assign(wanted) => {
                 if self.flush(inputs) {
-                    self.arrange(wanted)?;
+                    self.assign(wanted)?;
                 }
             }
             Input::Attach(facts, answer) => {
                 let feeds = self.feeds.attach(&mut self.generations, &facts);
-                self.show();
+                self.publish_status();
                 // The node may be stopping.
                 let _ = answer.send(feeds);
             }
             Input::Detach(feed) => {
                 // Events that came before the end of the feed are in order.
-                while let Some(piece) = self.feeds.next_of(feed) {
-                    self.fold(piece)?;
+                while let Some(chunk) = self.feeds.next_of(feed) {
+                    self.fold(chunk)?;
                 }
                 self.feeds.detach(&mut self.generations, feed);
-                self.show();
+                self.publish_status();
             }
-            Input::Committed => self.is_committed(),
+            Input::Committed => self.mark_committed(),
             Input::Cleared(table, clearing) => {
                 if let Some(generation) = self.generations.get_mut(&table) {
                     generation.cleared(clearing);
                 }
-                self.show();
+                self.publish_status();
             }
             Input::GivenUp => return Ok(true),
             Input::Stop => {
@@ -161,23 +161,23 @@ impl Folder {
         Ok(false)
     }
 
-    fn fold(&mut self, piece: Piece) -> Result<(), StorageError> {
-        let Piece {
+    fn fold(&mut self, chunk: Chunk) -> Result<(), StorageError> {
+        let Chunk {
             feed,
             events,
             end,
             pending,
             _room,
-        } = piece;
+        } = chunk;
         let is_live = self.feeds.is_live(feed);
-        self.make_room();
+        self.evict();
         if let Some(last) = events.last().map(|last| last.sequence) {
             self.open.events += events.len();
             self.status.send_modify(|status| {
                 status.received += events.len() as u64;
                 status.stream_last = status.stream_last.max(last);
             });
-            // Taken after `make_room`, so that it has the views that were removed from memory.
+            // Taken after `evict`, so that it has the views that were removed from memory.
             let snapshot = self.snapshot();
             // One event at a time: its memory is reused while it is still in the CPU cache.
             for delivery in events {
@@ -189,7 +189,7 @@ impl Folder {
             self.open.since.get_or_insert_with(Instant::now);
         }
         for generation in self.generations.values_mut() {
-            if generation.is_told(feed, end, pending, is_live) {
+            if generation.record_progress(feed, end, pending, is_live) {
                 self.open.since.get_or_insert_with(Instant::now);
             }
         }
@@ -219,11 +219,11 @@ impl Folder {
     }
 
     /// Removes committed views from memory if they take too much of it.
-    fn make_room(&mut self) {
+    fn evict(&mut self) {
         if self.is_cache_full() {
             let committed = self.batch - 1 - u64::from(self.is_writing);
             for generation in self.generations.values_mut() {
-                generation.make_room(committed);
+                generation.evict(committed);
             }
         }
     }
@@ -260,7 +260,7 @@ impl Folder {
     }
 
     fn close(&mut self) {
-        let mut closed = Closed::default();
+        let mut closed = Batch::default();
         for (table, generation) in &mut self.generations {
             if let Some(part) = generation.close() {
                 let published = generation.published().filter(|_| self.open.events > 0);
@@ -271,7 +271,7 @@ impl Folder {
             }
         }
         closed.through = self.feeds.position(&self.generations);
-        self.open = Open::default();
+        self.open = OpenBatch::default();
         self.batch += 1;
         self.is_writing = true;
         self.send(Job::Commit(closed));
@@ -282,12 +282,12 @@ impl Folder {
         let _ = self.jobs.send(job);
     }
 
-    fn is_committed(&mut self) {
+    fn mark_committed(&mut self) {
         self.is_writing = false;
         for generation in self.generations.values_mut() {
-            generation.is_committed();
+            generation.mark_committed();
         }
-        self.show();
+        self.publish_status();
     }
 
     /// Commits everything that was folded. Returns `false` if the committer has given up.
@@ -297,7 +297,7 @@ impl Folder {
                 self.close();
             }
             match inputs.recv() {
-                Ok(Input::Committed) => self.is_committed(),
+                Ok(Input::Committed) => self.mark_committed(),
                 Ok(Input::GivenUp) | Err(_) => {
                     self.waiting.push_front(Input::GivenUp);
                     return false;
@@ -309,7 +309,7 @@ impl Folder {
     }
 
     /// Publishes the progress of all generations.
-    fn show(&self) {
+    fn publish_status(&self) {
         let generations = self.generations.values();
         let shown: Vec<GenerationStatus> = generations.flat_map(Generation::status).collect();
         let attach = self.feeds.must_attach(&self.generations);

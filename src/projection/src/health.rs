@@ -1,4 +1,4 @@
-//! Health: what a node reports about itself, judged from its status.
+//! Health and readiness of a node, derived from its status.
 
 use std::{
     collections::BTreeMap,
@@ -20,7 +20,7 @@ use crate::{
     types::ViewTable,
 };
 
-/// The commit that this was built from, if the build was told.
+/// The commit that this was built from, from `PROJECTION_COMMIT` at build time.
 pub const COMMIT: &str = match option_env!("PROJECTION_COMMIT") {
     Some(commit) => commit,
     None => "unknown",
@@ -30,7 +30,7 @@ const STALLED_AFTER: Duration = Duration::from_secs(30);
 /// How long before it is not healthy either, and a new process may help.
 const UNHEALTHY_AFTER: Duration = Duration::from_mins(5);
 
-/// All that a node reports about itself.
+/// The health report of a node.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub struct Report {
     /// Whether the process works. If not, start it again.
@@ -47,7 +47,7 @@ pub struct Report {
     pub stream_last: u64,
     /// How many events were received.
     pub received: u64,
-    /// How often reading began again, by reason.
+    /// Subscription restarts, by reason.
     pub restarts: BTreeMap<String, u64>,
     /// The size of the store.
     pub store_used_bytes: u64,
@@ -65,14 +65,14 @@ impl Report {
     }
 }
 
-/// Something that a ready node needs.
+/// A readiness check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
     /// Its name.
     pub name: String,
-    /// Whether it is right.
+    /// Whether it passed.
     pub ok: bool,
-    /// The state, and what to do if it is not right.
+    /// The state, with advice if the check failed.
     pub message: String,
 }
 
@@ -143,7 +143,7 @@ impl Health {
         self.is_stopping.store(true, Ordering::Relaxed);
     }
 
-    /// The state of everything.
+    /// The current report.
     pub fn report(&self) -> Report {
         let status = self.status.borrow().clone();
         let is_stopping = self.is_stopping.load(Ordering::Relaxed);
@@ -152,13 +152,13 @@ impl Health {
             _ if status.failed.is_some() => ("failed", status.failed.as_deref()),
             NodeState::Starting => ("starting", None),
             NodeState::Running => ("running", None),
-            NodeState::Waiting { why } => ("waiting", Some(why.as_str())),
+            NodeState::Waiting { reason } => ("waiting", Some(reason.as_str())),
             NodeState::Stopped => ("stopped", None),
         };
         let stalled = self.stalled(&status, Instant::now());
         let process = (state != "running").then(|| waits_for.unwrap_or(state).to_owned());
         let nats = "not connected; start the server with JetStream, or set nats_url";
-        let storage = status.storage_trouble.as_ref();
+        let storage = status.storage_error.as_ref();
         let storage = storage.map(|error| format!("{error}; free some space, the node retries"));
         let stall = format!("no progress on pending events for {} s", stalled.as_secs());
         let mut checks = vec![
@@ -197,10 +197,10 @@ impl Health {
 
     /// How long events have been waiting without progress, as far as reports have seen.
     fn stalled(&self, status: &NodeStatus, now: Instant) -> Duration {
-        let going_on = status.generations.iter();
-        let going_on = going_on.filter(|generation| generation.blocked.is_none());
-        let waits = going_on.clone().any(|generation| generation.behind > 0);
-        let sum = going_on.map(|generation| generation.checkpoint).sum();
+        let active = status.generations.iter();
+        let active = active.filter(|generation| generation.blocked.is_none());
+        let waits = active.clone().any(|generation| generation.behind > 0);
+        let sum = active.map(|generation| generation.checkpoint).sum();
         let mut progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
         if !waits || progress.0 != sum {
             *progress = (sum, now);
@@ -238,7 +238,7 @@ fn blocked(of: &GenerationStatus, reason: &BlockedReason) -> String {
     format!("{reason}; {}", reason.advice(&of.table.view_type))
 }
 
-/// One report for each generation, whose shards may be at several places of the stream.
+/// One report for each generation, whose shards may be at different checkpoints.
 fn generations(status: &NodeStatus) -> Vec<GenerationReport> {
     let mut reports: BTreeMap<&ViewTable, GenerationReport> = BTreeMap::new();
     for of in status

@@ -1,4 +1,4 @@
-//! HTTP: the server of a node, and the state that all its answers share.
+//! HTTP: the server of a node, and the state of its handlers.
 //!
 //! `/health`, `/ready`, `/info`, `/status`, `/metrics` and the page at `/` are open (see `status`).
 //! Queries need the token of a tenant (see `queries`), everything else the token of the operator (see `operations`).

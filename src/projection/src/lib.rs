@@ -1,6 +1,6 @@
 //! Projection: events of a JetStream stream, folded into durable views, exactly once in effect.
 //!
-//! The views of a projection and its checkpoint are written in one transaction. That checkpoint is the only authority on what was applied, and delivery always starts right behind it, in order.
+//! The views of a projection and its checkpoint are written in one transaction. That checkpoint is the only authority on what was applied, and delivery always starts at the next sequence, in order.
 //!
 //! Suggested order of reading: [`types`], [`settings`], [`program`], [`manifest`], [`quarantine`], [`shards`], [`storage`], [`decisions`], [`stream`], `fold`, [`node`], [`query`], [`health`], `metrics`, [`http`], [`command`].
 

@@ -17,7 +17,7 @@ use crate::{
     types::ViewTable,
 };
 
-/// How much gas one event may use if the manifest does not say.
+/// The default gas limit for one event.
 const GAS_MAX: u64 = 100_000;
 /// How long the name of a type may be, which is part of names in metrics and in NATS.
 const TYPE_BYTES_MAX: usize = 64;
@@ -39,7 +39,7 @@ pub struct ProjectionManifest {
 /// One projection.
 #[derive(Clone)]
 pub struct Projection {
-    /// The type of its views, and the generation that the manifest asks for.
+    /// The type of its views, and the generation that the manifest declares.
     pub table: ViewTable,
     /// The compiled program.
     pub program: Arc<Program>,
@@ -90,7 +90,7 @@ impl ProjectionManifest {
     /// Reads the manifest in `file` and compiles its programs.
     ///
     /// # Errors
-    /// A file that cannot be read, or all that is wrong with its projections.
+    /// A file that cannot be read, or all problems of its projections.
     pub fn load(file: &Path) -> Result<Self, ManifestError> {
         let invalid = |problems| ManifestError {
             file: file.to_owned(),
@@ -106,7 +106,7 @@ impl ProjectionManifest {
             }
             match projection(entry, folder) {
                 Ok(projection) => projections.push(projection),
-                Err(what) => problems.push(format!("{name}: {what}")),
+                Err(reason) => problems.push(format!("{name}: {reason}")),
             }
         }
         if types.is_empty() {
@@ -133,14 +133,14 @@ impl ProjectionManifest {
 fn projection(entry: Entry, folder: &Path) -> Result<Projection, String> {
     let name = &entry.view_type;
     if name.is_empty() || name.len() > TYPE_BYTES_MAX || !name.chars().all(is_plain) {
-        let what = format!("view_type must be 1 to {TYPE_BYTES_MAX} letters, digits, _ and -");
-        return Err(what);
+        let reason = format!("view_type must be 1 to {TYPE_BYTES_MAX} letters, digits, _ and -");
+        return Err(reason);
     }
     let source = match entry.program {
         Value::String(name) => {
             let file = folder.join(name);
             read_document(&file)
-                .map_err(|what| format!("cannot read {}: {what}", file.display()))?
+                .map_err(|reason| format!("cannot read {}: {reason}", file.display()))?
         }
         program => program,
     };
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn programs_are_read_from_the_manifest_or_from_files_beside_it() {
+    fn programs_are_inline_or_in_files_relative_to_the_manifest() {
         let manifest = load(
             "projections:\n- {view_type: last, program: last.yaml}\n- {view_type: one, generation: 2, poison: halt, program: {language: dag/v1, key: k, view: 1}}\n",
         )
@@ -193,7 +193,7 @@ mod tests {
         .to_string();
         for part in [
             "missing.yaml",
-            "b: at view.fly: there is no such operation",
+            "b: at view.fly: unknown operation",
             "c:d: view_type must",
             "\"other\" is not dag/v1",
             "f is declared twice",

@@ -106,7 +106,7 @@ pub(crate) struct Metrics {
     commit_failures: Counter,
     latency: Histograms,
     gas: Histograms,
-    set_aside: Family<Labels, Counter>,
+    quarantine: Family<Labels, Counter>,
 }
 
 impl Default for Metrics {
@@ -130,7 +130,7 @@ impl Default for Metrics {
                 "Gas that an event used",
                 Histograms::new_with_constructor(amounts),
             ),
-            set_aside: add(
+            quarantine: add(
                 r,
                 "events_set_aside",
                 "Events that were put into quarantine",
@@ -166,34 +166,34 @@ impl Metrics {
         output.text
     }
 
-    /// Notes a commit.
+    /// Records a commit.
     pub(crate) fn committed(&self, views: usize, bytes: usize, took: Duration) {
         self.commit_seconds.observe(took.as_secs_f64());
         self.commit_views.observe(number(views as u64));
         self.commit_bytes.observe(number(bytes as u64));
     }
 
-    /// Notes a commit that failed.
+    /// Records a commit that failed.
     pub(crate) fn commit_failed(&self) {
         self.commit_failures.inc();
     }
 
-    /// Notes the age of an event when it was in the views.
+    /// Records the age of an event when it was in the views.
     pub(crate) fn visible(&self, table: &ViewTable, after: Duration) {
         let latency = self.latency.get_or_create_owned(&of(table));
         latency.observe(after.as_secs_f64());
     }
 
-    /// Where the gas of each event is noted.
+    /// The histogram of gas per event.
     pub(crate) fn gas(&self, table: &ViewTable) -> Histogram {
         self.gas.get_or_create_owned(&of(table))
     }
 
-    /// Notes an event that was put into quarantine.
-    pub(crate) fn set_aside(&self, table: &ViewTable, fault: Fault) {
+    /// Records an event that was put into quarantine.
+    pub(crate) fn quarantine(&self, table: &ViewTable, fault: Fault) {
         let mut labels = of(table);
         labels.push(("fault", fault.name().to_owned()));
-        self.set_aside.get_or_create(&labels).inc();
+        self.quarantine.get_or_create(&labels).inc();
     }
 }
 
@@ -210,10 +210,10 @@ mod tests {
     fn the_manual_lists_all_metrics() {
         let metrics = Metrics::default();
         let table = ViewTable::new(&"account".into(), 1);
-        // What was never counted is not shown.
+        // Families without samples are omitted.
         metrics.visible(&table, Duration::ZERO);
         metrics.gas(&table).observe(1.0);
-        metrics.set_aside(&table, Fault::Contract);
+        metrics.quarantine(&table, Fault::Contract);
         let text = metrics.text(&Report::default());
         let names = text.lines().filter_map(|line| line.strip_prefix("# TYPE "));
         let names: Vec<_> = names.filter_map(|line| line.split(' ').next()).collect();

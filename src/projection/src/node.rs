@@ -1,9 +1,9 @@
 //! A node: one store, one connection to NATS, and its part of the views of a group.
 //!
 //! Views are a fold of the stream, so two nodes that fold the same shard do no harm, and nothing has to be locked or handed over.
-//! Nodes announce themselves in the bucket of the group (see `members`), and each derives from them which shards it keeps (see `keeping`).
+//! Nodes announce themselves in the bucket of the group (see `members`), and each derives from them which shards it keeps (see `control`).
 
-mod keeping;
+mod control;
 mod members;
 mod reading;
 mod status;
@@ -28,7 +28,7 @@ pub use self::{
     verify::{Verified, VerifyError},
 };
 use crate::{
-    decisions::{Bucket, Decision, DecisionError, Known, ViewPlan},
+    decisions::{Bucket, Decision, DecisionContext, DecisionError, ViewPlan},
     fold::{FoldHandle, FoldOptions, Tenancy},
     manifest::ProjectionManifest,
     metrics::Metrics,
@@ -68,7 +68,7 @@ pub struct Node {
     committed: watch::Receiver<u64>,
     /// Generations that are built for verification, each with the served one.
     checks: Mutex<BTreeMap<ViewTable, ViewTable>>,
-    /// Wakes the control loop in `keeping`.
+    /// Wakes the control loop in `control`.
     changed: Arc<Notify>,
     stop: CancellationToken,
     tasks: TaskTracker,
@@ -122,7 +122,7 @@ impl Node {
                 .run_until_cancelled(following.bucket.follow())
                 .await;
         });
-        node.tasks.spawn(Arc::clone(&node).keep());
+        node.tasks.spawn(Arc::clone(&node).run_control_loop());
         node.tasks.close();
         Ok(node)
     }
@@ -153,7 +153,7 @@ impl Node {
         Ok(plan)
     }
 
-    /// Stops reading, commits what was folded, and acknowledges it. The store is closed when the node is dropped.
+    /// Stops reading, commits the folded events, and acknowledges it. The store is closed when the node is dropped.
     pub async fn stop(&self) {
         self.stop.cancel();
         self.fold.stop();
@@ -182,7 +182,7 @@ impl Node {
             if let Some((plan, revision)) = plan {
                 let decided = plan.decided(
                     decision,
-                    &Known {
+                    &DecisionContext {
                         projection: declared,
                         last: self.status.borrow().stream_last,
                         is_complete: &|table| self.is_complete(table),

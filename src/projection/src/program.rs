@@ -1,10 +1,10 @@
 //! Programs: the deterministic rules that fold events into views, in the language `dag/v1`.
 //!
 //! A program is a graph of small typed steps, written in JSON or YAML, with exact gas.
-//! It has `key` (a text, or a list of texts) and `view` (the new view; null removes it), or instead of both a list of them, `emit`.
+//! It has `key` (a string, or a list of strings) and `view` (the new view; null removes it), or instead of both a list of them, `emit`.
 //! Optional are `when` (false: the event is not for this projection), `skip` (true: the view stays as it is) and `let` (steps with names).
 //! A step is a constant, or an object with one member: the operation and its arguments.
-//! All numbers are whole, and amounts with fractions are texts; an overflow is an error.
+//! All numbers are integers, and amounts with fractions are strings; an overflow is an error.
 
 mod compile;
 mod decimal;
@@ -45,12 +45,12 @@ pub struct Program {
 
 /// Why a program is not valid.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("at {place}: {what}")]
+#[error("at {location}: {reason}")]
 pub struct CompileError {
-    /// The place in the program.
-    pub place: String,
+    /// The location in the program.
+    pub location: String,
     /// The problem.
-    pub what: String,
+    pub reason: String,
 }
 
 #[derive(Deserialize)]
@@ -102,7 +102,7 @@ impl Source {
                     .map(|(at, emit)| (format!("emit[{at}]"), emit))
                     .collect())
             }
-            _ => Err(wrong("program", "has either key and view, or emit")),
+            _ => Err(invalid("program", "expected either key and view, or emit")),
         }
     }
 }
@@ -121,10 +121,10 @@ impl Program {
             .finalize();
         let hash = hex::encode(&digest[..8]);
         let mut source: Source = serde_json::from_value(source.clone())
-            .map_err(|error| wrong("program", error.to_string()))?;
+            .map_err(|error| invalid("program", error.to_string()))?;
         if source.language != LANGUAGE {
-            let what = format!("{:?} is not {LANGUAGE}", source.language);
-            return Err(wrong("language", what));
+            let reason = format!("{:?} is not {LANGUAGE}", source.language);
+            return Err(invalid("language", reason));
         }
         let emits = source.emits()?;
         let mut compiler = compile::Compiler::new(&source.named);
@@ -233,7 +233,7 @@ impl Program {
                 if keys.len() == KEYS_MAX {
                     let error = ProgramError::Contract {
                         node: "key".to_owned(),
-                        what: format!("more than {KEYS_MAX} keys"),
+                        reason: format!("more than {KEYS_MAX} keys"),
                     };
                     return Err(error.into());
                 }
@@ -285,12 +285,12 @@ pub enum Outcome {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ProgramError {
     /// The event or the view does not have the expected form.
-    #[error("at {node}: {what}")]
+    #[error("at {node}: {reason}")]
     Contract {
-        /// The place in the program.
+        /// The location in the program.
         node: String,
         /// The problem.
-        what: String,
+        reason: String,
     },
     /// The event needs too much gas.
     #[error("the event needs more than {gas_max} gas")]
@@ -299,10 +299,10 @@ pub enum ProgramError {
         gas_max: u64,
     },
     /// The event or the view is too large.
-    #[error("{what} has {bytes} bytes, more than {bytes_max}")]
+    #[error("{subject} has {bytes} bytes, more than {bytes_max}")]
     Size {
         /// The event or the view.
-        what: &'static str,
+        subject: &'static str,
         /// Its size.
         bytes: usize,
         /// The limit.
@@ -321,10 +321,10 @@ impl ProgramError {
     }
 }
 
-fn wrong(place: &str, what: impl Into<String>) -> CompileError {
+fn invalid(location: &str, reason: impl Into<String>) -> CompileError {
     CompileError {
-        place: place.to_owned(),
-        what: what.into(),
+        location: location.to_owned(),
+        reason: reason.into(),
     }
 }
 

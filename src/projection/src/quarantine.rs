@@ -91,7 +91,7 @@ impl RecordKey {
 pub struct Record {
     /// The kind of problem.
     pub fault: Fault,
-    /// The problem in words.
+    /// The description of the problem.
     pub reason: String,
     /// The subject of the message.
     pub subject: String,

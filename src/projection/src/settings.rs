@@ -158,20 +158,20 @@ impl Default for Settings {
 #[non_exhaustive]
 pub enum SettingsError {
     /// The file cannot be read.
-    #[error("cannot read {}: {what}", file.display())]
+    #[error("cannot read {}: {reason}", file.display())]
     File {
         /// The file.
         file: PathBuf,
         /// The reason.
-        what: String,
+        reason: String,
     },
     /// A value is not valid, or there is no such setting.
-    #[error("invalid setting {key}: {what}")]
+    #[error("invalid setting {key}: {reason}")]
     Value {
         /// The setting.
         key: String,
         /// The reason.
-        what: String,
+        reason: String,
     },
     /// Required settings are missing.
     #[error("missing settings: {}; set them in the file or as {PREFIX}{}", keys.join(", "), keys[0].to_uppercase())]
@@ -192,9 +192,9 @@ impl Settings {
     ) -> Result<Self, SettingsError> {
         let mut values = match file {
             None => Map::new(),
-            Some(file) => read_document(file).map_err(|what| SettingsError::File {
+            Some(file) => read_document(file).map_err(|reason| SettingsError::File {
                 file: file.to_owned(),
-                what,
+                reason,
             })?,
         };
         for (name, text) in variables {
@@ -206,7 +206,7 @@ impl Settings {
         let read: Result<Self, _> = serde_path_to_error::deserialize(Value::Object(values));
         let mut settings = read.map_err(|error| SettingsError::Value {
             key: error.path().to_string(),
-            what: error.inner().to_string(),
+            reason: error.inner().to_string(),
         })?;
         if settings.node.is_empty() {
             let host = variables.get("HOSTNAME").map(String::as_str);
@@ -233,7 +233,7 @@ impl Settings {
             if name.is_empty() || !name.chars().all(is_plain) {
                 return Err(SettingsError::Value {
                     key: key.to_owned(),
-                    what: "expected letters, digits, - and _".to_owned(),
+                    reason: "expected letters, digits, - and _".to_owned(),
                 });
             }
         }
@@ -245,7 +245,7 @@ pub(crate) fn is_plain(sign: char) -> bool {
     sign.is_ascii_alphanumeric() || matches!(sign, '-' | '_')
 }
 
-/// Reads a file in the language that its name tells.
+/// Reads a file in the format of its extension.
 pub(crate) fn read_document<T: DeserializeOwned>(file: &Path) -> Result<T, String> {
     let text = fs::read_to_string(file).map_err(|error| error.to_string())?;
     match file.extension().and_then(|extension| extension.to_str()) {

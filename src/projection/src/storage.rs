@@ -213,7 +213,7 @@ impl ViewStore {
     /// Continues `clearing` with the next `entries_max` entries. Returns whether any are left.
     ///
     /// # Errors
-    /// The store cannot be written; then nothing has changed.
+    /// The store cannot be written; nothing is changed.
     pub(crate) fn clear(
         &self,
         clearing: &mut Clearing,

@@ -1,6 +1,6 @@
 //! The stream: events in order, from a given sequence on.
 //!
-//! The client's own ordered consumer is not used: after a disconnection it goes on by its own count, without asking whether the stream is still the same.
+//! The client's own ordered consumer is not used: after a disconnection it resumes at its own position, without checking whether the stream is still the same.
 //! Here every disconnection ends the subscription, and before the next one begins the checkpoints are compared with the stream (see `checks`).
 
 mod checks;
@@ -51,7 +51,7 @@ pub(crate) struct Delivery {
 
 /// The state of a stream.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct StreamFacts {
+pub(crate) struct StreamState {
     /// When the stream was created, in nanoseconds since 1970.
     pub(crate) created: i128,
     pub(crate) first: u64,
@@ -61,7 +61,7 @@ pub(crate) struct StreamFacts {
     pub(crate) published: BTreeMap<u64, i128>,
 }
 
-/// Why a subscription ended. The next one begins behind the last event that was folded.
+/// Why a subscription ended. The next one begins after the last event that was folded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Interruption {
     /// A message is missing.
@@ -96,7 +96,7 @@ pub enum StreamError {
     #[error("the subscription ended: {}", _0.name())]
     Interrupted(Interruption),
     /// The stream does not exist.
-    #[error("there is no stream {stream}; create it, and the node continues by itself")]
+    #[error("the stream {stream} does not exist; create it, the node retries")]
     Missing {
         /// Its name.
         stream: String,
@@ -105,7 +105,7 @@ pub enum StreamError {
     #[error(
         "the stream {stream} has {retention:?} retention and removes events that were read; use one with limits retention"
     )]
-    Forgets {
+    Retention {
         /// Its name.
         stream: String,
         /// Its retention policy.
@@ -138,7 +138,7 @@ pub enum StreamError {
     Address {
         /// The address.
         url: String,
-        /// Why.
+        /// The cause.
         #[source]
         source: std::io::Error,
     },
@@ -147,7 +147,7 @@ pub enum StreamError {
     Server {
         /// The request.
         operation: &'static str,
-        /// Why not.
+        /// The cause.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
@@ -174,11 +174,11 @@ pub(crate) struct StreamClient {
     subjects: Vec<String>,
     /// Without credentials.
     url: String,
-    notes: Arc<Notes>,
+    notes: Arc<ConnectionState>,
 }
 
 #[derive(Debug, Default)]
-struct Notes {
+struct ConnectionState {
     /// How often a connection was lost.
     disconnections: AtomicU64,
     refused: AtomicBool,
@@ -196,7 +196,7 @@ impl StreamClient {
             source,
         };
         let address: ServerAddr = settings.nats_url.parse().map_err(invalid)?;
-        let notes = Arc::new(Notes::default());
+        let notes = Arc::new(ConnectionState::default());
         let noted = Arc::clone(&notes);
         let options = ConnectOptions::new()
             .name(format!("{}-{}", settings.group, settings.node))
@@ -210,10 +210,10 @@ impl StreamClient {
                         noted.refused.store(false, Ordering::Relaxed);
                         connected.notify_one();
                     }
-                    Event::ClientError(ClientError::Other(why)) => {
+                    Event::ClientError(ClientError::Other(reason)) => {
                         noted
                             .refused
-                            .store(why.contains(REFUSED), Ordering::Relaxed);
+                            .store(reason.contains(REFUSED), Ordering::Relaxed);
                     }
                     _ => {}
                 }
@@ -260,8 +260,8 @@ impl StreamClient {
     async fn stream(&self) -> Result<Stream, StreamError> {
         let found = self.context.get_stream(&self.stream).await;
         found.map_err(|error| match error.kind() {
-            GetStreamErrorKind::JetStream(told)
-                if told.error_code() == ErrorCode::STREAM_NOT_FOUND =>
+            GetStreamErrorKind::JetStream(found)
+                if found.error_code() == ErrorCode::STREAM_NOT_FOUND =>
             {
                 StreamError::Missing {
                     stream: self.stream.clone(),
@@ -275,13 +275,13 @@ impl StreamClient {
     pub(crate) async fn facts(
         &self,
         sequences: &BTreeSet<u64>,
-    ) -> Result<StreamFacts, StreamError> {
+    ) -> Result<StreamState, StreamError> {
         self.connected()?;
         let stream = self.stream().await?;
         let info = stream.cached_info();
         let retention = info.config.retention;
         if retention != RetentionPolicy::Limits {
-            return Err(StreamError::Forgets {
+            return Err(StreamError::Retention {
                 stream: self.stream.clone(),
                 retention,
             });
@@ -291,7 +291,7 @@ impl StreamClient {
             let version = self.client.server_info().version;
             return Err(StreamError::OldServer { version });
         }
-        let mut facts = StreamFacts {
+        let mut facts = StreamState {
             created: info.created.unix_timestamp_nanos(),
             first: info.state.first_sequence,
             last: info.state.last_sequence,

@@ -1,4 +1,4 @@
-//! Types: what is read from a stream and written to a store. Values only, no I/O.
+//! Events, keys and stored views. Values only, no I/O.
 
 mod envelope;
 mod id;

@@ -1,4 +1,4 @@
-//! A real node with a real server, used by command only: queried, corrected, rebuilt, compared and stopped.
+//! A node on a real server, operated through the command line: queried, corrected, rebuilt, compared and stopped.
 
 mod nats;
 mod node;
@@ -85,10 +85,10 @@ async fn an_operator_needs_nothing_but_the_commands() {
     until(&["cutover", "account", "1"], "account@1 is served");
     until(&["status"], "account@1 served");
 
-    let unknown = node.run(program, &["query", "nobody"]);
+    let unknown = node.run(program, &["query", "missing"]);
     let message = String::from_utf8_lossy(&unknown.stderr).into_owned();
     assert!(
-        message.contains("unknown view \"nobody\"; expected one of account"),
+        message.contains("unknown view \"missing\"; expected one of account"),
         "{message}"
     );
     assert!(

@@ -30,7 +30,7 @@ fn credentials_in_the_address_are_sent_to_the_server_and_not_shown() {
     for (arguments, right, wrong) in SERVERS {
         let nats = Nats::start_with(&server, arguments);
         for (credentials, wanted) in [
-            (right, "there is no stream"),
+            (right, "the stream NONE does not exist"),
             (wrong, "refuses the connection"),
         ] {
             let folder = tempfile::tempdir().unwrap();

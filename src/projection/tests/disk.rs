@@ -1,19 +1,19 @@
-//! A disk that is full: nothing is acknowledged, nothing is lost, and the node goes on by itself when there is room.
+//! A full disk loses no event, and the node resumes when space is freed.
 //!
 //! The test runs itself again where it may mount: in a mount namespace of its own.
 
-mod place;
+mod group;
 
 use std::{env, fs, path::PathBuf, process::Command};
 
-use place::{Place, dump, stop, until};
+use group::{Group, dump, stop, until};
 use projection::node::NodeStatus;
 
 const INSIDE: &str = "PROJECTION_TEST_DISK";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_on_a_full_disk_waits_and_goes_on_when_there_is_room() {
-    let name = "a_node_on_a_full_disk_waits_and_goes_on_when_there_is_room";
+async fn a_node_on_a_full_disk_resumes_when_space_is_freed() {
+    let name = "a_node_on_a_full_disk_resumes_when_space_is_freed";
     if let Some(folder) = env::var_os(INSIDE) {
         return fill(PathBuf::from(folder)).await;
     }
@@ -28,45 +28,45 @@ async fn a_node_on_a_full_disk_waits_and_goes_on_when_there_is_room() {
         .output()
         .expect("unshare is part of util-linux");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let said = text(&output.stdout) + &text(&output.stderr);
+    let printed = text(&output.stdout) + &text(&output.stderr);
     assert!(
-        output.status.success() && said.contains("1 passed"),
-        "{said}"
+        output.status.success() && printed.contains("1 passed"),
+        "{printed}"
     );
 }
 
 async fn fill(disk: PathBuf) {
-    let Some(place) = Place::new().await else {
+    let Some(group) = Group::new().await else {
         return;
     };
     let ballast = disk.join("ballast");
     fs::write(&ballast, vec![0; 14 << 20]).unwrap();
     let note = "x".repeat(40_000);
     for number in 1..=200 {
-        let event = place::event(&format!("{number}-{note:.900}"), "1");
-        let sent = place
+        let event = group::event(&format!("{number}-{note:.900}"), "1");
+        let sent = group
             .context
-            .publish(place::nats::subject('x'), event.into());
+            .publish(group::nats::subject('x'), event.into());
         sent.await.unwrap().await.unwrap();
     }
-    let last = place.publish_all(1..=2_000).await;
-    let mut settings = place::read(&place.settings("a", "batch_events_max: 50"));
+    let last = group.publish_all(1..=2_000).await;
+    let mut settings = group::read(&group.settings("a", "batch_events_max: 50"));
     settings.storage_path = disk.join("views");
-    let node = place::start_with(&settings).await;
+    let node = group::start_with(&settings).await;
     fill_up(&disk);
-    let more = place.publish_all(1..=3_000).await;
-    let is_full = |status: &NodeStatus| status.storage_trouble.is_some();
+    let more = group.publish_all(1..=3_000).await;
+    let is_full = |status: &NodeStatus| status.storage_error.is_some();
     until(&node, is_full).await;
     fs::remove_file(&ballast).unwrap();
     fs::remove_file(disk.join("rest")).unwrap();
     let status = until(&node, |status| status.has_reached(more)).await;
     assert!(more > last && status.failed.is_none());
-    until(&node, |status| status.storage_trouble.is_none()).await;
-    assert_eq!(dump(&node.store()), place.clean_replay(more).await);
+    until(&node, |status| status.storage_error.is_none()).await;
+    assert_eq!(dump(&node.store()), group.clean_replay(more).await);
     stop(node).await;
 }
 
-/// Takes all that is left of the disk.
+/// Fills the disk.
 fn fill_up(disk: &std::path::Path) {
     use std::io::Write;
     let mut rest = fs::File::create(disk.join("rest")).unwrap();

@@ -1,8 +1,8 @@
 //! Generations of views: built while the old one is served, compared with it byte by byte, served, and served again.
 
-mod place;
+mod group;
 
-use place::{Load, MANIFEST, Place, ask, dump, dump_of, stop, table, until};
+use group::{Group, Load, MANIFEST, dump, dump_of, poll, stop, table, until};
 use projection::{
     decisions::{Decision, DecisionError},
     node::{Node, Role},
@@ -19,7 +19,7 @@ async fn served(node: &Node, generation: u32) {
         served.any(|one| one.table.generation == generation)
     })
     .await;
-    ask("the alias is flipped", async || {
+    poll("the alias is flipped", async || {
         let served = node.store().snapshot().unwrap().served(&"account".into());
         (served.unwrap() == Some(table("account", generation))).then_some(())
     })
@@ -27,12 +27,12 @@ async fn served(node: &Node, generation: u32) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rebuild_under_load_is_the_served_generation_byte_by_byte_and_takes_its_place() {
-    let Some(place) = Place::new().await else {
+async fn a_rebuild_under_load_equals_the_served_generation_and_replaces_it() {
+    let Some(group) = Group::new().await else {
         return;
     };
-    let load = Load::start(&place);
-    let node = place.start("a", "cutover: command").await;
+    let load = Load::start(&group);
+    let node = group.start("a", "cutover: command").await;
     let account = "account";
     until(&node, |status| status.has_reached(200)).await;
     let rebuild = Decision::Rebuild {
@@ -44,7 +44,7 @@ async fn a_rebuild_under_load_is_the_served_generation_byte_by_byte_and_takes_it
         projection: account.into(),
         generation,
     };
-    ask("the new generation is complete", async || {
+    poll("the new generation is complete", async || {
         match node.decide(serve(2)).await {
             Ok(_) => Some(()),
             Err(DecisionError::NotComplete(..)) => None,
@@ -62,9 +62,9 @@ async fn a_rebuild_under_load_is_the_served_generation_byte_by_byte_and_takes_it
     let [old, new] = [1, 2].map(|generation| dump_of(&store, &table(account, generation)));
     assert!(!old.is_empty());
     assert_eq!(old, new);
-    assert_eq!(dump(&store), place.clean_replay(last).await);
+    assert_eq!(dump(&store), group.clean_replay(last).await);
 
-    // And back, and then the other one goes.
+    // Roll back, then retire the new generation.
     node.decide(serve(1)).await.unwrap();
     served(&node, 1).await;
     let retire = Decision::Retire {
@@ -72,7 +72,7 @@ async fn a_rebuild_under_load_is_the_served_generation_byte_by_byte_and_takes_it
         generation: 2,
     };
     node.decide(retire).await.unwrap();
-    ask("its views are removed", async || {
+    poll("its views are removed", async || {
         dump_of(&store, &table(account, 2)).is_empty().then_some(())
     })
     .await;
@@ -82,40 +82,40 @@ async fn a_rebuild_under_load_is_the_served_generation_byte_by_byte_and_takes_it
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_program_is_served_when_its_views_are_complete_and_survives_a_restart_on_the_way() {
-    let Some(place) = Place::new().await else {
+    let Some(group) = Group::new().await else {
         return;
     };
-    let last = place.publish_all(1..=500).await;
-    let node = place.start("a", "").await;
+    let last = group.publish_all(1..=500).await;
+    let node = group.start("a", "").await;
     until(&node, |status| status.has_reached(last)).await;
     stop(node).await;
     let manifest = MANIFEST
         .replace("balance:", "total:")
         .replace("view: balance", "view: total");
-    std::fs::write(place.path("manifest.yaml"), manifest).unwrap();
+    std::fs::write(group.path("manifest.yaml"), manifest).unwrap();
     for _ in 0..3 {
-        stop(place.start("a", "keep_old: 0s").await).await;
+        stop(group.start("a", "keep_old: 0s").await).await;
     }
-    let node = place.start("a", "keep_old: 0s").await;
+    let node = group.start("a", "keep_old: 0s").await;
     served(&node, 2).await;
     until(&node, |status| status.generations.len() == 2).await;
     let views = dump(&node.store());
     assert!(views["account :a-1"].contains("total"), "{views:?}");
-    assert_eq!(views, place.clean_replay(last).await);
+    assert_eq!(views, group.clean_replay(last).await);
     stop(node).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn verification_finds_the_view_that_is_not_what_its_events_make_of_it_under_load() {
-    let Some(place) = Place::new().await else {
+async fn verification_finds_a_wrong_view_under_load() {
+    let Some(group) = Group::new().await else {
         return;
     };
-    let last = place.publish_all(1..=300).await;
-    let node = place.start("a", "").await;
+    let last = group.publish_all(1..=300).await;
+    let node = group.start("a", "").await;
     until(&node, |status| status.has_reached(last)).await;
     stop(node).await;
     {
-        let store = ViewStore::open(&place.path("a"), 1 << 30).unwrap();
+        let store = ViewStore::open(&group.path("a"), 1 << 30).unwrap();
         let served = table("account", 1);
         let checkpoints = store.snapshot().unwrap().checkpoints(&served).unwrap();
         let mut part = Part::new(served, checkpoints);
@@ -124,8 +124,8 @@ async fn verification_finds_the_view_that_is_not_what_its_events_make_of_it_unde
         part.put(&key, Some(b"{}".to_vec()));
         store.commit(&mut [part]).unwrap();
     }
-    let node = place.start("a", "").await;
-    let load = Load::start(&place);
+    let node = group.start("a", "").await;
+    let load = Load::start(&group);
     let verified = node.verify(&"account".into()).await.unwrap();
     load.end().await;
     assert_eq!(verified.differences, [":a-0-gone"]);

@@ -1,32 +1,32 @@
-//! Nodes that are killed: what their stores have at the end is what a node has that read the stream in one go.
+//! After nodes are killed, their views equal a clean replay.
 
-mod place;
+mod group;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use place::{Load, Place, Process, ask, dump, stop, until};
+use group::{Group, Load, Process, dump, poll, stop, until};
 use projection::{node::Node, shards::ShardSet, types::TenantScope};
 
-/// Not a test of its own.
+/// The entry point of child processes; does nothing in a normal run.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_child_is_a_node() {
-    place::be_a_node().await;
+async fn child_process() {
+    group::run_child_node().await;
 }
 
-/// How often the node is killed, if `PROJECTION_TEST_KILLS` does not say.
+/// The default number of kills; `PROJECTION_TEST_KILLS=200` runs the long version.
 const KILLS: u64 = 3;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_is_killed_again_and_again_under_load_loses_and_doubles_nothing() {
-    let Some(place) = Place::new().await else {
+async fn repeated_kills_under_load_lose_and_double_nothing() {
+    let Some(group) = Group::new().await else {
         return;
     };
     let kills = std::env::var("PROJECTION_TEST_KILLS").ok();
     let kills = kills.map_or(KILLS, |kills| kills.parse().unwrap());
-    let load = Load::start(&place);
+    let load = Load::start(&group);
     let mut rng = fastrand::Rng::with_seed(7);
     for round in 0..kills {
-        let mut node = place.spawn("a", "batch_events_max: 20");
+        let mut node = group.spawn("a", "batch_events_max: 20");
         // Every other time while it starts, otherwise between two batches or in one.
         if round % 2 == 0 {
             node.has_committed();
@@ -35,20 +35,20 @@ async fn a_node_that_is_killed_again_and_again_under_load_loses_and_doubles_noth
         drop(node);
     }
     let last = load.end().await;
-    let node = place.start("a", "").await;
+    let node = group.start("a", "").await;
     let stored = node.status().borrow().generations.clone();
     assert!(
         stored.iter().any(|one| one.checkpoint > 0),
         "nothing was committed before the last start"
     );
     until(&node, |status| status.has_reached(last)).await;
-    assert_eq!(dump(&node.store()), place.clean_replay(last).await);
+    assert_eq!(dump(&node.store()), group.clean_replay(last).await);
     stop(node).await;
 }
 
 /// Waits until `node` sees that all shards have caught up, on `nodes` nodes.
 async fn complete(node: &Node, nodes: usize) {
-    ask("all shards have caught up", async || {
+    poll("all shards have caught up", async || {
         let members = node.members().borrow().clone();
         let held = members
             .values()
@@ -83,21 +83,21 @@ async fn held(node: &Node, last: u64) -> BTreeMap<String, String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_shards_of_nodes_that_are_killed_and_joined_under_load_lose_and_double_nothing() {
-    let Some(place) = Place::new().await else {
+    let Some(group) = Group::new().await else {
         return;
     };
     let more = "node_address: http://127.0.0.1:1";
-    let load = Load::start(&place);
-    let a = place.start("a", more).await;
+    let load = Load::start(&group);
+    let a = group.start("a", more).await;
     complete(&a, 1).await;
-    let b: Process = place.spawn("b", more);
+    let b: Process = group.spawn("b", more);
     complete(&a, 2).await;
     drop(b);
     complete(&a, 1).await;
-    let c = place.start("c", more).await;
+    let c = group.start("c", more).await;
     complete(&a, 2).await;
     let last = load.end().await;
-    // What both have, because one of them has just caught up, is the same.
+    // While a shard moves, both nodes have it, and the copies must be equal.
     let mut views = BTreeMap::new();
     for node in [&a, &c] {
         for (key, view) in held(node, last).await {
@@ -105,8 +105,8 @@ async fn the_shards_of_nodes_that_are_killed_and_joined_under_load_lose_and_doub
             assert!(known.is_none_or(|known| known == view), "{key}");
         }
     }
-    assert_eq!(views, place.clean_replay(last).await);
-    ask("any node reaches all views", async || {
+    assert_eq!(views, group.clean_replay(last).await);
+    poll("any node reaches all views", async || {
         let route = c.route(&"account".into(), &[]);
         (route.missing.is_empty() && !route.there.is_empty()).then_some(())
     })
@@ -116,14 +116,14 @@ async fn the_shards_of_nodes_that_are_killed_and_joined_under_load_lose_and_doub
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_two_copies_every_shard_is_there_at_once_when_a_node_is_killed() {
-    let Some(place) = Place::new().await else {
+async fn with_two_copies_all_shards_stay_available_after_a_kill() {
+    let Some(group) = Group::new().await else {
         return;
     };
     let more = "copies: 2\nnode_address: http://127.0.0.1:1";
-    let last = place.publish_all(1..=300).await;
-    let a = place.start("a", more).await;
-    let b = place.spawn("b", more);
+    let last = group.publish_all(1..=300).await;
+    let a = group.start("a", more).await;
+    let b = group.spawn("b", more);
     complete(&a, 2).await;
     let both = |node: &Node| {
         let members = node.members().borrow().clone();
@@ -132,12 +132,12 @@ async fn with_two_copies_every_shard_is_there_at_once_when_a_node_is_killed() {
             .map(|member| member.holds["account@1"].caught_up);
         held.fold(ShardSet::ALL, |all, held| all & held)
     };
-    ask("both have all shards", async || {
+    poll("both have all shards", async || {
         (both(&a) == ShardSet::ALL).then_some(())
     })
     .await;
     drop(b);
     assert_eq!(a.route(&"account".into(), &[]).here, ShardSet::ALL);
-    assert_eq!(dump(&a.store()), place.clean_replay(last).await);
+    assert_eq!(dump(&a.store()), group.clean_replay(last).await);
     stop(a).await;
 }

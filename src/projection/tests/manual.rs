@@ -32,8 +32,8 @@ fn each_milestone_names_tests_that_exist() {
         .collect();
     assert!(names.len() > 11, "{names:?}");
     for name in names {
-        let is_there = tests.contains(&format!("fn {name}("))
+        let exists = tests.contains(&format!("fn {name}("))
             || tests.contains(&format!("Scenario: {name}\n"));
-        assert!(is_there, "there is no test {name:?}");
+        assert!(exists, "there is no test {name:?}");
     }
 }

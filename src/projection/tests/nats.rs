@@ -27,7 +27,7 @@ const IMAGE: &str = "nats:2";
 /// Tests take turns at a server that they share, because they share its stream.
 static TURN: Mutex<()> = Mutex::new(());
 
-/// The servers to test with. None: said with the line that installs one, or a failure in CI.
+/// The servers to test with. Without any, prints how to install one, or fails in CI.
 pub(crate) fn servers() -> Vec<PathBuf> {
     if let Some(url) = env::var_os(URL) {
         return vec![url.into()];
@@ -37,7 +37,7 @@ pub(crate) fn servers() -> Vec<PathBuf> {
         .filter(|path| path.is_file())
         .collect();
     let path = env::var_os("PATH").unwrap_or_default();
-    // Debian has it where the paths of most users do not lead.
+    // Debian installs it outside the search path of most users.
     let folders = env::split_paths(&path).chain([PathBuf::from("/usr/sbin")]);
     servers.extend(
         folders
@@ -72,7 +72,7 @@ enum Host {
     Container {
         id: String,
     },
-    Theirs {
+    External {
         _turn: MutexGuard<'static, ()>,
     },
 }
@@ -84,8 +84,8 @@ impl Nats {
             Some(CONTAINER) => Self::start_container(),
             Some(url) if url.contains("://") => Self {
                 url: url.to_owned(),
-                host: Host::Theirs {
-                    // A test that failed leaves nothing that the next one does not make anew.
+                host: Host::External {
+                    // Each test recreates the stream, so a failed test does not affect the next.
                     _turn: TURN.lock().unwrap_or_else(PoisonError::into_inner),
                 },
             },
@@ -180,8 +180,8 @@ impl Nats {
             retention,
             ..stream::Config::default()
         };
-        // What a test before left that failed.
-        remove_ours(&context).await;
+        // Leftovers of a failed test.
+        remove_test_data(&context).await;
         context.create_stream(config).await.expect("a stream");
         context
     }
@@ -192,7 +192,7 @@ impl Drop for Nats {
         match &mut self.host {
             Host::Process { folder, child, .. } => kill(child, folder.path()),
             Host::Container { id } => drop(docker(&["rm", "-f", id])),
-            Host::Theirs { .. } => {
+            Host::External { .. } => {
                 let url = self.url.clone();
                 // Not in the runtime of the test, which may be about to end.
                 let removing = std::thread::spawn(move || {
@@ -202,7 +202,7 @@ impl Drop for Nats {
                         .expect("a runtime");
                     runtime.block_on(async {
                         if let Ok(client) = async_nats::connect(url).await {
-                            remove_ours(&jetstream::new(client)).await;
+                            remove_test_data(&jetstream::new(client)).await;
                         }
                     });
                 });
@@ -259,7 +259,7 @@ fn docker(arguments: &[&str]) -> Option<String> {
     output.status.success().then_some(text)
 }
 
-/// The only stream, and what its subjects begin with. The same in all of a process, and in no other one.
+/// The name of the stream and the prefix of its subjects, unique to this process.
 pub(crate) static STREAM: LazyLock<String> =
     LazyLock::new(|| format!("projection-test-{}", std::process::id()));
 
@@ -268,8 +268,8 @@ pub(crate) fn subject(rest: impl std::fmt::Display) -> String {
     format!("{}.{rest}", *STREAM)
 }
 
-/// Removes what tests make, and nothing else.
-async fn remove_ours(context: &Context) {
+/// Removes the stream and the bucket of this process.
+async fn remove_test_data(context: &Context) {
     let _ = context.delete_stream(&*STREAM).await;
     let _ = context.delete_key_value(&*STREAM).await;
 }

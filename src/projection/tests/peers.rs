@@ -1,10 +1,10 @@
 //! Requests that one node answers for a group of three.
 
-mod place;
+mod group;
 
 use std::sync::Arc;
 
-use place::{Place, WITHIN, ask, until};
+use group::{Group, WITHIN, poll, until};
 use projection::{http::Api, node::Node, settings::Settings, shards::SHARDS};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
@@ -26,15 +26,15 @@ impl Peer {
 }
 
 /// Starts three nodes of the same name, and waits until each of 101 views has two copies.
-async fn start_three(place: &Place) -> Vec<Peer> {
-    let last = place.publish_all(1..=101).await;
+async fn start_three(group: &Group) -> Vec<Peer> {
+    let last = group.publish_all(1..=101).await;
     let mut peers = Vec::new();
     for name in ["a", "b", "c"] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let mut settings = place::read(&place.settings(name, "copies: 2\nquery_timeout: 1s"));
+        let mut settings = group::read(&group.settings(name, "copies: 2\nquery_timeout: 1s"));
         settings.node = "node".into();
         settings.node_address = Some(format!("http://{}", listener.local_addr().unwrap()));
-        let node = place::start_with(&settings).await;
+        let node = group::start_with(&settings).await;
         until(&node, |status| status.has_reached(last)).await;
         peers.push(Peer {
             node,
@@ -42,7 +42,7 @@ async fn start_three(place: &Place) -> Vec<Peer> {
             settings,
         });
     }
-    ask("each shard has two copies", async || {
+    poll("each shard has two copies", async || {
         let members = peers[0].node.members().borrow().clone();
         let held = members
             .values()
@@ -62,10 +62,10 @@ async fn post(url: String, body: Value) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_query_uses_the_other_copy_when_a_node_does_not_answer() {
-    let Some(place) = Place::new().await else {
+    let Some(group) = Group::new().await else {
         return;
     };
-    let peers = start_three(&place).await;
+    let peers = start_three(&group).await;
     let (preferred, _) = peers[0].node.route(&"account".into(), &[]).there.remove(0);
     let is_preferred = |peer: &Peer| peer.settings.node_address == preferred.address;
     let (hanging, others): (Vec<_>, Vec<_>) = peers.into_iter().partition(is_preferred);
@@ -87,10 +87,10 @@ async fn a_query_uses_the_other_copy_when_a_node_does_not_answer() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn verification_includes_nodes_of_the_same_name() {
-    let Some(place) = Place::new().await else {
+    let Some(group) = Group::new().await else {
         return;
     };
-    let peers = start_three(&place).await;
+    let peers = start_three(&group).await;
     let urls: Vec<_> = peers.into_iter().map(Peer::serve).collect();
     let results = post(format!("{}/v1/verify/account", urls[0]), Value::Null).await;
     assert_eq!(results.as_array().map(Vec::len), Some(3), "{results}");

@@ -1,8 +1,8 @@
 //! Events that cannot be applied: parked, skipped, and dropped by an operator.
 
-mod place;
+mod group;
 
-use place::{MANIFEST, Place, ask, dump, stop, table, until};
+use group::{Group, MANIFEST, dump, poll, stop, table, until};
 use projection::{decisions::Decision, node::Node, stream::BlockedReason};
 
 fn balance(node: &Node, account: &str) -> i64 {
@@ -22,11 +22,11 @@ async fn drop_event(node: &Node, sequence: u64) {
 }
 
 #[tokio::test]
-async fn an_event_that_cannot_be_applied_holds_up_its_view_until_an_operator_does_without_it() {
-    let Some(place) = Place::new().await else {
+async fn a_poison_event_parks_its_view_until_it_is_dropped() {
+    let Some(group) = Group::new().await else {
         return;
     };
-    place
+    group
         .deposit(&[
             ("a", "1"),
             ("a", "\"?\""),
@@ -35,7 +35,7 @@ async fn an_event_that_cannot_be_applied_holds_up_its_view_until_an_operator_doe
             ("a", "4"),
         ])
         .await;
-    let node = place.start("a", "").await;
+    let node = group.start("a", "").await;
     until(&node, |status| status.has_reached(5)).await;
     assert_eq!((balance(&node, "a"), balance(&node, "b")), (1, 3));
     drop_event(&node, 2).await;
@@ -43,7 +43,7 @@ async fn an_event_that_cannot_be_applied_holds_up_its_view_until_an_operator_doe
         status.generations.iter().all(|one| one.quarantined == 0)
     })
     .await;
-    ask("the events behind it are applied", async || {
+    poll("the events behind it are applied", async || {
         (balance(&node, "a") == 7).then_some(())
     })
     .await;
@@ -55,13 +55,13 @@ async fn an_event_that_cannot_be_applied_holds_up_its_view_until_an_operator_doe
 
 #[tokio::test]
 async fn a_full_quarantine_stops_the_projection_until_an_operator_makes_room() {
-    let Some(place) = Place::new().await else {
+    let Some(group) = Group::new().await else {
         return;
     };
-    place
+    group
         .deposit(&[("a", "1"), ("b", "\"?\""), ("c", "\"?\""), ("d", "1")])
         .await;
-    let node = place.start("a", "quarantine_events_max: 1").await;
+    let node = group.start("a", "quarantine_events_max: 1").await;
     let full = Some(BlockedReason::QuarantineFull { events: 1 });
     let stopped = until(&node, |status| {
         let mut generations = status.generations.iter();
@@ -78,20 +78,20 @@ async fn a_full_quarantine_stops_the_projection_until_an_operator_makes_room() {
 
 #[tokio::test]
 async fn a_node_applies_a_drop_that_was_decided_while_it_was_stopped() {
-    let Some(place) = Place::new().await else {
+    let Some(group) = Group::new().await else {
         return;
     };
-    place
+    group
         .deposit(&[("a", "1"), ("a", "null"), ("a", "2")])
         .await;
-    let a = place.start("a", "copies: 2").await;
+    let a = group.start("a", "copies: 2").await;
     until(&a, |status| status.has_reached(3)).await;
     stop(a).await;
-    let b = place.start("b", "copies: 2").await;
+    let b = group.start("b", "copies: 2").await;
     until(&b, |status| status.has_reached(3)).await;
     drop_event(&b, 2).await;
-    let a = place.start("a", "copies: 2").await;
-    place.deposit(&[("a", "4")]).await;
+    let a = group.start("a", "copies: 2").await;
+    group.deposit(&[("a", "4")]).await;
     until(&a, |status| status.has_reached(4)).await;
     assert_eq!(balance(&a, "a"), 7);
     stop(a).await;
@@ -100,13 +100,13 @@ async fn a_node_applies_a_drop_that_was_decided_while_it_was_stopped() {
 
 #[tokio::test]
 async fn a_skipped_event_has_a_record_for_each_view_and_parks_none() {
-    let Some(place) = Place::new().await else {
+    let Some(group) = Group::new().await else {
         return;
     };
     let manifest = MANIFEST
         .replace("park-key", "skip")
         .replace("{event: aggregate_id}", "[{event: aggregate_id}, total]");
-    std::fs::write(place.path("manifest.yaml"), manifest).unwrap();
+    std::fs::write(group.path("manifest.yaml"), manifest).unwrap();
     let records = |node: &Node| {
         let records = node
             .store()
@@ -115,20 +115,20 @@ async fn a_skipped_event_has_a_record_for_each_view_and_parks_none() {
             .records(&table("account", 1));
         records.unwrap().len()
     };
-    place
+    group
         .deposit(&[("a", "null"), ("a", "1"), ("a", "null")])
         .await;
-    let node = place.start("a", "").await;
+    let node = group.start("a", "").await;
     until(&node, |status| status.has_reached(3)).await;
     assert_eq!(records(&node), 4);
     stop(node).await;
 
-    place.deposit(&[("a", "2")]).await;
-    let node = place.start("a", "").await;
+    group.deposit(&[("a", "2")]).await;
+    let node = group.start("a", "").await;
     until(&node, |status| status.has_reached(4)).await;
     assert_eq!(balance(&node, "a"), 3);
     drop_event(&node, 3).await;
-    ask("its records are removed", async || {
+    poll("its records are removed", async || {
         (records(&node) == 2).then_some(())
     })
     .await;

@@ -1,6 +1,6 @@
 //! Failures of a stream and its server: no event is lost or skipped silently.
 
-mod place;
+mod group;
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -10,10 +10,10 @@ use async_nats::jetstream::{
     stream::RetentionPolicy,
 };
 use futures::StreamExt;
-use place::{
-    Place, ask, dump, event,
+use group::{
+    Group, dump, event,
     nats::{STREAM, subject},
-    stop, until,
+    poll, stop, until,
 };
 use projection::{decisions::Decision, node::NodeState, stream::BlockedReason};
 
@@ -54,15 +54,15 @@ async fn lost_by_the_naive_gate(context: &Context) -> Vec<u64> {
 
 #[tokio::test]
 async fn the_naive_checkpoint_gate_loses_events_and_a_node_does_not() {
-    let Some(place) = Place::new().await else {
+    let Some(group) = Group::new().await else {
         return;
     };
-    place.publish_all(1..=10).await;
+    group.publish_all(1..=10).await;
     assert_eq!(
-        lost_by_the_naive_gate(&place.context).await,
+        lost_by_the_naive_gate(&group.context).await,
         [1, 2, 3, 4, 5]
     );
-    let node = place.start("a", "").await;
+    let node = group.start("a", "").await;
     until(&node, |status| status.has_reached(10)).await;
     let kinds = dump(&node.store()).remove("kind :Deposited").unwrap();
     assert!(kinds.contains(r#""count":10"#), "{kinds}");
@@ -70,45 +70,45 @@ async fn the_naive_checkpoint_gate_loses_events_and_a_node_does_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_is_killed_again_and_again_loses_and_doubles_nothing() {
-    let Some(mut place) = Place::new().await else {
+async fn repeated_server_kills_lose_and_double_nothing() {
+    let Some(mut group) = Group::new().await else {
         return;
     };
-    if !place.nats.can_be_restarted() {
+    if !group.nats.can_be_restarted() {
         return;
     }
-    let node = place.start("a", "").await;
+    let node = group.start("a", "").await;
     let mut last = 0;
     for round in 0..4 {
-        last = place.publish_all(round * 100 + 1..=round * 100 + 100).await;
-        place.nats.kill_and_restart();
-        ask("the server is back", async || {
-            let stream = place.context.get_stream(&*STREAM).await;
+        last = group.publish_all(round * 100 + 1..=round * 100 + 100).await;
+        group.nats.kill_and_restart();
+        poll("the server is back", async || {
+            let stream = group.context.get_stream(&*STREAM).await;
             stream.ok().map(drop)
         })
         .await;
     }
     until(&node, |status| status.has_reached(last)).await;
-    assert_eq!(dump(&node.store()), place.clean_replay(last).await);
+    assert_eq!(dump(&node.store()), group.clean_replay(last).await);
     stop(node).await;
 }
 
 #[tokio::test]
-async fn a_stream_that_was_created_anew_blocks_until_its_views_are_rebuilt() {
-    let Some(place) = Place::new().await else {
+async fn a_recreated_stream_blocks_views_until_they_are_rebuilt() {
+    let Some(group) = Group::new().await else {
         return;
     };
-    place.publish_all(1..=20).await;
-    let node = place.start("a", "keep_old: 0s").await;
+    group.publish_all(1..=20).await;
+    let node = group.start("a", "keep_old: 0s").await;
     until(&node, |status| status.has_reached(20)).await;
-    place.nats.stream(RetentionPolicy::Limits).await;
-    place.publish_all(1..=30).await;
+    group.nats.stream(RetentionPolicy::Limits).await;
+    group.publish_all(1..=30).await;
     let is_blocked = |one: &projection::node::GenerationStatus| {
         one.blocked == Some(BlockedReason::StreamRecreated)
     };
     until(&node, |status| status.generations.iter().all(is_blocked)).await;
     let account = "account".into();
-    let verifying = tokio::time::timeout(place::WITHIN, node.verify(&account));
+    let verifying = tokio::time::timeout(group::WITHIN, node.verify(&account));
     let error = verifying.await.expect("verification ends").unwrap_err();
     assert!(
         error.to_string().contains("deleted and created again"),
@@ -120,13 +120,13 @@ async fn a_stream_that_was_created_anew_blocks_until_its_views_are_rebuilt() {
             from: 1,
         };
         // The bucket may have been lost with the stream, and comes back.
-        ask("the rebuild is decided", async || {
+        poll("the rebuild is decided", async || {
             node.decide(rebuild.clone()).await.ok()
         })
         .await;
     }
-    let clean = place.clean_replay(30).await;
-    ask("the new views are served", async || {
+    let clean = group.clean_replay(30).await;
+    poll("the new views are served", async || {
         (dump(&node.store()) == clean).then_some(())
     })
     .await;
@@ -134,25 +134,25 @@ async fn a_stream_that_was_created_anew_blocks_until_its_views_are_rebuilt() {
 }
 
 #[tokio::test]
-async fn events_that_are_gone_before_they_were_read_block_until_an_operator_does_without_them() {
-    let Some(place) = Place::new().await else {
+async fn removed_events_block_views_until_the_gap_is_accepted() {
+    let Some(group) = Group::new().await else {
         return;
     };
-    place.publish_all(1..=20).await;
-    let node = place.start("a", "").await;
+    group.publish_all(1..=20).await;
+    let node = group.start("a", "").await;
     until(&node, |status| status.has_reached(20)).await;
     stop(node).await;
-    place.publish_all(21..=40).await;
-    let stream = place.context.get_stream(&*STREAM).await.unwrap();
+    group.publish_all(21..=40).await;
+    let stream = group.context.get_stream(&*STREAM).await.unwrap();
     // Everything that was read may go.
     stream.purge().sequence(21).await.unwrap();
-    let node = place.start("a", "").await;
+    let node = group.start("a", "").await;
     until(&node, |status| status.has_reached(40)).await;
     stop(node).await;
 
-    place.publish_all(41..=60).await;
+    group.publish_all(41..=60).await;
     stream.purge().sequence(51).await.unwrap();
-    let node = place.start("a", "").await;
+    let node = group.start("a", "").await;
     let lost = BlockedReason::EventsLost {
         checkpoint: 40,
         first: 51,
@@ -178,24 +178,24 @@ async fn events_that_are_gone_before_they_were_read_block_until_an_operator_does
 
 #[tokio::test]
 async fn a_checkpoint_follows_the_stream_while_only_others_publish() {
-    let Some(place) = Place::new().await else {
+    let Some(group) = Group::new().await else {
         return;
     };
     let subjects = format!("subjects: ['{}']", subject("own"));
-    let own = place
+    let own = group
         .context
         .publish(subject("own"), event("a-1", "1").into());
     own.await.unwrap().await.unwrap();
-    let node = place.start("a", &subjects).await;
+    let node = group.start("a", &subjects).await;
     until(&node, |status| status.has_reached(1)).await;
-    let last = place.publish_all(1..=50).await;
+    let last = group.publish_all(1..=50).await;
     // Without that, the next start would take the removed events for its own.
     until(&node, |status| status.has_reached(last)).await;
     stop(node).await;
-    let stream = place.context.get_stream(&*STREAM).await.unwrap();
+    let stream = group.context.get_stream(&*STREAM).await.unwrap();
     stream.purge().sequence(last).await.unwrap();
-    let node = place.start("a", &subjects).await;
-    let own = place
+    let node = group.start("a", &subjects).await;
+    let own = group
         .context
         .publish(subject("own"), event("a-1", "1").into());
     let own = own.await.unwrap().await.unwrap().sequence;
@@ -204,13 +204,13 @@ async fn a_checkpoint_follows_the_stream_while_only_others_publish() {
 }
 
 #[tokio::test]
-async fn a_stream_that_forgets_what_was_read_is_refused() {
+async fn work_queue_and_interest_streams_are_refused() {
     for retention in [RetentionPolicy::WorkQueue, RetentionPolicy::Interest] {
-        let Some(place) = Place::with(retention).await else {
+        let Some(group) = Group::with(retention).await else {
             return;
         };
-        let node = place.start("a", "").await;
-        let is_refused = |state: &NodeState| matches!(state, NodeState::Waiting { why } if why.contains("limits retention"));
+        let node = group.start("a", "").await;
+        let is_refused = |state: &NodeState| matches!(state, NodeState::Waiting { reason } if reason.contains("limits retention"));
         until(&node, |status| is_refused(&status.state)).await;
         stop(node).await;
     }
@@ -218,25 +218,25 @@ async fn a_stream_that_forgets_what_was_read_is_refused() {
 
 #[tokio::test]
 async fn nodes_of_one_name_have_consumers_of_their_own_which_are_acknowledged() {
-    let Some(place) = Place::new().await else {
+    let Some(group) = Group::new().await else {
         return;
     };
     let (first, second) = (
-        place.settings("a", "copies: 2"),
-        place.settings("b", "copies: 2"),
+        group.settings("a", "copies: 2"),
+        group.settings("b", "copies: 2"),
     );
-    let mut second = place::read(&second);
+    let mut second = group::read(&second);
     second.node = "a".to_owned();
-    let (a, b) = (place::start(&first).await, place::start_with(&second).await);
-    place.publish_all(1..=200).await;
+    let (a, b) = (group::start(&first).await, group::start_with(&second).await);
+    group.publish_all(1..=200).await;
     for node in [&a, &b] {
         let status = until(node, |status| status.has_reached(200)).await;
         assert!(status.restarts.is_empty(), "{:?}", status.restarts);
     }
     stop(a).await;
     stop(b).await;
-    let stream = place.context.get_stream(&*STREAM).await.unwrap();
-    ask("both consumers have acknowledged everything", async || {
+    let stream = group.context.get_stream(&*STREAM).await.unwrap();
+    poll("both consumers have acknowledged everything", async || {
         let consumers: Vec<_> = stream.consumers().collect().await;
         let acknowledged = consumers.iter().map(|consumer| {
             let consumer = consumer.as_ref().unwrap();
@@ -249,18 +249,18 @@ async fn nodes_of_one_name_have_consumers_of_their_own_which_are_acknowledged() 
 
 #[tokio::test]
 async fn a_node_that_has_caught_up_continues_with_its_durable_consumer() {
-    let Some(place) = Place::new().await else {
+    let Some(group) = Group::new().await else {
         return;
     };
-    place.publish_all(1..=10_100).await;
-    let node = place::start(&place.settings("a", "")).await;
+    group.publish_all(1..=10_100).await;
+    let node = group::start(&group.settings("a", "")).await;
     until(&node, |status| status.has_reached(10_100)).await;
-    place.publish_all(10_101..=10_200).await;
+    group.publish_all(10_101..=10_200).await;
     let status = until(&node, |status| status.has_reached(10_200)).await;
     assert_eq!((status.received, status.restarts.len()), (10_200, 0));
     stop(node).await;
-    let stream = place.context.get_stream(&*STREAM).await.unwrap();
-    ask(
+    let stream = group.context.get_stream(&*STREAM).await.unwrap();
+    poll(
         "the durable consumer has acknowledged the last 100 events",
         async || {
             let consumers: Vec<_> = stream.consumers().collect().await;
@@ -273,13 +273,13 @@ async fn a_node_that_has_caught_up_continues_with_its_durable_consumer() {
 
 #[tokio::test]
 async fn a_gap_can_be_accepted_when_the_stream_is_empty() {
-    let Some(place) = Place::new().await else {
+    let Some(group) = Group::new().await else {
         return;
     };
-    place.publish_all(1..=20).await;
-    let stream = place.context.get_stream(&*STREAM).await.unwrap();
+    group.publish_all(1..=20).await;
+    let stream = group.context.get_stream(&*STREAM).await.unwrap();
     stream.purge().await.unwrap();
-    let node = place.start("a", "").await;
+    let node = group.start("a", "").await;
     until(&node, |status| {
         status.generations.iter().any(|one| one.blocked.is_some())
     })
@@ -290,7 +290,7 @@ async fn a_gap_can_be_accepted_when_the_stream_is_empty() {
             .await
             .unwrap();
     }
-    let last = place.publish(21).await;
+    let last = group.publish(21).await;
     until(&node, |status| status.has_reached(last)).await;
     stop(node).await;
 }

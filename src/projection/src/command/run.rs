@@ -1,4 +1,4 @@
-//! `run`: a node, from its start until it has committed what it has.
+//! `run`: starts a node, and shuts it down after a signal.
 
 use std::{
     process::{self, ExitCode},
@@ -24,7 +24,7 @@ use crate::{
 const LATE: i32 = 4;
 /// The exit code after a second signal.
 const INTERRUPTED: i32 = 130;
-/// How long requests may take that began before the node stopped.
+/// The grace period for requests in progress at shutdown.
 const REQUESTS_END_WITHIN: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(settings: &Settings, manifest: ProjectionManifest) -> Outcome {
@@ -43,11 +43,11 @@ pub(super) async fn run(settings: &Settings, manifest: ProjectionManifest) -> Ou
     }
     // First not ready, so that no new requests come.
     api.health.stop();
-    tracing::info!("stopping: committing what was folded");
+    tracing::info!("stopping: committing the last batch");
     tokio::select! {
         stopped = timeout(settings.shutdown_timeout, node.stop()) => {
             if stopped.is_err() {
-                tracing::error!("stopped before everything was committed; it is read again at the next start");
+                tracing::error!("shutdown_timeout expired; uncommitted events are read again at the next start");
                 // A thread that hangs in storage would keep the process.
                 process::exit(LATE);
             }

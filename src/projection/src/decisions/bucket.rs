@@ -26,7 +26,7 @@ pub(crate) type Entries = BTreeMap<String, Entry>;
 pub(crate) struct Entry {
     pub(crate) value: Bytes,
     pub(crate) revision: u64,
-    /// When the watcher showed it, by the clock of this node.
+    /// When the watcher received it, by the clock of this node.
     pub(crate) seen: Instant,
 }
 
@@ -50,25 +50,25 @@ impl Bucket {
         }
     }
 
-    /// The entries that the watcher has shown, and what this node has written.
+    /// The entries that the watcher has received or this node has written.
     pub(crate) fn entries(&self) -> watch::Receiver<Entries> {
         self.entries.subscribe()
     }
 
     /// Follows the bucket until the future is dropped, and creates it if there is none.
     pub(crate) async fn follow(&self) {
-        const TRY_AGAIN: Duration = Duration::from_millis(500);
+        const RETRY_INTERVAL: Duration = Duration::from_millis(500);
         loop {
             if let Err(error) = self.follow_once().await {
                 tracing::debug!(%error, bucket = self.name, "cannot follow the bucket");
             }
-            sleep(TRY_AGAIN).await;
+            sleep(RETRY_INTERVAL).await;
         }
     }
 
     /// Follows the bucket until the watcher ends, or another bucket of that name has taken its place. The watcher would wait there for revisions that are above those of the old one.
     async fn follow_once(&self) -> Result<(), StreamError> {
-        let failed = |error| StreamError::server("show the bucket", error);
+        let failed = |error| StreamError::server("watch the bucket", error);
         let store = self.open().await?;
         let followed = created(&store);
         let last = store.stream.cached_info().state.last_sequence;
@@ -84,8 +84,8 @@ impl Bucket {
             let Some(changed) = changed else {
                 return Ok(());
             };
-            let changed = changed.map_err(|error| StreamError::server("show a key", error))?;
-            // How many entries follow is no help: servers before 2.10 miscount them.
+            let changed = changed.map_err(|error| StreamError::server("deliver a key", error))?;
+            // The pending count cannot be used: servers before 2.10 miscount it.
             let is_complete = changed.revision >= last;
             match &mut stored {
                 Some(entries) => apply(entries, changed),
@@ -185,7 +185,7 @@ fn apply(entries: &mut Entries, changed: kv::Entry) {
     }
 }
 
-/// Notes a value, unless a later one is known: the watcher may be behind what this node has written.
+/// Stores a value unless a later one is known: the watcher may lag behind the writes of this node.
 fn put(entries: &mut Entries, key: &str, value: Bytes, revision: u64) {
     let known = entries.get(key);
     if known.is_none_or(|known| known.revision < revision) {

@@ -1,4 +1,4 @@
-//! Tests of plans: what nodes and operators decide.
+//! Tests of plans and decisions.
 
 use super::*;
 use crate::manifest::ProjectionManifest;
@@ -20,7 +20,7 @@ fn decided(
     is_complete: bool,
 ) -> Result<ViewPlan, DecisionError> {
     let projection = projection(1, "1");
-    let known = Known {
+    let known = DecisionContext {
         projection: Some(&projection),
         last: 500,
         is_complete: &|_| is_complete,
@@ -29,7 +29,7 @@ fn decided(
 }
 
 #[test]
-fn a_generation_is_begun_for_a_new_program_and_for_a_higher_number_and_for_nothing_else() {
+fn only_a_new_program_or_a_higher_number_starts_a_generation() {
     let (one, two) = (projection(1, "1"), projection(1, "2"));
     let first = ViewPlan::first(&one);
     assert_eq!(first.with(&one), None);
@@ -42,7 +42,7 @@ fn a_generation_is_begun_for_a_new_program_and_for_a_higher_number_and_for_nothi
 }
 
 #[test]
-fn a_complete_generation_is_served_and_the_way_back_stays_until_it_is_old() {
+fn a_complete_generation_is_served_and_can_be_rolled_back_until_retirement() {
     let plan = ViewPlan::first(&projection(1, "1"));
     let mut plan = plan.with(&projection(1, "2")).unwrap();
     let serve = |generation| Decision::Serve {

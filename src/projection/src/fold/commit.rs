@@ -1,4 +1,4 @@
-//! The committer: one thread that writes batches in their order, and waits where storage fails. It never skips one.
+//! The committer: one thread that writes batches in their order, and retries after storage errors. It never skips one.
 
 use std::{
     collections::VecDeque,
@@ -27,7 +27,7 @@ const CLEARED_AT_ONCE: usize = 10_000;
 
 /// The work of the committer.
 pub(super) enum Job {
-    Commit(Closed),
+    Commit(Batch),
     /// Answer queries from this generation.
     Serve(ViewTable),
     /// Remove views, and report it with this number.
@@ -36,7 +36,7 @@ pub(super) enum Job {
 
 /// A batch.
 #[derive(Default)]
-pub(super) struct Closed {
+pub(super) struct Batch {
     pub(super) parts: Vec<Part>,
     /// The sequence that the live feed may acknowledge after the commit.
     pub(super) through: Option<u64>,
@@ -79,13 +79,13 @@ impl Committer {
                 Err(mpsc::TryRecvError::Disconnected) => return,
             };
             if let Err(GivenUp) = done {
-                self.tell(Input::GivenUp);
+                self.notify(Input::GivenUp);
                 return;
             }
         }
     }
 
-    fn commit(&self, mut closed: Closed) -> Result<(), GivenUp> {
+    fn commit(&self, mut closed: Batch) -> Result<(), GivenUp> {
         let begun = Instant::now();
         self.persist(|| self.store.commit(&mut closed.parts))?;
         let sizes = closed.parts.iter().map(Part::size);
@@ -100,7 +100,7 @@ impl Committer {
         let used_bytes = self.store.used_bytes();
         self.status
             .send_modify(|status| status.used_bytes = used_bytes);
-        self.tell(Input::Committed);
+        self.notify(Input::Committed);
         Ok(())
     }
 
@@ -110,13 +110,13 @@ impl Committer {
         };
         let has_more = self.persist(|| self.store.clear(views, CLEARED_AT_ONCE))?;
         if !has_more {
-            self.tell(Input::Cleared(views.table.clone(), *number));
+            self.notify(Input::Cleared(views.table.clone(), *number));
             clearing.pop_front();
         }
         Ok(())
     }
 
-    fn tell(&self, input: Input) {
+    fn notify(&self, input: Input) {
         // The fold thread ends first.
         let _ = self.inputs.send(input);
     }
@@ -133,7 +133,7 @@ impl Committer {
                 Ok(value) => {
                     if pause > PAUSE {
                         self.status
-                            .send_modify(|status| status.storage_trouble = None);
+                            .send_modify(|status| status.storage_error = None);
                     }
                     return Ok(value);
                 }
@@ -142,7 +142,7 @@ impl Committer {
             self.metrics.commit_failed();
             let trouble = Some(error.to_string());
             self.status
-                .send_modify(|status| status.storage_trouble = trouble);
+                .send_modify(|status| status.storage_error = trouble);
             if self.is_stopping.load(Ordering::Relaxed) {
                 return Err(GivenUp);
             }

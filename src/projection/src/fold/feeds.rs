@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::{
-    Piece,
+    Chunk,
     generation::{Generation, Share},
 };
-use crate::{stream::StreamFacts, types::ViewTable};
+use crate::{stream::StreamState, types::ViewTable};
 
 /// Shares that are at most this many events apart are read together, from the lower checkpoint on.
 const NEAR: u64 = 10_000;
-/// How many pieces of the live feed are folded before one of another feed.
+/// How many chunks of the live feed are folded before one of another feed.
 const LIVE_TURNS: u32 = 3;
 
 type Generations = BTreeMap<ViewTable, Generation>;
@@ -28,21 +28,21 @@ pub(crate) struct Feed {
 
 #[derive(Default)]
 pub(super) struct Feeds {
-    open: BTreeMap<u64, (Feed, VecDeque<Piece>)>,
+    open: BTreeMap<u64, (Feed, VecDeque<Chunk>)>,
     last: u64,
     turns: u32,
 }
 
 impl Feeds {
-    /// Queues a piece. Those of a feed that has ended are dropped, since they are read again.
-    pub(super) fn push(&mut self, piece: Piece) {
-        if let Some((_, queue)) = self.open.get_mut(&piece.feed) {
-            queue.push_back(piece);
+    /// Queues a chunk. Those of a feed that has ended are dropped, since they are read again.
+    pub(super) fn push(&mut self, chunk: Chunk) {
+        if let Some((_, queue)) = self.open.get_mut(&chunk.feed) {
+            queue.push_back(chunk);
         }
     }
 
-    /// The piece that is folded next.
-    pub(super) fn next(&mut self) -> Option<Piece> {
+    /// The chunk that is folded next.
+    pub(super) fn next(&mut self) -> Option<Chunk> {
         let waits = |live: bool| {
             let mut feeds = self.open.values();
             let found = feeds.find(|(feed, queue)| feed.is_live == live && !queue.is_empty());
@@ -59,7 +59,7 @@ impl Feeds {
         self.next_of(id?)
     }
 
-    pub(super) fn next_of(&mut self, feed: u64) -> Option<Piece> {
+    pub(super) fn next_of(&mut self, feed: u64) -> Option<Chunk> {
         self.open.get_mut(&feed)?.1.pop_front()
     }
 
@@ -101,7 +101,7 @@ impl Feeds {
     pub(super) fn attach(
         &mut self,
         generations: &mut Generations,
-        facts: &StreamFacts,
+        facts: &StreamState,
     ) -> Vec<Feed> {
         for generation in generations.values_mut() {
             generation.examine(facts);
@@ -148,7 +148,7 @@ impl Feeds {
     }
 
     /// Adds the feed `id`, if it has shares.
-    fn add(&mut self, generations: &Generations, id: u64, is_live: bool, facts: &StreamFacts) {
+    fn add(&mut self, generations: &Generations, id: u64, is_live: bool, facts: &StreamState) {
         if let Some(at) = lowest(generations, id) {
             let feed = Feed {
                 id,

@@ -14,7 +14,7 @@ use std::{
 use prometheus_client::metrics::histogram::Histogram;
 
 pub(super) use self::share::Share;
-use super::{FoldOptions, Wanted, decode::Decoded, views::Views};
+use super::{Assignment, FoldOptions, decode::Decoded, views::Views};
 use crate::{
     manifest::Projection,
     metrics::Metrics,
@@ -22,7 +22,7 @@ use crate::{
     quarantine::{Record, RecordKey},
     shards::ShardSet,
     storage::{Checkpoint, Part, Snapshot, StorageError},
-    stream::{StreamFacts, examine},
+    stream::{StreamState, examine},
     types::{StoredView, Text, ViewKey},
 };
 
@@ -57,9 +57,9 @@ pub(super) struct Generation {
 }
 
 impl Generation {
-    /// Opens the generation with its stored checkpoints. [`Generation::arrange`] must follow.
+    /// Opens the generation with its stored checkpoints. [`Generation::assign`] must follow.
     pub(super) fn open(
-        wanted: &Wanted,
+        wanted: &Assignment,
         options: &FoldOptions,
         metrics: &Arc<Metrics>,
         snapshot: &Snapshot,
@@ -96,10 +96,10 @@ impl Generation {
         self.shares.iter().map(|it| it.checkpoint.shards).collect()
     }
 
-    /// Changes role, shards and decisions to what is `wanted`. Returns the shards whose stored views must be removed: those that are not wanted any more, and new ones, of which an earlier run may have left some views.
-    pub(super) fn arrange(
+    /// Changes role, shards and decisions to match `wanted`. Returns the shards whose stored views must be removed: those that are not wanted any more, and new ones, of which an earlier run may have left some views.
+    pub(super) fn assign(
         &mut self,
-        wanted: &Wanted,
+        wanted: &Assignment,
         batch: u64,
         snapshot: &Snapshot,
     ) -> Result<ShardSet, StorageError> {
@@ -141,7 +141,7 @@ impl Generation {
         Ok(cleared)
     }
 
-    pub(super) fn clears(&mut self, job: u64, shards: ShardSet) {
+    pub(super) fn start_clearing(&mut self, job: u64, shards: ShardSet) {
         self.clearing.insert(job, shards);
     }
 
@@ -175,14 +175,14 @@ impl Generation {
     }
 
     /// Compares the checkpoints of shares without a feed with the stream.
-    pub(super) fn examine(&mut self, facts: &StreamFacts) {
+    pub(super) fn examine(&mut self, facts: &StreamState) {
         let (gap, source) = (self.gap, self.options.source.clone());
         let table = self.projection.table.clone();
         for share in self.idle_mut() {
             if share
                 .blocked
                 .as_ref()
-                .is_some_and(|blocked| !blocked.is_of_stream())
+                .is_some_and(|blocked| !blocked.depends_on_stream())
             {
                 continue;
             }
@@ -232,8 +232,8 @@ impl Generation {
         Ok(())
     }
 
-    /// Notes the progress of a feed. Returns whether a checkpoint has changed.
-    pub(super) fn is_told(
+    /// Records the progress of a feed. Returns whether a checkpoint has changed.
+    pub(super) fn record_progress(
         &mut self,
         feed: u64,
         end: Option<(u64, i128)>,
@@ -291,7 +291,7 @@ impl Generation {
     /// Joins shares with the same checkpoint.
     fn join_shares(&mut self) {
         for share in std::mem::take(&mut self.shares) {
-            match self.shares.iter_mut().find(|it| it.has_equal_place(&share)) {
+            match self.shares.iter_mut().find(|it| it.can_merge(&share)) {
                 Some(same) => {
                     same.checkpoint.shards = same.checkpoint.shards | share.checkpoint.shards;
                 }
@@ -300,7 +300,7 @@ impl Generation {
         }
     }
 
-    pub(super) fn is_committed(&mut self) {
+    pub(super) fn mark_committed(&mut self) {
         for share in &mut self.shares {
             share.committed = share.closed;
         }
@@ -321,8 +321,8 @@ impl Generation {
         self.views.bytes()
     }
 
-    pub(super) fn make_room(&mut self, committed: u64) {
-        self.views.make_room(committed);
+    pub(super) fn evict(&mut self, committed: u64) {
+        self.views.evict(committed);
     }
 
     pub(super) fn status(&self) -> impl Iterator<Item = GenerationStatus> {

@@ -14,7 +14,7 @@ use std::{
 use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot, watch};
 
 use super::{
-    Folder, Open,
+    FoldWorker, OpenBatch,
     commit::Committer,
     decode::Tenancy,
     feeds::{Feed, Feeds},
@@ -25,7 +25,7 @@ use crate::{
     node::{NodeStatus, Role},
     shards::ShardSet,
     storage::ViewStore,
-    stream::{Delivery, StreamFacts},
+    stream::{Delivery, StreamState},
     types::ViewTable,
 };
 
@@ -44,7 +44,7 @@ pub(crate) struct FoldOptions {
 
 /// A generation of views that the node keeps.
 #[derive(Clone)]
-pub(crate) struct Wanted {
+pub(crate) struct Assignment {
     pub(crate) projection: Projection,
     pub(crate) role: Role,
     pub(crate) shards: ShardSet,
@@ -57,23 +57,23 @@ pub(crate) struct Wanted {
 }
 
 /// Events of one feed, or the message that there are none up to a sequence.
-pub(crate) struct Piece {
+pub(crate) struct Chunk {
     pub(crate) feed: u64,
     pub(crate) events: Vec<Delivery>,
     /// The sequence and time of the last message of the stream, if all events up to it have been received.
     pub(crate) end: Option<(u64, i128)>,
     pub(crate) pending: u64,
-    /// Room in the queue, until the piece is folded.
+    /// Room in the queue, until the chunk is folded.
     pub(crate) _room: Option<OwnedSemaphorePermit>,
 }
 
 /// Messages to the fold thread.
 pub(crate) enum Input {
-    Piece(Piece),
+    Chunk(Chunk),
     /// All generations that the node keeps from now on.
-    Arrange(Vec<Wanted>),
-    /// Arrange the feeds anew by the state of the stream, and answer with all of them.
-    Attach(StreamFacts, oneshot::Sender<Vec<Feed>>),
+    Assign(Vec<Assignment>),
+    /// Reassign the feeds for this state of the stream, and reply with all of them.
+    Attach(StreamState, oneshot::Sender<Vec<Feed>>),
     /// A feed has ended.
     Detach(u64),
     Committed,
@@ -81,7 +81,7 @@ pub(crate) enum Input {
     Cleared(ViewTable, u64),
     /// The committer has given up, because the node is stopping and the store cannot be written.
     GivenUp,
-    /// Commit what was folded, and end.
+    /// Commit the folded events, and end.
     Stop,
 }
 
@@ -113,7 +113,7 @@ impl FoldHandle {
             status: status.clone(),
             metrics: Arc::clone(&metrics),
         };
-        let folder = Folder {
+        let worker = FoldWorker {
             store,
             options,
             metrics,
@@ -123,7 +123,7 @@ impl FoldHandle {
             waiting: VecDeque::new(),
             generations: BTreeMap::new(),
             feeds: Feeds::default(),
-            open: Open::default(),
+            open: OpenBatch::default(),
             batch: 1,
             is_writing: false,
             clearings: 0,
@@ -133,14 +133,14 @@ impl FoldHandle {
             thread.expect("the system can start a thread");
         };
         spawn("commit", Box::new(move || committer.run(&taken)));
-        spawn("fold", Box::new(move || folder.run(&received)));
+        spawn("fold", Box::new(move || worker.run(&received)));
         Self {
             inputs,
             is_stopping,
         }
     }
 
-    /// Commits what was folded, and ends both threads. If the store cannot be written, they end without the commit.
+    /// Commits the folded events, and ends both threads. If the store cannot be written, they end without the commit.
     pub(crate) fn stop(&self) {
         self.is_stopping.store(true, Ordering::Relaxed);
         self.send(Input::Stop);

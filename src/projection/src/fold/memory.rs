@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn views_take_about_what_is_counted_and_far_more_than_their_json() {
+    fn the_estimate_is_close_to_the_allocated_memory() {
         let account = r#"{"balance":12,"count":3,"last":"transfer-000000000012"}"#;
         let numbers: Vec<u32> = (0..200).collect();
         let numbers = serde_json::to_string(&numbers).unwrap();

@@ -1,4 +1,4 @@
-//! Whatever happens to a node, its views are those of one that read the stream in one go: seeded runs of feeds that end, shards that come and go, generations that are added later, and decisions of operators.
+//! The views equal a clean replay after any sequence of interrupted feeds, restarts, moved shards, new generations and dropped events.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::{
     manifest::{Projection, ProjectionManifest},
     node::Role,
     shards::ShardSet,
-    stream::{Delivery, StreamFacts},
+    stream::{Delivery, StreamState},
     types::ViewId,
 };
 
@@ -60,7 +60,7 @@ fn projection(generation: u32) -> Projection {
 
 #[derive(Debug, Clone)]
 enum Step {
-    /// So many events of each feed.
+    /// Delivers this number of events to each feed.
     Deliver(u8),
     /// A feed ends.
     End,
@@ -68,7 +68,7 @@ enum Step {
     Restart,
     /// Only half of the shards, or all, and whether there is a second generation.
     Want { half: bool, second: bool },
-    /// An operator does without an event, whether it can be applied or not.
+    /// An operator drops an event, whether it can be applied or not.
     Drop(u64),
 }
 
@@ -122,7 +122,7 @@ impl Run {
             source: "EVENTS".to_owned(),
             batch_events_max: 10,
             batch_delay: Duration::from_millis(1),
-            // So little that views are forgotten all the time.
+            // Small enough to evict views all the time.
             memory_max: 2_000,
             quarantine_events_max: 1_000,
         };
@@ -140,7 +140,7 @@ impl Run {
             store,
             next: BTreeMap::new(),
         });
-        self.arrange();
+        self.assign();
     }
 
     fn running(&mut self) -> &mut Running {
@@ -160,7 +160,7 @@ impl Run {
         }
     }
 
-    fn arrange(&mut self) {
+    fn assign(&mut self) {
         let shards = if self.half {
             ShardSet::ALL.iter().take(32).collect()
         } else {
@@ -168,7 +168,7 @@ impl Run {
         };
         let dropped = Arc::new(self.dropped.clone());
         let generations = if self.second { 1..=2 } else { 1..=1 };
-        let wanted = generations.map(|generation| Wanted {
+        let wanted = generations.map(|generation| Assignment {
             projection: projection(generation),
             role: if generation == 1 {
                 Role::Served
@@ -181,7 +181,7 @@ impl Run {
             dropped: Arc::clone(&dropped),
         });
         let wanted = wanted.collect();
-        self.running().fold.send(Input::Arrange(wanted));
+        self.running().fold.send(Input::Assign(wanted));
     }
 
     fn step(&mut self, step: Step) {
@@ -199,11 +199,11 @@ impl Run {
             }
             Step::Want { half, second } => {
                 (self.half, self.second) = (half, second);
-                self.arrange();
+                self.assign();
             }
             Step::Drop(sequence) => {
                 self.dropped.insert(sequence);
-                self.arrange();
+                self.assign();
             }
         }
     }
@@ -211,7 +211,7 @@ impl Run {
     /// Delivers all events, and returns the views of both generations.
     fn finish(mut self) -> [Vec<(String, String)>; 2] {
         (self.half, self.second) = (false, true);
-        self.arrange();
+        self.assign();
         let begun = Instant::now();
         loop {
             let running = self.running();
@@ -252,7 +252,7 @@ impl Run {
 impl Running {
     fn deliver(&mut self, events: u64) {
         let (answer, feeds) = oneshot::channel();
-        let facts = StreamFacts {
+        let facts = StreamState {
             created: CREATED,
             first: 1,
             last: LAST,
@@ -267,7 +267,7 @@ impl Running {
             let end = (*next + events).min(LAST + 1);
             let events: Vec<_> = (*next..end).map(event).collect();
             *next = end;
-            self.fold.send(Input::Piece(Piece {
+            self.fold.send(Input::Chunk(Chunk {
                 feed: feed.id,
                 events,
                 end: None,
@@ -282,7 +282,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn whatever_happens_the_views_are_those_of_one_clean_reading(steps in steps()) {
+    fn views_equal_a_clean_replay_after_any_interruptions(steps in steps()) {
         let mut run = Run::new();
         for step in steps {
             run.step(step);

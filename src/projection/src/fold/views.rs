@@ -15,7 +15,7 @@ struct Entry {
     bytes: usize,
     /// The last batch that changed it. The entry must stay until that is committed.
     batch: u64,
-    /// Whether it was used since the last call of `make_room`.
+    /// Whether it was used since the last call of `evict`.
     is_used: bool,
     /// Whether the open batch has changed it.
     is_changed: bool,
@@ -103,7 +103,7 @@ impl Views {
     }
 
     /// Removes views that are committed up to the batch `committed`: those that were not used since the last call, or all if that is not enough.
-    pub(super) fn make_room(&mut self, committed: u64) {
+    pub(super) fn evict(&mut self, committed: u64) {
         let before = self.bytes;
         self.retain(|entry| entry.batch > committed || entry.is_used);
         if self.bytes > before / 2 {

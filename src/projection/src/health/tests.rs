@@ -1,4 +1,4 @@
-//! Tests of health, from statuses as a node has them.
+//! Tests of health reports.
 
 use super::*;
 use crate::{shards::ShardSet, stream::BlockedReason};
@@ -57,13 +57,13 @@ fn a_node_is_ready_if_it_can_read_write_and_continue() {
     away.connected = false;
     assert_eq!(failed(away), ["nats"]);
     let mut full = running(Vec::new());
-    full.storage_trouble = Some("the disk is full".to_owned());
+    full.storage_error = Some("the disk is full".to_owned());
     assert_eq!(failed(full), ["storage"]);
     assert_eq!(failed(NodeStatus::default()), ["process", "nats"]);
 }
 
 #[test]
-fn a_projection_that_stopped_says_why_and_what_continues_it() {
+fn a_blocked_projection_reports_its_reason_and_advice() {
     let blocked = Some(BlockedReason::Poison {
         sequence: 6,
         reason: "no number".to_owned(),

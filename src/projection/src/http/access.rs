@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use super::ApiError;
 use crate::{settings::Settings, types::TenantId};
 
-/// Hashes are compared instead of tokens, so that the time of a comparison says nothing about valid tokens.
+/// Hashes are compared instead of tokens, so that the time of a comparison reveals nothing about valid tokens.
 type Hash = [u8; 32];
 
 /// The access rights of tenants and operators.
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn tenants_are_no_operators() {
+    fn tenants_are_not_operators() {
         let none = HeaderMap::new();
         assert!(access(None, &[]).operator(&none).is_ok());
         assert!(

@@ -1,4 +1,4 @@
-//! Errors as they are answered: a status, and a body of `code` for programs and `message` for people.
+//! Error responses: a status, and a body of `code` for programs and `message` for people.
 
 use axum::{
     Json,
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{decisions::DecisionError, node::VerifyError};
 
-/// An answer that is not what was requested.
+/// An error response.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ApiError {
     #[serde(skip)]
@@ -28,12 +28,12 @@ impl ApiError {
         }
     }
 
-    /// The requested thing does not exist.
+    /// The resource does not exist.
     pub fn not_found(message: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, "not_found", message)
     }
 
-    /// It is not possible now; the caller may try again.
+    /// A temporary failure; the caller may retry.
     pub fn unavailable(message: impl Into<String>) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", message)
     }

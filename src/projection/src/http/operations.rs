@@ -1,4 +1,4 @@
-//! Operations: what the operator sees and decides. Any node answers for the whole cluster.
+//! The operator endpoints. Any node answers for the whole cluster.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use tokio::task::spawn_blocking;
 
 use super::{
     Api, ApiError,
-    peers::{Forwarded, asked_shards},
+    peers::{Forwarded, forwarded_shards},
 };
 use crate::{
     decisions::{Decision, ViewPlan},
@@ -88,7 +88,7 @@ async fn quarantine(
     let here = reading.await.expect("reading does not panic");
     let here = here.map_err(|error: StorageError| ApiError::unavailable(error.to_string()))?;
     let path = format!("/v1/quarantine/{view_type}");
-    let there: Vec<Vec<_>> = api.ask_others(&headers, Method::GET, &path).await?;
+    let there: Vec<Vec<_>> = api.forward_to_peers(&headers, Method::GET, &path).await?;
     // Copies of a view have the same records.
     let mut all = BTreeMap::new();
     for event in there.into_iter().flatten().chain(here) {
@@ -105,7 +105,7 @@ async fn verify(
 ) -> Result<Json<Vec<Verified>>, ApiError> {
     let path = format!("/v1/verify/{view_type}");
     let here = async { Ok(api.node.verify(&view_type).await?) };
-    let there = api.ask_others(&headers, Method::POST, &path);
+    let there = api.forward_to_peers(&headers, Method::POST, &path);
     let (here, there): (_, Vec<Vec<_>>) = tokio::try_join!(here, there)?;
     let all = std::iter::once(here).chain(there.into_iter().flatten());
     Ok(Json(all.collect()))
@@ -113,13 +113,13 @@ async fn verify(
 
 impl Api {
     /// The answers of all other nodes; none for a forwarded request.
-    async fn ask_others<T: DeserializeOwned>(
+    async fn forward_to_peers<T: DeserializeOwned>(
         &self,
         headers: &HeaderMap,
         method: Method,
         path: &str,
     ) -> Result<Vec<T>, ApiError> {
-        if asked_shards(headers).is_some() {
+        if forwarded_shards(headers).is_some() {
             return Ok(Vec::new());
         }
         // Only reads have a timeout: a verification replays the whole stream.

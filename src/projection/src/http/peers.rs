@@ -1,4 +1,4 @@
-//! Peers: passing requests on to the other nodes of the cluster.
+//! Peers: forwarding requests to the other nodes of the cluster.
 
 use std::time::Duration;
 
@@ -12,8 +12,8 @@ use crate::{node::Member, shards::ShardSet};
 /// The shards for which a node is to answer. A request that has it is not passed on again.
 const SHARDS: HeaderName = HeaderName::from_static("projection-shards");
 
-/// The shards for which another node asks this one; `None` for a request from outside.
-pub(super) fn asked_shards(headers: &HeaderMap) -> Option<ShardSet> {
+/// The shards of a forwarded request; `None` for the request of a client.
+pub(super) fn forwarded_shards(headers: &HeaderMap) -> Option<ShardSet> {
     serde_json::from_slice(headers.get(SHARDS)?.as_bytes()).ok()
 }
 

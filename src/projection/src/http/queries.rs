@@ -16,7 +16,7 @@ use tokio::{task::spawn_blocking, time::timeout};
 
 use super::{
     Api, ApiError,
-    peers::{Forwarded, asked_shards},
+    peers::{Forwarded, forwarded_shards},
 };
 use crate::{
     node::{NodeStatus, Role},
@@ -38,7 +38,7 @@ async fn query(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Json<Answer>, ApiError> {
-    // Before anything is said about the query.
+    // Authenticate first, so that errors reveal nothing.
     let tenant = api.access.tenant(&headers)?;
     let body =
         serde_json::from_slice(&body).map_err(|error| QueryError::Malformed(error.to_string()))?;
@@ -96,7 +96,7 @@ impl Api {
                 known: known.collect(),
             }));
         }
-        if let Some(shards) = asked_shards(headers) {
+        if let Some(shards) = forwarded_shards(headers) {
             return self.read(shards, &tenant, &query).await;
         }
         // Rows are merged by sort fields that the answer may omit.
@@ -170,7 +170,7 @@ impl Api {
         if query.min_seq > 0 {
             let mut status = self.node.status();
             let settled = status.wait_for(|status| is_settled(status, shards, query));
-            // Reading tells how far the views are.
+            // After a timeout, the read reports the checkpoint.
             let _ = timeout(limits.timeout, settled).await;
         }
         let reader = Arc::clone(&self.readers).acquire_owned();
@@ -191,11 +191,11 @@ impl Api {
 fn is_settled(status: &NodeStatus, shards: ShardSet, query: &Query) -> bool {
     let view_type = query.view_type();
     let mut generations = status.generations.iter().filter(|of| {
-        let is_asked = match query.generation() {
+        let is_queried = match query.generation() {
             Some(generation) => of.table.generation == generation,
             None => of.role == Role::Served,
         };
-        is_asked && of.table.view_type == view_type && !(of.shards & shards).is_empty()
+        is_queried && of.table.view_type == view_type && !(of.shards & shards).is_empty()
     });
     generations.all(|of| of.checkpoint >= query.min_seq || of.blocked.is_some())
 }

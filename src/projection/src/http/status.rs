@@ -1,4 +1,4 @@
-//! Status: how the node is, for orchestrators, for Prometheus, and as a page for people.
+//! Status endpoints for orchestrators, Prometheus and browsers.
 
 use axum::{
     Json, Router,

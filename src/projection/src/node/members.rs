@@ -15,7 +15,7 @@ pub(super) const ANNOUNCED_EVERY: Duration = Duration::from_secs(2);
 /// How long after its last announcement a node counts as gone. Two nodes with the same shard do no harm, so this can be short.
 const SILENT_MAX: Duration = Duration::from_secs(10);
 /// How long after its last announcement the entry of a node is removed.
-pub(super) const FORGOTTEN_AFTER: Duration = Duration::from_hours(1);
+pub(super) const PRUNED_AFTER: Duration = Duration::from_hours(1);
 
 pub(super) const MEMBER_PREFIX: &str = "node.";
 
@@ -63,7 +63,7 @@ pub struct Route {
 }
 
 /// The `copies` members that should keep a shard: by rendezvous hashing, so that few shards move when a node comes or goes.
-pub(super) fn keepers(members: &Members, shard: ShardId, copies: usize) -> Vec<&String> {
+pub(super) fn owners(members: &Members, shard: ShardId, copies: usize) -> Vec<&String> {
     let weight = |id: &&String| {
         let hash = id
             .bytes()
@@ -114,7 +114,7 @@ impl Node {
     }
 
     /// The live members, with this node.
-    pub(super) fn look_for_members(&self) -> Members {
+    pub(super) fn live_members(&self) -> Members {
         let entries = self.bucket.entries();
         let entries = entries.borrow();
         let alive = entries.iter().filter_map(|(key, entry)| {
@@ -140,7 +140,7 @@ impl Node {
         if let Some((plan, _)) = self.plans().remove(view_type) {
             return Some(ViewTable::new(view_type, plan.served));
         }
-        // The server is away, and what was served is still here.
+        // Without the NATS server, use the generation that was served last.
         self.store.snapshot().ok()?.served(view_type).ok()?
     }
 
@@ -205,8 +205,8 @@ mod tests {
         let (all, fewer) = (members(&["a", "b", "c", "d"]), members(&["a", "b", "d"]));
         let mut moved = 0;
         for shard in ShardSet::ALL.iter() {
-            let before = keepers(&all, shard, 2);
-            let after = keepers(&fewer, shard, 2);
+            let before = owners(&all, shard, 2);
+            let after = owners(&fewer, shard, 2);
             assert_eq!(before.len(), 2);
             if before.iter().any(|id| *id == "c") {
                 moved += 1;

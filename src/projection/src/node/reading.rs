@@ -7,12 +7,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Node, NodeState};
 use crate::{
-    fold::{Feed, Input, Piece},
+    fold::{Chunk, Feed, Input},
     stream::{StreamError, Subscription},
 };
 
 /// How many events are sent to the fold thread at once: few enough to stay in the caches of the processor until they are folded.
-const PIECE_EVENTS: usize = 1_000;
+const CHUNK_EVENTS: usize = 1_000;
 /// The limit for events that wait for the fold thread. Reading further ahead only takes CPU time from it.
 const QUEUE_BYTES_MAX: u32 = 4 << 20;
 /// How long after its last event a feed checks whether the stream has grown by other subjects.
@@ -118,14 +118,14 @@ impl Node {
                     let through = *committed.borrow_and_update();
                     subscription.acknowledge(through).await;
                 }
-                received = subscription.receive(PIECE_EVENTS) => {
+                received = subscription.receive(CHUNK_EVENTS) => {
                     let bytes: usize = received.events.iter().map(|event| event.payload.len()).sum();
                     let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(queue_bytes);
                     let room = Arc::clone(&room).acquire_many_owned(bytes).await;
                     let room = room.expect("the queue is never closed");
                     let pending = received.events.last().map(|event| event.pending);
                     if let Some(pending) = pending {
-                        self.fold.send(Input::Piece(Piece {
+                        self.fold.send(Input::Chunk(Chunk {
                             feed: feed.id,
                             events: received.events,
                             end: None,
@@ -151,7 +151,7 @@ impl Node {
     }
 
     fn send_progress(&self, feed: &Feed, end: Option<(u64, i128)>, pending: u64) {
-        self.fold.send(Input::Piece(Piece {
+        self.fold.send(Input::Chunk(Chunk {
             feed: feed.id,
             events: Vec::new(),
             end,

@@ -11,7 +11,7 @@ use crate::{
     types::ViewTable,
 };
 
-/// A node as it is now.
+/// The current status of a node.
 #[derive(Debug, Clone, Default)]
 pub struct NodeStatus {
     /// The state of a node.
@@ -25,7 +25,7 @@ pub struct NodeStatus {
     /// How often a subscription ended, by the reason.
     pub restarts: BTreeMap<Interruption, u64>,
     /// The last storage error, while commits fail.
-    pub storage_trouble: Option<String>,
+    pub storage_error: Option<String>,
     /// The error that ended folding; the node must be restarted.
     pub failed: Option<String>,
     /// The size of the store on disk.
@@ -46,8 +46,8 @@ pub enum NodeState {
     Running,
     /// It cannot read the stream, and tries again.
     Waiting {
-        /// Why not.
-        why: String,
+        /// The cause.
+        reason: String,
     },
     /// It has ended.
     Stopped,

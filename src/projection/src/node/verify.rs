@@ -1,6 +1,6 @@
 //! Verification: views are built a second time and compared with those that are served.
 //!
-//! The second generation is read with the first one as soon as it is near, so that both have the same checkpoint in every transaction. They are compared piece by piece, each piece in a short transaction of its own, while both are updated.
+//! The second generation is read with the first one as soon as it is near, so that both have the same checkpoint in every transaction. They are compared chunk by chunk, each chunk in a short transaction of its own, while both are updated.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,7 +12,7 @@ use thiserror::Error;
 
 use super::{Node, NodeStatus, Role};
 use crate::{
-    fold::Wanted,
+    fold::Assignment,
     shards::{ShardId, ShardSet},
     storage::{StorageError, ViewStore},
     stream::BlockedReason,
@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// How many views are compared in one transaction.
-const PIECE: usize = 2_000;
+const CHUNK: usize = 2_000;
 /// How many differences are named.
 const NAMED_MAX: usize = 100;
 /// Generations from this number on exist for verification only, and are in no plan.
@@ -31,7 +31,7 @@ const CHECKS_FROM: u32 = u32::MAX / 2;
 pub struct Verified {
     /// The verified generation.
     pub table: ViewTable,
-    /// The checkpoint of the last piece.
+    /// The checkpoint of the last chunk.
     pub checkpoint: u64,
     /// How many views were compared.
     pub compared: u64,
@@ -133,7 +133,7 @@ impl Node {
     }
 
     /// Adds the generations that are built for verification.
-    pub(super) fn add_checks(&self, wanted: &mut Vec<Wanted>) {
+    pub(super) fn add_checks(&self, wanted: &mut Vec<Assignment>) {
         for (check, served) in &*self.checks() {
             let served = wanted.iter().find(|one| one.projection.table == *served);
             if let Some(mut one) = served.cloned() {
@@ -179,7 +179,7 @@ impl Comparison {
         Ok((is_due && !shards.is_empty()).then_some(shards))
     }
 
-    /// Compares the next views. Whether those were the last.
+    /// Compares the next views. Returns whether they were the last.
     fn compare(&mut self, store: &ViewStore, shards: ShardSet) -> Result<bool, StorageError> {
         let snapshot = store.snapshot()?;
         let checkpoint = snapshot.checkpoint(&self.verified.table, shards)?;
@@ -192,14 +192,14 @@ impl Comparison {
         let read = |table: &ViewTable| -> Result<BTreeMap<_, _>, StorageError> {
             snapshot
                 .entries(table, &self.next)?
-                .take(PIECE + 1)
+                .take(CHUNK + 1)
                 .collect()
         };
         let (served, check) = (read(&self.verified.table)?, read(&self.check)?);
         let keys: BTreeSet<_> = served.keys().chain(check.keys()).collect();
         // Both generations were read at least up to this key.
-        let end = keys.iter().copied().nth(PIECE).cloned();
-        let keys = keys.into_iter().take(PIECE);
+        let end = keys.iter().copied().nth(CHUNK).cloned();
+        let keys = keys.into_iter().take(CHUNK);
         for key in keys.filter(|key| shards.contains(ShardId::of_key(key))) {
             self.verified.compared += 1;
             if served.get(key) != check.get(key) {
@@ -225,7 +225,7 @@ mod tests {
     };
 
     #[test]
-    fn views_are_compared_in_short_transactions_between_which_both_generations_go_on() {
+    fn views_are_compared_in_short_transactions_while_both_generations_advance() {
         let folder = tempfile::tempdir().unwrap();
         let store = ViewStore::open(folder.path(), 64 << 20).unwrap();
         let tables = [1, 2].map(|generation| ViewTable::new(&"account".into(), generation));
@@ -254,13 +254,13 @@ mod tests {
         commit(1, 0..5_000);
         let [served, check] = tables.clone();
         let mut comparison = Comparison::new(served, check);
-        let mut pieces = 1;
+        let mut chunks = 1;
         while !comparison.compare(&store, ShardSet::ALL).unwrap() {
-            pieces += 1;
-            commit(pieces, 1_000..3_000);
+            chunks += 1;
+            commit(chunks, 1_000..3_000);
         }
         let verified = comparison.verified;
-        assert_eq!((pieces, verified.checkpoint), (3, 3));
+        assert_eq!((chunks, verified.checkpoint), (3, 3));
         assert_eq!((verified.compared, verified.different), (5_000, 1));
         assert_eq!(verified.differences, [":4500"]);
     }

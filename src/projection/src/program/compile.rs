@@ -1,6 +1,6 @@
 //! Compiling: from JSON to nodes, with all checks that need no event.
 //!
-//! Here is what all steps have in common; the operations are in `operations`, their arguments in `arguments`.
+//! This file has the parts that all steps share; the operations are in `operations`, their arguments in `arguments`.
 
 mod arguments;
 mod operations;
@@ -11,9 +11,8 @@ use serde_json::{Map, Value};
 
 use self::arguments::{list, literal};
 use super::{
-    CompileError, EmitSource,
+    CompileError, EmitSource, invalid,
     node::{Emit, Node, Type},
-    wrong,
 };
 
 /// How many steps a program may have.
@@ -65,8 +64,8 @@ impl<'s> Compiler<'s> {
     }
 
     /// A condition on the event alone.
-    pub(super) fn when(&mut self, source: &Value, place: &str) -> Compiled<Node> {
-        self.expect(source, place, Type::Bool)
+    pub(super) fn when(&mut self, source: &Value, location: &str) -> Compiled<Node> {
+        self.expect(source, location, Type::Bool)
     }
 
     /// A condition that may read the view.
@@ -77,42 +76,47 @@ impl<'s> Compiler<'s> {
 
     /// First all ids: a named step that is compiled there must not read the view, wherever it is used again.
     pub(super) fn emits(&mut self, sources: &[(String, EmitSource)]) -> Compiled<Vec<Emit>> {
-        let ids = sources.iter().map(|(place, source)| self.id(source, place));
+        let ids = sources
+            .iter()
+            .map(|(location, source)| self.id(source, location));
         let ids = ids.collect::<Result<Vec<_>, _>>()?;
         self.view_allowed = true;
         let whole = sources
             .iter()
             .zip(ids)
-            .map(|((place, source), (when, view_id))| {
+            .map(|((location, source), (when, view_id))| {
                 Ok(Emit {
                     when,
                     view_id,
-                    new_view: self.new_view(source, place)?,
+                    new_view: self.new_view(source, location)?,
                 })
             });
         whole.collect()
     }
 
-    fn id(&mut self, source: &EmitSource, place: &str) -> Compiled<(Option<Node>, Node)> {
+    fn id(&mut self, source: &EmitSource, location: &str) -> Compiled<(Option<Node>, Node)> {
         let when = source.when.as_ref();
-        let when = when.map(|when| self.when(when, &format!("{place}.when")));
-        let place = &match place {
+        let when = when.map(|when| self.when(when, &format!("{location}.when")));
+        let location = &match location {
             "" => "key".to_owned(),
-            place => format!("{place}.view_id"),
+            location => format!("{location}.view_id"),
         };
-        let (view_id, kind) = self.node(&source.view_id, place)?;
+        let (view_id, kind) = self.node(&source.view_id, location)?;
         if !kind.fits(Type::Text) && !kind.fits(Type::List) {
-            return Err(wrong(place, "must be a text or a list of texts"));
+            return Err(invalid(location, "must be a string or a list of strings"));
         }
         Ok((when.transpose()?, view_id))
     }
 
-    fn new_view(&mut self, source: &EmitSource, place: &str) -> Compiled<Node> {
+    fn new_view(&mut self, source: &EmitSource, location: &str) -> Compiled<Node> {
         match (&source.new_view, source.delete) {
-            (Some(view), false) if place.is_empty() => Ok(self.node(view, "view")?.0),
-            (Some(view), false) => Ok(self.node(view, &format!("{place}.new_view"))?.0),
+            (Some(view), false) if location.is_empty() => Ok(self.node(view, "view")?.0),
+            (Some(view), false) => Ok(self.node(view, &format!("{location}.new_view"))?.0),
             (None, true) => Ok(Node::Const(Value::Null)),
-            _ => Err(wrong(place, "has either a new_view or delete: true")),
+            _ => Err(invalid(
+                location,
+                "expected either a new_view or delete: true",
+            )),
         }
     }
 
@@ -125,43 +129,46 @@ impl<'s> Compiler<'s> {
         Ok(self.slots)
     }
 
-    fn expect(&mut self, source: &Value, place: &str, wanted: Type) -> Compiled<Node> {
-        let (node, kind) = self.node(source, place)?;
+    fn expect(&mut self, source: &Value, location: &str, wanted: Type) -> Compiled<Node> {
+        let (node, kind) = self.node(source, location)?;
         if kind.fits(wanted) {
             return Ok(node);
         }
-        Err(wrong(
-            place,
-            format!("gives {kind:?} where {wanted:?} is wanted"),
+        Err(invalid(
+            location,
+            format!("expected {wanted:?}, found {kind:?}"),
         ))
     }
 
-    fn node(&mut self, source: &Value, place: &str) -> Compiled<Typed> {
+    fn node(&mut self, source: &Value, location: &str) -> Compiled<Typed> {
         self.nodes += 1;
         if self.nodes > NODES_MAX {
-            return Err(wrong(place, format!("more than {NODES_MAX} steps")));
+            return Err(invalid(location, format!("more than {NODES_MAX} steps")));
         }
         self.depth += 1;
-        self.reach(self.depth, place)?;
+        self.reach(self.depth, location)?;
         let compiled = match source {
-            Value::Object(members) => self.operation(members, place),
-            Value::Array(items) => Ok((Node::List(self.all(items, place, Type::Any)?), Type::List)),
-            constant => literal(constant, place),
+            Value::Object(members) => self.operation(members, location),
+            Value::Array(items) => Ok((
+                Node::List(self.all(items, location, Type::Any)?),
+                Type::List,
+            )),
+            constant => literal(constant, location),
         };
         self.depth -= 1;
         compiled
     }
 
-    fn reference(&mut self, name: &str, place: &str) -> Compiled<(usize, Type)> {
+    fn reference(&mut self, name: &str, location: &str) -> Compiled<(usize, Type)> {
         if let Some(&Named { slot, kind, height }) = self.known.get(name) {
             // It runs at this depth.
-            self.reach(self.depth + height, place)?;
+            self.reach(self.depth + height, location)?;
             return Ok((slot, kind));
         }
         let source = self.named.get(name);
-        let source = source.ok_or_else(|| wrong(place, format!("{name:?} is not in let")))?;
+        let source = source.ok_or_else(|| invalid(location, format!("{name:?} is not in let")))?;
         if self.open.iter().any(|open| open == name) {
-            return Err(wrong(place, format!("{name:?} needs itself")));
+            return Err(invalid(location, format!("{name:?} refers to itself")));
         }
         self.open.push(name.to_owned());
         // It is evaluated once, so it must not depend on loop variables.
@@ -179,12 +186,12 @@ impl<'s> Compiler<'s> {
         Ok((slot, kind))
     }
 
-    fn reach(&mut self, depth: usize, place: &str) -> Compiled<()> {
+    fn reach(&mut self, depth: usize, location: &str) -> Compiled<()> {
         self.deepest = self.deepest.max(depth);
         if depth > DEPTH_MAX {
-            return Err(wrong(
-                place,
-                format!("steps stand in steps more than {DEPTH_MAX} deep"),
+            return Err(invalid(
+                location,
+                format!("steps are nested more than {DEPTH_MAX} deep"),
             ));
         }
         Ok(())
@@ -194,30 +201,30 @@ impl<'s> Compiler<'s> {
     fn several(
         &mut self,
         argument: &Value,
-        place: &str,
+        location: &str,
         least: usize,
         wanted: Type,
     ) -> Compiled<Vec<Node>> {
-        self.all(list(argument, place, least)?, place, wanted)
+        self.all(list(argument, location, least)?, location, wanted)
     }
 
-    fn all(&mut self, items: &[Value], place: &str, wanted: Type) -> Compiled<Vec<Node>> {
+    fn all(&mut self, items: &[Value], location: &str, wanted: Type) -> Compiled<Vec<Node>> {
         let numbered = items.iter().enumerate();
         numbered
-            .map(|(at, item)| self.expect(item, &format!("{place}[{at}]"), wanted))
+            .map(|(at, item)| self.expect(item, &format!("{location}[{at}]"), wanted))
             .collect()
     }
 
-    fn boxed(&mut self, argument: &Value, place: &str, wanted: Type) -> Compiled<Box<Node>> {
-        Ok(Box::new(self.expect(argument, place, wanted)?))
+    fn boxed(&mut self, argument: &Value, location: &str, wanted: Type) -> Compiled<Box<Node>> {
+        Ok(Box::new(self.expect(argument, location, wanted)?))
     }
 
-    fn members(&mut self, argument: &Value, place: &str) -> Compiled<Vec<(String, Node)>> {
+    fn members(&mut self, argument: &Value, location: &str) -> Compiled<Vec<(String, Node)>> {
         let members = argument
             .as_object()
-            .ok_or_else(|| wrong(place, "must be an object"))?;
+            .ok_or_else(|| invalid(location, "must be an object"))?;
         let compiled = members.iter().map(|(name, value)| {
-            let node = self.node(value, &format!("{place}.{name}"))?.0;
+            let node = self.node(value, &format!("{location}.{name}"))?.0;
             Ok((name.clone(), node))
         });
         compiled.collect()

@@ -1,4 +1,4 @@
-//! Decimals: amounts as texts such as `-12.50`, with exact arithmetic. A result with too many digits is an error.
+//! Decimals: amounts as strings such as `-12.50`, with exact arithmetic. A result with too many digits is an error.
 
 use std::{cmp::Ordering, fmt, str::FromStr};
 
@@ -95,22 +95,25 @@ impl From<i64> for Decimal {
 
 /// The text is not a decimal, or has too many digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct NoDecimal;
+pub(super) struct InvalidDecimal;
 
 impl FromStr for Decimal {
-    type Err = NoDecimal;
+    type Err = InvalidDecimal;
 
-    fn from_str(text: &str) -> Result<Self, NoDecimal> {
+    fn from_str(text: &str) -> Result<Self, InvalidDecimal> {
         let (whole, fraction) = match text.split_once('.') {
-            Some((_, "")) => return Err(NoDecimal),
+            Some((_, "")) => return Err(InvalidDecimal),
             Some(parts) => parts,
             None => (text, ""),
         };
-        let scale = u32::try_from(fraction.len()).map_err(|_| NoDecimal)?;
+        let scale = u32::try_from(fraction.len()).map_err(|_| InvalidDecimal)?;
         if matches!(whole, "" | "-") || whole.starts_with('+') || scale > SCALE_MAX {
-            return Err(NoDecimal);
+            return Err(InvalidDecimal);
         }
-        let units = [whole, fraction].concat().parse().map_err(|_| NoDecimal)?;
+        let units = [whole, fraction]
+            .concat()
+            .parse()
+            .map_err(|_| InvalidDecimal)?;
         Ok(Self { units, scale })
     }
 }
@@ -144,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn arithmetic_is_exact_and_keeps_the_digits_that_money_has() {
+    fn arithmetic_is_exact_and_keeps_the_scale() {
         check(decimal("0.1").plus(decimal("0.2")), "0.3");
         check(decimal("1.50").plus(decimal("1.5")), "3.00");
         check(decimal("1").minus(decimal("1.005")), "-0.005");
@@ -157,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn of_two_that_are_as_near_the_even_one_is_taken() {
+    fn ties_round_to_even() {
         for (text, wanted) in [
             ("0.5", "0"),
             ("1.5", "2"),
@@ -172,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_refused() {
+    fn overflows_and_invalid_decimals_are_refused() {
         let most = decimal(&i128::MAX.to_string());
         assert!(most.plus(decimal("1")).is_none());
         assert!(most.times(decimal("2")).is_none());
@@ -197,7 +200,7 @@ mod tests {
         }
 
         #[test]
-        fn what_is_added_can_be_taken_away(a: i64, b: i64, one in 0..9_u32, other in 0..9_u32) {
+        fn subtraction_reverses_addition(a: i64, b: i64, one in 0..9_u32, other in 0..9_u32) {
             let (a, b) = (Decimal { units: a.into(), scale: one }, Decimal { units: b.into(), scale: other });
             let back = a.plus(b).unwrap().minus(b).unwrap();
             prop_assert_eq!(back.order(a), Some(Ordering::Equal));

@@ -1,17 +1,17 @@
 //! Evaluation: one pass over the nodes that are needed, with exact gas.
 //!
 //! Each node costs 1, each element of a loop 1 more, and each 64 bytes that are created or compared 1 more. Values that are only read are not copied, and cost nothing more.
-//! Here is the control flow; operations are in `lists`, `numbers`, `objects` and `texts`, values in `given`.
+//! Here is the control flow; operations are in `lists`, `numbers`, `objects` and `strings`, values in `operand`.
 
-mod given;
 mod lists;
 mod numbers;
 mod objects;
-mod texts;
+mod operand;
+mod strings;
 
 use serde_json::Value;
 
-pub(super) use self::given::Given;
+pub(super) use self::operand::Operand;
 use super::node::{Emit, MetaField, Node};
 use crate::{
     program::{BYTES_PER_GAS, Meta, ProgramError, weight},
@@ -22,9 +22,9 @@ use crate::{
 pub(super) struct Run<'a> {
     slots: &'a [Node],
     /// The results of named steps. Empty until there is one.
-    results: Vec<Option<Given<'a>>>,
+    results: Vec<Option<Operand<'a>>>,
     /// The loop variables, innermost last.
-    locals: Vec<Given<'a>>,
+    locals: Vec<Operand<'a>>,
     view: Option<&'a Value>,
     event: &'a Envelope,
     meta: &'a Meta<'a>,
@@ -47,7 +47,7 @@ impl From<Failure> for ProgramError {
     }
 }
 
-type Evaluated<'a> = Result<Given<'a>, Failure>;
+type Evaluated<'a> = Result<Operand<'a>, Failure>;
 
 impl<'a> Run<'a> {
     pub(super) fn new(
@@ -89,7 +89,7 @@ impl<'a> Run<'a> {
         let value = self.eval(node)?;
         value
             .as_bool()
-            .ok_or_else(|| contract("condition", "neither true nor false"))
+            .ok_or_else(|| contract("condition", "not a boolean"))
     }
 
     /// Visits the ids of the views that an event changes.
@@ -108,28 +108,29 @@ impl<'a> Run<'a> {
             return visit(id);
         }
         let list = ids.as_list();
-        let list = list.ok_or_else(|| contract("key", "neither a text nor a list of texts"))?;
+        let list = list.ok_or_else(|| contract("key", "neither a string nor a list of strings"))?;
         list.iter().try_for_each(|id| match id.as_str() {
             Some(id) => visit(id),
-            None => Err(contract("key", "not a list of texts")),
+            None => Err(contract("key", "not a list of strings")),
         })
     }
 
     pub(super) fn eval(&mut self, node: &'a Node) -> Evaluated<'a> {
         self.charge(1)?;
         match node {
-            Node::Const(value) => Ok(Given::Seen(value)),
-            Node::Event(field, rest) => Ok(given::event_field(self.event, field, rest)),
-            Node::View(path) => Ok(Given::Seen(
-                self.view.map_or(&given::NULL, |view| given::at(view, path)),
+            Node::Const(value) => Ok(Operand::Borrowed(value)),
+            Node::Event(field, rest) => Ok(operand::event_field(self.event, field, rest)),
+            Node::View(path) => Ok(Operand::Borrowed(
+                self.view
+                    .map_or(&operand::NULL, |view| operand::at(view, path)),
             )),
             Node::Meta(field) => Ok(self.meta_field(*field)),
             Node::Local(further_out, path) => self.local(*further_out, path),
             Node::Ref(slot) => self.named(*slot),
             Node::Coalesce(nodes) => self.coalesce(nodes),
-            Node::And(nodes) => self.any_is(nodes, false).map(|found| truth(!found)),
-            Node::Or(nodes) => self.any_is(nodes, true).map(truth),
-            Node::Not(node) => Ok(truth(!self.condition(node)?)),
+            Node::And(nodes) => self.any_is(nodes, false).map(|found| boolean(!found)),
+            Node::Or(nodes) => self.any_is(nodes, true).map(boolean),
+            Node::Not(node) => Ok(boolean(!self.condition(node)?)),
             Node::If(parts) => {
                 let [condition, then, otherwise] = &**parts;
                 let holds = self.condition(condition)?;
@@ -175,18 +176,20 @@ impl<'a> Run<'a> {
 
     fn made(&mut self, value: Value) -> Evaluated<'a> {
         self.charge_bytes(weight(&value))?;
-        Ok(Given::Made(value))
+        Ok(Operand::Owned(value))
     }
 
-    fn meta_field(&self, field: MetaField) -> Given<'a> {
+    fn meta_field(&self, field: MetaField) -> Operand<'a> {
         match field {
-            MetaField::StreamSeq => Given::Made(self.meta.stream_seq.into()),
-            MetaField::Tenant => Given::Text(self.meta.tenant.as_str()),
-            MetaField::ViewType => Given::Text(self.meta.view_type.as_str()),
+            MetaField::StreamSeq => Operand::Owned(self.meta.stream_seq.into()),
+            MetaField::Tenant => Operand::Text(self.meta.tenant.as_str()),
+            MetaField::ViewType => Operand::Text(self.meta.view_type.as_str()),
             MetaField::ViewId => self
                 .meta
                 .view_id
-                .map_or(Given::Seen(&given::NULL), |id| Given::Text(id.as_str())),
+                .map_or(Operand::Borrowed(&operand::NULL), |id| {
+                    Operand::Text(id.as_str())
+                }),
         }
     }
 
@@ -199,13 +202,13 @@ impl<'a> Run<'a> {
             let result = self.eval(&slots[slot])?;
             self.results[slot] = Some(result);
         }
-        let result = self.results[slot].clone().expect("it was just put there");
+        let result = self.results[slot].clone().expect("it was just evaluated");
         self.copied(result)
     }
 
     /// Charges for the copy of a value.
-    fn copied(&mut self, value: Given<'a>) -> Evaluated<'a> {
-        if let Given::Made(_) = value {
+    fn copied(&mut self, value: Operand<'a>) -> Evaluated<'a> {
+        if let Operand::Owned(_) = value {
             self.charge_bytes(value.weight())?;
         }
         Ok(value)
@@ -224,7 +227,7 @@ impl<'a> Run<'a> {
                 return Ok(value);
             }
         }
-        Ok(Given::Seen(&given::NULL))
+        Ok(Operand::Borrowed(&operand::NULL))
     }
 
     /// Whether a condition is `wanted`. Later ones are not evaluated.
@@ -254,15 +257,15 @@ impl<'a> Run<'a> {
     }
 }
 
-fn truth<'a>(value: bool) -> Given<'a> {
-    Given::Made(Value::Bool(value))
+fn boolean<'a>(value: bool) -> Operand<'a> {
+    Operand::Owned(Value::Bool(value))
 }
 
 #[cold]
-fn contract(node: &str, what: &str) -> Failure {
+fn contract(node: &str, reason: &str) -> Failure {
     ProgramError::Contract {
         node: node.to_owned(),
-        what: what.to_owned(),
+        reason: reason.to_owned(),
     }
     .into()
 }

@@ -40,7 +40,7 @@ pub(super) enum Node {
     /// The characters from one position up to another.
     Slice(Box<[Node; 3]>),
     Len(Box<Node>),
-    /// SHA-256 of a text, in hexadecimal.
+    /// SHA-256 of a string, in hexadecimal.
     Hash(Box<Node>),
     Object(Vec<(String, Node)>),
     List(Vec<Node>),
@@ -86,7 +86,7 @@ pub(super) enum Node {
 pub(super) struct Emit {
     /// Whether the event causes it.
     pub(super) when: Option<Node>,
-    /// A text, or a list of texts.
+    /// A string, or a list of strings.
     pub(super) view_id: Node,
     pub(super) new_view: Node,
 }

@@ -1,13 +1,13 @@
 //! Tests of `dag/v1`: results, gas and invalid programs.
 
 mod emits;
+mod invalid;
 mod loops;
-mod refusals;
 
 use proptest::prelude::*;
 use serde_json::json;
 
-use super::{eval::Given, *};
+use super::{eval::Operand, *};
 use crate::types::{TenantId, ViewType};
 
 fn account() -> Value {
@@ -64,7 +64,7 @@ fn metered(program: &Program, view: Option<&Value>, event: &Envelope) -> (Option
     with_meta(|meta| {
         let mut run = program.run(view, event, meta);
         let made = run.eval(&program.emits[0].new_view);
-        (made.ok().map(Given::into_value), run.gas_used())
+        (made.ok().map(Operand::into_value), run.gas_used())
     })
 }
 
@@ -79,7 +79,7 @@ fn check(step: Value, wanted: Value) {
 }
 
 #[test]
-fn each_operation_does_what_its_name_says() {
+fn each_operation_has_the_expected_result() {
     check(json!({"add": [1, 2, {"event": "payload.n"}]}), json!(6));
     check(json!({"sub": [1, 2]}), json!(-1));
     check(json!({"mul": [2, 3]}), json!(6));
@@ -189,7 +189,7 @@ fn events_for_others_have_no_keys_and_lists_have_each_key_once() {
 }
 
 #[test]
-fn an_event_that_breaks_the_contract_is_told_so_and_an_overflow_is_one() {
+fn wrong_types_and_overflows_break_the_contract() {
     let program = Program::compile(&account(), 1_000).unwrap();
     for payload in [json!({"amount": "5"}), json!({}), json!({"amount": 1.5})] {
         let error = project(&program, None, &event("Deposited", payload)).unwrap_err();
@@ -207,7 +207,7 @@ fn an_event_that_breaks_the_contract_is_told_so_and_an_overflow_is_one() {
 }
 
 #[test]
-fn gas_is_exact_and_running_out_of_it_is_a_verdict() {
+fn gas_is_exact_and_limited() {
     let source = account();
     let program = Program::compile(&source, 1_000).unwrap();
     let deposited = event("Deposited", json!({"amount": 5}));

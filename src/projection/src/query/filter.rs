@@ -103,11 +103,12 @@ impl Operator {
     fn expects(self, value: &Value) -> Option<&'static str> {
         let (fits, expected) = match self {
             Self::Eq | Self::Ne | Self::Contains => return None,
-            Self::Gt | Self::Gte | Self::Lt | Self::Lte => {
-                (value.is_number() || value.is_string(), "a number or a text")
-            }
+            Self::Gt | Self::Gte | Self::Lt | Self::Lte => (
+                value.is_number() || value.is_string(),
+                "a number or a string",
+            ),
             Self::In => (value.is_array(), "a list"),
-            Self::Prefix => (value.is_string(), "a text"),
+            Self::Prefix => (value.is_string(), "a string"),
             Self::Exists => (value.is_boolean(), "true or false"),
         };
         (!fits).then_some(expected)

@@ -1,10 +1,10 @@
-//! The order of JSON values: absent, null, false, true, numbers, texts, and last lists and objects, which are all equal.
+//! The order of JSON values: absent, null, false, true, numbers, strings, and last lists and objects, which are all equal.
 
 use std::cmp::Ordering;
 
 use serde_json::{Number, Value};
 
-/// How many bytes of a text count, so that cursors stay short.
+/// How many bytes of a string count, so that cursors stay short.
 const TEXT_BYTES_MAX: usize = 96;
 
 /// Whether two values are equal. 1 and 1.0 are.
@@ -15,7 +15,7 @@ pub(super) fn is_same(one: &Value, other: &Value) -> bool {
     }
 }
 
-/// How two numbers or two texts compare; `None` for other values.
+/// How two numbers or two strings compare; `None` for other values.
 pub(super) fn compare(one: &Value, other: &Value) -> Option<Ordering> {
     match (one, other) {
         (Value::Number(one), Value::Number(other)) => Some(rank(one).cmp(&rank(other))),
@@ -51,7 +51,7 @@ pub(super) fn encode(value: Option<&Value>, into: &mut Vec<u8>) {
     }
 }
 
-/// The greatest float that is not above the number, in an order of bits, and the rest. Exact for whole numbers, which floats are not.
+/// The greatest float that is not above the number, in an order of bits, and the rest. Exact for integers, which floats are not.
 fn rank(number: &Number) -> (u64, u16) {
     let whole = number.as_i64().map(i128::from);
     let (float, rest) = match whole.or(number.as_u64().map(i128::from)) {
@@ -67,7 +67,7 @@ fn rank(number: &Number) -> (u64, u16) {
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_precision_loss,
-    reason = "the loss is what is measured"
+    reason = "the loss is computed and returned"
 )]
 fn split(whole: i128) -> (f64, u16) {
     let mut float = whole as f64;

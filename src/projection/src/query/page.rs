@@ -51,7 +51,7 @@ pub struct Answer {
     pub checkpoint: u64,
 }
 
-/// The place of a view in the order of a query: its sort keys in bytes, then its escaped id.
+/// The position of a view in the order of a query: its sort keys in bytes, then its escaped id.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Position {
     pub(super) keys: Vec<u8>,
@@ -59,7 +59,7 @@ pub(super) struct Position {
 }
 
 impl Position {
-    /// The place of the view `id` where views are in the order of their ids.
+    /// The position of the view `id` where views are in the order of their ids.
     pub(super) fn by_id(id: &ViewId) -> Self {
         Self {
             keys: Vec::new(),
@@ -111,7 +111,7 @@ impl<'q> Page<'q> {
         }
     }
 
-    /// Adds a view, and drops the last one if there are too many. Returns whether that was so.
+    /// Adds a view, and drops the last one if there are too many. Returns whether one was dropped.
     pub(super) fn push(&mut self, position: Position, row: Row) -> bool {
         self.rows.insert(position, row);
         let is_full = self.rows.len() > self.query.limit();
@@ -168,7 +168,7 @@ impl Answer {
 }
 
 impl Query {
-    /// The place of a view, which must have all its members.
+    /// The position of a view, which must have all its members.
     pub(super) fn position(&self, row: &Row) -> Position {
         Position {
             keys: self.sort_keys(row),

@@ -15,7 +15,7 @@ use crate::{
     types::{TenantId, ViewKey, ViewType},
 };
 
-/// How many views an answer has if the query does not say.
+/// The default page size.
 const LIMIT: usize = 50;
 /// How many views an answer has at most.
 const LIMIT_MAX: usize = 1_000;
@@ -72,8 +72,8 @@ impl Query {
         }
         let mut query = Self::deserialize(value).map_err(|error| malformed(error.to_string()))?;
         if query.view.is_empty() || (query.view.contains('@') && query.generation().is_none()) {
-            let what = "view must be a type such as account, or a generation such as account@2";
-            return Err(malformed(what.to_owned()));
+            let reason = "view must be a type such as account, or a generation such as account@2";
+            return Err(malformed(reason.to_owned()));
         }
         if query
             .limit
@@ -84,7 +84,7 @@ impl Query {
         if query.sort.len() > SORTS_MAX {
             return Err(malformed(format!("sort has at most {SORTS_MAX} fields")));
         }
-        // The members of an object are in order, so equal filters have equal texts.
+        // The members of an object are in order, so equal filters have equal strings.
         let essence = format!("{}\n{}", value["filter"], value["sort"]);
         let digest = Sha256::digest(essence);
         query.digest.copy_from_slice(&digest[..8]);
@@ -108,7 +108,7 @@ impl Query {
             return ShardSet::ALL;
         };
         let key = ViewKey::new(tenant.clone(), self.view_type(), id.into());
-        // No view has an id that is not valid, so any shard says so.
+        // An invalid id matches nothing, so any shard can answer.
         let shard = key.map_or(ShardId::FIRST, |key| ShardId::of(&key));
         ShardSet::from_iter([shard])
     }
@@ -122,7 +122,7 @@ impl Query {
         self.sort.is_empty()
     }
 
-    /// Bytes that sort as the query wants.
+    /// The sort key of a row, as bytes.
     pub(super) fn sort_keys(&self, row: &Row) -> Vec<u8> {
         let mut keys = Vec::new();
         for Sort { field, dir } in &self.sort {

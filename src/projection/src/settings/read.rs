@@ -1,4 +1,4 @@
-//! Values of settings. A variable is always a text, so numbers are read from texts too.
+//! Values of settings. A variable is always a string, so numbers are read from strings too.
 
 use std::{fmt::Display, str::FromStr, time::Duration};
 
@@ -28,7 +28,7 @@ where
     parsed(from).map(Some)
 }
 
-/// A list, or a text with commas.
+/// A list, or a string with commas.
 pub(super) fn list<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
     match Value::deserialize(from)? {
         Value::String(text) => {

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::types::TenantId;
 
-/// A text that is not shown.
+/// A string that is not shown.
 #[derive(Clone, PartialEq, Eq, Deserialize)]
 #[serde(transparent)]
 pub struct Secret(pub(crate) String);
@@ -22,7 +22,7 @@ impl fmt::Debug for Secret {
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Tokens(pub(crate) BTreeMap<String, TenantId>);
 
-/// An object, or a text such as `token=tenant,other=tenant`. Errors do not quote it.
+/// An object, or a string such as `token=tenant,other=tenant`. Errors do not quote it.
 impl<'de> Deserialize<'de> for Tokens {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let pair = |token: &str, tenant: &str| {

@@ -58,7 +58,7 @@ fn variables_override_the_file() {
 }
 
 #[test]
-fn an_invalid_setting_is_named_with_what_is_expected() {
+fn an_invalid_setting_is_reported_with_the_expected_form() {
     check_error(
         "strem: A\n",
         &REQUIRED,

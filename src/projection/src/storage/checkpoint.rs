@@ -27,7 +27,7 @@ pub struct Checkpoint {
 
 impl Checkpoint {
     /// Whether both are equal except for their shards, so that they can be joined.
-    pub(crate) fn has_equal_place(&self, other: &Self) -> bool {
+    pub(crate) fn can_merge(&self, other: &Self) -> bool {
         let other = Self {
             shards: self.shards,
             ..other.clone()

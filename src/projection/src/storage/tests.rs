@@ -51,7 +51,7 @@ fn ids(
 }
 
 #[test]
-fn views_are_walked_by_tenant_and_shard_in_the_order_of_their_ids() {
+fn views_are_scanned_by_tenant_and_shard_in_id_order() {
     let folder = tempfile::tempdir().unwrap();
     let store = ViewStore::open(folder.path(), BYTES_MAX).unwrap();
     let mut part = Part::new(table(1), vec![checkpoint(ShardSet::ALL, 3)]);

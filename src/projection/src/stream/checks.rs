@@ -1,10 +1,10 @@
-//! Checks: whether a checkpoint is still valid for the stream, before reading continues behind it.
+//! Checks: whether a checkpoint is still valid for the stream, before reading continues after it.
 //!
 //! Streams are deleted and created again, and may lose their last messages when a machine loses power. Then sequences are used again, and reading on would skip events without notice.
 
 use thiserror::Error;
 
-use super::StreamFacts;
+use super::StreamState;
 use crate::{storage::Checkpoint, types::ViewType};
 
 /// Why views are not updated.
@@ -72,17 +72,17 @@ impl BlockedReason {
     }
 
     /// Whether it depends on the stream, so that the next check may end it.
-    pub(crate) fn is_of_stream(&self) -> bool {
+    pub(crate) fn depends_on_stream(&self) -> bool {
         !matches!(self, Self::Poison { .. } | Self::QuarantineFull { .. })
     }
 }
 
-/// Checks whether reading can continue behind `checkpoint`. An operator has accepted that events before `gap` are missing.
+/// Checks whether reading can continue after `checkpoint`. An operator has accepted that events before `gap` are missing.
 ///
 /// # Errors
 /// Why events would be lost, or views mixed.
 pub(crate) fn examine(
-    facts: &StreamFacts,
+    facts: &StreamState,
     checkpoint: &Checkpoint,
     source: &str,
     gap: u64,
@@ -134,8 +134,8 @@ mod tests {
         }
     }
 
-    fn facts() -> StreamFacts {
-        StreamFacts {
+    fn facts() -> StreamState {
+        StreamState {
             created: 7,
             first: 1,
             last: 200,
@@ -148,11 +148,11 @@ mod tests {
         let at = |facts| examine(&facts, &checkpoint(), "EVENTS", 0);
         assert_eq!(at(facts()), Ok(()));
         let first = 101;
-        assert_eq!(at(StreamFacts { first, ..facts() }), Ok(()));
+        assert_eq!(at(StreamState { first, ..facts() }), Ok(()));
         // The message at the checkpoint may have been removed by itself.
         let published = [].into();
         assert_eq!(
-            at(StreamFacts {
+            at(StreamState {
                 published,
                 ..facts()
             }),
@@ -164,10 +164,10 @@ mod tests {
     fn reading_stops_if_events_would_be_lost_or_mixed() {
         let at = |facts, gap| examine(&facts, &checkpoint(), "EVENTS", gap).unwrap_err();
         let created = 8;
-        let recreated = at(StreamFacts { created, ..facts() }, 0);
+        let recreated = at(StreamState { created, ..facts() }, 0);
         assert_eq!(recreated, BlockedReason::StreamRecreated);
         let truncated = at(
-            StreamFacts {
+            StreamState {
                 last: 99,
                 ..facts()
             },
@@ -179,7 +179,7 @@ mod tests {
         ));
         let published = [(100, 2_000)].into();
         let rewritten = at(
-            StreamFacts {
+            StreamState {
                 published,
                 ..facts()
             },
@@ -187,7 +187,7 @@ mod tests {
         );
         assert!(matches!(rewritten, BlockedReason::StreamRewritten { .. }));
         let lost = at(
-            StreamFacts {
+            StreamState {
                 first: 150,
                 ..facts()
             },
@@ -200,12 +200,12 @@ mod tests {
 
     #[test]
     fn an_accepted_gap_is_skipped_and_a_later_one_is_not() {
-        let accepted = StreamFacts {
+        let accepted = StreamState {
             first: 150,
             ..facts()
         };
         assert_eq!(examine(&accepted, &checkpoint(), "EVENTS", 150), Ok(()));
-        let later = StreamFacts {
+        let later = StreamState {
             first: 151,
             ..facts()
         };

@@ -28,7 +28,7 @@ impl Order {
         self.consumer
     }
 
-    /// Notes a message: number `consumer` of its consumer, at `stream`, delivered `times`.
+    /// Records a message: number `consumer` of its consumer, at `stream`, delivered `times`.
     ///
     /// # Errors
     /// It is not the next message. The subscription must start again.

@@ -1,4 +1,4 @@
-//! A subscription: one consumer, from one sequence on, until anything is wrong with it.
+//! A subscription: one consumer, from one sequence on, until its first failure.
 
 use std::{collections::VecDeque, sync::atomic::Ordering, time::Duration};
 
@@ -26,7 +26,7 @@ const ACK_WAIT: Duration = Duration::from_mins(5);
 const ABANDONED_AFTER: Duration = Duration::from_secs(30);
 /// How long the server keeps the consumer of a stopped node. Nothing depends on it, since the next consumer starts at the checkpoint.
 const AWAY_MAX: Duration = Duration::from_hours(24);
-/// How many messages one pull asks for. The client asks again when half of them have come.
+/// How many messages one pull requests. The client pulls again after half of them.
 const PULL_EVENTS: u64 = 10_000;
 const PULL_EVENTS_MIN: u64 = 16;
 /// The approximate size of one pull. It is not sent as a limit, because the server would refuse a larger message.
@@ -57,7 +57,7 @@ pub(crate) struct Received {
 impl StreamClient {
     /// Reads the stream that was created at `created` from the sequence `from` on, by the durable consumer `durable` or by one that acknowledges nothing.
     ///
-    /// A durable consumer is created anew, because it would go on behind its acknowledgements, and not behind the checkpoint.
+    /// A durable consumer is recreated, because it would resume at its acknowledgements instead of the checkpoint.
     pub(crate) async fn subscribe(
         &self,
         from: u64,
@@ -79,7 +79,7 @@ impl StreamClient {
             .messages()
             .await
             .map_err(|error| StreamError::server("deliver messages", error))?;
-        // The consumer belongs to the stream that was looked at, or to none that may be read.
+        // The stream may have been recreated since it was checked.
         let now = self.stream().await?.cached_info().created;
         if now.unix_timestamp_nanos() != created {
             return Err(StreamError::Interrupted(Interruption::Ended));
@@ -196,7 +196,7 @@ impl Subscription {
             }
         }
         if let Some((at, before)) = hole
-            && let Err(error) = self.look_into_hole(before).await
+            && let Err(error) = self.check_hole(before).await
         {
             received.events.truncate(at);
             received.ended = Some(error);
@@ -205,7 +205,7 @@ impl Subscription {
     }
 
     /// Checks the first hole in the sequences. Other subjects and deleted messages leave holes, too; but if the stream now begins behind the hole, it may have removed messages before they were received.
-    async fn look_into_hole(&self, before: u64) -> Result<(), StreamError> {
+    async fn check_hole(&self, before: u64) -> Result<(), StreamError> {
         let stream = self.stream.stream().await?;
         if stream.cached_info().state.first_sequence > before + 1 {
             return Err(StreamError::Interrupted(Interruption::Gap));
@@ -253,7 +253,7 @@ impl Subscription {
         })
     }
 
-    /// Notes a message that can be acknowledged. One of a few hundred is enough, since an acknowledgement includes all earlier messages.
+    /// Records a message that can be acknowledged. One of a few hundred is enough, since an acknowledgement includes all earlier messages.
     fn note(&mut self, sequence: u64, reply: Subject) {
         const EVERY: u64 = 256;
         let last = self.unacknowledged.len().checked_sub(2);
@@ -271,7 +271,7 @@ impl Subscription {
         if last <= self.order.seen() {
             return Ok(None);
         }
-        // Asked after the last sequence, so that later messages are behind it.
+        // Read after `last`, so that the pending count covers it.
         let info = self.consumer.get_info().await;
         let info = info.map_err(|error| StreamError::server("describe a consumer", error))?;
         let is_received = info.delivered.consumer_sequence == self.order.delivered();

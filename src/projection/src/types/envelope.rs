@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn the_least_that_an_event_says_is_enough_and_its_tenant_is_the_empty_one() {
+    fn a_minimal_event_has_the_empty_tenant() {
         let envelope = decode(&event()).unwrap();
         assert_eq!(envelope.tenant_id, TenantId::default());
         assert_eq!(envelope.payload, json!({"amount": 5}));
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_twice_there_or_of_another_type_is_named() {
+    fn missing_duplicate_and_mistyped_fields_are_reported() {
         let mut partial = event();
         partial.as_object_mut().unwrap().remove("event_type");
         assert!(

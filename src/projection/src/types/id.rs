@@ -1,13 +1,13 @@
 //! Names of tenants, types of views and views.
 //!
-//! They hold any text. What a key may hold is checked where keys are composed (see `key`).
+//! They hold any text. Limits are checked when keys are composed (see `key`).
 
 use std::{convert::Infallible, fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-/// Declares a text that is cheap to clone. Short ones need no allocation, since every event has some.
+/// Declares a string that is cheap to clone. Short ones need no allocation, since every event has some.
 macro_rules! name {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*

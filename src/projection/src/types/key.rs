@@ -13,7 +13,7 @@ use thiserror::Error;
 
 use super::{TenantId, ViewId, ViewType};
 
-/// The longest key that is composed. MDBX takes 2,022 bytes at its page size; the rest is room for what stores add.
+/// The longest key that is composed. MDBX takes 2,022 bytes at its page size; the rest is reserved for prefixes.
 pub const KEY_BYTES_MAX: usize = 1_900;
 
 /// Why a key cannot be composed.
@@ -80,7 +80,7 @@ impl ViewKey {
         &self.id
     }
 
-    /// Reads what [`ViewKey::in_table`] wrote.
+    /// Reverses [`ViewKey::in_table`].
     pub(crate) fn from_table(view_type: &ViewType, in_table: &str) -> Option<Self> {
         let (tenant, id) = in_table.split_once(':')?;
         Self::new(
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn the_pair_that_leaks_without_escapes_does_not() {
+    fn escaping_separates_ambiguous_keys() {
         let of_a = ViewKey::new("a".into(), "b".into(), "c:1".into()).unwrap();
         let of_ab = ViewKey::new("a:b".into(), "c".into(), "1".into()).unwrap();
         assert_eq!(of_a.to_string(), "view:a:b:c%3A1");
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_store_can_hold_is_refused_when_the_key_is_composed() {
+    fn empty_and_oversized_keys_are_refused() {
         let long = "x".repeat(KEY_BYTES_MAX);
         let key = |kind: &str, id: &str| ViewKey::new(TenantId::default(), kind.into(), id.into());
         assert_eq!(key("account", ""), Err(KeyError::EmptyId));

@@ -33,7 +33,7 @@ impl StoredView {
         bytes
     }
 
-    /// Reads what [`StoredView::encode`] wrote.
+    /// Reverses [`StoredView::encode`].
     ///
     /// # Errors
     /// The bytes are not a view.

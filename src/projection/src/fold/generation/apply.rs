@@ -2,7 +2,7 @@
 
 use super::{Generation, Snapshot, StorageError};
 use crate::{
-    fold::decode::{Decoded, Verdict},
+    fold::decode::{Decoded, Rejection},
     program::{Meta, Outcome, ProgramError, depth, weight},
     quarantine::{Fault, PoisonPolicy, RecordKey},
     shards::{ShardId, ShardSet},
@@ -21,7 +21,7 @@ const LINES_MAX: usize = 20;
 #[derive(Default)]
 pub(super) struct Drafts {
     changes: Vec<(usize, Option<StoredView>)>,
-    faults: Vec<(Option<ViewKey>, Verdict)>,
+    faults: Vec<(Option<ViewKey>, Rejection)>,
 }
 
 /// The effect of an event on a view.
@@ -51,8 +51,8 @@ impl Generation {
                     }
                     if self.parked.contains(&key) {
                         let reason = "it waits behind another event of its view";
-                        let verdict = Verdict::new(Fault::Waiting, reason);
-                        drafts.faults.push((Some(key), verdict));
+                        let rejection = Rejection::new(Fault::Waiting, reason);
+                        drafts.faults.push((Some(key), rejection));
                         continue;
                     }
                     let at = self.views.find(key, &self.projection.table, snapshot)?;
@@ -67,23 +67,23 @@ impl Generation {
                 }
             }
             // Such an event belongs to no shard: the node with the first shard records it, and with `halt` all nodes stop.
-            Err(verdict) => {
+            Err(rejection) => {
                 if shards.contains(ShardId::FIRST) || self.halts() {
-                    drafts.faults.push((None, verdict));
+                    drafts.faults.push((None, rejection));
                 }
             }
         }
         if self.dropped.contains(&sequence) {
-            let waits = |verdict: &Verdict| verdict.fault == Fault::Waiting;
-            drafts.faults.retain(|(_, verdict)| waits(verdict));
+            let waits = |rejection: &Rejection| rejection.fault == Fault::Waiting;
+            drafts.faults.retain(|(_, rejection)| waits(rejection));
         }
-        let blocked = self.refuses(decoded, &drafts);
+        let blocked = self.blocked_by(decoded, &drafts);
         if blocked.is_none() {
             for (at, view) in drafts.changes.drain(..) {
                 self.views.set(at, view, batch);
             }
-            for (key, verdict) in drafts.faults.drain(..) {
-                self.set_aside(decoded, key, verdict);
+            for (key, rejection) in drafts.faults.drain(..) {
+                self.quarantine(decoded, key, rejection);
             }
         }
         drafts.changes.clear();
@@ -101,12 +101,12 @@ impl Generation {
     }
 
     /// The reason to stop before the event, if there is one.
-    fn refuses(&self, decoded: &Decoded, drafts: &Drafts) -> Option<BlockedReason> {
-        let (_, verdict) = drafts.faults.first()?;
+    fn blocked_by(&self, decoded: &Decoded, drafts: &Drafts) -> Option<BlockedReason> {
+        let (_, rejection) = drafts.faults.first()?;
         let sequence = decoded.delivery.sequence;
         let events = self.quarantined;
         let reason = if self.halts() {
-            let reason = verdict.reason.clone();
+            let reason = rejection.reason.clone();
             BlockedReason::Poison { sequence, reason }
         } else if events + drafts.faults.len() > self.options.quarantine_events_max {
             BlockedReason::QuarantineFull { events }
@@ -120,7 +120,7 @@ impl Generation {
     }
 
     /// The event with the keys of all views that it changes.
-    fn keys<'d>(&self, decoded: &'d Decoded) -> Result<(&'d Envelope, Vec<ViewKey>), Verdict> {
+    fn keys<'d>(&self, decoded: &'d Decoded) -> Result<(&'d Envelope, Vec<ViewKey>), Rejection> {
         let event = decoded.event.as_ref().map_err(Clone::clone)?;
         let view_type = &self.projection.table.view_type;
         let meta = Meta {
@@ -132,7 +132,7 @@ impl Generation {
         let ids = self.projection.program.keys(event, &meta)?;
         let keys = ids.into_iter().map(|id| {
             let key = ViewKey::new(event.tenant_id.clone(), view_type.clone(), id);
-            key.map_err(|error| Verdict::new(Fault::Contract, error))
+            key.map_err(|error| Rejection::new(Fault::Contract, error))
         });
         Ok((event, keys.collect::<Result<_, _>>()?))
     }
@@ -163,7 +163,7 @@ impl Generation {
         let bytes = weight(&view);
         if bytes > VIEW_BYTES_MAX {
             return Err(ProgramError::Size {
-                what: "the view",
+                subject: "the view",
                 bytes,
                 bytes_max: VIEW_BYTES_MAX,
             });
@@ -171,7 +171,7 @@ impl Generation {
         if depth(&view) > VIEW_DEPTH_MAX {
             return Err(ProgramError::Contract {
                 node: "view".to_owned(),
-                what: format!("lists and objects are nested more than {VIEW_DEPTH_MAX} deep"),
+                reason: format!("lists and objects are nested more than {VIEW_DEPTH_MAX} deep"),
             });
         }
         Ok(Change::To(Some(StoredView {
@@ -183,10 +183,10 @@ impl Generation {
         })))
     }
 
-    fn set_aside(&mut self, decoded: &Decoded, key: Option<ViewKey>, verdict: Verdict) {
+    fn quarantine(&mut self, decoded: &Decoded, key: Option<ViewKey>, rejection: Rejection) {
         let table = &self.projection.table;
         let sequence = decoded.delivery.sequence;
-        self.metrics.set_aside(table, verdict.fault);
+        self.metrics.quarantine(table, rejection.fault);
         self.lines += 1;
         if self.lines <= LINES_MAX {
             let event = decoded.event.as_ref().ok();
@@ -199,10 +199,10 @@ impl Generation {
                 .unwrap_or_default();
             tracing::warn!(
                 projection = %table, sequence, view_id, trace_id, correlation_id,
-                fault = verdict.fault.name(), reason = verdict.reason, "event in quarantine"
+                fault = rejection.fault.name(), reason = rejection.reason, "event in quarantine"
             );
         }
-        let record = decoded.record(verdict, &self.program.to_string(), key.as_ref());
+        let record = decoded.record(rejection, &self.program.to_string(), key.as_ref());
         let in_table = key.as_ref().map(ViewKey::in_table).unwrap_or_default();
         self.records
             .push((RecordKey { sequence, in_table }, Some(record)));

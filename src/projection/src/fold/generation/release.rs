@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Generation, Snapshot, StorageError, apply::Change};
 use crate::{
-    fold::decode::{Verdict, envelope},
+    fold::decode::{Rejection, envelope},
     quarantine::{Record, RecordKey},
     shards::ShardSet,
     types::ViewKey,
@@ -73,15 +73,15 @@ impl Generation {
             let event = envelope(&record.body.bytes(), &record.subject, &self.options.tenancy);
             let projected = event.and_then(|event| {
                 let projected = self.project(at, sequence, &event);
-                projected.map_err(Verdict::from)
+                projected.map_err(Rejection::from)
             });
             match projected {
                 Ok(Change::None) => {}
                 Ok(Change::To(view)) => self.views.set(at, view, batch),
                 Err(_) if self.dropped.contains(&sequence) => {}
-                Err(verdict) => {
-                    record.fault = verdict.fault;
-                    record.reason = verdict.reason;
+                Err(rejection) => {
+                    record.fault = rejection.fault;
+                    record.reason = rejection.reason;
                     self.records.push((waiting, Some(record)));
                     self.parked.insert(key.clone());
                     return Ok(());

@@ -47,8 +47,8 @@ impl Share {
         self.checkpoint.published = Some(published);
     }
 
-    pub(super) fn has_equal_place(&self, other: &Self) -> bool {
-        self.checkpoint.has_equal_place(&other.checkpoint)
+    pub(super) fn can_merge(&self, other: &Self) -> bool {
+        self.checkpoint.can_merge(&other.checkpoint)
             && self.committed == other.committed
             && self.feed == other.feed
             && self.caught_up == other.caught_up

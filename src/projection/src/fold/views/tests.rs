@@ -19,7 +19,7 @@ fn stored(view: Value) -> StoredView {
 }
 
 #[test]
-fn what_the_store_does_not_have_is_never_forgotten() {
+fn uncommitted_views_are_never_evicted() {
     let folder = tempfile::tempdir().unwrap();
     let store = ViewStore::open(folder.path(), 1 << 20).unwrap();
     let snapshot = store.snapshot().unwrap();
@@ -37,7 +37,7 @@ fn what_the_store_does_not_have_is_never_forgotten() {
         }
     }
     // The second batch is being written, and the third one is open.
-    views.make_room(1);
+    views.evict(1);
     assert_eq!((views.entries.len(), views.changed()), (200, 100));
     for id in 200..400 {
         let at = views.find(key(id), &table, &snapshot).unwrap();
@@ -45,6 +45,6 @@ fn what_the_store_does_not_have_is_never_forgotten() {
     }
     assert_eq!(views.entries.len(), 200);
     views.close(|_, _| {});
-    views.make_room(3);
+    views.evict(3);
     assert_eq!(views.bytes(), 0);
 }

@@ -2,17 +2,17 @@
 
 use serde_json::Value;
 
-use super::{Compiled, Typed, wrong};
+use super::{Compiled, Typed, invalid};
 use crate::program::{
     decimal::SCALE_MAX,
     node::{Node, Type},
 };
 
-pub(super) fn literal(value: &Value, place: &str) -> Compiled<Typed> {
+pub(super) fn literal(value: &Value, location: &str) -> Compiled<Typed> {
     if has_fractions(value) {
-        return Err(wrong(
-            place,
-            "numbers are whole: fractions round differently here and there; write decimals as texts",
+        return Err(invalid(
+            location,
+            "numbers must be integers; write decimals as strings",
         ));
     }
     Ok((Node::Const(value.clone()), Type::of(value)))
@@ -26,26 +26,27 @@ fn has_fractions(value: &Value) -> bool {
     }
 }
 
-pub(super) fn list<'v>(argument: &'v Value, place: &str, least: usize) -> Compiled<&'v [Value]> {
+pub(super) fn list<'v>(argument: &'v Value, location: &str, least: usize) -> Compiled<&'v [Value]> {
     let items = argument.as_array().filter(|items| items.len() >= least);
-    let items = items.ok_or_else(|| wrong(place, format!("must be a list of at least {least}")))?;
+    let items =
+        items.ok_or_else(|| invalid(location, format!("must be a list of at least {least}")))?;
     Ok(items)
 }
 
 pub(super) fn fixed<'v, const N: usize>(
     argument: &'v Value,
-    place: &str,
+    location: &str,
 ) -> Compiled<[&'v Value; N]> {
-    let items: Vec<&Value> = list(argument, place, N)?.iter().collect();
+    let items: Vec<&Value> = list(argument, location, N)?.iter().collect();
     items
         .try_into()
-        .map_err(|_| wrong(place, format!("must be a list of {N}")))
+        .map_err(|_| invalid(location, format!("must be a list of {N}")))
 }
 
 /// The members `names` of an object that has these and no others.
 pub(super) fn named_parts<'v, const N: usize>(
     argument: &'v Value,
-    place: &str,
+    location: &str,
     names: [&str; N],
 ) -> Compiled<[&'v Value; N]> {
     let members = argument.as_object().filter(|members| members.len() == N);
@@ -53,60 +54,68 @@ pub(super) fn named_parts<'v, const N: usize>(
         members.and_then(|members| names.iter().map(|name| members.get(*name)).collect());
     parts
         .and_then(|parts| parts.try_into().ok())
-        .ok_or_else(|| wrong(place, format!("must be an object of {}", names.join(", "))))
+        .ok_or_else(|| {
+            invalid(
+                location,
+                format!("must be an object of {}", names.join(", ")),
+            )
+        })
 }
 
-pub(super) fn text<'v>(argument: &'v Value, place: &str) -> Compiled<&'v str> {
+pub(super) fn text<'v>(argument: &'v Value, location: &str) -> Compiled<&'v str> {
     argument
         .as_str()
-        .ok_or_else(|| wrong(place, "must be a name"))
+        .ok_or_else(|| invalid(location, "must be a name"))
 }
 
-pub(super) fn path(argument: &Value, place: &str) -> Compiled<Vec<String>> {
+pub(super) fn path(argument: &Value, location: &str) -> Compiled<Vec<String>> {
     let text = argument
         .as_str()
-        .ok_or_else(|| wrong(place, "must be a path such as a.b"))?;
+        .ok_or_else(|| invalid(location, "must be a path such as a.b"))?;
     if text.is_empty() {
         return Ok(Vec::new());
     }
     let pieces: Vec<String> = text.split('.').map(str::to_owned).collect();
     if pieces.iter().any(String::is_empty) {
-        return Err(wrong(place, "must be a path such as a.b"));
+        return Err(invalid(location, "must be a path such as a.b"));
     }
     Ok(pieces)
 }
 
 /// The first name of a path, and the rest of it.
-pub(super) fn longer_path(argument: &Value, place: &str) -> Compiled<(String, Vec<String>)> {
-    let mut path = path(argument, place)?;
+pub(super) fn split_path(argument: &Value, location: &str) -> Compiled<(String, Vec<String>)> {
+    let mut path = path(argument, location)?;
     if path.is_empty() {
-        return Err(wrong(place, "must be a path such as a.b"));
+        return Err(invalid(location, "must be a path such as a.b"));
     }
     Ok((path.remove(0), path))
 }
 
 /// The name of a loop variable.
-pub(super) fn local_name(argument: &Value, place: &str) -> Compiled<String> {
-    let (name, rest) = longer_path(argument, place)?;
+pub(super) fn local_name(argument: &Value, location: &str) -> Compiled<String> {
+    let (name, rest) = split_path(argument, location)?;
     if rest.is_empty() {
         return Ok(name);
     }
-    Err(wrong(place, "a name has no points"))
+    Err(invalid(location, "a name must not contain dots"))
 }
 
 /// The maximum length of a list.
-pub(super) fn cap(argument: &Value, place: &str) -> Compiled<usize> {
+pub(super) fn cap(argument: &Value, location: &str) -> Compiled<usize> {
     let cap = argument.as_u64().and_then(|cap| usize::try_from(cap).ok());
     cap.filter(|cap| *cap > 0)
-        .ok_or_else(|| wrong(place, "cap must be a number above 0"))
+        .ok_or_else(|| invalid(location, "cap must be a number above 0"))
 }
 
 /// The number of decimal places.
-pub(super) fn scale(argument: &Value, place: &str) -> Compiled<u32> {
+pub(super) fn scale(argument: &Value, location: &str) -> Compiled<u32> {
     let scale = argument
         .as_u64()
         .and_then(|scale| u32::try_from(scale).ok());
-    scale
-        .filter(|scale| *scale <= SCALE_MAX)
-        .ok_or_else(|| wrong(place, format!("scale must be a number up to {SCALE_MAX}")))
+    scale.filter(|scale| *scale <= SCALE_MAX).ok_or_else(|| {
+        invalid(
+            location,
+            format!("scale must be a number up to {SCALE_MAX}"),
+        )
+    })
 }

@@ -2,22 +2,22 @@
 
 use serde_json::Value;
 
-use super::{Evaluated, Failure, Run, contract, given::Given};
+use super::{Evaluated, Failure, Run, contract, operand::Operand};
 use crate::program::node::Node;
 
 /// The elements of a list. Borrowed ones are not copied.
 enum Elements<'a> {
-    Seen(std::slice::Iter<'a, Value>),
-    Made(std::vec::IntoIter<Value>),
+    Borrowed(std::slice::Iter<'a, Value>),
+    Owned(std::vec::IntoIter<Value>),
 }
 
 impl<'a> Iterator for Elements<'a> {
-    type Item = Given<'a>;
+    type Item = Operand<'a>;
 
-    fn next(&mut self) -> Option<Given<'a>> {
+    fn next(&mut self) -> Option<Operand<'a>> {
         match self {
-            Self::Seen(items) => items.next().map(Given::Seen),
-            Self::Made(items) => items.next().map(Given::Made),
+            Self::Borrowed(items) => items.next().map(Operand::Borrowed),
+            Self::Owned(items) => items.next().map(Operand::Owned),
         }
     }
 }
@@ -44,8 +44,8 @@ impl<'a> Run<'a> {
     pub(super) fn map(&mut self, over: &'a Node, give: &'a Node) -> Evaluated<'a> {
         let mut items = Vec::new();
         for element in self.elements(over)? {
-            let given = self.within([element], give)?;
-            items.push(given.into_value());
+            let operand = self.within([element], give)?;
+            items.push(operand.into_value());
         }
         self.made(Value::Array(items))
     }
@@ -73,21 +73,25 @@ impl<'a> Run<'a> {
     }
 
     /// Runs the step of a loop with its variables.
-    fn within<const N: usize>(&mut self, locals: [Given<'a>; N], node: &'a Node) -> Evaluated<'a> {
+    fn within<const N: usize>(
+        &mut self,
+        locals: [Operand<'a>; N],
+        node: &'a Node,
+    ) -> Evaluated<'a> {
         self.charge(1)?;
         let around = self.locals.len();
         self.locals.extend(locals);
-        let given = self.eval(node);
+        let operand = self.eval(node);
         self.locals.truncate(around);
-        given
+        operand
     }
 
     /// Null counts as an empty list, since a new view has none.
     fn elements(&mut self, over: &'a Node) -> Result<Elements<'a>, Failure> {
         Ok(match self.eval(over)? {
-            Given::Seen(Value::Array(items)) => Elements::Seen(items.iter()),
-            Given::Made(Value::Array(items)) => Elements::Made(items.into_iter()),
-            given if given.is_null() => Elements::Seen([].iter()),
+            Operand::Borrowed(Value::Array(items)) => Elements::Borrowed(items.iter()),
+            Operand::Owned(Value::Array(items)) => Elements::Owned(items.into_iter()),
+            operand if operand.is_null() => Elements::Borrowed([].iter()),
             _ => return Err(contract("loop", "not a list")),
         })
     }

@@ -1,30 +1,30 @@
-//! Numbers: whole numbers of 64 bits, and decimals as texts. An overflow is an error.
+//! Numbers: 64-bit integers, and decimals as strings. An overflow is an error.
 
 use std::cmp::Ordering;
 
 use serde_json::Value;
 
-use super::{Evaluated, Failure, Run, contract, given::Given, truth};
+use super::{Evaluated, Failure, Run, boolean, contract, operand::Operand};
 use crate::program::{
     decimal::Decimal,
     node::{Arithmetic, Comparison, Node},
 };
 
 impl<'a> Run<'a> {
-    pub(super) fn whole(&mut self, node: &'a Node, place: &str) -> Result<i64, Failure> {
+    pub(super) fn integer(&mut self, node: &'a Node, location: &str) -> Result<i64, Failure> {
         let value = self.eval(node)?;
         value
             .as_i64()
-            .ok_or_else(|| contract(place, "not a whole number of 64 bits"))
+            .ok_or_else(|| contract(location, "not a 64-bit integer"))
     }
 
     pub(super) fn arithmetic(&mut self, operation: Arithmetic, nodes: &'a [Node]) -> Evaluated<'a> {
         let (first, rest) = nodes
             .split_first()
-            .expect("the compiler wants at least one");
-        let mut result = self.whole(first, "arithmetic")?;
+            .expect("the compiler requires an operand");
+        let mut result = self.integer(first, "arithmetic")?;
         for node in rest {
-            let next = self.whole(node, "arithmetic")?;
+            let next = self.integer(node, "arithmetic")?;
             let combined = match operation {
                 Arithmetic::Add => result.checked_add(next),
                 Arithmetic::Sub => result.checked_sub(next),
@@ -33,16 +33,16 @@ impl<'a> Run<'a> {
                 Arithmetic::Min => Some(result.min(next)),
                 Arithmetic::Max => Some(result.max(next)),
             };
-            let wrong = || contract("arithmetic", "an overflow, or a division by 0");
-            result = combined.ok_or_else(wrong)?;
+            let invalid = || contract("arithmetic", "overflow or division by zero");
+            result = combined.ok_or_else(invalid)?;
         }
-        Ok(Given::Made(result.into()))
+        Ok(Operand::Owned(result.into()))
     }
 
     pub(super) fn decimals(&mut self, operation: Arithmetic, nodes: &'a [Node]) -> Evaluated<'a> {
         let (first, rest) = nodes
             .split_first()
-            .expect("the compiler wants at least one");
+            .expect("the compiler requires an operand");
         let mut result = self.decimal(first)?;
         for node in rest {
             let next = self.decimal(node)?;
@@ -77,10 +77,10 @@ impl<'a> Run<'a> {
     pub(super) fn decimal_order(&mut self, pair: &'a [Node; 2]) -> Evaluated<'a> {
         let (one, other) = (self.decimal(&pair[0])?, self.decimal(&pair[1])?);
         let order = one.order(other).ok_or_else(too_long)?;
-        Ok(Given::Made((order as i8).into()))
+        Ok(Operand::Owned((order as i8).into()))
     }
 
-    /// A decimal as a text; whole numbers are decimals too.
+    /// A decimal as a string; integers are decimals too.
     fn decimal(&mut self, node: &'a Node) -> Result<Decimal, Failure> {
         let value = self.eval(node)?;
         let decimal = match value.as_str() {
@@ -99,7 +99,7 @@ impl<'a> Run<'a> {
         let other = self.eval(&pair[1])?;
         self.charge_bytes(one.weight().min(other.weight()))?;
         if let Comparison::Eq | Comparison::Ne = comparison {
-            return Ok(truth(
+            return Ok(boolean(
                 (one == other) == matches!(comparison, Comparison::Eq),
             ));
         }
@@ -107,9 +107,9 @@ impl<'a> Run<'a> {
             (Some(one), Some(other)) => Some(one.cmp(other)),
             _ => one.as_i64().and_then(|one| Some(one.cmp(&other.as_i64()?))),
         };
-        let neither = || contract("comparison", "neither two texts nor two whole numbers");
+        let neither = || contract("comparison", "neither two strings nor two integers");
         let order = order.ok_or_else(neither)?;
-        Ok(truth(match comparison {
+        Ok(boolean(match comparison {
             Comparison::Lt => order == Ordering::Less,
             Comparison::Lte => order != Ordering::Greater,
             Comparison::Gt => order == Ordering::Greater,
@@ -119,8 +119,5 @@ impl<'a> Run<'a> {
 }
 
 fn too_long() -> Failure {
-    contract(
-        "decimal",
-        "more digits than there is room for, or a division by 0",
-    )
+    contract("decimal", "overflow or division by zero")
 }

@@ -42,7 +42,7 @@ fn one_event_can_change_several_views_each_in_its_way() {
     );
     let frozen = Some(json!({"frozen": true}));
     assert_eq!(on("a", frozen, &moved), Outcome::Unchanged);
-    // What is emitted for one view is applied one after the other.
+    // The changes of one view are applied in order.
     let to_itself = event("Moved", json!({"from": "a", "to": "a", "amount": 5}));
     assert_eq!(
         on("a", had.clone(), &to_itself),

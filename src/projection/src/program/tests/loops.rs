@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn loops_look_at_each_element_and_at_what_the_loops_around_them_name() {
+fn loops_read_their_elements_and_outer_variables() {
     let rows = json!({"const": [{"n": 1, "in": [10, 20]}, {"n": 2, "in": [30]}]});
     check(
         json!({"map": {"over": {"view": "list"}, "as": "x", "give": {"mul": [{"local": "x"}, 10]}}}),
@@ -25,7 +25,7 @@ fn loops_look_at_each_element_and_at_what_the_loops_around_them_name() {
 
 /// A named step that is first used within a loop has its own variables.
 #[test]
-fn a_step_with_a_name_is_worked_out_once_wherever_a_loop_needs_it() {
+fn a_named_step_is_evaluated_once_inside_a_loop() {
     let source = json!({
         "language": "dag/v1", "key": "k",
         "let": {"total": {"fold": {"over": {"event": "payload"}, "as": "x", "into": "sum", "from": 0,
@@ -39,7 +39,7 @@ fn a_step_with_a_name_is_worked_out_once_wherever_a_loop_needs_it() {
 }
 
 #[test]
-fn each_element_of_a_loop_costs_what_its_step_costs_and_one_more() {
+fn each_iteration_costs_its_step_plus_one() {
     let source = json!({"language": "dag/v1", "key": "k", "view": {"fold": {"over": {"event": "payload"},
         "as": "x", "into": "sum", "from": 0, "give": {"add": [{"local": "sum"}, {"local": "x"}]}}}});
     let program = Program::compile(&source, 1_000).unwrap();

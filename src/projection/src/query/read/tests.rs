@@ -67,7 +67,7 @@ fn store(views: &Views) -> Stored {
     }
 }
 
-/// So many views, each with its number.
+/// A store of numbered views.
 fn numbered(views: usize) -> Stored {
     let view = |number| json!({"n": number, "name": {"first": format!("f{number}")}});
     let views = (0..views).map(|number| ((String::new(), format!("{number:04}")), view(number)));
@@ -75,7 +75,7 @@ fn numbered(views: usize) -> Stored {
 }
 
 impl Stored {
-    fn ask(&self, tenant: &str, query: &Value) -> Result<Answer, QueryError> {
+    fn run(&self, tenant: &str, query: &Value) -> Result<Answer, QueryError> {
         let query = Query::read(query)?;
         read(&self.store, ShardSet::ALL, &tenant.into(), &query, LIMITS)
     }
@@ -89,10 +89,10 @@ impl Stored {
         let mut query = query.clone();
         let mut rows = Vec::new();
         loop {
-            let asked = Query::read(&query).unwrap();
-            let of = |shards| read(&self.store, shards, &tenant.into(), &asked, limits).unwrap();
-            let answer = Answer::merged(&asked, vec![of(half), of(ShardSet::ALL - half)]).unwrap();
-            assert!(answer.rows.len() <= asked.limit());
+            let parsed = Query::read(&query).unwrap();
+            let of = |shards| read(&self.store, shards, &tenant.into(), &parsed, limits).unwrap();
+            let answer = Answer::merged(&parsed, vec![of(half), of(ShardSet::ALL - half)]).unwrap();
+            assert!(answer.rows.len() <= parsed.limit());
             rows.extend(answer.rows);
             match answer.next_cursor {
                 Some(cursor) => query["cursor"] = cursor.into(),
@@ -110,7 +110,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
 
     #[test]
-    fn pages_join_to_what_the_model_answers(
+    fn concatenated_pages_match_the_model(
         views in proptest::collection::btree_map("[ab:%]{1,3}", model::view(), 0..24),
         queries in proptest::collection::vec((model::filter(), model::sort(), 1_usize..6, 1_u64..9), 20..40),
     ) {
@@ -122,7 +122,7 @@ proptest! {
             let mut expected: Vec<_> = admitted.collect();
             expected.sort_by(|a, b| model::compare(&sort, *a, *b));
             let expected: Vec<_> = expected.into_iter().map(|(id, _)| id.as_str()).collect();
-            // Only what needs no sorting goes on behind the limit of a page.
+            // Only unsorted queries continue after `rows_max`.
             let is_by_id = sort.as_array().unwrap().is_empty();
             let rows_max = if is_by_id { rows_max } else { LIMITS.rows_max };
             let rows = stored.rows("", &query, QueryLimits { rows_max, ..LIMITS });
@@ -165,19 +165,19 @@ fn a_query_reads_no_more_views_than_it_may() {
         rows_max: 10,
         ..LIMITS
     };
-    let ask = |query: Value| {
+    let run = |query: Value| {
         let query = Query::read(&query).unwrap();
         read(&stored.store, ShardSet::ALL, &"".into(), &query, limits)
     };
-    let answer = ask(json!({"view": "thing", "filter": {"n": 34}})).unwrap();
+    let answer = run(json!({"view": "thing", "filter": {"n": 34}})).unwrap();
     assert!(answer.rows.is_empty() && answer.next_cursor.is_some());
     assert_eq!((answer.scanned, answer.checkpoint), (10, SEQUENCE));
-    let error = ask(json!({"view": "thing", "sort": [{"field": "n"}]})).unwrap_err();
+    let error = run(json!({"view": "thing", "sort": [{"field": "n"}]})).unwrap_err();
     assert!(matches!(error, QueryError::TooManyViews { scanned: 10 }));
-    // The filter says which views to read.
+    // The filter narrows the scan.
     let by_prefix = json!({"view": "thing", "filter": {"$id": {"prefix": "001"}}, "sort": [{"field": "n", "dir": "desc"}], "limit": 1});
-    assert_eq!(ids(&ask(by_prefix).unwrap().rows), ["0019"]);
-    let one = ask(json!({"view": "thing", "filter": {"$id": "0034"}})).unwrap();
+    assert_eq!(ids(&run(by_prefix).unwrap().rows), ["0019"]);
+    let one = run(json!({"view": "thing", "filter": {"$id": "0034"}})).unwrap();
     assert_eq!((ids(&one.rows), one.scanned), (vec!["0034"], 1));
 }
 
@@ -185,10 +185,10 @@ fn a_query_reads_no_more_views_than_it_may() {
 fn a_cursor_belongs_to_its_filter_and_sort() {
     let stored = numbered(9);
     let query = json!({"view": "thing", "sort": [{"field": "n"}], "limit": 2});
-    let cursor = stored.ask("", &query).unwrap().next_cursor.unwrap();
+    let cursor = stored.run("", &query).unwrap().next_cursor.unwrap();
     let with = |mut query: Value| {
         query["cursor"] = cursor.clone().into();
-        stored.ask("", &query)
+        stored.run("", &query)
     };
     let larger = json!({"view": "thing", "sort": [{"field": "n"}], "limit": 3});
     assert_eq!(ids(&with(larger).unwrap().rows), ["0002", "0003", "0004"]);
@@ -198,7 +198,7 @@ fn a_cursor_belongs_to_its_filter_and_sort() {
     assert!(matches!(with(other), Err(QueryError::Cursor)));
     for cursor in ["", "AAAA", "no cursor"] {
         let query = json!({"view": "thing", "cursor": cursor});
-        assert!(matches!(stored.ask("", &query), Err(QueryError::Cursor)));
+        assert!(matches!(stored.run("", &query), Err(QueryError::Cursor)));
     }
 }
 
@@ -206,7 +206,7 @@ fn a_cursor_belongs_to_its_filter_and_sort() {
 fn an_answer_has_the_requested_members_only() {
     let stored = numbered(3);
     let query = json!({"view": "thing", "fields": ["name.first", "none", "$id"], "limit": 1});
-    let answer = serde_json::to_value(stored.ask("", &query).unwrap()).unwrap();
+    let answer = serde_json::to_value(stored.run("", &query).unwrap()).unwrap();
     let row = json!({"id": "0000", "view": {"name.first": "f0", "$id": "0000"}, "last_seq": 7, "applied": 1});
     assert_eq!(answer["rows"], json!([row]));
 }
@@ -232,7 +232,7 @@ fn a_view_with_events_in_quarantine_is_stale() {
     };
     part.put_record(&of, Some(&record));
     stored.store.commit(&mut [part]).unwrap();
-    let answer = stored.ask("", &json!({"view": "thing"})).unwrap();
+    let answer = stored.run("", &json!({"view": "thing"})).unwrap();
     let stale: Vec<_> = answer.rows.iter().map(|row| row.stale).collect();
     assert_eq!(stale, [false, true]);
 }
@@ -240,7 +240,7 @@ fn a_view_with_events_in_quarantine_is_stale() {
 #[test]
 fn views_that_are_not_here_or_too_old_are_refused() {
     let stored = numbered(1);
-    let refused = |query| stored.ask("", &query).unwrap_err();
+    let refused = |query| stored.run("", &query).unwrap_err();
     let late = refused(json!({"view": "thing", "min_seq": 8}));
     assert!(matches!(
         late,
@@ -255,13 +255,13 @@ fn views_that_are_not_here_or_too_old_are_refused() {
     }
     assert!(
         stored
-            .ask("", &json!({"view": "thing@1", "min_seq": 7}))
+            .run("", &json!({"view": "thing@1", "min_seq": 7}))
             .is_ok()
     );
 }
 
 #[test]
-fn an_invalid_query_is_refused_with_what_is_expected() {
+fn an_invalid_query_is_refused_with_the_expected_form() {
     let filter = |filter: Value| json!({"view": "thing", "filter": filter});
     let cases = [
         (json!(["thing"]), "expected an object"),
@@ -283,7 +283,7 @@ fn an_invalid_query_is_refused_with_what_is_expected() {
         (filter(json!({"n": {}})), "filter.n needs an operator"),
         (
             filter(json!({"n": {"gt": true}})),
-            "filter.n.gt must be a number or a text",
+            "filter.n.gt must be a number or a string",
         ),
         (
             filter(json!({"or": []})),
@@ -324,7 +324,7 @@ fn the_queries_of_the_manual_are_valid() {
 }
 
 #[test]
-fn a_query_for_one_view_asks_its_shard_only() {
+fn a_query_for_one_view_reads_only_its_shard() {
     let query = Query::read(&json!({"view": "thing", "filter": {"$id": "a"}})).unwrap();
     let shards = query.shards(&"north".into());
     assert_eq!(

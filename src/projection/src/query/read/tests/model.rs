@@ -1,10 +1,10 @@
-//! The query language in the plainest way, and values to try it on.
+//! A reference model of the query language, and generators of its inputs.
 
 use std::cmp::Ordering;
 
 use super::*;
 
-/// Text with what could break keys in it.
+/// Strings with characters that could break keys.
 pub(super) fn hostile() -> impl Strategy<Value = String> {
     let piece = select(vec![":", "%", "%3A", "\0", "\u{10ffff}", ";", "a", "b"]);
     proptest::collection::vec(piece, 0..4).prop_map(|pieces| pieces.concat())
@@ -153,7 +153,7 @@ fn holds(name: &str, found: Option<&Value>, wanted: &Value) -> bool {
     }
 }
 
-/// The place of a kind of values among the kinds.
+/// The sort rank of a type of value.
 fn kind(value: Option<&Value>) -> u8 {
     match value {
         None => 0,

@@ -1,4 +1,4 @@
-//! A place for nodes of one group on a real server: in this process, or as processes that can be killed.
+//! A group of nodes on a real server: in this process, or as processes that can be killed.
 #![allow(dead_code, reason = "each test uses a part of it")]
 
 use std::{
@@ -31,7 +31,7 @@ use nats::{Nats, STREAM, servers, subject};
 /// Far longer than anything here takes, so running out of it means that it does not happen.
 pub(crate) const WITHIN: Duration = Duration::from_mins(2);
 
-/// Balances by the aggregate, with the sequences that made them; and how often each type of event came, which is no id of an aggregate.
+/// Balances by the aggregate, with the sequences that made them; and counts by event type, as views whose id is not an aggregate id.
 pub(crate) const MANIFEST: &str = "projections:
 - view_type: account
   poison: park-key
@@ -49,18 +49,18 @@ pub(crate) const MANIFEST: &str = "projections:
     view: {object: {count: {add: [{coalesce: [{view: count}, 0]}, 1]}}}
 ";
 
-/// The variable that tells a test to be a node, with the file of its settings.
+/// The variable with the settings file that makes a child process run a node.
 const CHILD: &str = "PROJECTION_TEST_NODE";
 /// The line that such a node prints when it has committed something.
 const COMMITTED: &str = "committed";
 
-pub(crate) struct Place {
+pub(crate) struct Group {
     pub(crate) nats: Nats,
     pub(crate) context: Context,
     pub(crate) folder: tempfile::TempDir,
 }
 
-impl Place {
+impl Group {
     /// `None` where there is no server.
     pub(crate) async fn new() -> Option<Self> {
         Self::with(RetentionPolicy::Limits).await
@@ -103,7 +103,7 @@ impl Place {
         start(&self.settings(name, more)).await
     }
 
-    /// A node as a process of its own: the test `a_child_is_a_node`, which each file with such nodes has.
+    /// A node as a process of its own: the test `child_process`, which each file with such nodes has.
     pub(crate) fn spawn(&self, name: &str, more: &str) -> Process {
         let log = std::fs::File::options()
             .create(true)
@@ -111,7 +111,7 @@ impl Place {
             .open(self.path(&format!("{name}.log")));
         let log = log.unwrap();
         let child = Command::new(std::env::current_exe().unwrap())
-            .args(["a_child_is_a_node", "--exact", "--nocapture"])
+            .args(["child_process", "--exact", "--nocapture"])
             .env(CHILD, self.settings(name, more))
             .stdout(Stdio::piped())
             .stderr(log)
@@ -191,7 +191,7 @@ pub(crate) async fn start_with(settings: &Settings) -> Arc<Node> {
     }
 }
 
-/// Stops a node and lets its store go.
+/// Stops a node and closes its store.
 pub(crate) async fn stop(node: Arc<Node>) {
     node.stop().await;
 }
@@ -201,17 +201,17 @@ pub(crate) async fn until(node: &Node, wanted: impl FnMut(&NodeStatus) -> bool) 
     let mut status: watch::Receiver<NodeStatus> = node.status();
     let waited = timeout(WITHIN, status.wait_for(wanted)).await;
     let found = waited.map(|status| status.expect("it runs").clone());
-    found.unwrap_or_else(|_| panic!("it never came: {:?}", node.status().borrow()))
+    found.unwrap_or_else(|_| panic!("timed out; last status: {:?}", node.status().borrow()))
 }
 
-/// Asks until there is an answer.
-pub(crate) async fn ask<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
+/// Polls until there is a result.
+pub(crate) async fn poll<T>(goal: &str, mut poll: impl AsyncFnMut() -> Option<T>) -> T {
     let begun = Instant::now();
     loop {
-        if let Some(answer) = ask().await {
+        if let Some(answer) = poll().await {
             return answer;
         }
-        assert!(begun.elapsed() < WITHIN, "it never came that {what}");
+        assert!(begun.elapsed() < WITHIN, "timed out waiting until {goal}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
@@ -250,8 +250,8 @@ pub(crate) fn dump(store: &ViewStore) -> BTreeMap<String, String> {
     all
 }
 
-/// Is a node, where it is told to: for tests that kill one.
-pub(crate) async fn be_a_node() {
+/// Runs a node, if this is a child process.
+pub(crate) async fn run_child_node() {
     let Some(settings) = std::env::var_os(CHILD) else {
         return;
     };
@@ -273,8 +273,8 @@ pub(crate) struct Process(Child);
 impl Process {
     /// Waits until it has committed something since its start.
     pub(crate) fn has_committed(&mut self) {
-        let said = self.0.stdout.take().expect("it is asked once");
-        let mut lines = BufReader::new(said).lines().map_while(Result::ok);
+        let printed = self.0.stdout.take().expect("it is called once");
+        let mut lines = BufReader::new(printed).lines().map_while(Result::ok);
         assert!(lines.any(|line| line.contains(COMMITTED)), "it has ended");
     }
 }
@@ -286,18 +286,18 @@ impl Drop for Process {
     }
 }
 
-/// How long the load waits after each event, so that nodes have something left of a small machine.
+/// How long the load waits after each event, to leave CPU time for the nodes.
 const LOAD_PAUSE: Duration = Duration::from_millis(1);
 
-/// Publishes until it is told to stop.
+/// A background publisher.
 pub(crate) struct Load {
     stop: Arc<AtomicBool>,
     task: JoinHandle<u64>,
 }
 
 impl Load {
-    pub(crate) fn start(place: &Place) -> Self {
-        let (stop, context) = (Arc::new(AtomicBool::new(false)), place.context.clone());
+    pub(crate) fn start(group: &Group) -> Self {
+        let (stop, context) = (Arc::new(AtomicBool::new(false)), group.context.clone());
         let stopping = Arc::clone(&stop);
         let task = tokio::spawn(async move {
             let mut number = 0;

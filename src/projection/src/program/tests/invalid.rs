@@ -3,16 +3,16 @@
 use super::*;
 
 #[track_caller]
-fn refused(source: Value, place: &str, what: &str) {
+fn refused(source: Value, location: &str, reason: &str) {
     let error = Program::compile(&source, 1_000).unwrap_err();
     assert!(
-        error.place.starts_with(place) && error.what.contains(what),
+        error.location.starts_with(location) && error.reason.contains(reason),
         "{error}"
     );
 }
 
 #[test]
-fn what_is_no_program_is_refused_when_it_is_loaded() {
+fn invalid_programs_are_refused() {
     let with = |view: Value| json!({"language": "dag/v1", "key": "k", "view": view});
     refused(
         json!({"language": "dag/v2", "key": "k", "view": 1}),
@@ -27,19 +27,19 @@ fn what_is_no_program_is_refused_when_it_is_loaded() {
     refused(
         with(json!({"teleport": 1})),
         "view.teleport",
-        "no such operation",
+        "unknown operation",
     );
     refused(
         with(json!({"add": ["text", 1]})),
         "view.add[0]",
-        "Text where Int is wanted",
+        "expected Int, found Text",
     );
     refused(
         with(json!({"if": [1, 2, 3]})),
         "view.if",
-        "Int where Bool is wanted",
+        "expected Bool, found Int",
     );
-    refused(with(json!({"const": 1.5})), "view.const", "whole");
+    refused(with(json!({"const": 1.5})), "view.const", "integers");
     refused(with(json!({"ref": "a"})), "view.ref", "not in let");
     refused(
         json!({"language": "dag/v1", "key": {"view": "a"}, "view": 1}),
@@ -49,13 +49,13 @@ fn what_is_no_program_is_refused_when_it_is_loaded() {
     refused(
         json!({"language": "dag/v1", "key": 5, "view": 1}),
         "key",
-        "text",
+        "string",
     );
     let circle = json!({"a": {"ref": "b"}, "b": {"ref": "a"}});
     refused(
         json!({"language": "dag/v1", "key": "k", "let": circle, "view": 1}),
         "let.",
-        "needs itself",
+        "refers to itself",
     );
     let deep = (0..100).fold(json!(true), |inner, _| json!({ "not": inner }));
     refused(with(deep), "view.not", "deep");
@@ -76,7 +76,7 @@ fn what_is_no_program_is_refused_when_it_is_loaded() {
 }
 
 #[test]
-fn what_emits_loops_and_decimals_cannot_be_is_refused_too() {
+fn invalid_emits_loops_and_decimals_are_refused() {
     let with = |view: Value| json!({"language": "dag/v1", "key": "k", "view": view});
     let emit = |emit: Value| json!({"language": "dag/v1", "emit": [emit]});
     refused(
@@ -116,7 +116,7 @@ fn what_emits_loops_and_decimals_cannot_be_is_refused_too() {
         json!({"language": "dag/v1", "key": "k", "let": {"a": {"local": "x"}},
             "view": {"map": {"over": [], "as": "x", "give": {"ref": "a"}}}}),
         "let.a",
-        "no loop around",
+        "unknown loop variable",
     );
     refused(
         with(json!({"decimal_round": {"of": "1", "scale": 29}})),
@@ -126,7 +126,11 @@ fn what_emits_loops_and_decimals_cannot_be_is_refused_too() {
     refused(
         with(json!({"decimal_fly": ["1"]})),
         "view.decimal_fly",
-        "no such",
+        "unknown operation",
     );
-    refused(with(json!({"const": {"a": [1.5]}})), "view.const", "whole");
+    refused(
+        with(json!({"const": {"a": [1.5]}})),
+        "view.const",
+        "integers",
+    );
 }

@@ -9,13 +9,13 @@ use tokio::{
 
 use super::{
     Node, NodeState, Role,
-    members::{ANNOUNCED_EVERY, FORGOTTEN_AFTER, MEMBER_PREFIX, Member, keepers},
+    members::{ANNOUNCED_EVERY, MEMBER_PREFIX, Member, PRUNED_AFTER, owners},
     plan_key,
     reading::Readers,
 };
 use crate::{
     decisions::{GenerationState, ViewPlan},
-    fold::{Input, Wanted},
+    fold::{Assignment, Input},
     manifest::Projection,
     program::Program,
     settings::Cutover,
@@ -27,23 +27,23 @@ use crate::{
 /// The interval of the control loop.
 const INTERVAL: Duration = Duration::from_millis(100);
 /// How long a stopping node tries to announce that.
-const FAREWELL_MAX: Duration = Duration::from_secs(1);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state of the control loop.
 #[derive(Default)]
 struct LoopState {
     readers: Readers,
     /// The last assignment of the fold thread.
-    arranged: Vec<(ViewTable, Role, ShardSet, u64, usize)>,
+    assigned: Vec<(ViewTable, Role, ShardSet, u64, usize)>,
     announced: Option<(Instant, Member)>,
     /// When to try the stream again after a failure.
-    waits_until: Option<Instant>,
+    retry_at: Option<Instant>,
     programs: BTreeMap<String, Arc<Program>>,
 }
 
 impl Node {
     /// Runs the control loop until the node is stopped.
-    pub(super) async fn keep(self: Arc<Self>) {
+    pub(super) async fn run_control_loop(self: Arc<Self>) {
         let mut state = LoopState::default();
         let mut ticks = interval(INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -56,56 +56,58 @@ impl Node {
                 () = self.changed.notified() => {}
                 ended = state.readers.ended(), if !state.readers.is_empty() => {
                     if let Some((feed, error)) = ended {
-                        self.has_ended(&mut state, feed, &error);
+                        self.handle_feed_error(&mut state, feed, &error);
                     }
                 }
             }
-            self.members.send_replace(self.look_for_members());
+            self.members.send_replace(self.live_members());
             self.announce(&mut state).await;
             // Until the watcher has shown this announcement, other nodes may be unknown.
             if self.bucket.entries().borrow().contains_key(&self.key()) {
                 self.plan().await;
-                self.arrange(&mut state);
+                self.assign(&mut state);
             }
             self.attach(&mut state).await;
         }
         // Other nodes send no more queries here, and take over the shards if this node does not return.
-        let farewell = Member {
+        let leaving = Member {
             holds: BTreeMap::new(),
             ..self.announcement()
         };
-        let _ = timeout(FAREWELL_MAX, self.bucket.put(&self.key(), &farewell)).await;
+        let _ = timeout(LEAVE_TIMEOUT, self.bucket.put(&self.key(), &leaving)).await;
         state.readers.end().await;
     }
 
-    fn has_ended(&self, state: &mut LoopState, feed: u64, error: &StreamError) {
+    fn handle_feed_error(&self, state: &mut LoopState, feed: u64, error: &StreamError) {
         self.fold.send(Input::Detach(feed));
         if let StreamError::Interrupted(how) = error {
-            state.waits_until = Some(Instant::now() + INTERVAL);
+            state.retry_at = Some(Instant::now() + INTERVAL);
             tracing::info!(reason = how.name(), "subscribing again");
             self.status
                 .send_modify(|status| *status.restarts.entry(*how).or_default() += 1);
         } else {
-            self.waits(state, error);
+            self.retry_later(state, error);
         }
     }
 
-    fn waits(&self, state: &mut LoopState, error: &StreamError) {
-        const TRY_AGAIN: Duration = Duration::from_millis(500);
-        state.waits_until = Some(Instant::now() + TRY_AGAIN);
-        let why = readable::in_one_line(error);
-        let waiting = NodeState::Waiting { why: why.clone() };
+    fn retry_later(&self, state: &mut LoopState, error: &StreamError) {
+        const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+        state.retry_at = Some(Instant::now() + RETRY_INTERVAL);
+        let reason = readable::in_one_line(error);
+        let waiting = NodeState::Waiting {
+            reason: reason.clone(),
+        };
         self.status.send_if_modified(|status| {
             let is_new = status.state != waiting;
             if is_new {
-                tracing::warn!(why, "waiting for the stream");
+                tracing::warn!(reason, "waiting for the stream");
                 status.state = waiting;
             }
             is_new
         });
     }
 
-    /// Announces the shards of this node after each change and every [`ANNOUNCED_EVERY`], and asks for the end of the stream as often.
+    /// Announces the shards of this node after each change and every [`ANNOUNCED_EVERY`], and refreshes the last sequence of the stream.
     async fn announce(&self, state: &mut LoopState) {
         let member = self.announcement();
         let is_announced = state.announced.as_ref().is_some_and(|(when, announced)| {
@@ -117,14 +119,14 @@ impl Node {
         let connection = self.stream.connected();
         let connected = connection.is_ok();
         if let Err(error @ StreamError::Refused { .. }) = &connection {
-            self.waits(state, error);
+            self.retry_later(state, error);
         }
         if connected {
             match self.bucket.put(&self.key(), &member).await {
                 Ok(()) => state.announced = Some((Instant::now(), member)),
                 Err(error) => tracing::debug!(%error, "cannot announce this node"),
             }
-            self.forget_members().await;
+            self.prune_members().await;
         }
         let facts = self.stream.facts(&[].into()).await;
         self.status.send_modify(|status| {
@@ -135,10 +137,10 @@ impl Node {
         });
     }
 
-    async fn forget_members(&self) {
+    async fn prune_members(&self) {
         let entries = self.bucket.entries().borrow().clone();
         let silent = entries.iter().find(|(key, entry)| {
-            key.starts_with(MEMBER_PREFIX) && entry.seen.elapsed() > FORGOTTEN_AFTER
+            key.starts_with(MEMBER_PREFIX) && entry.seen.elapsed() > PRUNED_AFTER
         });
         if let Some((key, _)) = silent
             && let Err(error) = self.bucket.remove(key).await
@@ -190,8 +192,8 @@ impl Node {
         (next != *plan).then_some(next)
     }
 
-    /// Tells the fold thread what the node keeps, if that has changed.
-    fn arrange(&self, state: &mut LoopState) {
+    /// Sends the assignment to the fold thread, if it has changed.
+    fn assign(&self, state: &mut LoopState) {
         let plans = self.plans();
         let shards = self.shards(&plans);
         let mut wanted = Vec::new();
@@ -219,7 +221,7 @@ impl Node {
                 state
                     .programs
                     .insert(generation.hash.clone(), Arc::clone(&program));
-                wanted.push(Wanted {
+                wanted.push(Assignment {
                     projection: Projection {
                         table: ViewTable::new(view_type, *number),
                         program,
@@ -235,16 +237,16 @@ impl Node {
             }
         }
         self.add_checks(&mut wanted);
-        let arranged: Vec<_> = wanted
+        let assigned: Vec<_> = wanted
             .iter()
             .map(|one| {
                 let table = one.projection.table.clone();
                 (table, one.role, one.shards, one.gap, one.dropped.len())
             })
             .collect();
-        if state.arranged != arranged {
-            state.arranged = arranged;
-            self.fold.send(Input::Arrange(wanted));
+        if state.assigned != assigned {
+            state.assigned = assigned;
+            self.fold.send(Input::Assign(wanted));
         }
     }
 
@@ -262,22 +264,20 @@ impl Node {
             .map(|table| members[self.id()].held(table).complete);
         let own: ShardSet = own.collect();
         let keeps = |shard: &ShardId| {
-            let keepers = keepers(&members, *shard, copies);
+            let owners = owners(&members, *shard, copies);
             let has_caught_up = |id: &&String| {
                 let mut held = served.iter().map(|table| members[*id].held(table));
                 held.all(|held| held.caught_up.contains(*shard))
             };
-            keepers.iter().any(|id| *id == self.id())
-                || own.contains(*shard) && !keepers.iter().all(has_caught_up)
+            owners.iter().any(|id| *id == self.id())
+                || own.contains(*shard) && !owners.iter().all(has_caught_up)
         };
         ShardSet::ALL.iter().filter(keeps).collect()
     }
 
     /// Subscribes for generations that are not read yet, after checking the stream.
     async fn attach(self: &Arc<Self>, state: &mut LoopState) {
-        let is_waiting = state
-            .waits_until
-            .is_some_and(|until| Instant::now() < until);
+        let is_waiting = state.retry_at.is_some_and(|until| Instant::now() < until);
         if is_waiting || !self.status.borrow().attach {
             return;
         }
@@ -288,9 +288,9 @@ impl Node {
         };
         let facts = match self.stream.facts(&checkpoints).await {
             Ok(facts) => facts,
-            Err(error) => return self.waits(state, &error),
+            Err(error) => return self.retry_later(state, &error),
         };
-        state.waits_until = None;
+        state.retry_at = None;
         self.status
             .send_modify(|status| status.stream_last = facts.last);
         let (answer, answered) = oneshot::channel();

@@ -1,4 +1,4 @@
-//! Commands that ask a node that runs.
+//! Commands that use the HTTP API of a running node.
 
 use std::{error::Error, io::Write, process::ExitCode};
 
@@ -17,7 +17,7 @@ use crate::{
     types::ViewType,
 };
 
-/// The node that is asked.
+/// The node that receives the request.
 #[derive(Args)]
 pub(super) struct Target {
     /// The address of any node of the cluster.
@@ -39,7 +39,7 @@ pub(super) struct Target {
 }
 
 #[derive(Subcommand)]
-pub(super) enum Ask {
+pub(super) enum Request {
     /// Show the state of a node.
     Status {
         /// As JSON.
@@ -99,7 +99,7 @@ fn json_value(text: &str) -> Result<Value, serde_json::Error> {
     serde_json::from_str(text)
 }
 
-impl Ask {
+impl Request {
     pub(super) async fn run(self, target: &Target) -> Outcome {
         match self {
             Self::Status { json } => status(target, json).await,
@@ -113,7 +113,7 @@ impl Ask {
 }
 
 impl Target {
-    async fn ask<T: DeserializeOwned>(
+    async fn send<T: DeserializeOwned>(
         &self,
         method: Method,
         path: &str,
@@ -145,7 +145,9 @@ impl Target {
 
     async fn decide(&self, decision: Decision) -> Outcome {
         let body = serde_json::to_value(&decision)?;
-        let plan: ViewPlan = self.ask(Method::POST, "/v1/decisions", Some(&body)).await?;
+        let plan: ViewPlan = self
+            .send(Method::POST, "/v1/decisions", Some(&body))
+            .await?;
         let name = decision.projection();
         let newest = plan.generations.keys().next_back().unwrap_or(&plan.served);
         print(&match &decision {
@@ -172,7 +174,7 @@ fn print(line: &str) -> std::io::Result<()> {
 }
 
 async fn status(target: &Target, json: bool) -> Outcome {
-    let report: Report = target.ask(Method::GET, "/status", None).await?;
+    let report: Report = target.send(Method::GET, "/status", None).await?;
     if json {
         print(&serde_json::to_string(&report)?)?;
         return Ok(ExitCode::SUCCESS);
@@ -198,7 +200,7 @@ async fn status(target: &Target, json: bool) -> Outcome {
 }
 
 async fn healthcheck(target: &Target, ready: bool) -> Outcome {
-    let report: Report = target.ask(Method::GET, "/status", None).await?;
+    let report: Report = target.send(Method::GET, "/status", None).await?;
     if report.ready || report.healthy && !ready {
         return Ok(ExitCode::SUCCESS);
     }
@@ -223,7 +225,7 @@ impl QueryArguments {
             "min_seq": self.min_seq,
         });
         loop {
-            let answer: Answer = target.ask(Method::POST, "/v1/query", Some(&query)).await?;
+            let answer: Answer = target.send(Method::POST, "/v1/query", Some(&query)).await?;
             for row in &answer.rows {
                 print(&serde_json::to_string(row)?)?;
             }
@@ -237,7 +239,7 @@ impl QueryArguments {
 
 async fn quarantine(target: &Target, projection: &ViewType, json: bool) -> Outcome {
     let path = format!("/v1/quarantine/{projection}");
-    let events: Vec<Quarantined> = target.ask(Method::GET, &path, None).await?;
+    let events: Vec<Quarantined> = target.send(Method::GET, &path, None).await?;
     for event in events {
         let line = if json {
             serde_json::to_string(&event)?
@@ -258,7 +260,7 @@ async fn quarantine(target: &Target, projection: &ViewType, json: bool) -> Outco
 
 async fn verify(target: &Target, projection: &ViewType) -> Outcome {
     let path = format!("/v1/verify/{projection}");
-    let verified: Vec<Verified> = target.ask(Method::POST, &path, None).await?;
+    let verified: Vec<Verified> = target.send(Method::POST, &path, None).await?;
     let mut code = ExitCode::SUCCESS;
     for of in verified {
         print(&format!(

@@ -11,21 +11,21 @@ use crate::{
 pub(super) static NULL: Value = Value::Null;
 
 #[derive(Clone)]
-pub(in crate::program) enum Given<'a> {
+pub(in crate::program) enum Operand<'a> {
     /// A borrowed value.
-    Seen(&'a Value),
+    Borrowed(&'a Value),
     /// A borrowed text.
     Text(&'a str),
     /// A new value.
-    Made(Value),
+    Owned(Value),
 }
 
-impl<'a> Given<'a> {
+impl<'a> Operand<'a> {
     pub(super) fn as_value(&self) -> Option<&Value> {
         match self {
-            Self::Seen(value) => Some(value),
+            Self::Borrowed(value) => Some(value),
             Self::Text(_) => None,
-            Self::Made(value) => Some(value),
+            Self::Owned(value) => Some(value),
         }
     }
 
@@ -55,31 +55,31 @@ impl<'a> Given<'a> {
     pub(super) fn weight(&self) -> usize {
         match self {
             Self::Text(text) => text.len() + 2,
-            Self::Seen(value) => weight(value),
-            Self::Made(value) => weight(value),
+            Self::Borrowed(value) => weight(value),
+            Self::Owned(value) => weight(value),
         }
     }
 
     pub(in crate::program) fn into_value(self) -> Value {
         match self {
-            Self::Seen(value) => value.clone(),
+            Self::Borrowed(value) => value.clone(),
             Self::Text(text) => text.into(),
-            Self::Made(value) => value,
+            Self::Owned(value) => value,
         }
     }
 
     /// The part at `path`, or null.
-    pub(super) fn part(&self, path: &[String]) -> Given<'a> {
+    pub(super) fn part(&self, path: &[String]) -> Operand<'a> {
         match self {
-            Self::Seen(value) => Self::Seen(at(value, path)),
+            Self::Borrowed(value) => Self::Borrowed(at(value, path)),
             Self::Text(text) if path.is_empty() => Self::Text(text),
-            Self::Text(_) => Self::Seen(&NULL),
-            Self::Made(value) => Self::Made(at(value, path).clone()),
+            Self::Text(_) => Self::Borrowed(&NULL),
+            Self::Owned(value) => Self::Owned(at(value, path).clone()),
         }
     }
 }
 
-impl PartialEq for Given<'_> {
+impl PartialEq for Operand<'_> {
     fn eq(&self, other: &Self) -> bool {
         match (self.as_str(), other.as_str()) {
             (Some(one), Some(other)) => one == other,
@@ -105,29 +105,32 @@ pub(super) fn event_field<'a>(
     event: &'a Envelope,
     field: &EventField,
     rest: &[String],
-) -> Given<'a> {
-    let text =
-        |text: Option<&'a Text>| text.map_or(Given::Seen(&NULL), |text| Given::Text(text.as_str()));
-    let given = match field {
-        EventField::Payload => return Given::Seen(at(&event.payload, rest)),
+) -> Operand<'a> {
+    let text = |text: Option<&'a Text>| {
+        text.map_or(Operand::Borrowed(&NULL), |text| {
+            Operand::Text(text.as_str())
+        })
+    };
+    let operand = match field {
+        EventField::Payload => return Operand::Borrowed(at(&event.payload, rest)),
         EventField::Extra(name) => {
             let extra = event.extra.get(name);
-            return Given::Seen(extra.map_or(&NULL, |extra| at(extra, rest)));
+            return Operand::Borrowed(extra.map_or(&NULL, |extra| at(extra, rest)));
         }
-        EventField::TenantId => Given::Text(event.tenant_id.as_str()),
-        EventField::AggregateId => Given::Text(event.aggregate_id.as_str()),
-        EventField::AggregateType => Given::Text(event.aggregate_type.as_str()),
-        EventField::EventType => Given::Text(event.event_type.as_str()),
-        EventField::Timestamp => Given::Text(event.timestamp.as_str()),
+        EventField::TenantId => Operand::Text(event.tenant_id.as_str()),
+        EventField::AggregateId => Operand::Text(event.aggregate_id.as_str()),
+        EventField::AggregateType => Operand::Text(event.aggregate_type.as_str()),
+        EventField::EventType => Operand::Text(event.event_type.as_str()),
+        EventField::Timestamp => Operand::Text(event.timestamp.as_str()),
         EventField::EventId => text(event.event_id.as_ref()),
         EventField::CorrelationId => text(event.correlation_id.as_ref()),
         EventField::Traceparent => text(event.traceparent.as_ref()),
-        EventField::AggregateSeq => Given::Made(event.aggregate_seq.into()),
-        EventField::SchemaVersion => Given::Made(event.schema_version.into()),
+        EventField::AggregateSeq => Operand::Owned(event.aggregate_seq.into()),
+        EventField::SchemaVersion => Operand::Owned(event.schema_version.into()),
     };
     if rest.is_empty() {
-        given
+        operand
     } else {
-        Given::Seen(&NULL)
+        Operand::Borrowed(&NULL)
     }
 }

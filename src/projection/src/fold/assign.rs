@@ -1,8 +1,8 @@
-//! Arranging: changes which generations and shards are kept, after a decision or a change of the group.
+//! Assignment: changes which generations and shards are kept, after a decision or a change of the group.
 
 use std::collections::{BTreeSet, btree_map};
 
-use super::{Closed, Folder, Generation, Job, Wanted};
+use super::{Assignment, Batch, FoldWorker, Generation, Job};
 use crate::{
     node::Role,
     shards::ShardSet,
@@ -10,9 +10,9 @@ use crate::{
     types::ViewTable,
 };
 
-impl Folder {
-    /// Adds and removes generations and shards until they are as wanted. Everything that was folded must be in the store.
-    pub(super) fn arrange(&mut self, wanted: Vec<Wanted>) -> Result<(), StorageError> {
+impl FoldWorker {
+    /// Adds and removes generations and shards to match `wanted`. All folded events must be committed.
+    pub(super) fn assign(&mut self, wanted: Vec<Assignment>) -> Result<(), StorageError> {
         let snapshot = self.snapshot();
         let (mut parts, mut jobs) = (Vec::new(), Vec::new());
         // Also those that are only in the store, from an earlier run.
@@ -37,7 +37,7 @@ impl Folder {
                     &snapshot,
                 )?),
             };
-            let surplus = generation.arrange(&one, self.batch, &snapshot)?;
+            let surplus = generation.assign(&one, self.batch, &snapshot)?;
             parts.extend(generation.close());
             if !surplus.is_empty() {
                 jobs.push(self.clear(table.clone(), surplus));
@@ -51,22 +51,22 @@ impl Folder {
         // The checkpoints are written before views are removed, so that a crash leaves no checkpoint of incomplete views.
         self.batch += 1;
         self.is_writing = true;
-        let closed = Closed {
+        let closed = Batch {
             parts,
-            ..Closed::default()
+            ..Batch::default()
         };
         self.send(Job::Commit(closed));
         for job in jobs {
             self.send(job);
         }
-        self.show();
+        self.publish_status();
         Ok(())
     }
 
     fn clear(&mut self, table: ViewTable, shards: ShardSet) -> Job {
         self.clearings += 1;
         if let Some(generation) = self.generations.get_mut(&table) {
-            generation.clears(self.clearings, shards);
+            generation.start_clearing(self.clearings, shards);
         }
         Job::Clear(Clearing::new(table, shards), self.clearings)
     }
