@@ -15,7 +15,7 @@ use std::{
 use async_trait::async_trait;
 use cucumber::{gherkin::Step, given, then, when};
 
-use child::HarnessRun;
+use child::{HarnessRun, files_below};
 use trellis_domain::Secret;
 use up_clusters::Supervisors;
 
@@ -24,10 +24,7 @@ use trellis_steps::{
     effects,
 };
 
-use super::{
-    foreign::{ForeignClusters, files_below},
-    programs::Programs,
-};
+use super::{foreign::ForeignClusters, programs::Programs};
 
 /// The default deadline for a child run.
 const RUN_WITHIN: Duration = Duration::from_secs(90);

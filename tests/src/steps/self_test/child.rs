@@ -184,3 +184,19 @@ pub(super) async fn wait_for_exit(pids: &BTreeSet<u32>, within: Duration) -> Res
         sleep(Duration::from_millis(10)).await;
     }
 }
+
+/// Adds every file below `folder` with its content.
+pub(super) fn files_below(folder: &Path, found: &mut Vec<(String, Vec<u8>)>) -> StepResult {
+    for entry in std::fs::read_dir(folder)? {
+        let path = entry?.path();
+        if path.is_symlink() {
+            continue;
+        }
+        if path.is_dir() {
+            files_below(&path, found)?;
+        } else {
+            found.push((path.display().to_string(), std::fs::read(&path)?));
+        }
+    }
+    Ok(())
+}
