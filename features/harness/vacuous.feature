@@ -67,3 +67,17 @@ Feature: A step fails if it cannot show its claim
       """
     Then the exit code is 1
     And it prints "cannot start NODE_2 from a snapshot in the background"
+
+  Scenario: A start in the background must succeed, even if no step waits for it
+    When I run the harness on this feature:
+      """
+      Feature: Background
+        Scenario: The second node never answers
+          Given the application is "devchain"
+          And nodes must be ready within 5 seconds
+          And node "NODE_2" has user config override "http_listen" as "127.0.0.1:0"
+          And a cluster of 1 node
+          When I immediate start NODE_2
+      """
+    Then the exit code is 1
+    And it prints "NODE_2 did not come up"

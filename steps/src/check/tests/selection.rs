@@ -60,3 +60,22 @@ fn scenarios_are_selected_by_path_line_name_and_tag() {
         "{error}"
     );
 }
+
+#[test]
+fn an_input_that_selects_nothing_is_refused_although_another_one_matches() {
+    let text = "Feature: A\n  Scenario: one\n    Given a cluster of 1 node\n";
+    let features = Features::new(&[("a.feature", text), ("notes/a.txt", "")]);
+    for input in ["a.feature:99", "notes"] {
+        let selection = Selection {
+            inputs: vec!["a.feature:2".into(), input.into()],
+            ..Selection::default()
+        };
+        let error = check(&features.root(), &selection, &facts()).unwrap_err();
+        assert!(
+            error
+                .to_string()
+                .starts_with(&format!("no scenario matches {input:?}")),
+            "{error}"
+        );
+    }
+}
