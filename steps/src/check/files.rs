@@ -2,6 +2,7 @@
 
 use std::{
     collections::HashMap,
+    fs,
     path::{Path, PathBuf},
 };
 
@@ -30,6 +31,19 @@ struct Found {
     unreadable: Vec<Problem>,
 }
 
+impl Found {
+    fn why_empty(&self, line: Option<usize>) -> Option<&'static str> {
+        if self.files.is_empty() && self.unreadable.is_empty() {
+            return Some("it contains no feature file");
+        }
+        let line = line?;
+        let mut texts = self.files.iter().flat_map(fs::read_to_string);
+        texts
+            .any(|text| text.lines().count() < line)
+            .then_some("the file ends before that line")
+    }
+}
+
 impl Selection {
     /// Whether the argument `text` is a path or glob rather than a name filter.
     pub fn is_input(text: &str, root: &Path) -> bool {
@@ -53,6 +67,10 @@ impl Selection {
         for input in inputs {
             let (path, line) = split_line(input);
             let found = find(path, root)?;
+            if let Some(reason) = found.why_empty(line).filter(|_| !self.inputs.is_empty()) {
+                let input = input.clone();
+                return Err(SelectionError::Empty { input, reason });
+            }
             unreadable.extend(found.unreadable);
             for found in found.files {
                 // A file that was removed meanwhile is reported when it is read.

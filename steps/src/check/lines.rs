@@ -5,8 +5,6 @@ use trellis_gherkin::{Document, Location, Pickle, Scenario, Tag};
 /// The innermost block around a line, identified by the line of its keyword.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Block {
-    /// The line is past the end of the file.
-    Nothing,
     /// The line is above the first scenario.
     Feature,
     Rule(usize),
@@ -17,14 +15,11 @@ pub(super) enum Block {
 }
 
 impl Block {
-    /// The block at `line` of `document`, which was read from `text`.
-    pub(super) fn at(line: usize, document: &Document, text: &str) -> Self {
+    /// The block at `line` of `document`.
+    pub(super) fn at(line: usize, document: &Document) -> Self {
         let Some(feature) = &document.feature else {
-            return Self::Nothing;
+            return Self::Feature;
         };
-        if line > text.lines().count() {
-            return Self::Nothing;
-        }
         let mut block = Self::Feature;
         for scenario in &feature.scenarios {
             block = block.or_in(scenario, line);
@@ -61,7 +56,6 @@ impl Block {
     /// Whether the block contains `pickle`.
     pub(super) fn has(self, pickle: &Pickle<'_>) -> bool {
         match self {
-            Self::Nothing => false,
             Self::Feature => true,
             Self::Rule(line) => pickle.rule.is_some_and(|rule| rule.location.line == line),
             Self::Scenario(line) => pickle.scenario.location.line == line,

@@ -47,9 +47,7 @@ pub(crate) fn load(
         }
     };
     let lines = file.lines.iter();
-    let lines: Vec<Block> = lines
-        .map(|line| Block::at(*line, &document, text.as_str()))
-        .collect();
+    let lines: Vec<Block> = lines.map(|line| Block::at(*line, &document)).collect();
     let is_selected = |pickle: &Pickle<'_>| {
         let (path, line) = (file.name.display(), pickle.location().line);
         let title = || format!("{path}:{line}: {}", pickle.name());

@@ -22,6 +22,14 @@ pub enum SelectionError {
         /// The searched folders.
         looked_in: Vec<PathBuf>,
     },
+    /// An input selects nothing.
+    #[error("no scenario matches {input:?}: {reason}")]
+    Empty {
+        /// The input as it was given.
+        input: String,
+        /// The reason.
+        reason: &'static str,
+    },
     /// An invalid glob.
     #[error("invalid glob {pattern:?}")]
     Glob {

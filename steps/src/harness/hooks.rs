@@ -151,10 +151,15 @@ impl Context {
         let Some(world) = world else { return };
         let attempt = world.attempt;
         let passed = matches!(finished, ScenarioFinished::StepPassed);
+        let started = if passed {
+            world.finish_starts().await
+        } else {
+            Ok(())
+        };
         // The node states after the last step, before they are stopped.
         let nodes = world.cluster.as_ref().map(describe_nodes);
         let incidents = world.halt().await;
-        let passed = passed && incidents.is_empty();
+        let passed = passed && started.is_ok() && incidents.is_empty();
         // A flaky scenario needs its evidence, too.
         let keep = self.keep || !passed || attempt > 1;
         if keep {
@@ -178,8 +183,11 @@ impl Context {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .insert(key, evidence);
-        let left = released.err().map(|error| error.to_string());
-        let errors = incidents.iter().map(ToString::to_string).chain(left);
+        let others = [started, released]
+            .into_iter()
+            .filter_map(Result::err)
+            .map(|error| error.to_string());
+        let errors = incidents.iter().map(ToString::to_string).chain(others);
         let errors: Vec<String> = errors.collect();
         assert!(errors.is_empty(), "{}", errors.join("\n"));
     }

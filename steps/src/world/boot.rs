@@ -74,11 +74,11 @@ impl TrellisWorld {
         let Some(cluster) = self.cluster.clone() else {
             return Ok(());
         };
+        self.finish_starts().await?;
         let nodes = cluster.inventory().snapshot();
         if !nodes.nodes().all(|node| node.state.is_down()) {
             return Err(StepError::new(ALREADY_RUNNING));
         }
-        self.failed_starts().await?;
         // Incidents stay in the journal, for the verdict.
         self.halt().await;
         cluster.collect(&self.nodes_folder()).await;

@@ -32,7 +32,7 @@ impl TrellisWorld {
     /// Resources that could not be removed.
     pub async fn release(&mut self) -> StepResult {
         self.sessions.release().await;
-        let failed = self.failed_starts().await;
+        let failed = self.abort_starts().await;
         let released = match self.cluster.take() {
             Some(cluster) => release(&cluster).await,
             None => Ok(()),
@@ -51,20 +51,31 @@ impl TrellisWorld {
         released
     }
 
-    /// The first failure of a start in the background; starts that are still under way are aborted.
-    pub(super) async fn failed_starts(&mut self) -> StepResult {
-        for (name, start) in std::mem::take(&mut self.starting) {
-            if !start.is_finished() {
-                start.abort();
-                // It ends with the error of the abort.
-                let _ = start.await;
-                continue;
-            }
-            if let Err(error) = start.await.map_err(StepError::from)? {
-                return Err(StepError::from(error).within(format!("{name} did not come up")));
-            }
+    /// Waits for the starts in the background, each of which has a deadline.
+    pub(crate) async fn finish_starts(&mut self) -> StepResult {
+        while let Some((name, start)) = self.starting.last_mut() {
+            let context = format!("{name} did not come up");
+            let Some(ended) = self.suite.cancel.run_until_cancelled(start).await else {
+                return Err(StepError::interrupted());
+            };
+            self.starting.pop();
+            ended?.map_err(|error| StepError::from(error).within(context))?;
         }
         Ok(())
+    }
+
+    /// Aborts the starts that a failed scenario has left, and returns the first error of those that have ended.
+    async fn abort_starts(&mut self) -> StepResult {
+        let mut result = Ok(());
+        for (name, start) in std::mem::take(&mut self.starting) {
+            start.abort();
+            if let Ok(Err(error)) = start.await {
+                result = result.and(Err(
+                    StepError::from(error).within(format!("{name} did not come up"))
+                ));
+            }
+        }
+        result
     }
 }
 
