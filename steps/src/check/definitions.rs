@@ -6,10 +6,9 @@ use std::{
 };
 
 use cucumber::{
-    codegen::{StepConstructor, WorldInventory, inventory},
+    codegen::{Expression, StepConstructor, WorldInventory, inventory},
     step::{Collection, Location},
 };
-use cucumber_expressions::Expression;
 use regex::{Regex, RegexSet};
 
 use crate::{
@@ -320,7 +319,7 @@ fn parameters() -> HashMap<&'static str, &'static str> {
 
 /// The regular expression that cucumber makes of `expression`.
 pub(crate) fn compile(expression: &str) -> Option<Regex> {
-    Expression::regex_with_parameters(expression, &parameters()).ok()
+    Expression::regex_with_parameters(expression, &parameters())
 }
 
 /// Reconstructs step expressions from their regular expressions.
