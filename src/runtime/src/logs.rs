@@ -7,10 +7,7 @@ use std::{
     fs::{self, File},
     io::{self, Read as _, Seek as _, SeekFrom, Write as _},
     path::{Path, PathBuf},
-    sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::Duration,
 };
 
@@ -48,8 +45,8 @@ pub(crate) struct NodeLogs {
     folder: PathBuf,
     alarms: Arc<LogAlarms>,
     readers: Arc<Mutex<BTreeMap<NodeName, LogReader>>>,
-    /// Whether the disk was full at some time. The teardown frees space again.
-    was_full: Arc<AtomicBool>,
+    /// Why logs may be incomplete or unread, such as a disk that was full at some time.
+    failure: Arc<OnceLock<String>>,
 }
 
 /// The summary of a node's log.
@@ -89,7 +86,7 @@ impl NodeLogs {
             folder,
             alarms: Arc::new(alarms),
             readers: Arc::default(),
-            was_full: Arc::default(),
+            failure: Arc::default(),
         }
     }
 
@@ -140,11 +137,10 @@ impl NodeLogs {
             }
         }
         journal.keep_logs(digests);
-        if self.was_full.load(Ordering::Relaxed) {
+        if let Some(error) = self.failure.get() {
             journal.record_incident(ClusterEvent::NotKept {
                 subject: format!("files in {}", self.folder.display()),
-                error: "the disk is full; free space on it, or choose another folder with --out"
-                    .to_owned(),
+                error: error.clone(),
             });
         }
     }
@@ -168,13 +164,15 @@ impl NodeLogs {
         let logs = self.clone();
         let done = tokio::task::spawn_blocking(move || work(&logs)).await;
         if let Err(error) = done {
-            tracing::warn!(%error, "cannot read the logs of nodes");
+            self.failure
+                .get_or_init(|| format!("cannot search the logs for alarms: {error}"));
         }
     }
 
     fn read_all(&self, is_last: bool) {
         if is_disk_full(&self.folder) {
-            self.was_full.store(true, Ordering::Relaxed);
+            let full = "the disk is full; free space on it, or choose another folder with --out";
+            self.failure.get_or_init(|| full.to_owned());
         }
         let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten();
         for name in entries.filter_map(|entry| entry.file_name().into_string().ok()) {

@@ -153,3 +153,11 @@ async fn many_allowed_alarms_do_not_hide_a_later_one() {
     let lines = ["panic: x", "unexpected"].map(str::to_owned);
     assert_eq!(journal.incidents(), [alarm(&node(), &lines)]);
 }
+
+#[tokio::test]
+async fn a_panic_of_the_log_reader_is_an_incident() {
+    let (log, journal) = (TestLog::new(LogAlarms::default()), Journal::default());
+    log.logs.blocking(|_| panic!("a bug")).await;
+    log.logs.report(&journal).await;
+    assert!(journal.incidents()[0].to_string().contains("a bug"));
+}
