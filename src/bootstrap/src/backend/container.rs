@@ -97,7 +97,12 @@ pub fn host_name(node: &NodeName) -> String {
 
 /// The ports of a node that has its own address, which is `host` for other nodes.
 pub fn container_ports(host: &str, ports: &[PortSpec]) -> BTreeMap<EndpointName, NodePort> {
-    let numbered = ports.iter().zip(PORTS_FROM..);
+    let is_free = |number: &u16| {
+        ports
+            .iter()
+            .all(|spec| spec.container_port != Some(*number))
+    };
+    let numbered = ports.iter().zip((PORTS_FROM..).filter(is_free));
     let port = |(spec, number): (&PortSpec, u16)| {
         let port = spec.container_port.unwrap_or(number);
         let address = Address {
@@ -109,4 +114,20 @@ pub fn container_ports(host: &str, ports: &[PortSpec]) -> BTreeMap<EndpointName,
         (spec.endpoint.clone(), NodePort { listen, address })
     };
     numbered.map(port).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_automatic_port_avoids_fixed_ones() {
+        let fixed = PortSpec {
+            container_port: Some(8000),
+            ..PortSpec::tcp("b", "http")
+        };
+        let ports = container_ports("node-1", &[PortSpec::tcp("a", "http"), fixed]);
+        let numbers: Vec<_> = ports.values().map(|port| port.listen.port()).collect();
+        assert_eq!(numbers, [8001, 8000]);
+    }
 }
