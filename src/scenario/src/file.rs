@@ -36,7 +36,7 @@ pub struct ScenarioFile {
     topology: Shape,
     #[serde(default)]
     overrides: Scalars,
-    #[serde(default, rename = "workload")]
+    #[serde(default, rename = "workload", deserialize_with = "workloads")]
     workloads: Vec<WorkloadTable>,
     #[serde(default, rename = "expect")]
     expectations: Vec<ExpectTable>,
@@ -167,6 +167,23 @@ impl ScenarioFile {
     }
 }
 
+fn workloads<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<WorkloadTable>, D::Error> {
+    let tables = Vec::deserialize(deserializer)?;
+    for table in &tables {
+        if let WorkloadTable::Transfers {
+            per_second: Some(_),
+            per_block: Some(_),
+            ..
+        } = table
+        {
+            return Err(D::Error::custom(
+                "transfers take per_second or per_block, not both",
+            ));
+        }
+    }
+    Ok(tables)
+}
+
 impl WorkloadTable {
     fn add_to(self, scenario: ScenarioBuilder) -> ScenarioBuilder {
         match self {
@@ -292,6 +309,10 @@ mod tests {
         for (text, message) in [
             ("run_for = \"long\"", "expected a duration"),
             ("run_for = \"9s\"\nnode = 3", "unknown key node"),
+            (
+                "run_for = '9s'\n[[workload]]\ntype = 'transfers'\nper_second = 9\nper_block = 1",
+                "not both",
+            ),
             (
                 "run_for = \"9s\"\n[[workload]]\ntype = \"kills\"\nevery = \"9s..3s\"",
                 "expected an interval",
