@@ -1,4 +1,4 @@
-# What people run while they work. CI runs `.ci/run`, which does the same as `just verify` on a fresh machine.
+# Development tasks. CI runs `.ci/run`, which includes `just verify`.
 
 # Everything that must hold before a change lands; writes nothing.
 verify: lint doc test
@@ -33,7 +33,7 @@ editor:
 deny:
     cargo deny check licenses bans sources
 
-# The measured promises of the design, as ratios within one run.
+# Benchmarks, as ratios within one run.
 bench:
     cargo bench --workspace
 

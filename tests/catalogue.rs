@@ -21,7 +21,7 @@ Every phrase that a feature can use, in alphabetical order of the modules that d
 A phrase means the same after `Given`, `When`, `Then`, `And` and `But`.
 
 In a phrase, `(s)` is optional and `is/are` is a choice.
-What stands in braces is a parameter, explained [at the end](#parameters).
+Words in braces are parameters, explained [at the end](#parameters).
 A phrase that ends in a colon takes the table or the doc string below it.
 ";
 /// Parameter types that are built into cucumber.

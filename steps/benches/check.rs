@@ -80,7 +80,7 @@ Feature: Many rows
     let folder = tempfile::tempdir().expect("a temporary folder can be made");
     fs::write(folder.path().join("rows.feature"), text).expect("a feature can be written");
     let begun = Instant::now();
-    let checked = check(folder.path(), &Selection::default(), facts).expect("the feature is there");
+    let checked = check(folder.path(), &Selection::default(), facts).expect("the feature exists");
     let took = begun.elapsed();
     assert_eq!((checked.scenarios(), checked.problems.len()), (ROWS, 0));
     println!("check of {ROWS} example rows x 3 steps: {took:.0?}, goal < {ROWS_GOAL:?}");
@@ -106,7 +106,7 @@ fn measure_undefined(facts: &SuiteFacts) {
     let folder = tempfile::tempdir().expect("a temporary folder can be made");
     fs::write(folder.path().join("undefined.feature"), text).expect("a feature can be written");
     let begun = Instant::now();
-    let checked = check(folder.path(), &Selection::default(), facts).expect("the feature is there");
+    let checked = check(folder.path(), &Selection::default(), facts).expect("the feature exists");
     let shown = checked.problems[0].render(false);
     let took = begun.elapsed();
     assert!(
@@ -119,7 +119,7 @@ fn measure_undefined(facts: &SuiteFacts) {
 
 fn measure(root: &Path, facts: &SuiteFacts) -> Duration {
     let begun = Instant::now();
-    let checked = check(root, &Selection::default(), facts).expect("the features are there");
+    let checked = check(root, &Selection::default(), facts).expect("the features exist");
     let took = begun.elapsed();
     assert_eq!(checked.scenarios(), FEATURES * SCENARIOS_OF_EACH);
     assert!(

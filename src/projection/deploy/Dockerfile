@@ -13,7 +13,7 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
     licences=/out/usr/share/doc/projection; \
     mkdir -p "$licences/mdbx" /out/data; \
     cp LICENSE-APACHE LICENSE-MIT "$licences"; \
-    # MDBX is Apache-2.0 with a NOTICE that goes wherever it goes. The version is the one that was linked.
+    # The licence of MDBX (Apache-2.0) requires its NOTICE, taken from the linked version.
     version=$(sed -n '/^name = "signet-mdbx-sys"$/{n;s/^version = "\(.*\)"$/\1/p}' Cargo.lock); \
     cp /usr/local/cargo/registry/src/*/signet-mdbx-sys-"$version"/libmdbx/NOTICE \
        /usr/local/cargo/registry/src/*/signet-mdbx-sys-"$version"/libmdbx/LICENSE \
@@ -22,7 +22,7 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
 # The C library and nothing else: no shell, no packages, a user that is not root.
 FROM gcr.io/distroless/cc-debian12:nonroot
 COPY --from=build /out/usr /usr
-# A volume takes the owner of what it covers.
+# A new volume inherits the owner of its mount point.
 COPY --from=build --chown=65532:65532 /out/data /data
 USER 65532:65532
 ENV PROJECTION_STORAGE_PATH=/data \

@@ -1,6 +1,6 @@
 # One node and its server, for development:
 #   docker compose -f src/projection/deploy/compose.yaml up --build
-# The stream is yours to create; the node waits for it.
+# Create the stream yourself; the node waits for it.
 name: projection
 
 services:
