@@ -161,7 +161,7 @@ fn attached_pods_are_compared_with_a_public_chain() {
     let (private, stranger) = foreign_pods(&trellis, "private", 8080, &["one.toml"]);
     let peers = ["NODE_1", "NODE_2", "NODE_3"].map(|name| {
         let node = trellis.node("public", name);
-        format!("| {} | | |", node["endpoints"][0]["url"].as_str().unwrap())
+        format!("| {} | | |", node["endpoints"]["http"].as_str().unwrap())
     });
     let check = |namespace: &str, pod: &str| {
         trellis.write_scenario(&format!(

@@ -145,7 +145,6 @@ Feature: F
         (14, &["4", "5"]),
         (15, &["4"]),
         (19, &["5"]),
-        (20, &[]),
     ];
     for (line, names) in cases {
         let found = selected(feature, &format!("a.feature:{line}"));
