@@ -68,8 +68,11 @@ async fn main() {
             ours.push(own);
             ratios.push(own / bare);
         }
+        // With `kubectl apply`, the scheduler often delays a pod whose claim is not bound yet.
+        let min = |times: &[f64]| times.iter().copied().fold(f64::INFINITY, f64::min);
+        let fastest = min(&ours) / min(&bares);
         println!(
-            "boot {nodes:>2} nodes on {backend}: bare {:>5.0} ms, trellis {:>5.0} ms, ratio {:.2} (goal <= {GOAL:.2})",
+            "boot {nodes:>2} nodes on {backend}: bare {:>5.0} ms, trellis {:>5.0} ms, ratio {:.2} (goal <= {GOAL:.2}), of the fastest rounds {fastest:.2}",
             median(bares) * 1e3,
             median(ours) * 1e3,
             median(ratios),
