@@ -235,18 +235,11 @@ fn not_ready(pod: &Pod) -> Option<String> {
     Some(format!("pod {} {why}", pod.name_any()))
 }
 
-/// The replicas without a pod, in the sets that the `selected` pods belong to.
-async fn absent(
-    client: &Client,
-    api: &Api<Pod>,
-    selected: &[Pod],
-) -> Result<Vec<String>, DynError> {
+/// The replicas that are not among `pods`, in the sets that those belong to.
+async fn absent(client: &Client, api: &Api<Pod>, pods: &[Pod]) -> Result<Vec<String>, DynError> {
     let namespace = api.namespace().unwrap_or_default();
-    // The selector may exclude replicas that exist.
-    let mut pods = list(api, &ListParams::default()).await?;
-    pods.retain(is_current);
     let mut absent = Vec::new();
-    for (kind, name) in selected.iter().filter_map(owner).collect::<BTreeSet<_>>() {
+    for (kind, name) in pods.iter().filter_map(owner).collect::<BTreeSet<_>>() {
         let owned = pods.iter().filter(|pod| owner(pod) == Some((kind, name)));
         let existing: BTreeSet<String> = owned.map(Pod::name_any).collect();
         let names = |replicas: Option<i32>| {
