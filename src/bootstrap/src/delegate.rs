@@ -2,6 +2,7 @@
 
 /// Implements the listed methods of [`Application`](crate::Application) by calling those of a field: `delegate_application!(inner: name, ports);`.
 ///
+/// A wrapper must also implement `for_cluster`, or the inner application probes its nodes without knowing their logs and backend.
 /// The calling crate must depend on `trellis-domain`.
 #[macro_export]
 macro_rules! delegate_application {

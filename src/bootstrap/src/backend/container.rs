@@ -30,7 +30,7 @@ pub trait ContainerCluster: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Ends the containers that are not nodes, after the nodes. Returns the errors.
+    /// Ends the containers that are not nodes. Returns the errors.
     async fn halt(&self) -> Vec<String> {
         Vec::new()
     }

@@ -50,6 +50,12 @@ impl ContainerControl {
         }
     }
 
+    /// Ends all containers together, so that none fails for the lack of another. Returns the errors.
+    async fn end_all(&self) -> Vec<String> {
+        let (nodes, others) = tokio::join!(self.nodes.end_all(Node::end), self.cluster.halt());
+        [nodes, others].concat()
+    }
+
     fn new_node(&self, name: &NodeName, ports: &[PortSpec]) -> Result<Node, DynError> {
         let backend = self.cluster.node(name, ports)?;
         for node in self.nodes.all() {
@@ -184,8 +190,11 @@ impl NodeControl for ContainerControl {
             let (node, path) = (name.clone(), outside.path.clone());
             return Err(ProviderError::PathEscape { node, path });
         }
-        self.nodes.find(NodeAction::Configure, name)?.config().files = files.to_vec();
-        Ok(())
+        let store = |node: Arc<Node>, _| async move {
+            node.config().files = files.to_vec();
+            Ok(())
+        };
+        self.nodes.locked(NodeAction::Configure, name, store).await
     }
 
     async fn launch(
@@ -193,9 +202,13 @@ impl NodeControl for ContainerControl {
         name: &NodeName,
         command: &NodeCommand,
     ) -> Result<Instance, ProviderError> {
-        let launch = |node: Arc<Node>, lock| {
+        let launch = |node: Arc<Node>, lock| async move {
+            // A refused second launch must not replace the command.
+            if node.config().command.is_some() {
+                node.run().check_stopped()?;
+            }
             node.config().command = Some(command.clone());
-            node.start(true, lock)
+            node.start(true, lock).await
         };
         self.nodes.locked(NodeAction::Launch, name, launch).await
     }
@@ -214,9 +227,7 @@ impl NodeControl for ContainerControl {
     }
 
     async fn halt(&self) -> Result<(), ProviderError> {
-        let mut left = self.nodes.end_all(Node::end).await;
-        left.extend(self.cluster.halt().await);
-        ProviderError::check_nothing_left(left)
+        ProviderError::check_nothing_left(self.end_all().await)
     }
 
     async fn collect(&self, node: &OwnedNode, target: &Path) -> Result<(), ProviderError> {
@@ -233,8 +244,11 @@ impl NodeControl for ContainerControl {
         let mut removed = self.removed.lock().await;
         if !*removed {
             // The removal also ends the containers that are left.
-            let _ = self.halt().await;
-            ProviderError::check_nothing_left(self.cluster.remove().await)?;
+            let errors = self.end_all().await;
+            let left = self.cluster.remove().await;
+            if !left.is_empty() {
+                return ProviderError::check_nothing_left([left, errors].concat());
+            }
             *removed = true;
         }
         Ok(())

@@ -188,13 +188,18 @@ impl ContainerCluster for ComposeCluster {
     }
 
     async fn halt(&self) -> Vec<String> {
-        let mut left = Vec::new();
-        for Service { container, .. } in self.copy.services.values() {
-            if let Err(error) = container.run.end(&**container).await {
-                left.push(format!("{container}: {error}"));
-            }
+        let mut ends = Vec::new();
+        for Service { container, .. } in self.copy.services.values().filter(|it| !it.is_node) {
+            ends.push(async move {
+                let error = container.run.end(&**container).await.err()?;
+                Some(format!("{container}: {error}"))
+            });
         }
-        left
+        futures::future::join_all(ends)
+            .await
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     async fn remove(&self) -> Vec<String> {
