@@ -272,9 +272,13 @@ impl LogReader {
         }
     }
 
-    /// Searches complete lines.
+    /// Searches complete lines, without their colours.
     fn scan(&mut self, lines: &[u8], alarms: &LogAlarms) {
+        static COLOUR: std::sync::LazyLock<Regex> = std::sync::LazyLock::new(|| {
+            Regex::new(r"\x1b\[[0-9;]*[A-Za-z]").expect("the expression is valid")
+        });
         let text = String::from_utf8_lossy(lines);
+        let text = COLOUR.replace_all(&text, "");
         let mut rest = self.continue_alarm(&text);
         while let Some((before, line, after)) = next_alarm(rest, alarms) {
             self.note_error(before);
@@ -353,13 +357,12 @@ fn line_at(text: &str, position: usize) -> (&str, &str, &str) {
     (&text[..begin], line, after)
 }
 
-/// A line without colours and other control characters.
+/// A line without control characters.
 fn shown(line: &str) -> String {
-    static COLOUR: std::sync::LazyLock<Regex> = std::sync::LazyLock::new(|| {
-        Regex::new(r"\x1b\[[0-9;]*[A-Za-z]").expect("the expression is valid")
-    });
-    let plain = COLOUR.replace_all(line.trim_end(), "");
-    let printable = plain.chars().filter(|c| !c.is_control() || *c == '\t');
+    let printable = line
+        .trim_end()
+        .chars()
+        .filter(|c| !c.is_control() || *c == '\t');
     let mut text: String = printable.clone().take(LINE_CHARS_MAX).collect();
     if printable.count() > LINE_CHARS_MAX {
         text.push_str(" ..");

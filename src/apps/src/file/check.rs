@@ -322,6 +322,12 @@ impl<'a> Checker<'a> {
 
     fn patterns(&self, texts: &[Text]) -> Checked<Vec<Regex>> {
         let pattern = |text: &Text| {
+            if text.get_ref().contains('\n') || text.get_ref().replace(r"\\", "").contains(r"\n") {
+                return Err(self.at(
+                    text.span(),
+                    "a pattern is matched against single lines; use $ for the end of a line",
+                ));
+            }
             let pattern = Regex::new(text.get_ref());
             pattern
                 .map_err(|error| self.at(text.span(), format!("not a regular expression: {error}")))

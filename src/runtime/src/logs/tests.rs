@@ -135,7 +135,7 @@ fn anchors_in_an_alarm_pattern_match_each_line() {
         fails: vec![Regex::new("^FATAL|corrupt$").unwrap()],
         allows: Vec::new(),
     });
-    log.write(b"up\nFATAL no quorum\nnot FATAL\nblock is corrupt\r\nbye\n");
+    log.write(b"up\n\x1b[31mFATAL\x1b[0m no quorum\nnot FATAL\nblock is corrupt\r\nbye\n");
     assert_eq!(
         log.digest().alarms,
         [["FATAL no quorum"], ["block is corrupt"]]
