@@ -172,3 +172,10 @@ Feature: Nodes join a chain
       Then the exit code is 2
       And it prints "security_parameter"
       And it prints "nothing was started"
+
+    Scenario: A node that starts in the background can be the peer of the next one
+      Given I have a cluster with capacity of 3 nodes
+      When I start node "NODE_1"
+      And I immediate start peer node "NODE_2" connected to node "NODE_1"
+      And I start peer node "NODE_3" connected to node "NODE_2"
+      Then I wait for all nodes to be responsive in 20 seconds

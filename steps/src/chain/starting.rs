@@ -68,8 +68,20 @@ pub(super) async fn start_in_background(
     }
     let ready_within = cluster.spec().ready_within;
     let node = world.draft.node(name.clone());
-    let begun = cluster.begin_start(&node, ready_within);
-    world.starting.push((name, begun));
+    let mut start = cluster.begin_start(&node, ready_within);
+    // The next step may name the node, so it must be in the inventory.
+    let mut inventory = cluster.inventory().watch();
+    let listed = async {
+        drop(
+            inventory
+                .wait_for(|all| all.nodes().any(|it| *it.name() == name))
+                .await,
+        )
+    };
+    tokio::select! {
+    ended = &mut start => drop(ended??),
+    _ = world.interruptible(listed) => world.starting.push((name, start)),
+    }
     Ok(())
 }
 

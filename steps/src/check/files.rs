@@ -68,6 +68,9 @@ impl Selection {
             let (path, line) = split_line(input);
             let found = find(path, root)?;
             if let Some(reason) = found.why_empty(line).filter(|_| !self.inputs.is_empty()) {
+                if self.allow_empty {
+                    continue;
+                }
                 let input = input.clone();
                 return Err(SelectionError::Empty { input, reason });
             }

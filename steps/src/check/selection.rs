@@ -64,6 +64,8 @@ pub struct Selection {
     pub tags: Option<TagOperation>,
     /// A regular expression for scenarios' names.
     pub name: Option<Regex>,
+    /// Whether an input that selects nothing is skipped instead of refused.
+    pub allow_empty: bool,
 }
 
 impl Selection {

@@ -163,6 +163,7 @@ impl HarnessOptions {
             exact: self.exact,
             tags: self.tags.clone().and_then(TagFilter::expression),
             name: self.name.clone(),
+            allow_empty: self.allow_empty,
         }
     }
 

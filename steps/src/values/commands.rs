@@ -52,7 +52,7 @@ async fn run_command(
     let name = world.resolve(node).await?;
     let values = world.values()?;
     let (client, names) = (values.client(&name)?, values.names());
-    let command = world.extension_mut::<ValueState>().fill(command)?;
+    let command = world.extension_mut::<ValueState>().fill_command(command)?;
     let request = Request::command(&command);
     let answer = client.send(&request, &names, DONE_WITHIN);
     let answer = world.interruptible(answer).await?;
@@ -81,7 +81,7 @@ async fn succeeds(
 ) -> StepResult {
     let nodes = nodes.resolve(world).await?;
     let values = world.values()?;
-    let command = world.extension_mut::<ValueState>().fill(&command)?;
+    let command = world.extension_mut::<ValueState>().fill_command(&command)?;
     let request = Request::command(&command);
     let claim = Claim::answers(nodes, request, values.names(), None, values.size());
     world.await_claim(&values, claim, *within).await?;

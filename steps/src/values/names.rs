@@ -34,15 +34,30 @@ impl ValueState {
     /// # Errors
     /// An unknown name.
     pub(super) fn fill(&self, text: &str) -> StepResult<String> {
-        self.substitute(text, false)
+        self.substitute(text, |_, value, _| value.to_owned())
     }
 
     /// The same for a condition. A value that is its whole literal keeps its type.
     pub(super) fn fill_condition(&self, text: &str) -> StepResult<String> {
-        self.substitute(text, true)
+        self.substitute(text, |before, value, after| {
+            if before.ends_with(' ') && after.is_empty() {
+                Value::from(value).to_string()
+            } else {
+                value.to_owned()
+            }
+        })
     }
 
-    fn substitute(&self, text: &str, is_condition: bool) -> StepResult<String> {
+    /// The same for a command. Outside of quotes, a value stays within one argument.
+    pub(super) fn fill_command(&self, text: &str) -> StepResult<String> {
+        self.substitute(text, |before, value, _| match shlex::try_quote(value) {
+            Ok(quoted) if shlex::split(before).is_some() => quoted.into_owned(),
+            _ => value.to_owned(),
+        })
+    }
+
+    /// `format` gets each string value between the text before and after it.
+    fn substitute(&self, text: &str, format: fn(&str, &str, &str) -> String) -> StepResult<String> {
         for name in in_text(text) {
             if !self.recorded.contains_key(&name) {
                 let known: Vec<&str> = self.recorded.keys().map(String::as_str).collect();
@@ -57,9 +72,8 @@ impl ValueState {
                 return found[0].to_owned();
             };
             let whole = found.get(0).expect("group 0 always exists");
-            let is_literal = text[..whole.start()].ends_with(' ') && whole.end() == text.len();
             match value {
-                Value::String(value) if !(is_condition && is_literal) => value.clone(),
+                Value::String(value) => format(&text[..whole.start()], value, &text[whole.end()..]),
                 value => value.to_string(),
             }
         });
@@ -78,6 +92,17 @@ mod tests {
         let mut state = ValueState::default();
         state.recorded.insert("token".to_owned(), json!("abc"));
         assert_eq!(state.fill("Bearer {{ token }}").unwrap(), "Bearer abc");
+    }
+
+    #[test]
+    fn a_value_is_one_argument_of_a_command() {
+        let mut state = ValueState::default();
+        state.recorded.insert("v".to_owned(), json!("a \"b\""));
+        let command = state.fill_command("put '{{ v }}' {{ v }}").unwrap();
+        assert_eq!(
+            shlex::split(&command).unwrap(),
+            ["put", "a \"b\"", "a \"b\""]
+        );
     }
 
     #[test]

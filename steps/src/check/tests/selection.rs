@@ -77,5 +77,10 @@ fn an_input_that_selects_nothing_is_refused_although_another_one_matches() {
                 .starts_with(&format!("no scenario matches {input:?}")),
             "{error}"
         );
+        let allowed = Selection {
+            allow_empty: true,
+            ..selection
+        };
+        assert_eq!(features.select(allowed).len(), 1);
     }
 }
