@@ -35,10 +35,7 @@ pub(super) fn find(
     successes: &[Series],
     end: Duration,
 ) -> Vec<ScrapeGap> {
-    let intervals = uptimes
-        .keys()
-        .filter_map(|node| median_interval(&scrape_times(attempts, node)));
-    let interval = intervals.min().unwrap_or(DEFAULT_INTERVAL);
+    let interval = median_interval(attempts).unwrap_or(DEFAULT_INTERVAL);
     let mut gaps = Vec::new();
     for (node, changes) in uptimes {
         let scrapes = scrape_times(successes, node);
@@ -63,14 +60,24 @@ fn scrape_times(series: &[Series], node: &NodeName) -> BTreeSet<Duration> {
     series
         .iter()
         .filter(|series| series.metric.get("node").map(String::as_str) == Some(node.as_str()))
-        .flat_map(Series::numbers)
+        .flat_map(times)
+        .collect()
+}
+
+fn times(series: &Series) -> BTreeSet<Duration> {
+    series
+        .numbers()
         .filter_map(|(_, seconds)| Duration::try_from_secs_f64(seconds).ok())
         .collect()
 }
 
-fn median_interval(times: &BTreeSet<Duration>) -> Option<Duration> {
-    let pairs = times.iter().zip(times.iter().skip(1));
-    let mut intervals: Vec<_> = pairs.map(|(one, next)| next.saturating_sub(*one)).collect();
+/// Measured within each series, because each address has its own offset.
+fn median_interval(attempts: &[Series]) -> Option<Duration> {
+    let mut intervals = Vec::new();
+    for times in attempts.iter().map(times) {
+        let pairs = times.iter().zip(times.iter().skip(1));
+        intervals.extend(pairs.map(|(one, next)| next.saturating_sub(*one)));
+    }
     intervals.sort_unstable();
     intervals.get(intervals.len().checked_sub(1)? / 2).copied()
 }
