@@ -32,7 +32,7 @@ use crate::{
 };
 
 /// The format of the store. A store with another format is refused.
-const FORMAT: &[u8] = b"2";
+const FORMAT: &[u8] = b"3";
 
 /// Views, checkpoints and quarantined events, in one folder.
 pub struct ViewStore {
