@@ -31,7 +31,7 @@
 //! | send requests to any kind of node | [`ChainSource`], [`SourceError`] |
 //! | send requests to Bitcoin Core, Knots or Litecoin Core | [`bitcoin`] |
 //! | send requests to a Logos node | [`logos`] |
-//! | watch a chain | [`ChainObserver`], [`Reorg`] |
+//! | watch a chain | [`ChainObserver`], [`ChainEvent`] |
 //! | query the observed chain | [`ChainView`], [`NodeView`], [`Graph`], [`Inclusion`], [`Wallet`] |
 //! | compare nodes with public peers | [`sync`] |
 
@@ -62,7 +62,7 @@ pub use crate::{
     inclusion::Inclusion,
     ledger::{Gap, GapReason, LedgerConfig},
     model::{Block, ChainIdentity, Head, Mode, Output, Peers, Transaction},
-    observer::{ChainObserver, ChainObserverConfig, ChainState, Reorg, StartAt},
+    observer::{ChainEvent, ChainObserver, ChainObserverConfig, ChainState, Reorg, StartAt},
     source::ChainSource,
     view::{ChainView, NodeView, WalletUnknown},
     wallet::{Submitted, Wallet},

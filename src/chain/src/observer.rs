@@ -9,8 +9,8 @@
 //! did not serve their blocks are tried last in the next cycle.
 
 mod config;
+mod event;
 mod fetch;
-mod reorg;
 mod state;
 
 use std::{sync::Arc, time::Duration};
@@ -21,7 +21,7 @@ use trellis_observation::{DynError, ObservedSource, Observer, PollFailure, poll_
 
 pub use self::{
     config::{ChainObserverConfig, StartAt},
-    reorg::Reorg,
+    event::{ChainEvent, Reorg},
     state::ChainState,
 };
 use crate::{source::ChainSource, view::ChainView};
@@ -73,7 +73,7 @@ impl Observer for ChainObserver {
     type Source = Arc<dyn ChainSource>;
     type State = ChainState;
     type Snapshot = ChainView;
-    type Event = Reorg;
+    type Event = ChainEvent;
 
     async fn init(&self, _: &[ObservedSource<Self::Source>]) -> Result<ChainState, DynError> {
         Ok(ChainState::new(self.config.ledger.clone()))
@@ -83,16 +83,18 @@ impl Observer for ChainObserver {
         &self,
         sources: &[ObservedSource<Self::Source>],
         state: &mut ChainState,
-    ) -> Result<Vec<Reorg>, PollFailure<Reorg>> {
+    ) -> Result<Vec<ChainEvent>, PollFailure<ChainEvent>> {
         state.observe_only(sources.iter().map(|source| source.name.as_str()));
         self.poll_heads(sources, state).await;
         let fetched = fetch::new_blocks(self.config.start, sources, state);
         if timeout(FETCH_WITHIN, fetched).await.is_err() {
             tracing::debug!("the next cycle continues to fetch blocks");
         }
-        let reorgs = state.update_nodes();
+        let reorgs = state.update_nodes().into_iter().map(ChainEvent::Reorg);
         state.prune();
-        Ok(reorgs)
+        let blocks = std::mem::take(&mut state.discovered);
+        let blocks = (!blocks.is_empty()).then_some(ChainEvent::Blocks(blocks));
+        Ok(blocks.into_iter().chain(reorgs).collect())
     }
 
     fn snapshot(&self, state: &ChainState) -> ChainView {

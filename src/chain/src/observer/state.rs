@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use super::reorg::Reorg;
+use super::event::Reorg;
 use crate::{
     agreement::agreed,
     graph::{BlockRef, Entry, Graph},
@@ -30,6 +30,8 @@ pub struct ChainState {
     pub(super) slow: BTreeSet<Arc<str>>,
     /// The newest block that was fetched in a batch.
     pub(super) last_batch: Option<BlockId>,
+    /// New blocks that no event has reported yet.
+    pub(super) discovered: Vec<BlockRef>,
     common_final: Option<BlockRef>,
     ledger: Option<Ledger>,
     inclusions: Inclusions,
@@ -42,6 +44,7 @@ impl ChainState {
             nodes: BTreeMap::new(),
             slow: BTreeSet::new(),
             last_batch: None,
+            discovered: Vec::new(),
             common_final: None,
             ledger: ledger.map(Ledger::new),
             inclusions: Inclusions::default(),
@@ -116,6 +119,8 @@ impl ChainState {
     }
 
     fn added(&mut self, entry: &Entry) {
+        self.discovered
+            .extend(self.graph.block_ref(&entry.block.id));
         self.inclusions.add(entry);
         if let Some(ledger) = &mut self.ledger {
             ledger.add(entry);

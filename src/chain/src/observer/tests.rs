@@ -48,11 +48,15 @@ impl Observation {
         self.handle.refresh().await.unwrap().snapshot.clone()
     }
 
-    /// The events since the last call.
-    fn events(&mut self) -> Vec<Reorg> {
+    /// The reorgs since the last call.
+    fn reorgs(&mut self) -> Vec<Reorg> {
         let backlog = self.handle.events_since(self.seen);
         self.seen = self.handle.cursor();
-        backlog.events().cloned().collect()
+        backlog
+            .events()
+            .filter_map(ChainEvent::reorg)
+            .cloned()
+            .collect()
     }
 }
 
@@ -110,12 +114,12 @@ async fn a_reorg_event_has_both_heads_and_the_removed_blocks() {
         !observation.poll().await.converged(10),
         "these are two chains"
     );
-    observation.events();
+    observation.reorgs();
 
     one.follow(&two);
     assert!(observation.poll().await.converged(0));
 
-    let reorgs = observation.events();
+    let reorgs = observation.reorgs();
     assert_eq!(reorgs.len(), 1);
     let reorg = &reorgs[0];
     assert_eq!((&*reorg.node, reorg.depth()), ("NODE_1", 2));
@@ -164,7 +168,7 @@ async fn random_moves_update_the_heads_and_report_each_reorg() {
                     expected.push((from, tip));
                 }
             }
-            let reorgs = observation.events().into_iter();
+            let reorgs = observation.reorgs().into_iter();
             let moves: Vec<_> = reorgs.map(|reorg| (reorg.from.id, reorg.to.id)).collect();
             assert_eq!(moves, expected);
         }
@@ -177,7 +181,7 @@ async fn no_change_is_lost_while_a_node_is_unreachable() {
     two.set_mode(Mode::Bootstrapping);
     let mut observation = Observation::start(from_genesis(), &[&one, &two]);
     observation.poll().await;
-    observation.events();
+    observation.reorgs();
 
     two.set_fault(Fault::Refuses);
     one.grow(50, 1);
@@ -196,7 +200,7 @@ async fn no_change_is_lost_while_a_node_is_unreachable() {
     assert_eq!(node.mode(), Some(&Mode::Online));
     assert_eq!(node.head, view.best_head());
     assert_eq!(node.finalised.unwrap().height, 46);
-    assert!(observation.events().is_empty());
+    assert!(observation.reorgs().is_empty());
 }
 
 #[tokio::test(start_paused = true)]
@@ -329,4 +333,22 @@ async fn a_transaction_is_not_final_while_a_node_does_not_answer() {
 
     let state = view.inclusion(&id, &["NODE_1"]).unwrap();
     assert!(matches!(state, Inclusion::Included { .. }), "{state}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_new_block_is_in_one_event() {
+    let [one, two, _] = three();
+    let observation = Observation::start(from_genesis(), &[&one, &two]);
+    for _ in 0..2 {
+        one.grow(2, 1);
+        two.follow(&one);
+        observation.poll().await;
+    }
+    let mut heights = Vec::new();
+    for event in observation.handle.events_since(Cursor::START).events() {
+        if let ChainEvent::Blocks(blocks) = event {
+            heights.extend(blocks.iter().map(|block| block.height));
+        }
+    }
+    assert_eq!(heights, [0, 1, 2, 3, 4]);
 }

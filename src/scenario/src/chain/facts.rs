@@ -1,13 +1,15 @@
 //! Facts about the observed chain, for the record of the run.
 
-use trellis_chain::{BlockRef, ChainView, NodeView, Reorg};
+use trellis_chain::{BlockRef, ChainEvent, ChainView, NodeView, Reorg};
 use trellis_observation::Backlog;
 use trellis_report::{ChainFact, Fact, ReorgFact};
 
 /// The chain of each node, and the reorgs since the last poll.
-pub(super) fn facts(view: &ChainView, events: &Backlog<Reorg>) -> Vec<Fact> {
+pub(super) fn facts(view: &ChainView, events: &Backlog<ChainEvent>) -> Vec<Fact> {
     let chains = view.nodes.values().map(|node| chain(view, node));
-    chains.chain(events.events().map(reorg)).collect()
+    chains
+        .chain(events.events().filter_map(ChainEvent::reorg).map(reorg))
+        .collect()
 }
 
 fn chain(view: &ChainView, node: &NodeView) -> Fact {

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use trellis_chain::{ChainObserver, ChainSource, ChainView, Owner, Reorg, Submitted};
+use trellis_chain::{ChainEvent, ChainObserver, ChainSource, ChainView, Owner, Reorg, Submitted};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_observation::{Cursor, ObservationConfig, ObservationHandle};
 use trellis_runtime::{Cluster, NodeSources};
@@ -167,7 +167,11 @@ impl ChainSession {
     pub async fn reorg(&self, predicate: impl Fn(&Reorg) -> bool) -> Option<Reorg> {
         let mut events = self.0.chain.subscribe_from(self.0.begun);
         while let Some(backlog) = events.next().await {
-            if let Some(reorg) = backlog.events().find(|reorg| predicate(reorg)) {
+            if let Some(reorg) = backlog
+                .events()
+                .filter_map(ChainEvent::reorg)
+                .find(|reorg| predicate(reorg))
+            {
                 return Some(reorg.clone());
             }
         }
@@ -177,7 +181,11 @@ impl ChainSession {
     /// The deepest reorg so far.
     pub(super) fn deepest_reorg(&self) -> Option<Reorg> {
         let backlog = self.0.chain.events_since(self.0.begun);
-        backlog.events().max_by_key(|reorg| reorg.depth()).cloned()
+        backlog
+            .events()
+            .filter_map(ChainEvent::reorg)
+            .max_by_key(|reorg| reorg.depth())
+            .cloned()
     }
 
     /// The accounts of the chain.

@@ -1,8 +1,27 @@
-//! The event that the observer reports.
+//! Events of the chain observer.
 
 use std::sync::Arc;
 
 use crate::{graph::BlockRef, id::BlockId};
+
+/// A change between two cycles.
+#[derive(Debug, Clone)]
+pub enum ChainEvent {
+    /// Newly discovered blocks of any branch, parents first.
+    Blocks(Vec<BlockRef>),
+    /// A node switched to another branch.
+    Reorg(Reorg),
+}
+
+impl ChainEvent {
+    /// The reorg, if it is one.
+    pub fn reorg(&self) -> Option<&Reorg> {
+        match self {
+            Self::Reorg(reorg) => Some(reorg),
+            Self::Blocks(_) => None,
+        }
+    }
+}
 
 /// A switch of a node to another branch.
 #[derive(Clone, Debug, PartialEq, Eq)]
