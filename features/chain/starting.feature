@@ -152,6 +152,17 @@ Feature: Nodes join a chain
       And node "NODE_1" has the recorded block "final" on its chain in 10 seconds
       And all nodes converged to within 1 blocks in 30 seconds
 
+    Scenario: A node that starts in the background can be the peer of the next one
+      Given I have a cluster with capacity of 3 nodes
+      When I start node "NODE_1"
+      And I immediate start peer node "NODE_2" connected to node "NODE_1"
+      And I start peer node "NODE_3" connected to node "NODE_2"
+      Then I wait for all nodes to be responsive in 20 seconds
+
+    Scenario: The last step may start a node in the background
+      Given a cluster of 1 node
+      When I immediate start node "NODE_2"
+
   Rule: The genesis can be configured
 
     Scenario: A value of the genesis is changed
@@ -172,10 +183,3 @@ Feature: Nodes join a chain
       Then the exit code is 2
       And it prints "security_parameter"
       And it prints "nothing was started"
-
-    Scenario: A node that starts in the background can be the peer of the next one
-      Given I have a cluster with capacity of 3 nodes
-      When I start node "NODE_1"
-      And I immediate start peer node "NODE_2" connected to node "NODE_1"
-      And I start peer node "NODE_3" connected to node "NODE_2"
-      Then I wait for all nodes to be responsive in 20 seconds

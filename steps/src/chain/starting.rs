@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use futures::FutureExt as _;
 use trellis_chain::Mode;
 use trellis_domain::NodeName;
 
@@ -71,13 +72,9 @@ pub(super) async fn start_in_background(
     let mut start = cluster.begin_start(&node, ready_within);
     // The next step may name the node, so it must be in the inventory.
     let mut inventory = cluster.inventory().watch();
-    let listed = async {
-        drop(
-            inventory
-                .wait_for(|all| all.nodes().any(|it| *it.name() == name))
-                .await,
-        )
-    };
+    let listed = inventory
+        .wait_for(|all| all.nodes().any(|it| it.name() == &node.name))
+        .map(drop);
     tokio::select! {
     ended = &mut start => drop(ended??),
     _ = world.interruptible(listed) => world.starting.push((name, start)),

@@ -322,7 +322,8 @@ impl<'a> Checker<'a> {
 
     fn patterns(&self, texts: &[Text]) -> Checked<Vec<Regex>> {
         let pattern = |text: &Text| {
-            if text.get_ref().contains('\n') || text.get_ref().replace(r"\\", "").contains(r"\n") {
+            let plain = text.get_ref().replace(r"\\", "").replace(r"[^\n", "");
+            if plain.contains('\n') || plain.contains(r"\n") {
                 return Err(self.at(
                     text.span(),
                     "a pattern is matched against single lines; use $ for the end of a line",

@@ -24,6 +24,7 @@ fn errors_have_a_location_and_a_suggestion() {
     };
     for (line, location, expected) in [
         ("redy = []", ":4:1", "did you mean ready?"),
+        (r"alarms = { fail = ['FATAL\n'] }", ":4:", "single lines"),
         (
             "env = { A = \"{{ node.htpp.listen }}\" }",
             ":4:17",
