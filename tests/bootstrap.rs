@@ -8,7 +8,7 @@ use std::{
 };
 
 use openraft_kv::OpenRaftKv;
-use tests::{
+use test_support::{
     sleeper::Sleeper,
     test_folder::{TestFolder, node},
 };

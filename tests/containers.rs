@@ -9,7 +9,7 @@ use std::{
 };
 
 use openraft_kv::OpenRaftKv;
-use tests::{
+use test_support::{
     machine::has_docker, openraft::OpenRaftPort, test_folder::TestFolder,
     trellis_command::TrellisCommand,
 };

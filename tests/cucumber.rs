@@ -6,7 +6,7 @@ use std::{env, path::Path, process::ExitCode, sync::Arc};
 
 use bitcoin_node::BitcoinApp;
 use openraft_kv::OpenRaftKv;
-use tests::{
+use test_support::{
     bitcoin::BitcoinPort,
     etcd_kv::EtcdPort,
     logos::{self, LogosPort},
@@ -16,11 +16,14 @@ use tests::{
     sleeper::Sleeper,
     steps::{Programs, foreign},
 };
-use trellis::{FileApp, Program, SuiteApp};
+use trellis::{FileApp, Program, SuiteApp, command::Trellis};
 
 fn main() -> ExitCode {
     let program = env!("CARGO_BIN_EXE_openraft-kv-node");
     let app = OpenRaftKv::new(program);
+    if Programs::is_trellis() {
+        return Trellis::new().app(app).main();
+    }
     let devchain = env!("CARGO_BIN_EXE_devchain-node");
     let devchain_app = logos::devchain("devchain", devchain);
     let rehearsal = logos::devchain("logos-rehearsal", devchain);
@@ -34,7 +37,6 @@ fn main() -> ExitCode {
         }
     };
     Programs {
-        trellis: env!("CARGO_BIN_EXE_trellis-command").into(),
         cfgsync_server: env!("CARGO_BIN_EXE_cfgsync-server-command").into(),
         cfgsync_client: env!("CARGO_BIN_EXE_cfgsync-client-command").into(),
     }

@@ -17,7 +17,7 @@ use std::{
 
 use openraft_kv::OpenRaftKv;
 use rustix::process::{Pid, Signal, kill_process};
-use tests::{openraft::OpenRaftPort, test_folder::processes_of};
+use test_support::{openraft::OpenRaftPort, test_folder::processes_of};
 use trellis::SuiteApp;
 
 #[cfg(feature = "docker")]
@@ -60,7 +60,7 @@ fn main() -> ExitCode {
     let mut random = fastrand::Rng::with_seed(seed);
     kill_rounds("local", rounds, &mut random);
     #[cfg(feature = "docker")]
-    if tests::machine::has_docker() {
+    if test_support::machine::has_docker() {
         let neighbour = neighbour::Neighbour::start();
         kill_rounds("docker", rounds, &mut random);
         neighbour.assert_unaffected();

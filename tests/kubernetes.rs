@@ -3,7 +3,7 @@
 use std::{fs, process::Command};
 
 use serde_json::json;
-use tests::{
+use test_support::{
     machine::{has, has_etcd},
     trellis_command::{Running, TrellisCommand},
 };

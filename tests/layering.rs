@@ -205,10 +205,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "tests",
+        "test-support",
         &[
             "bitcoin-node",
-            "cfgsync-runtime",
             "devchain",
             "logos-node",
             "node-http",
@@ -221,10 +220,18 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-domain",
             "trellis-local",
             "trellis-observation",
-            "trellis-runtime",
             "trellis-scenario",
-            "trellis-static",
             "trellis-steps",
+        ],
+    ),
+    (
+        "tests",
+        &[
+            "cfgsync-runtime",
+            "devchain",
+            "openraft-kv",
+            "test-support",
+            "trellis",
         ],
     ),
 ];

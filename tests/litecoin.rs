@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bitcoin_node::BitcoinApp;
 use serde_json::json;
-use tests::{
+use test_support::{
     machine,
     test_folder::{TestFolder, node},
 };

@@ -3,7 +3,7 @@
 use std::{fs, path::Path, sync::Arc};
 
 use openraft_kv::OpenRaftKv;
-use tests::{
+use test_support::{
     test_folder::{TestFolder, node},
     trellis_command::{TrellisCommand, is_alive, signal},
 };

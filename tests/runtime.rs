@@ -2,7 +2,7 @@
 
 use std::{path::Path, time::Duration};
 
-use tests::{
+use test_support::{
     sleeper::Sleeper,
     test_folder::{TestFolder, node},
     trellis_command::{is_alive, signal},

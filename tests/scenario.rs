@@ -5,7 +5,7 @@ use std::{fmt, fs, path::Path, time::Duration};
 use async_trait::async_trait;
 use openraft_kv::OpenRaftKv;
 use serde_json::Value;
-use tests::{
+use test_support::{
     logos::{self, LogosPort},
     machine::has_etcd,
     openraft::OpenRaftPort,

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use openraft_kv::{KvClient, OpenRaftKv};
-use tests::test_folder::{TestFolder, node};
+use test_support::test_folder::{TestFolder, node};
 use trellis_runtime::{Cluster, Journal};
 
 const TOKEN: &str = "correct-horse-battery";

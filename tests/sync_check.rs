@@ -9,7 +9,7 @@ use std::{
 
 use devchain::DevchainClient;
 use serde_json::Value;
-use tests::{
+use test_support::{
     logos,
     test_folder::{TestFolder, node},
     trellis_command::Printed,
@@ -331,7 +331,7 @@ fn interrupted(mut child: Child) -> Printed {
     let mut out = BufReader::new(child.stdout.take().unwrap());
     let mut text = String::new();
     out.read_line(&mut text).unwrap();
-    tests::trellis_command::signal(&child.id().to_string(), "INT");
+    test_support::trellis_command::signal(&child.id().to_string(), "INT");
     out.read_to_string(&mut text).unwrap();
     Printed {
         out: text,

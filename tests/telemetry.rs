@@ -14,7 +14,7 @@ use opentelemetry_proto::tonic::collector::{
 };
 use prost::Message as _;
 use serde_json::Value;
-use tests::{
+use test_support::{
     machine::{has, has_etcd},
     trellis_command::TrellisCommand,
 };
@@ -79,7 +79,7 @@ fn a_query_fails_if_a_running_node_is_not_scraped() {
         return;
     }
     let trellis = TrellisCommand::new(env!("CARGO_BIN_EXE_trellis-command"));
-    let app = concat!(include_str!("src/sleeper.toml"), "ready = []");
+    let app = concat!(include_str!("support/sleeper.toml"), "ready = []");
     trellis.write("apps/sleeper.toml", app);
     let feature = r#"Feature: Metrics
         Scenario: The node serves no metrics

@@ -1,6 +1,6 @@
 //! Discovery: found and missing nodes, and the result for the scenario.
 
-use tests::test_folder::TestFolder;
+use test_support::test_folder::TestFolder;
 use trellis_bootstrap::{BootstrapError, bootstrap};
 use trellis_domain::ReadinessPolicy;
 

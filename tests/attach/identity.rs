@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use tests::test_folder::{TestFolder, node};
+use test_support::test_folder::{TestFolder, node};
 use trellis_bootstrap::{BootstrapError, BootstrapRequest, bootstrap, in_one_line};
 use trellis_domain::{Credential, MergeError, Ownership};
 use trellis_local::{LocalConfig, LocalDeployer};

@@ -11,7 +11,7 @@ mod readiness;
 use std::{sync::Arc, time::Duration};
 
 use openraft_kv::OpenRaftKv;
-use tests::test_folder::TestFolder;
+use test_support::test_folder::TestFolder;
 use trellis_bootstrap::{BootstrapError, BootstrapRequest, bootstrap, in_one_line};
 use trellis_domain::{AttachSpec, ExternalNode, ManagedNode, NodeName, ScenarioSources};
 use trellis_static::StaticProvider;

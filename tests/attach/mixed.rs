@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use openraft_kv::{ClientError, KvClient, OpenRaftKv};
-use tests::{
+use test_support::{
     sleeper::Sleeper,
     test_folder::{TestFolder, node},
 };

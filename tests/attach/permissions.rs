@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tests::{
+use test_support::{
     signals::Signals,
     test_folder::{TestFolder, node},
 };

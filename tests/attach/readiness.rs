@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tests::test_folder::{TestFolder, node};
+use test_support::test_folder::{TestFolder, node};
 use trellis_bootstrap::BootstrapError;
 use trellis_domain::{NodeState, ReadinessPolicy};
 use trellis_runtime::{Cluster, Journal};

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use tests::logos;
+use test_support::logos;
 use tokio::{
     task::JoinSet,
     time::{Instant, interval},

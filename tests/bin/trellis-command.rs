@@ -3,7 +3,7 @@
 use std::{env, process::ExitCode};
 
 use openraft_kv::OpenRaftKv;
-use tests::{
+use test_support::{
     logos::{self, LogosPort},
     openraft::OpenRaftPort,
 };

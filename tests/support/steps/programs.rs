@@ -1,19 +1,20 @@
 //! The paths of the programs that the steps of this crate run.
 
-use std::{path::PathBuf, sync::OnceLock};
+use std::{env, path::PathBuf, sync::OnceLock};
 
+use tokio::process::Command;
 use trellis_steps::{StepError, StepResult};
 
 /// The programs for features about Trellis itself.
 #[derive(Debug)]
 pub struct Programs {
-    /// The `trellis` command.
-    pub trellis: PathBuf,
     /// The cfgsync server.
     pub cfgsync_server: PathBuf,
     /// The cfgsync client.
     pub cfgsync_client: PathBuf,
 }
+
+const TRELLIS: &str = "trellis";
 
 static PROGRAMS: OnceLock<Programs> = OnceLock::new();
 
@@ -21,6 +22,18 @@ impl Programs {
     /// Sets the programs of this process. Later calls have no effect.
     pub fn install(self) {
         let _ = PROGRAMS.set(self);
+    }
+
+    /// Whether this process must act as the `trellis` command. The suite contains the command, which saves linking a second large program.
+    pub fn is_trellis() -> bool {
+        env::args_os().next().is_some_and(|name| name == TRELLIS)
+    }
+
+    /// A call of this program as the `trellis` command.
+    pub(crate) fn trellis() -> StepResult<Command> {
+        let mut command = Command::new(env::current_exe()?);
+        command.arg0(TRELLIS);
+        Ok(command)
     }
 
     pub(crate) fn get() -> StepResult<&'static Self> {

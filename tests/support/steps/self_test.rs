@@ -364,7 +364,7 @@ async fn no_process_left(world: &mut TrellisWorld, count: usize, within: Within)
 /// Runs `trellis clean` on the state folder of the child.
 #[when(expr = "I run trellis clean")]
 async fn clean(world: &mut TrellisWorld) -> StepResult {
-    let command = &Programs::get()?.trellis;
+    let command = Programs::trellis()?;
     let report = run_of(world)?.clean(command).await?;
     world.journal().note(format!("trellis clean: {report}"));
     Ok(())

@@ -90,8 +90,8 @@ impl HarnessRun {
     }
 
     /// Runs `trellis clean` on its state folder.
-    pub(crate) async fn clean(&self, command: &Path) -> StepResult<String> {
-        let cleaned = Command::new(command)
+    pub(crate) async fn clean(&self, mut command: Command) -> StepResult<String> {
+        let cleaned = command
             .arg("clean")
             .arg("--state")
             .arg(self.folder.join("state"))

@@ -85,7 +85,7 @@ async fn status(world: &mut TrellisWorld, name: String, text: String) -> StepRes
 }
 
 fn trellis(world: &TrellisWorld) -> StepResult<Command> {
-    let mut command = Command::new(&Programs::get()?.trellis);
+    let mut command = Programs::trellis()?;
     command
         .env("TRELLIS_STATE", self_test_folder(world).join("state"))
         .env_remove("TRELLIS_CONFIG");
