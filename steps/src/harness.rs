@@ -76,6 +76,7 @@ pub struct RemoteRun<'a> {
 pub struct Harness {
     features: PathBuf,
     apps: Vec<SuiteApp>,
+    fallback_apps: Vec<SuiteApp>,
     app_files: Option<PathBuf>,
     deployers: Vec<(&'static str, MakeDeployer)>,
     launcher: Option<Launcher>,
@@ -130,6 +131,7 @@ impl Harness {
         Self {
             features: features.into(),
             apps: Vec::new(),
+            fallback_apps: Vec::new(),
             app_files: None,
             deployers: Vec::new(),
             launcher: None,
@@ -144,6 +146,12 @@ impl Harness {
     /// Adds an application; scenarios that name none use the first.
     pub fn app(mut self, app: SuiteApp) -> Self {
         self.apps.push(app);
+        self
+    }
+
+    /// Registers applications after those of files, which take precedence and remain the default.
+    pub fn fallback_apps(mut self, apps: impl IntoIterator<Item = SuiteApp>) -> Self {
+        self.fallback_apps.extend(apps);
         self
     }
 
@@ -261,6 +269,9 @@ impl Harness {
         self.features = features;
         if options.run.publishes() && self.publisher.is_none() {
             return Err(HarnessError::NoPublisher);
+        }
+        for app in std::mem::take(&mut self.fallback_apps) {
+            self.add_unless_known(app);
         }
         if let Some(files) = &self.cluster_files {
             self.apps.push(SuiteApp::shared(files.application()));

@@ -18,7 +18,7 @@ use trellis_bootstrap::{
     Application, AttachProvider, Deployer, DescribedCluster, PlannedOperation, Progress, RunLedger,
 };
 use trellis_domain::{AppName, AttachSpec, Credential, NodeName};
-use trellis_scenario::{chain::ChainApp, kv::ReplicatedKv};
+use trellis_scenario::{ScenarioApp, chain::ChainApp, kv::ReplicatedKv};
 use trellis_settings::Settings;
 
 use crate::{
@@ -39,6 +39,20 @@ impl fmt::Debug for SuiteApp {
         f.debug_tuple("SuiteApp")
             .field(self.application.name())
             .finish()
+    }
+}
+
+impl From<ScenarioApp> for SuiteApp {
+    fn from(app: ScenarioApp) -> Self {
+        let plain = Self::shared(app.application().clone());
+        let mut suite_app = app.file.map_or(plain, Self::described);
+        if let Some(kv) = app.kv {
+            suite_app = suite_app.with(KvPort(kv));
+        }
+        if let Some(chain) = app.chain {
+            suite_app = suite_app.with(ChainPort(chain));
+        }
+        suite_app
     }
 }
 

@@ -20,9 +20,11 @@ use crate::{
 pub struct ScenarioApp {
     pub(crate) application: Arc<dyn Application>,
     /// The file that describes it, if there is one.
-    pub(crate) file: Option<FileApp>,
-    pub(crate) kv: Option<Arc<dyn ReplicatedKv>>,
-    pub(crate) chain: Option<Arc<dyn ChainApp>>,
+    pub file: Option<FileApp>,
+    /// Its key-value operations.
+    pub kv: Option<Arc<dyn ReplicatedKv>>,
+    /// Its chain operations.
+    pub chain: Option<Arc<dyn ChainApp>>,
 }
 
 impl ScenarioApp {

@@ -158,7 +158,7 @@ impl Trellis {
         let Arguments { state, command } = arguments.unwrap_or_else(|error| error.exit());
         let done = match command {
             Command::Init(arguments) => init::run(&arguments),
-            Command::Test(arguments) => return test::run(&state, arguments),
+            Command::Test(arguments) => return test::run(self, &state, arguments),
             Command::Run(arguments) => run::run(&self, &state, &arguments),
             Command::Up(arguments) => up::run(self, &state, &arguments),
             Command::Down(arguments) => cluster::down(&state, &arguments),

@@ -49,11 +49,15 @@ impl Harness {
         for file in files {
             let app = SuiteApp::described(FileApp::load(&file)?);
             // A registered application may support more steps than its file.
-            if self.apps.iter().all(|known| known.name() != app.name()) {
-                self.apps.push(app);
-            }
+            self.add_unless_known(app);
         }
         Ok(())
+    }
+
+    pub(super) fn add_unless_known(&mut self, app: SuiteApp) {
+        if self.apps.iter().all(|known| known.name() != app.name()) {
+            self.apps.push(app);
+        }
     }
 
     /// Makes the chosen application the default one.

@@ -1,10 +1,10 @@
-//! `trellis test`: runs features with applications that files describe.
+//! `trellis test`: runs features on the applications of files and of the command.
 
 use std::{ffi::OsString, process::ExitCode};
 
 use clap::Args;
 
-use super::{OUT, StateArguments};
+use super::{OUT, StateArguments, Trellis};
 
 /// The default folders of a project.
 pub(super) const FEATURES: &str = "features";
@@ -25,7 +25,7 @@ pub(crate) struct Arguments {
     arguments: Vec<OsString>,
 }
 
-pub(crate) fn run(state: &StateArguments, arguments: Arguments) -> ExitCode {
+pub(crate) fn run(trellis: Trellis, state: &StateArguments, arguments: Arguments) -> ExitCode {
     let mut all = vec![OsString::from("trellis")];
     // Options that were written before `test`.
     let paths = [("--state", &state.state), ("--config", &state.config)];
@@ -38,6 +38,7 @@ pub(crate) fn run(state: &StateArguments, arguments: Arguments) -> ExitCode {
     let harness = crate::harness(FEATURES)
         .command("trellis test")
         .app_files(APPS)
+        .fallback_apps(trellis.apps.into_iter().map(Into::into))
         .target_dir(OUT);
     #[cfg(feature = "kubernetes")]
     let harness = {
