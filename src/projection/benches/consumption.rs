@@ -1,6 +1,6 @@
 //! The rate of a node compared with a consumer that only receives: behind a full stream, and while events are published as fast as the server takes them.
 //!
-//! `cargo bench -p projection --bench consumption`. Ratios within one run mean something; rates of a shared machine do not.
+//! `cargo bench -p projection --bench consumption --profile dist`, which is the profile of the image. Ratios within one run mean something; rates of a shared machine do not.
 //! `PROJECTION_BENCH_EVENTS` sets how many events there are.
 
 #[path = "../tests/group.rs"]
@@ -29,7 +29,7 @@ use rustix::time::{ClockId, clock_gettime};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The median of these rounds counts.
-const ROUNDS: usize = 5;
+const ROUNDS: usize = 9;
 const ACCOUNTS: u64 = 20_000;
 const MANIFEST: &str = "projections:
 - view_type: account
@@ -98,28 +98,37 @@ async fn fold(group: &Group, events: u64) {
     group::stop(node).await;
 }
 
-struct Taken {
+struct Round {
     seconds: f64,
     cpu_us: f64,
 }
 
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
-async fn take<T>(events: u64, work: impl Future<Output = T>) -> Taken {
+async fn measure<T>(events: u64, work: impl Future<Output = T>) -> Round {
     let (begun, before) = (Instant::now(), cpu());
     Box::pin(work).await;
-    Taken {
+    Round {
         seconds: begun.elapsed().as_secs_f64(),
         cpu_us: cpu().saturating_sub(before).as_secs_f64() * 1e6 / events as f64,
     }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
-fn median(name: &str, events: u64, mut taken: Vec<Taken>) -> f64 {
-    taken.sort_by(|a, b| a.seconds.total_cmp(&b.seconds));
-    let Taken { seconds, cpu_us } = taken[taken.len() / 2];
+fn print_median(name: &str, events: u64, mut rounds: Vec<Round>) {
+    rounds.sort_by(|a, b| a.seconds.total_cmp(&b.seconds));
+    let Round { seconds, cpu_us } = rounds[rounds.len() / 2];
     let rate = events as f64 / seconds;
     println!("  {name:28} {rate:>9.0}/s  {cpu_us:>6.2} us CPU");
-    rate
+}
+
+/// Adjacent rounds are compared, because the speed of a shared machine changes.
+fn median_ratio(raw: &[Round], node: &[Round]) -> f64 {
+    let pairs = raw.iter().zip(node);
+    let mut ratios: Vec<_> = pairs
+        .map(|(raw, node)| raw.seconds / node.seconds)
+        .collect();
+    ratios.sort_by(f64::total_cmp);
+    ratios[ratios.len() / 2]
 }
 
 #[tokio::main]
@@ -136,26 +145,28 @@ async fn main() {
     publish(&group.context, events).await;
     let (mut raw, mut node) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
-        raw.push(take(events, receive(&group.context, events)).await);
-        node.push(take(events, fold(&group, events)).await);
+        raw.push(measure(events, receive(&group.context, events)).await);
+        node.push(measure(events, fold(&group, events)).await);
     }
     println!("{events} events of {} bytes", event(1).len());
-    let raw = median("received, no more", events, raw);
-    let node = median("node, catching up", events, node);
-    println!("  catch-up: {:.2} (goal 0.65)", node / raw);
+    let ratio = median_ratio(&raw, &node);
+    print_median("received only", events, raw);
+    print_median("node, catching up", events, node);
+    println!("  catch-up: {ratio:.2} (goal 0.65)");
 
     let (mut raw, mut node) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         group.nats.stream(RetentionPolicy::Limits).await;
         let publishing = publish(&group.context, events);
         let receiving = Box::pin(receive(&group.context, events));
-        raw.push(take(events, join(Box::pin(publishing), receiving)).await);
+        raw.push(measure(events, join(Box::pin(publishing), receiving)).await);
         group.nats.stream(RetentionPolicy::Limits).await;
         let publishing = publish(&group.context, events);
         let folding = Box::pin(fold(&group, events));
-        node.push(take(events, join(Box::pin(publishing), folding)).await);
+        node.push(measure(events, join(Box::pin(publishing), folding)).await);
     }
-    let raw = median("published and received", events, raw);
-    let node = median("published and folded", events, node);
-    println!("  live: {:.2} (goal 0.50)", node / raw);
+    let ratio = median_ratio(&raw, &node);
+    print_median("published and received", events, raw);
+    print_median("published and folded", events, node);
+    println!("  live: {ratio:.2} (goal 0.50)");
 }

@@ -57,7 +57,7 @@ struct OpenBatch {
     since: Option<Instant>,
     /// Whether it has the last event of the stream.
     at_the_end: bool,
-    /// How many events of the stream are still waiting.
+    /// The largest backlog of the stream since the batch was opened.
     pending: u64,
 }
 
@@ -193,7 +193,7 @@ impl FoldWorker {
                 self.open.since.get_or_insert_with(Instant::now);
             }
         }
-        self.open.pending = pending;
+        self.open.pending = self.open.pending.max(pending);
         self.open.at_the_end |= is_live && pending == 0;
         Ok(())
     }

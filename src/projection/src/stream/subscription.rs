@@ -134,16 +134,19 @@ impl StreamClient {
 ///
 /// They follow `$JS.ACK.STREAM.CONSUMER`, or `$JS.ACK.DOMAIN.ACCOUNT.STREAM.CONSUMER` (NATS ADR-15). `Message::info` is slower.
 fn numbers(reply: &str) -> Option<[u64; 5]> {
-    let tokens = || reply.as_bytes().split(|byte| *byte == b'.');
-    let mut tokens = tokens().skip(if tokens().count() == 9 { 4 } else { 6 });
-    let mut next = || {
-        tokens.next()?.iter().try_fold(0_u64, |number, digit| {
-            number
-                .checked_mul(10)?
-                .checked_add(char::from(*digit).to_digit(10)?.into())
-        })
-    };
-    Some([next()?, next()?, next()?, next()?, next()?])
+    // One pass over all tokens. The values of names are meaningless and not used.
+    let (mut values, mut last, mut value) = ([0; 16], 0, 0_u64);
+    for byte in reply.strip_prefix("$JS.ACK.")?.bytes() {
+        if byte == b'.' {
+            *values.get_mut(last)? = value;
+            (last, value) = (last + 1, 0);
+        } else {
+            value = value.wrapping_mul(10).wrapping_add((byte & 0xf).into());
+        }
+    }
+    *values.get_mut(last)? = value;
+    let names = if last == 6 { 2 } else { 4 };
+    values.get(names..=last)?.first_chunk().copied()
 }
 
 /// How many messages of average size are about [`PULL_BYTES`].
@@ -312,5 +315,6 @@ mod tests {
             assert_eq!(numbers(reply), Some([1, 20, 3, 4, 5]));
         }
         assert_eq!(numbers("_INBOX.1"), None);
+        assert_eq!(numbers("$JS.ACK.7.8.1.20.3.4"), None);
     }
 }
