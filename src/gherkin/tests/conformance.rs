@@ -1,6 +1,7 @@
 //! The official test data: documents, pickles and errors are those of the reference parser.
 //!
-//! `GHERKIN_TESTDATA` names its folder, which has `good/` and `bad/`; otherwise it is `../shared/gherkin` beside the repository.
+//! The data is not in this repository, so the tests are ignored by default. With the absolute path of the folder that has `good/` and `bad/`:
+//! `GHERKIN_TESTDATA=FOLDER cargo test -p trellis-gherkin --test conformance -- --ignored`
 
 use std::{
     env, fs,
@@ -16,19 +17,9 @@ use trellis_gherkin::{
 /// Fields that depend on the file name or on the implementation.
 const NOT_COMPARED: [&str; 4] = ["id", "astNodeId", "astNodeIds", "uri"];
 
-/// The folder of the test data; `None` where there is none and none is needed.
-fn testdata() -> Option<PathBuf> {
-    if let Some(folder) = env::var_os("GHERKIN_TESTDATA") {
-        return Some(folder.into());
-    }
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/gherkin");
-    if folder.is_dir() {
-        return Some(folder);
-    }
-    let in_ci = env::var_os("CI").is_some_and(|ci| ci == "true");
-    assert!(!in_ci, "{} does not exist", folder.display());
-    println!("skipped: GHERKIN_TESTDATA is not set");
-    None
+fn testdata() -> PathBuf {
+    let folder = env::var_os("GHERKIN_TESTDATA").map(PathBuf::from);
+    folder.expect("set GHERKIN_TESTDATA to the testdata folder of cucumber/gherkin")
 }
 
 /// The feature files of a folder, by name.
@@ -67,10 +58,7 @@ fn strip(value: &mut Value) {
 
 /// Runs `check` on all features of `folder`, and names every one that fails.
 fn check_all(folder: &str, check: fn(&Path, &str) -> Result<(), String>) {
-    let Some(testdata) = testdata() else {
-        return;
-    };
-    let files = features(&testdata.join(folder));
+    let files = features(&testdata().join(folder));
     let failures: Vec<String> = files
         .iter()
         .filter_map(|file| {
@@ -105,6 +93,7 @@ fn compare(what: &str, found: &[Value], expected: &[Value]) -> Result<(), String
 }
 
 #[test]
+#[ignore = "set GHERKIN_TESTDATA to the testdata folder of cucumber/gherkin, and pass --ignored"]
 fn good_files_give_the_documents_and_pickles_of_the_reference() {
     check_all("good", |file, text| {
         let document = parse(text).map_err(|errors| errors.to_string())?;
@@ -122,6 +111,7 @@ fn good_files_give_the_documents_and_pickles_of_the_reference() {
 }
 
 #[test]
+#[ignore = "set GHERKIN_TESTDATA to the testdata folder of cucumber/gherkin, and pass --ignored"]
 fn bad_files_are_refused_where_the_reference_refuses_them() {
     check_all("bad", |file, text| {
         let errors = parse(text).err().ok_or("the file is accepted")?;
