@@ -1,6 +1,7 @@
 Feature: Invariants are checked on every poll
 
   Scenario: A leader is lost while the scenario waits for something else
+    Given the harness needs the program "etcd" from the package "etcd-server"
     When I run the harness on this feature:
       """
       Feature: Always
@@ -36,6 +37,7 @@ Feature: Invariants are checked on every poll
     And it prints "does not name a request"
 
   Scenario: An invariant is checked after the last step, and must have held once
+    Given the harness needs the program "etcd" from the package "etcd-server"
     When I run the harness on this feature:
       """
       Feature: Invariants

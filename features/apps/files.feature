@@ -1,7 +1,8 @@
 Feature: An application file fully describes a node
 
   Scenario: A replica needs a primary, a secret, and values of its own
-    Given the harness finds the file "trellis.toml":
+    Given the harness needs the program "redis-server" from the package "redis-server"
+    And the harness finds the file "trellis.toml":
       """
       [run]
       apps = "apps"
@@ -93,7 +94,8 @@ Feature: An application file fully describes a node
     And it prints "exit code 3"
 
   Scenario: Alarms and identities fail a scenario
-    Given the harness finds the file "trellis.toml":
+    Given the harness needs the program "redis-server" from the package "redis-server"
+    And the harness finds the file "trellis.toml":
       """
       [run]
       apps = "apps"

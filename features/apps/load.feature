@@ -9,6 +9,7 @@ Feature: Requests at a constant rate
     Then the slowest of 50 % of answers took less than 5 seconds
 
   Scenario: Requests that fail count as too slow
+    Given the harness needs the program "etcd" from the package "etcd-server"
     When I run the harness on this feature:
       """
       Feature: Load

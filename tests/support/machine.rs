@@ -21,6 +21,12 @@ pub fn has(probe: &[&str], install: &str) -> bool {
     succeeds
 }
 
+/// Whether the search path has the program `name`.
+pub(crate) fn is_on_path(name: &str) -> bool {
+    let path = env::var_os("PATH").unwrap_or_default();
+    env::split_paths(&path).any(|folder| folder.join(name).is_file())
+}
+
 /// Whether a Docker engine runs.
 pub fn has_docker() -> bool {
     has(&["docker", "info"], "apt-get install docker.io")

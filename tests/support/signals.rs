@@ -4,12 +4,11 @@
 
 use std::{
     collections::BTreeMap,
-    process::Stdio,
     sync::{Arc, Mutex, PoisonError},
 };
 
 use async_trait::async_trait;
-use tokio::process::Command;
+use rustix::process::{Pid, Signal, kill_process};
 use trellis_bootstrap::{
     AttachError, AttachProvider, DiscoveredNode, Discovery, LogTail, NodeOperations, ProviderError,
 };
@@ -73,28 +72,22 @@ impl AttachProvider for Signals {
 struct Pauses(BTreeMap<NodeName, u32>);
 
 impl Pauses {
-    async fn send(&self, signal: &str, permit: &Permit) -> Result<(), ProviderError> {
-        let pid = self.0.get(permit.name()).map(u32::to_string);
-        let Some(pid) = pid else {
-            return Err(self.unsupported(permit));
-        };
-        let mut kill = Command::new("kill");
-        kill.args([signal, &pid]).stdin(Stdio::null());
-        match kill.status().await {
-            Ok(status) if status.success() => Ok(()),
-            _ => Err(self.unsupported(permit)),
-        }
+    fn send(&self, signal: Signal, permit: &Permit) -> Result<(), ProviderError> {
+        let pid = self.0.get(permit.name());
+        let pid = pid.and_then(|pid| Pid::from_raw(pid.cast_signed()));
+        let sent = pid.and_then(|pid| kill_process(pid, signal).ok());
+        sent.ok_or_else(|| self.unsupported(permit))
     }
 }
 
 #[async_trait]
 impl NodeOperations for Pauses {
     async fn pause(&self, permit: &Permit) -> Result<(), ProviderError> {
-        self.send("-STOP", permit).await
+        self.send(Signal::STOP, permit)
     }
 
     async fn resume(&self, permit: &Permit) -> Result<(), ProviderError> {
-        self.send("-CONT", permit).await
+        self.send(Signal::CONT, permit)
     }
 
     async fn log_tail(&self, _: &NodeName, _: usize) -> Result<LogTail, ProviderError> {

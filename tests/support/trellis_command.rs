@@ -299,7 +299,10 @@ impl Drop for Running {
 /// There is no such process.
 #[track_caller]
 pub fn signal(pid: &str, name: &str) {
-    let sent = Command::new("kill").args(["-s", name, pid]).status();
+    // The shell has `kill` built in; minimal systems lack the program.
+    let sent = Command::new("sh")
+        .args(["-c", r#"kill -s "$0" "$1""#, name, pid])
+        .status();
     assert!(
         sent.is_ok_and(|status| status.success()),
         "no process {pid}"

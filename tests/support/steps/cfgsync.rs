@@ -12,6 +12,8 @@ use trellis_steps::{
     Effect, StepArguments, StepError, StepResult, TrellisWorld, Within, effects, rows_of,
 };
 
+use super::child::needs_mounts;
+
 /// The columns of a table of files.
 const FILE_COLUMNS: [&str; 3] = ["path", "content", "mode"];
 /// The deadline for fast operations of the programs.
@@ -24,6 +26,8 @@ effects! {
     "cfgsync serves these files when all of their nodes have registered:" => needs_yaml,
     "node {string} has these files within {duration}:" => |step| rows_of(step, FILE_COLUMNS).map(|_| Vec::new()),
     "node {string} at {word} asks cfgsync for its files" => |step| step.get::<IpAddr>(1).map(|_| Vec::new()),
+    "node {string} asks cfgsync for its files with a disk that has room for two files" => |_| Ok(needs_mounts()),
+    "node {string} asks cfgsync for its files with a read-only disk" => |_| Ok(needs_mounts()),
     "cfgsync knows node {string} at {word}" => |step| step.get::<IpAddr>(1).map(|_| Vec::new()),
 }
 

@@ -17,7 +17,7 @@ use tokio::{
     time::timeout,
 };
 
-use trellis_steps::{StepError, StepResult};
+use trellis_steps::{Effect, Program, StepError, StepResult};
 
 /// The deadline for a child to end after its scenario.
 const END_WITHIN: Duration = Duration::from_secs(10);
@@ -61,6 +61,20 @@ pub(crate) fn on_another_disk(folder: &Path, options: &str, program: &Path) -> C
         .arg(options)
         .arg(program);
     command
+}
+
+/// The effects of a step that uses [`on_another_disk`]: its scenario is skipped where mounts are forbidden, as in most containers.
+pub(crate) fn needs_mounts() -> Vec<Effect> {
+    let output = tempfile::tempdir().and_then(|folder| {
+        let mut probe = on_another_disk(folder.path(), "size=1m", Path::new("true"));
+        probe.as_std_mut().output()
+    });
+    if output.is_ok_and(|output| output.status.success()) {
+        return Vec::new();
+    }
+    let install = "run as root, or sysctl -w kernel.unprivileged_userns_clone=1";
+    let namespace = Program::named("a mount namespace for a small disk", install);
+    vec![Effect::Lacks(namespace)]
 }
 
 impl ChildProcess {

@@ -20,11 +20,13 @@ use trellis_domain::Secret;
 use up_clusters::Supervisors;
 
 use trellis_steps::{
-    Effect, Extension, Needs, NodeRef, StepArguments, StepError, StepResult, TrellisWorld, Within,
-    effects,
+    Effect, Extension, Needs, NodeRef, Program, StepArguments, StepError, StepResult, TrellisWorld,
+    Within, effects,
 };
 
-use super::{foreign::ForeignClusters, programs::Programs};
+use crate::machine;
+
+use super::{child::needs_mounts, foreign::ForeignClusters, programs::Programs};
 
 /// The default deadline for a child run.
 const RUN_WITHIN: Duration = Duration::from_secs(90);
@@ -36,6 +38,12 @@ const PORT_RANGE: u16 = 40;
 const ONLY_PORTS: std::ops::Range<u16> = 18_000..19_000;
 
 effects! {
+    "the harness needs the program {string} from the package {string}" => |step| {
+        let (name, package): (String, String) = (step.get(0)?, step.get(1)?);
+        let lacks = Effect::Lacks(Program::named(&name, format!("apt-get install {package}")));
+        Ok((!machine::is_on_path(&name)).then_some(lacks).into_iter().collect())
+    },
+    "the harness has a disk of {int} MiB" => |_| Ok(needs_mounts()),
     "{node} is killed from outside" => |step| Ok(vec![Effect::MentionsAny(step.get(0)?)]),
     "I run the harness on this feature:" => needs_a_feature,
     "I start the harness on this feature:" => needs_a_feature,
@@ -98,6 +106,14 @@ fn run_of(world: &TrellisWorld) -> StepResult<&HarnessRun> {
             "the harness was not run yet; add the step `I run the harness on this feature:`",
         )
     })
+}
+
+/// Declares a program that the following harness runs start. Without it this scenario is skipped, or refused in CI.
+#[given(expr = "the harness needs the program {string} from the package {string}")]
+fn needs_program(world: &mut TrellisWorld, name: String, package: String) {
+    world.journal().note(format!(
+        "the harness uses {name} from the package {package}"
+    ));
 }
 
 /// Adds arguments, separated by spaces, to the following harness runs of this scenario.
