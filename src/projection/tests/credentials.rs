@@ -24,7 +24,7 @@ const SERVERS: [(&[&str], &str, &str); 2] = [
 fn credentials_in_the_address_are_sent_to_the_server_and_not_shown() {
     let mut servers = nats::servers().into_iter();
     let Some(server) = servers.find(|server| server.is_file()) else {
-        return;
+        return nats::skip_without_process();
     };
     let program = Path::new(PROGRAM);
     for (arguments, right, wrong) in SERVERS {

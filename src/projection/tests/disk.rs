@@ -4,9 +4,13 @@
 
 mod group;
 
-use std::{env, fs, path::PathBuf, process::Command};
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
-use group::{Group, dump, stop, until};
+use group::{Group, dump, nats, stop, until};
 use projection::node::NodeStatus;
 
 const INSIDE: &str = "PROJECTION_TEST_DISK";
@@ -18,10 +22,17 @@ async fn a_node_on_a_full_disk_resumes_when_space_is_freed() {
         return fill(PathBuf::from(folder)).await;
     }
     let folder = tempfile::tempdir().unwrap();
-    let script = "mount -t tmpfs -o size=24m none \"$0\" && exec \"$@\"";
-    let output = Command::new("unshare")
-        .args(["--mount", "--map-root-user", "--", "sh", "-ec", script])
-        .arg(folder.path())
+    // The output of the inner run is captured, so only this one can report a skip.
+    if nats::servers().is_empty() {
+        return;
+    }
+    let probe = on_small_disk(folder.path()).arg("true").output();
+    if !probe.is_ok_and(|probe| probe.status.success()) {
+        return nats::skip(
+            "no mount namespace for a small disk; run as root, or sysctl -w kernel.unprivileged_userns_clone=1",
+        );
+    }
+    let output = on_small_disk(folder.path())
         .arg(env::current_exe().unwrap())
         .args(["--exact", name, "--nocapture"])
         .env(INSIDE, folder.path())
@@ -35,18 +46,24 @@ async fn a_node_on_a_full_disk_resumes_when_space_is_freed() {
     );
 }
 
+/// A command that runs its arguments with a small disk over `folder`.
+fn on_small_disk(folder: &Path) -> Command {
+    let script = "mount -t tmpfs -o size=24m none \"$0\" && exec \"$@\"";
+    let mut command = Command::new("unshare");
+    command
+        .args(["--mount", "--map-root-user", "--", "sh", "-ec", script])
+        .arg(folder);
+    command
+}
+
 async fn fill(disk: PathBuf) {
-    let Some(group) = Group::new().await else {
-        return;
-    };
+    let group = Group::new().await.expect("the outer run found a server");
     let ballast = disk.join("ballast");
     fs::write(&ballast, vec![0; 14 << 20]).unwrap();
     let note = "x".repeat(40_000);
     for number in 1..=200 {
         let event = group::event(&format!("{number}-{note:.900}"), "1");
-        let sent = group
-            .context
-            .publish(group::nats::subject('x'), event.into());
+        let sent = group.context.publish(nats::subject('x'), event.into());
         sent.await.unwrap().await.unwrap();
     }
     let last = group.publish_all(1..=2_000).await;
@@ -67,7 +84,7 @@ async fn fill(disk: PathBuf) {
 }
 
 /// Fills the disk.
-fn fill_up(disk: &std::path::Path) {
+fn fill_up(disk: &Path) {
     use std::io::Write;
     let mut rest = fs::File::create(disk.join("rest")).unwrap();
     while rest.write_all(&[0; 4_096]).is_ok() {}

@@ -6,6 +6,7 @@
 
 use std::{
     env, fs,
+    io::{self, Write as _},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     sync::{LazyLock, Mutex, MutexGuard, PoisonError},
@@ -48,13 +49,24 @@ pub(crate) fn servers() -> Vec<PathBuf> {
         servers.push(CONTAINER.into());
     }
     if servers.is_empty() {
-        assert!(
-            env::var_os("CI").is_none(),
-            "CI needs a NATS server: {INSTALL}"
-        );
-        eprintln!("skipped, there is no NATS server: {INSTALL}");
+        skip(&format!("there is no NATS server; try: {INSTALL}"));
     }
     servers
+}
+
+/// Reports that a test cannot run, or fails in CI.
+pub(crate) fn skip(reason: &str) {
+    assert!(env::var_os("CI").is_none(), "{reason}");
+    // The test runner would capture `eprintln!`.
+    let _ = writeln!(io::stderr(), "skipped: {reason}");
+}
+
+/// Reports that a test cannot use an external server or a container. Not an error in CI, which may choose such a server.
+pub(crate) fn skip_without_process() {
+    let _ = writeln!(
+        io::stderr(),
+        "skipped: the test starts its own NATS server; unset {URL}, and try: {INSTALL}"
+    );
 }
 
 /// A server that runs until it is dropped, or an external one.

@@ -75,7 +75,7 @@ async fn repeated_server_kills_lose_and_double_nothing() {
         return;
     };
     if !group.nats.can_be_restarted() {
-        return;
+        return group::nats::skip_without_process();
     }
     let node = group.start("a", "").await;
     let mut last = 0;

@@ -1,6 +1,7 @@
 //! A cluster for tests, with permits for all operations.
 
 use std::{
+    io::Write as _,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -45,10 +46,20 @@ impl Backend {
     pub async fn is_available(&self) -> bool {
         let checked = self.deployer.check().await;
         if let Err(error) = &checked {
-            assert!(std::env::var_os("CI").is_none(), "{error}");
+            skip(&error.to_string());
         }
         checked.is_ok()
     }
+}
+
+/// Reports that a test cannot run on this machine.
+///
+/// # Panics
+/// In CI, where all tests must run.
+pub fn skip(reason: &str) {
+    assert!(std::env::var_os("CI").is_none(), "{reason}");
+    // The test runner would capture `eprintln!`.
+    let _ = writeln!(std::io::stderr(), "skipped: {reason}");
 }
 
 /// A cluster.

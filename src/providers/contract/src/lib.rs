@@ -10,7 +10,7 @@ mod program;
 
 pub use cluster::{
     Backend, SOON, TestCluster, TestNode, ask, ask_until_answered, command, http, node, owned,
-    permit, serve, unique, until,
+    permit, serve, skip, unique, until,
 };
 pub use program::program;
 

@@ -2,6 +2,7 @@
 
 use std::{
     env, fs,
+    io::{self, Write as _},
     path::Path,
     process::Command,
     sync::Arc,
@@ -95,7 +96,14 @@ impl Drop for Original {
 
 /// Whether there is an engine, which CI must have.
 fn is_available() -> bool {
-    env::var_os("CI").is_some() || docker(&["info"]).0
+    let info = Command::new("docker").arg("info").output();
+    let answers = info.is_ok_and(|info| info.status.success());
+    if !answers {
+        let reason = "`docker info` fails; try: apt-get install docker.io";
+        assert!(env::var_os("CI").is_none(), "{reason}");
+        let _ = writeln!(io::stderr(), "skipped: {reason}");
+    }
+    answers
 }
 
 fn docker(args: &[&str]) -> (bool, String) {
