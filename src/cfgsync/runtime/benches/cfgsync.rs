@@ -139,7 +139,7 @@ async fn serve(nodes: usize) -> Outcome<String> {
 
 /// Reads each request and sends a body that it has ready.
 async fn serve_bare() -> Outcome<String> {
-    let body = Bytes::from(json!({"files": [file("node-00000")]}).to_string());
+    let body = Bytes::from(json!({"schema_version": 1, "files": [file("node-00000")]}).to_string());
     let node = async move |_: Bytes| ([("content-type", "application/json")], body.clone());
     let router = Router::new()
         .route("/register", post(async |_: Bytes| StatusCode::ACCEPTED))

@@ -6,9 +6,14 @@ use axum::http::HeaderValue;
 use cfgsync_core::ArtifactFile;
 use serde::{Deserialize, Serialize};
 
+/// The version of [`NodeFiles`].
+pub(crate) const SCHEMA_VERSION: u16 = 1;
+
 /// The body of a successful response to `POST /node`.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct NodeFiles {
+    /// Clients of 9009a13 require it, and servers of e283cb3 omit it.
+    pub(crate) schema_version: Option<u16>,
     pub(crate) files: Vec<ArtifactFile>,
 }
 

@@ -14,7 +14,7 @@ use cfgsync_core::{Deployment, NodeRegistration, Registry};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, time::timeout};
 
-use crate::protocol::{ErrorBody, NodeFiles, authorization};
+use crate::protocol::{ErrorBody, NodeFiles, SCHEMA_VERSION, authorization};
 
 /// The maximum size of a registration.
 const BODY_BYTES_MAX: usize = 64 * 1024;
@@ -106,7 +106,10 @@ where
         let message = format!("cannot make the files of {:?}: {error}", node.identifier);
         Refusal(StatusCode::INTERNAL_SERVER_ERROR, message)
     })?;
-    Ok(Json(NodeFiles { files }))
+    Ok(Json(NodeFiles {
+        schema_version: Some(SCHEMA_VERSION),
+        files,
+    }))
 }
 
 /// The registration of a node that may register.

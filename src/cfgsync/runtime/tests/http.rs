@@ -105,7 +105,7 @@ async fn a_node_gets_its_files_when_all_expected_nodes_have_registered() {
     let files: Value = response.json().await.unwrap();
     assert_eq!(
         files,
-        json!({"files": [{"path": "peers", "content": "fd00::1,10.0.0.2:80"}]})
+        json!({"schema_version": 1, "files": [{"path": "peers", "content": "fd00::1,10.0.0.2:80"}]})
     );
 
     let response = node_http::client().get(format!("{}/registrations", server.url));
@@ -211,4 +211,20 @@ async fn a_server_of_another_kind_ends_the_wait() {
         refused.ends_with("answered 404 Not Found: not a cfgsync response"),
         "{refused}"
     );
+}
+
+/// Servers of e283cb3 send no `schema_version`.
+#[tokio::test]
+async fn the_client_accepts_files_without_a_schema_version() {
+    let files = r#"{"files": [{"path": "a", "content": "1"}]}"#;
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let server = Server {
+        url: format!("http://{}", listener.local_addr().unwrap()),
+        task: tokio::spawn(
+            axum::serve(listener, axum::Router::new().fallback(files)).into_future(),
+        ),
+    };
+    let node = node("a", "127.0.0.1");
+    let files = server.client().fetch_node_config(&node, SOON).await;
+    assert_eq!(files.unwrap(), [ArtifactFile::new("a", "1")]);
 }
