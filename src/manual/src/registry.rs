@@ -2,7 +2,10 @@
 //!
 //! The run of a cluster is called `up-<cluster>-<milliseconds>-<pid>`. Its folder `<state>/clusters/<run>` has the control socket, the logs and the files of the nodes.
 
+mod legacy;
+
 use std::{
+    ffi::OsStr,
     fs::{self, DirBuilder, File},
     io,
     os::{fd::AsRawFd as _, unix::fs::DirBuilderExt as _},
@@ -47,6 +50,13 @@ fn cluster_of(run: &RunId) -> Option<ClusterName> {
     parts.nth(2)?.parse().ok()
 }
 
+/// Whether `name` has the form that [`new_run`] gives it.
+fn is_run_name(name: &OsStr) -> bool {
+    let rest = name.to_str().and_then(|name| name.strip_prefix("up-"));
+    let parts: Vec<&str> = rest.unwrap_or_default().rsplitn(3, '-').collect();
+    matches!(parts[..], [pid, millis, _] if pid.parse::<u32>().is_ok() && millis.parse::<u128>().is_ok())
+}
+
 /// A new run for the cluster `name`.
 pub(crate) fn new_run(name: &ClusterName) -> Result<RunId, NameError> {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
@@ -69,6 +79,7 @@ pub(crate) fn control_socket(folder: &File) -> PathBuf {
 }
 
 /// Removes the folders of runs without a ledger: logs of failed starts, and files of killed supervisors after a cleanup.
+/// Other files and folders are kept.
 ///
 /// # Errors
 /// A folder that cannot be read or removed.
@@ -87,12 +98,22 @@ pub fn remove_leftovers(state: &Path) -> io::Result<()> {
                 .iter()
                 .any(|run| *run.run().as_str() == *name);
         if !has_ledger {
-            match fs::remove_dir_all(folder.path()) {
+            match remove_if_run_folder(&folder) {
                 // Its supervisor removed it.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 removed => removed?,
             }
         }
+    }
+    Ok(())
+}
+
+fn remove_if_run_folder(entry: &fs::DirEntry) -> io::Result<()> {
+    if is_run_name(&entry.file_name())
+        && entry.file_type()?.is_dir()
+        && !legacy::is_cluster_folder(&entry.path())?
+    {
+        fs::remove_dir_all(entry.path())?;
     }
     Ok(())
 }
