@@ -6,6 +6,7 @@
 
 mod cell;
 mod credential;
+mod legacy;
 mod nodes;
 mod run;
 mod settings;

@@ -14,7 +14,7 @@ use clap::{Args, Command, FromArgMatches as _, ValueEnum};
 use serde::{Deserialize, Deserializer, de::Error as _};
 use url::Url;
 
-use crate::{Variables, deserialize_duration, process_variable};
+use crate::{Variables, deserialize_duration, legacy, process_variable};
 
 /// How features are run. Each setting is an option of the command line and a key of `[run]`; some are variables, too.
 #[derive(Debug, Clone, Default, PartialEq, Args, Deserialize)]
@@ -44,7 +44,8 @@ pub struct RunSettings {
     #[arg(long, value_name = "DIR")]
     pub apps: Option<PathBuf>,
     /// Backend that runs the nodes [default: the first that is registered]
-    #[arg(long, env = "TRELLIS_ON", value_name = "NAME")]
+    #[arg(long, alias = "deployer", env = "TRELLIS_ON", value_name = "NAME")]
+    #[serde(alias = "deployer")]
     pub on: Option<String>,
     /// Ports for local nodes, such as 20000-20999 [default: any free port]
     #[arg(long, value_name = "FIRST-LAST", value_parser = port_range)]
@@ -210,9 +211,10 @@ fn default_state_folder(variables: Variables) -> PathBuf {
     user.unwrap_or_else(env::temp_dir).join("trellis")
 }
 
-/// Makes an empty variable count as one that is not set.
+/// Makes an empty variable count as one that is not set. A variable that is not set falls back to its name in earlier releases.
 pub fn ignore_empty_variables(command: Command) -> Command {
     command.mut_args(|argument| {
+        let argument = legacy::with_earlier_variable(argument);
         let value = argument.get_env().and_then(env::var_os);
         if value.is_some_and(|value| value.is_empty()) {
             argument.env(None::<&str>)
