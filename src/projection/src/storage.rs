@@ -11,6 +11,7 @@
 
 mod checkpoint;
 mod error;
+mod legacy;
 mod snapshot;
 
 use std::{
@@ -33,6 +34,8 @@ use crate::{
 
 /// The format of the store. A store with another format is refused.
 const FORMAT: &[u8] = b"3";
+/// The file in which MDBX keeps all tables.
+const DATA_FILE: &str = "mdbx.dat";
 
 /// Views, checkpoints and quarantined events, in one folder.
 pub struct ViewStore {
@@ -132,6 +135,7 @@ impl ViewStore {
     pub fn open(folder: &Path, bytes_max: usize) -> Result<Self, StorageError> {
         fs::create_dir_all(folder)
             .map_err(|source| StorageError::Folder(folder.to_owned(), source))?;
+        legacy::check(folder)?;
         let flags = EnvironmentFlags {
             mode: Mode::ReadWrite {
                 sync_mode: SyncMode::Durable,
@@ -149,12 +153,7 @@ impl ViewStore {
             .set_max_dbs(Tables::COUNT)
             .set_flags(flags)
             .open(folder);
-        let environment = opened.map_err(|error| match error {
-            MdbxError::Busy | MdbxError::Other(error::EAGAIN) => {
-                StorageError::Locked(folder.to_owned())
-            }
-            error => error.into(),
-        })?;
+        let environment = opened.map_err(|error| open_error(folder, error))?;
         let transaction = environment.begin_rw_unsync()?;
         let tables = Tables::create(&transaction)?;
         let format = get_or_put(&transaction, tables.meta, b"format", || FORMAT.to_vec())?;
@@ -169,7 +168,7 @@ impl ViewStore {
         Ok(Self {
             environment,
             tables,
-            file: folder.join("mdbx.dat"),
+            file: folder.join(DATA_FILE),
             id: String::from_utf8_lossy(&id).into_owned(),
         })
     }
@@ -282,6 +281,15 @@ impl Clearing {
         } else {
             ShardId::of_key(rest)
         }
+    }
+}
+
+fn open_error(folder: &Path, error: MdbxError) -> StorageError {
+    match error {
+        MdbxError::Busy | MdbxError::Other(error::EAGAIN) => {
+            StorageError::Locked(folder.to_owned())
+        }
+        error => error.into(),
     }
 }
 

@@ -15,7 +15,9 @@ pub enum StorageError {
     #[error("the store in {} is open in another process; stop it, or set another storage_path", .0.display())]
     Locked(PathBuf),
     /// Another version wrote the store.
-    #[error("unsupported store format {0}; remove the store to rebuild the views from the stream")]
+    #[error(
+        "unsupported store format {0} in storage_path; run the release that wrote the store, or set storage_path to an empty folder to rebuild the views from the events that the stream still has"
+    )]
     Format(String),
     /// The disk is full, or reports the same error as a full one.
     #[error("the disk is full or failing")]
