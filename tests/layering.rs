@@ -14,6 +14,7 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
 const ALLOWED: &[(&str, &[&str])] = &[
     ("readable", &[]),
     ("node-http", &[]),
+    ("released-book", &[]),
     ("trellis-domain", &["readable"]),
     ("trellis-gherkin", &[]),
     ("trellis-cucumber", &[]),

@@ -1,0 +1,1 @@
+//! The Rust examples of the book of e283cb3.

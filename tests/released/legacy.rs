@@ -1,0 +1,88 @@
+//! State folders and settings of 9009a13.
+
+use test_support::trellis_command::{Printed, TrellisCommand};
+use trellis_bootstrap::RunLedger;
+
+use crate::{TRELLIS, read, trellis_in};
+
+/// Starts and ends a cluster, which removes the leftovers in the state folder.
+fn assert_up_keeps(trellis: &TrellisCommand, files: &[&str]) {
+    let in_state = |file| format!("state/clusters/{file}");
+    for file in files {
+        trellis.write(&in_state(file), "content");
+    }
+    trellis.write("state/clusters/up-failed-1-1/logs/NODE_1.log", "");
+    trellis.write("new.toml", "nodes = 1");
+    let up = trellis.up(&["new.toml"]);
+    trellis.ok(&["down", "--cluster", "new"]);
+    assert_eq!(up.wait().0, Some(0));
+    for file in files {
+        assert_eq!(read(&trellis.path(&in_state(file))), "content");
+    }
+    assert!(!trellis.path("state/clusters/up-failed-1-1").exists());
+}
+
+#[test]
+fn up_ignores_files_among_the_cluster_folders() {
+    assert_up_keeps(&TrellisCommand::new(TRELLIS), &[".gate", "up-file-1-1"]);
+}
+
+#[test]
+fn up_keeps_the_node_data_of_a_running_cluster() {
+    let trellis = TrellisCommand::new(TRELLIS);
+    let _live = RunLedger::open(&trellis.state(), "up-demo-5-6".parse().unwrap()).unwrap();
+    assert_up_keeps(
+        &trellis,
+        &[
+            "demo/lock",
+            "demo/up-demo-5-6/NODE_1/data/log",
+            "up-to-no-good/notes",
+        ],
+    );
+}
+
+#[test]
+fn up_keeps_clusters_whose_names_look_like_runs() {
+    let files = [
+        "up-a-1-2/lock",
+        "up-b-1-2/kept/NODE_1.log",
+        "up-c-1-2/up-up-c-1-2-5-6/NODE_1/data/log",
+    ];
+    assert_up_keeps(&TrellisCommand::new(TRELLIS), &files);
+}
+
+#[test]
+fn trellis_deployer_ranks_between_trellis_on_and_the_file() {
+    let trellis = trellis_in("project");
+    trellis.write("trellis.toml", "[run]\non = \"by-file\"");
+    for call in [["test", "--dry-run"], ["run", "scenarios/requests.toml"]] {
+        for (old, new, options, winner) in [
+            ("", "", &[][..], "by-file"),
+            ("by-old", "", &[], "by-old"),
+            ("by-old", "by-new", &[], "by-new"),
+            ("by-old", "", &["--on=by-option"], "by-option"),
+        ] {
+            let mut command = trellis.command(&call);
+            command
+                .args(options)
+                .envs([("TRELLIS_DEPLOYER", old), ("TRELLIS_ON", new)]);
+            Printed::from(command.output().unwrap()).assert(2, &[&format!("backend {winner:?}")]);
+        }
+    }
+}
+
+#[test]
+fn deployer_is_a_hidden_alias_of_on() {
+    let trellis = trellis_in("project");
+    trellis.write("trellis.toml", "[run]\ndeployer = \"by-file\"");
+    trellis.call(&["test"]).assert(2, &["backend \"by-file\""]);
+    trellis
+        .call(&["test", "--deployer", "by-option"])
+        .assert(2, &["backend \"by-option\""]);
+    assert!(
+        !trellis
+            .ok(&["test", "--help"])
+            .to_lowercase()
+            .contains("deployer")
+    );
+}

@@ -1,0 +1,39 @@
+//! Released phrases are still defined, once, and by the product.
+
+use cucumber::{
+    World as _,
+    gherkin::{LineCol, Span, Step, StepType},
+};
+use trellis::TrellisWorld;
+
+use crate::{read, sample};
+
+#[test]
+fn each_sentence_matches_one_step_of_the_product() {
+    let steps = TrellisWorld::collection();
+    let text = read(&sample("phrases.txt"));
+    let (phrases, sentences): (Vec<_>, Vec<_>) = text.lines().partition(|it| it.starts_with('#'));
+    assert_eq!(phrases.len(), 203);
+    for sentence in sentences {
+        let keywords = [StepType::Given, StepType::When, StepType::Then].into_iter();
+        let found = keywords.filter_map(|ty| steps.find(&step(ty, sentence)).expect(sentence));
+        let files = found.map(|(_, _, location, _)| location.unwrap().path);
+        // This program also has steps that the installed command lacks.
+        let files: Vec<_> = files
+            .filter(|file| !file.starts_with("tests/") && !file.starts_with("fixtures/"))
+            .collect();
+        assert_eq!(files.len(), 1, "{sentence:?} is defined in {files:?}");
+    }
+}
+
+fn step(ty: StepType, sentence: &str) -> Step {
+    Step {
+        keyword: String::new(),
+        ty,
+        value: sentence.to_owned(),
+        docstring: None,
+        table: None,
+        span: Span::default(),
+        position: LineCol::default(),
+    }
+}
