@@ -16,7 +16,7 @@ pub fn has(probe: &[&str], install: &str) -> bool {
     if !succeeds {
         let reason = format!("`{}` fails; try: {install}", probe.join(" "));
         assert!(env::var_os("CI").is_none(), "{reason}");
-        let _ = writeln!(io::stderr(), "skipped: {reason}");
+        let _ = io::stderr().write_all(format!("skipped: {reason}\n").as_bytes());
     }
     succeeds
 }

@@ -57,16 +57,15 @@ pub(crate) fn servers() -> Vec<PathBuf> {
 /// Reports that a test cannot run, or fails in CI.
 pub(crate) fn skip(reason: &str) {
     assert!(env::var_os("CI").is_none(), "{reason}");
-    // The test runner would capture `eprintln!`.
-    let _ = writeln!(io::stderr(), "skipped: {reason}");
+    // The test runner would capture `eprintln!`, and print between the pieces of `writeln!`.
+    let _ = io::stderr().write_all(format!("skipped: {reason}\n").as_bytes());
 }
 
 /// Reports that a test cannot use an external server or a container. Not an error in CI, which may choose such a server.
 pub(crate) fn skip_without_process() {
-    let _ = writeln!(
-        io::stderr(),
-        "skipped: the test starts its own NATS server; unset {URL}, and try: {INSTALL}"
-    );
+    let line =
+        format!("skipped: the test starts its own NATS server; unset {URL}, and try: {INSTALL}\n");
+    let _ = io::stderr().write_all(line.as_bytes());
 }
 
 /// A server that runs until it is dropped, or an external one.

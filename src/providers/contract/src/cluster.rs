@@ -58,8 +58,8 @@ impl Backend {
 /// In CI, where all tests must run.
 pub fn skip(reason: &str) {
     assert!(std::env::var_os("CI").is_none(), "{reason}");
-    // The test runner would capture `eprintln!`.
-    let _ = writeln!(std::io::stderr(), "skipped: {reason}");
+    // The test runner would capture `eprintln!`, and print between the pieces of `writeln!`.
+    let _ = std::io::stderr().write_all(format!("skipped: {reason}\n").as_bytes());
 }
 
 /// A cluster.

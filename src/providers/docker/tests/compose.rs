@@ -101,7 +101,7 @@ fn is_available() -> bool {
     if !answers {
         let reason = "`docker info` fails; try: apt-get install docker.io";
         assert!(env::var_os("CI").is_none(), "{reason}");
-        let _ = writeln!(io::stderr(), "skipped: {reason}");
+        let _ = io::stderr().write_all(format!("skipped: {reason}\n").as_bytes());
     }
     answers
 }
