@@ -54,9 +54,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "trellis-scenario",
+        "trellis-sessions",
         &[
-            "node-http",
             "readable",
             "trellis-apps",
             "trellis-bootstrap",
@@ -65,6 +64,21 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-observation",
             "trellis-report",
             "trellis-runtime",
+            "trellis-settings",
+        ],
+    ),
+    (
+        "trellis-scenario",
+        &[
+            "node-http",
+            "readable",
+            "trellis-apps",
+            "trellis-bootstrap",
+            "trellis-chain",
+            "trellis-domain",
+            "trellis-report",
+            "trellis-runtime",
+            "trellis-sessions",
             "trellis-settings",
         ],
     ),
@@ -128,6 +142,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-report",
             "trellis-runtime",
             "trellis-scenario",
+            "trellis-sessions",
             "trellis-settings",
         ],
     ),
@@ -148,6 +163,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-report",
             "trellis-runtime",
             "trellis-scenario",
+            "trellis-sessions",
             "trellis-settings",
             "trellis-static",
             "trellis-steps",
@@ -317,7 +333,7 @@ fn every_file_begins_with_a_description() {
 
 #[test]
 fn steps_do_not_sleep_or_poll() {
-    let folders = ["steps/src", "src/scenario/src/kv", "src/scenario/src/chain"];
+    let folders = ["steps/src", "src/sessions/src/kv", "src/sessions/src/chain"];
     // The harness prints progress.
     for file in rust_files(&folders).filter(|file| !file.starts_with("steps/src/harness")) {
         assert_absent(&file, &["sleep(", "interval("], "wait on an observation");
@@ -340,6 +356,7 @@ fn steps_and_core_crates_name_no_provider_or_application() {
         "src/bootstrap/src",
         "src/runtime",
         "src/scenario",
+        "src/sessions",
     ];
     for file in rust_files(&folders) {
         assert_absent(&file, &words, "use a port");

@@ -21,7 +21,7 @@ use cucumber::codegen::submit;
 use trellis_bootstrap::Application;
 use trellis_domain::ExternalNode;
 use trellis_runtime::Cluster;
-use trellis_scenario::chain::{ChainApp, ChainDeployment, ChainSession};
+use trellis_sessions::chain::{ChainApp, ChainDeployment, ChainSession};
 
 use crate::{Extension, Port, StepResult, Subject, TrellisWorld};
 

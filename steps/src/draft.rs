@@ -10,7 +10,7 @@ use trellis_domain::{
     AppName, AttachSpec, Credential, ExternalNode, ManagedNode, NodeName, OptIns, ReadinessPolicy,
     ScenarioSources, ScenarioSpec, UnknownIdentity,
 };
-use trellis_scenario::chain::{ChainOptions, WalletRegistry};
+use trellis_sessions::chain::{ChainOptions, WalletRegistry};
 
 use crate::StepError;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cucumber::codegen::submit;
 use trellis_domain::NodeHandle;
 use trellis_runtime::Cluster;
-use trellis_scenario::kv::{KvSession, ReplicatedKv};
+use trellis_sessions::kv::{KvSession, ReplicatedKv};
 
 use crate::{Extension, Port, StepError, StepResult, Subject, TrellisWorld, roles::FormerLeader};
 

@@ -132,7 +132,7 @@ impl TrellisWorld {
     /// Waits for the leader as the application file defines it; `None` if it defines none.
     pub(crate) async fn described_leader(&self, within: Duration) -> Option<StepResult<NodeName>> {
         if self
-            .session::<trellis_scenario::kv::KvSession>(KV.name)
+            .session::<trellis_sessions::kv::KvSession>(KV.name)
             .is_ok()
         {
             return None;

@@ -27,44 +27,35 @@
 //! }
 //! ```
 //!
-//! The application supports key-value or chain operations through a port: [`kv::ReplicatedKv`] or [`chain::ChainApp`].
-//! [`KvSession`](kv::KvSession) and [`ChainSession`](chain::ChainSession) use it on one cluster, and remember acknowledged writes and submitted transactions.
-//! Not here: phrases, which are in `trellis-steps`, and anything that names an application or a backend.
+//! Not here: ports and sessions (`trellis-sessions`), phrases (`trellis-steps`), and anything that names an application or a backend.
 
-pub mod chain;
 mod command_file;
 mod deployment;
-mod error;
 mod expectations;
 mod file;
-pub mod kv;
 mod latency;
 mod monitoring;
-mod needs;
 mod publishing;
 mod runner;
 mod scenario;
 mod topology;
 mod values;
-mod waiter;
 mod workload;
 mod workloads;
 
 pub use command_file::CommandFile;
 pub use deployment::DeployScenario;
-pub use error::{StepError, StepResult};
 pub use expectations::{
     AllSubmitted, Always, Convergence, Finally, Latency, Liveness, NothingLost,
 };
 pub use file::ScenarioFile;
 pub use latency::{Latencies, RequestSummary};
 pub use monitoring::{Monitoring, Query};
-pub use needs::Needs;
 pub use publishing::Publishing;
 pub use runner::{Failure, Load, Report, Runner, ScenarioFailed};
 pub use scenario::{InvalidScenario, Scenario, ScenarioApp, ScenarioBuilder};
 pub use topology::{Shape, Topology};
+pub use trellis_sessions::{Needs, StepError, StepResult, Waiter, chain, kv};
 pub use values::NodeValues;
-pub use waiter::Waiter;
 pub use workload::{Context, Expectation, Plan, Workload};
 pub use workloads::{Faults, Kills, Pauses, Reads, Requests, Restarts, Transfers, Writes};

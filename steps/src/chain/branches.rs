@@ -5,7 +5,7 @@ use std::time::Duration;
 use cucumber::{then, when};
 use trellis_chain::{BlockRef, ChainView, NodeView};
 use trellis_domain::NodeName;
-use trellis_scenario::chain::{describe_chain, describe_reorg};
+use trellis_sessions::chain::{describe_chain, describe_reorg};
 
 use crate::{
     Needs, NodeRef, StepError, StepResult, TrellisWorld, Within,

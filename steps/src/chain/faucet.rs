@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cucumber::{codegen::submit, given, when};
 use trellis_domain::{Credential, Endpoint, Secret};
-use trellis_scenario::chain::ChainApp;
+use trellis_sessions::chain::ChainApp;
 
 use super::wallets::Wallets;
 use crate::{Extension, StepError, StepResult, Subject, TrellisWorld, effects};

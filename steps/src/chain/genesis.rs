@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cucumber::{gherkin::Step, given, then, when};
 use trellis_domain::NodeName;
-use trellis_scenario::chain::{ChainApp, FeeSponsor, WalletResource};
+use trellis_sessions::chain::{ChainApp, FeeSponsor, WalletResource};
 
 use crate::{
     StepError, StepResult, TrellisWorld, Within,

@@ -2,7 +2,7 @@
 
 use cucumber::when;
 use trellis_domain::Operation;
-use trellis_scenario::chain::funding_wallet;
+use trellis_sessions::chain::funding_wallet;
 
 use crate::{NodeRef, StepError, StepResult, TrellisWorld, effects};
 

@@ -5,7 +5,7 @@ use std::{fmt::Write as _, time::Duration};
 use cucumber::{then, when};
 use trellis_chain::{ChainView, Mode, NodeView};
 use trellis_domain::NodeName;
-use trellis_scenario::chain::{BlockStall, all_answer, describe_chain, describe_peers};
+use trellis_sessions::chain::{BlockStall, all_answer, describe_chain, describe_peers};
 
 use crate::{
     Needs, NodeRef, StepError, StepResult, TrellisWorld, Within,

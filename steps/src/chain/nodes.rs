@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cucumber::{gherkin::Step, given, when};
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, Operation};
-use trellis_scenario::chain::{AccountRef, NamedWallet};
+use trellis_sessions::chain::{AccountRef, NamedWallet};
 
 use super::{
     starting::{await_online, start_connected, start_in_background, start_timed},

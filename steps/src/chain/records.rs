@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use trellis_chain::BlockRef;
-use trellis_scenario::chain::BuiltTransaction;
+use trellis_sessions::chain::BuiltTransaction;
 
 use super::SUBJECT;
 use crate::{Extension, StepError, StepResult, TrellisWorld};

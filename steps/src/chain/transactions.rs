@@ -7,7 +7,7 @@ use std::time::Duration;
 use cucumber::{gherkin::Step, when};
 use trellis_chain::{Owner, SourceError};
 use trellis_domain::{NodeName, Operation};
-use trellis_scenario::chain::{
+use trellis_sessions::chain::{
     BuiltTransaction, ChainSession, Defect, Payload, WalletView, funding_wallet,
 };
 

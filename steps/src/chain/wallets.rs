@@ -4,7 +4,7 @@ use std::{fmt, str::FromStr, time::Duration};
 
 use cucumber::{Parameter, then, when};
 use trellis_chain::{ChainView, Inclusion, Submitted, Wallet};
-use trellis_scenario::chain::{PaymentStall, WalletView};
+use trellis_sessions::chain::{PaymentStall, WalletView};
 
 use super::{faucet::FaucetEndpoint, transactions::PAID_WITHIN};
 use crate::{

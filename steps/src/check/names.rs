@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cucumber::gherkin::Step;
 use trellis_domain::NodeName;
-use trellis_scenario::chain::{AccountRef, NamedWallet, WalletRegistry};
+use trellis_sessions::chain::{AccountRef, NamedWallet, WalletRegistry};
 
 use super::plan::Planner;
 use crate::effect::Recorded;

@@ -12,7 +12,7 @@ use trellis_bootstrap::{
     Application, NodePlan, NodePort, PatchError, PeerPlan, PortSpec, apply_overrides,
 };
 use trellis_domain::{AppName, NodeName, Operation};
-use trellis_scenario::chain::{ChainApp, ChainOptions};
+use trellis_sessions::chain::{ChainApp, ChainOptions};
 
 use super::plan::Planner;
 use crate::Draft;

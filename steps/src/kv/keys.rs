@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cucumber::{given, then, when};
 use futures::future::join_all;
-use trellis_scenario::kv::{KvError, Read};
+use trellis_sessions::kv::{KvError, Read};
 
 use crate::{Count, NodeRef, StepError, StepResult, TrellisWorld, Within};
 

@@ -2,7 +2,7 @@
 
 use cucumber::then;
 use trellis_domain::NodeName;
-use trellis_scenario::kv::ReplicaView;
+use trellis_sessions::kv::ReplicaView;
 
 use crate::{Count, Needs, NodeRef, StepError, StepResult, TrellisWorld, Within};
 

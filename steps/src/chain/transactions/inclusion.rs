@@ -3,7 +3,7 @@
 use cucumber::{gherkin::Step, then};
 use trellis_chain::{ChainView, TxId};
 use trellis_domain::NodeName;
-use trellis_scenario::chain::{all_answer, describe_chain};
+use trellis_sessions::chain::{all_answer, describe_chain};
 
 use super::node_names;
 use crate::{Needs, NodeRef, StepError, StepResult, TrellisWorld, Within};
