@@ -17,6 +17,7 @@ use url::Url;
 
 use crate::{
     AppFile,
+    escape::{self, Escape},
     file::program_path,
     request::{Request, RequestKind},
     template::{self, Variables},
@@ -95,7 +96,7 @@ pub enum RequestError {
 #[derive(Clone)]
 pub struct NodeClient {
     node: NodeHandle,
-    file: Arc<AppFile>,
+    pub(crate) file: Arc<AppFile>,
     http: Client,
 }
 
@@ -121,8 +122,7 @@ impl NodeClient {
         variables: &Variables,
         within: Duration,
     ) -> Result<Answer, RequestError> {
-        let answer = timeout(within, self.send_without_deadline(request, variables));
-        let mut answer = answer.await.map_err(|_| RequestError::TimedOut(within))??;
+        let (mut answer, _) = self.send_unfiltered(request, variables, within).await?;
         if let Some(filter) = &request.filter {
             let filtered = filter.apply(&answer.value);
             answer.value = filtered.map_err(|problem| RequestError::Filter {
@@ -133,24 +133,44 @@ impl NodeClient {
         Ok(answer)
     }
 
+    /// The answer without the filter of `request`, and the length of its text without stderr.
+    pub(crate) async fn send_unfiltered(
+        &self,
+        request: &Request,
+        variables: &Variables,
+        within: Duration,
+    ) -> Result<(Answer, usize), RequestError> {
+        let answer = timeout(within, self.send_without_deadline(request, variables));
+        answer.await.map_err(|_| RequestError::TimedOut(within))?
+    }
+
     async fn send_without_deadline(
         &self,
         request: &Request,
         variables: &Variables,
-    ) -> Result<Answer, RequestError> {
+    ) -> Result<(Answer, usize), RequestError> {
         // Most requests have no template, and a workload sends thousands a second.
         let variables = LazyLock::new(|| self.variables(variables));
-        let render = |text: &str| {
+        let render = |text: &str, escape: Escape| {
             if !text.contains('{') {
                 return Ok(text.to_owned());
             }
-            template::render(text, &variables).map_err(|error| RequestError::Template {
-                request: request.text().to_owned(),
-                problem: template::explain(&error),
-            })
+            let escape = if request.escapes {
+                escape
+            } else {
+                Escape::Nothing
+            };
+            escape
+                .render(text, &variables)
+                .map_err(|error| RequestError::Template {
+                    request: request.text().to_owned(),
+                    problem: template::explain(&error),
+                })
         };
         match &request.kind {
-            RequestKind::Command(command) => run(&render(command)?, &self.file.folder).await,
+            RequestKind::Command(command) => {
+                run(&render(command, Escape::Argument)?, &self.file.folder).await
+            }
             RequestKind::Http {
                 method,
                 port,
@@ -160,9 +180,9 @@ impl NodeClient {
             } => {
                 let mut builder = self
                     .http
-                    .request(method.clone(), self.url(port, &render(path)?)?);
+                    .request(method.clone(), self.url(port, &render(path, Escape::Url)?)?);
                 for (name, value) in headers {
-                    builder = builder.header(name, render(value)?);
+                    builder = builder.header(name, render(value, Escape::Nothing)?);
                 }
                 builder = match &self.node.credential {
                     None => builder,
@@ -178,9 +198,11 @@ impl NodeClient {
                     if !has_type {
                         builder = builder.header(CONTENT_TYPE, "application/json");
                     }
-                    builder = builder.body(render(body)?);
+                    builder = builder.body(render(body, Escape::of_body(body, headers))?);
                 }
-                fetch(builder).await
+                let answer = fetch(builder).await?;
+                let length = answer.text.len();
+                Ok((answer, length))
             }
         }
     }
@@ -227,9 +249,9 @@ async fn fetch(builder: reqwest::RequestBuilder) -> Result<Answer, RequestError>
     })
 }
 
-/// Runs a command. Program paths are relative to `folder`.
-async fn run(command: &str, folder: &Path) -> Result<Answer, RequestError> {
-    let mut words = shlex::split(command).unwrap_or_default().into_iter();
+/// Runs a command; returns its answer and the length of its stdout. Program paths are relative to `folder`.
+async fn run(command: &str, folder: &Path) -> Result<(Answer, usize), RequestError> {
+    let mut words = escape::words(command).into_iter();
     let program = words.next().unwrap_or_default();
     let failed = |source| RequestError::Program {
         program: program.clone(),
@@ -253,13 +275,14 @@ async fn run(command: &str, folder: &Path) -> Result<Answer, RequestError> {
     let status = child.wait().await.map_err(failed)?;
     let output = String::from_utf8_lossy(&output);
     let errors = String::from_utf8_lossy(&errors);
-    Ok(Answer {
+    let answer = Answer {
         // Ended by a signal.
         status: status.code().unwrap_or(-1),
         is_success: status.success(),
         value: parse_output(&output),
         text: format!("{output}{errors}"),
-    })
+    };
+    Ok((answer, output.len()))
 }
 
 /// The status and the shortened body.

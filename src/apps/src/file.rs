@@ -18,7 +18,9 @@ use trellis_domain::{AppName, NodeName};
 use trellis_settings::{TomlError, parse_toml, process_variable, read_text, suggest};
 
 use crate::{
+    keys::KeyRequests,
     ready::Ready,
+    replica::ReplicaField,
     request::Request,
     template::{self, Variables},
     value::ValueRef,
@@ -51,6 +53,8 @@ pub struct AppFile {
     requests: BTreeMap<String, Request>,
     /// The condition for the leader, a template.
     pub(crate) leader: Option<String>,
+    pub(crate) replica: BTreeMap<ReplicaField, ValueRef>,
+    pub(crate) client: Option<KeyRequests>,
     pub(crate) node_identity: Option<ValueRef>,
     pub(crate) network_identity: Option<ValueRef>,
     pub(crate) alarms: LogAlarms,
@@ -240,6 +244,11 @@ impl AppFile {
         let texts = files.chain(&self.args).chain(self.env.values());
         let mut used = texts.flat_map(|text| template::variables_in(text).unwrap_or_default());
         used.any(|used| used.strip_prefix("values.") == Some(name))
+    }
+
+    /// Whether it has a `[client]` table.
+    pub fn has_client(&self) -> bool {
+        self.client.is_some()
     }
 
     /// Whether it defines `roles.leader`.

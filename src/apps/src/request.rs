@@ -16,6 +16,8 @@ const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OP
 pub struct Request {
     pub(crate) kind: RequestKind,
     pub(crate) filter: Option<Arc<Filter>>,
+    /// Whether the values that its templates insert are escaped.
+    pub(crate) escapes: bool,
     text: String,
 }
 
@@ -39,7 +41,7 @@ impl Request {
     /// # Errors
     /// Invalid text, with the expected syntax.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let (call, filter) = match text.split_once(" | ") {
+        let (call, filter) = match split_filter(text) {
             Some((call, filter)) => (call.trim(), Some(Arc::new(Filter::new(filter.trim())?))),
             None => (text.trim(), None),
         };
@@ -77,6 +79,7 @@ impl Request {
         Self {
             kind,
             filter,
+            escapes: false,
             text: text.to_owned(),
         }
     }
@@ -154,6 +157,13 @@ impl Request {
     }
 }
 
+/// Splits at the first ` | ` that is not a filter of a template, as in `{{ key | base64 }}`.
+fn split_filter(text: &str) -> Option<(&str, &str)> {
+    let bars = text.match_indices(" | ");
+    let mut parts = bars.map(|(at, bar)| (&text[..at], &text[at + bar.len()..]));
+    parts.find(|(call, _)| call.rfind("{{") <= call.rfind("}}"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -174,6 +184,13 @@ mod tests {
         ] {
             assert!(Request::parse(invalid).is_err(), "{invalid:?}");
         }
+    }
+
+    #[test]
+    fn a_filter_of_a_template_is_not_a_jq_filter() {
+        let request = Request::parse("GET /{{ key | base64 }} | .a | .b").unwrap();
+        assert_eq!(request.templates(), ["/{{ key | base64 }}"]);
+        assert!(request.filter.is_some());
     }
 
     #[test]

@@ -1,9 +1,10 @@
 //! Jinja templates and their variables.
 //!
-//! Unknown names are errors, and nothing is escaped.
+//! Unknown names are errors. Nothing is escaped here; see `escape`.
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use minijinja::{AutoEscape, Environment, UndefinedBehavior, Value, syntax::SyntaxConfig};
 use trellis_bootstrap::{Address, DynError, NodePlan, PeerPlan};
 use trellis_domain::NodeHandle;
@@ -11,7 +12,9 @@ use trellis_domain::NodeHandle;
 /// The variables of a template.
 pub type Variables = BTreeMap<String, Value>;
 
-static ENGINE: LazyLock<Environment<'static>> = LazyLock::new(|| {
+static ENGINE: LazyLock<Environment<'static>> = LazyLock::new(engine);
+
+pub(crate) fn engine() -> Environment<'static> {
     let mut engine = Environment::new();
     engine.set_undefined_behavior(UndefinedBehavior::Strict);
     engine.set_auto_escape_callback(|_| AutoEscape::None);
@@ -19,8 +22,9 @@ static ENGINE: LazyLock<Environment<'static>> = LazyLock::new(|| {
     syntax.keep_trailing_newline(true);
     engine.set_syntax(syntax.build().expect("only the newline is changed"));
     engine.set_debug(true);
+    engine.add_filter("base64", |text: String| BASE64_STANDARD.encode(text));
     engine
-});
+}
 
 /// The members of a port in templates.
 pub(crate) const PORT_MEMBERS: [&str; 6] =

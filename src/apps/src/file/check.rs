@@ -1,5 +1,7 @@
 //! Validates an application file: renders every template for a sample cluster, resolves every name, and reports errors with their location.
 
+mod replication;
+
 use std::{
     collections::BTreeMap,
     fs,
@@ -28,6 +30,7 @@ use crate::{
 };
 
 /// Validates one file.
+#[derive(Clone)]
 pub(super) struct Checker<'a> {
     file: &'a Path,
     text: &'a str,
@@ -92,6 +95,8 @@ impl<'a> Checker<'a> {
             watch: self.requests(&raw.watch)?,
             requests: self.requests(&raw.requests)?.into_iter().collect(),
             leader: raw.roles.leader.as_ref().map(|text| text.get_ref().clone()),
+            replica: self.replica(raw)?,
+            client: raw.client.as_ref().map(|it| self.client(it)).transpose()?,
             node_identity: self.value(raw.identity.node.as_ref())?,
             network_identity: self.value(raw.identity.network.as_ref())?,
             alarms: LogAlarms {
@@ -352,7 +357,7 @@ impl<'a> Checker<'a> {
         Ok(secrets)
     }
 
-    /// Checks that the values in `roles` and `identity` refer to known watches.
+    /// Checks that the values in `roles`, `identity` and `replica` refer to known watches.
     fn references(&self, app: &AppFile, raw: &RawFile) -> Checked {
         let known = |value: &ValueRef, span: Range<usize>| {
             let request = app
@@ -370,7 +375,7 @@ impl<'a> Checker<'a> {
             }
         }
         let identity = [&raw.identity.node, &raw.identity.network];
-        for text in identity.into_iter().flatten() {
+        for text in identity.into_iter().flatten().chain(raw.replica.values()) {
             if let Some(value) = self.value(Some(text))? {
                 known(&value, text.span())?;
             }

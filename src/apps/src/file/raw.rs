@@ -6,6 +6,8 @@ use serde::Deserialize;
 use toml::{Spanned, Table};
 use trellis_domain::NodeName;
 
+use crate::replica::ReplicaField;
+
 /// A string with its span.
 pub(super) type Text = Spanned<String>;
 
@@ -27,6 +29,8 @@ pub(super) struct RawFile {
     pub(super) requests: BTreeMap<String, Spanned<RawRequest>>,
     pub(super) watch: BTreeMap<String, Spanned<RawRequest>>,
     pub(super) roles: RawRoles,
+    pub(super) replica: BTreeMap<ReplicaField, Text>,
+    pub(super) client: Option<RawClient>,
     pub(super) identity: RawIdentity,
     pub(super) alarms: RawAlarms,
 }
@@ -91,4 +95,16 @@ pub(super) struct RawIdentity {
 pub(super) struct RawAlarms {
     pub(super) fail: Vec<Text>,
     pub(super) allow: Vec<Text>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct RawClient {
+    pub(super) write: Spanned<RawRequest>,
+    pub(super) read: Spanned<RawRequest>,
+    pub(super) local_read: Option<Spanned<RawRequest>>,
+    #[serde(default)]
+    pub(super) refused: Vec<Text>,
+    #[serde(default)]
+    pub(super) no_quorum: Vec<Text>,
 }

@@ -143,3 +143,33 @@ fn the_leader_condition_can_use_only_the_node_name() {
     let error = error_of(&format!("{file}'/x = {{{{ node.http.port }}}}'"));
     assert!(error.contains("only `node.name`"), "{error}");
 }
+
+#[test]
+fn a_client_or_replica_table_that_cannot_give_evidence_is_refused() {
+    let with = |more: &str| format!("image = 'i'\nports.http = 80\n{more}");
+    let client = |write, read| format!("[client]\nwrite = '{write}'\nread = '{read}'\n");
+    let (write, read) = ("PUT /{{ key }}/{{ value }}", "GET /{{ key }}");
+    assert_eq!(error_of(&with(&client(write, read))), "");
+    for (text, expected) in [
+        (client("PUT /{{ key }}", read), "does not use `value`"),
+        (client(write, "GET /a"), "does not use `key`"),
+        (client(write, write), "unknown variable `value`"),
+        (client(write, "run get {{ key }}"), "the same for all nodes"),
+        (
+            client(write, read) + "refused = ['']",
+            "would match every answer",
+        ),
+        (
+            "replica.term = 'status/term'".to_owned(),
+            "the watch \"status\"",
+        ),
+        ("replica.trem = 'metric term'".to_owned(), "trem"),
+        (
+            "replica.leader = 'metric leader'".to_owned(),
+            "needs `roles.leader`",
+        ),
+    ] {
+        let shown = error_of(&with(&text));
+        assert!(shown.contains(expected), "{expected:?} is not in\n{shown}");
+    }
+}

@@ -27,6 +27,8 @@ pub(super) struct Vocabulary {
     values: Vec<String>,
     pub(super) secrets: Vec<String>,
     needs: Vec<String>,
+    /// The variables of the `[client]` request that is being checked.
+    pub(super) operands: &'static [&'static str],
 }
 
 /// An unknown name.
@@ -70,6 +72,7 @@ impl Vocabulary {
             values: raw.values.keys().chain(of_nodes).cloned().collect(),
             secrets: raw.secrets.keys().cloned().collect(),
             needs: raw.needs.keys().cloned().collect(),
+            operands: &[],
         }
     }
 
@@ -85,7 +88,11 @@ impl Vocabulary {
             });
         }
         if !scope.roots().contains(&root) {
-            return nearest(name, root, scope.roots().iter().copied());
+            return nearest(
+                name,
+                root,
+                scope.roots().iter().chain(self.operands).copied(),
+            );
         }
         let member = parts.next()?;
         let known = match root {

@@ -1,5 +1,7 @@
 //! The port: a replicated key-value application with a leader.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use thiserror::Error;
 use trellis_domain::{NodeHandle, NodeName};
@@ -39,9 +41,38 @@ pub enum KvError {
     Other(String),
 }
 
+/// A part of [`ReplicatedKv`] that an application may lack.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum KvFeature {
+    /// Writes and reads.
+    Keys,
+    /// Views show the leader.
+    Leader,
+    /// Views show which leader each node follows.
+    Followers,
+    /// Views show whether two nodes have the same data.
+    Progress,
+    /// Views show the voters.
+    Voters,
+    /// The voters can be changed.
+    Membership,
+}
+
 /// The port of key-value applications.
 #[async_trait]
 pub trait ReplicatedKv: Send + Sync + 'static {
+    /// What the application would need for `feature`; `None` if it has it. Steps that depend on a missing feature are refused.
+    fn lacks(&self, feature: KvFeature) -> Option<&'static str> {
+        let _ = feature;
+        None
+    }
+
+    /// The port for one cluster, if it keeps state between polls.
+    fn for_cluster(&self) -> Option<Arc<dyn ReplicatedKv>> {
+        None
+    }
+
     /// Polls all `nodes` concurrently, each with a timeout. The view includes nodes that do not answer.
     async fn view(&self, nodes: &[ObservedSource<NodeHandle>]) -> ReplicaView;
 

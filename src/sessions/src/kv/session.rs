@@ -12,7 +12,7 @@ use trellis_observation::ObservationHandle;
 use trellis_runtime::Cluster;
 
 use super::{
-    KvError, ReplicaObserver, ReplicaView, ReplicatedKv,
+    KvError, KvFeature, ReplicaObserver, ReplicaView, ReplicatedKv,
     writer::{WriteCounts, Writer},
 };
 use crate::{Needs, StepError, StepResult, Waiter};
@@ -36,6 +36,8 @@ pub struct KvSession {
 struct State {
     acknowledged: BTreeMap<String, String>,
     keys_used: u64,
+    /// Moves writes to the next node while there is no leader.
+    failed_writes: usize,
     last_error: Option<String>,
     writer: Option<Writer>,
 }
@@ -43,6 +45,7 @@ struct State {
 impl KvSession {
     /// Starts observing the replicas of `cluster`.
     pub fn new(port: Arc<dyn ReplicatedKv>, cluster: Cluster) -> Self {
+        let port = port.for_cluster().unwrap_or(port);
         Self {
             replicas: ReplicaObserver::start(Arc::clone(&port), &cluster),
             port,
@@ -55,6 +58,11 @@ impl KvSession {
     /// The application.
     pub fn port(&self) -> &dyn ReplicatedKv {
         &*self.port
+    }
+
+    /// Whether the application has `feature`.
+    pub fn has(&self, feature: KvFeature) -> bool {
+        self.port.lacks(feature).is_none()
     }
 
     /// The cluster.
@@ -140,7 +148,18 @@ impl KvSession {
     pub fn next_key(&self) -> String {
         let mut state = self.state();
         state.keys_used += 1;
-        format!("key-{:05}", state.keys_used)
+        let key = format!("key-{:05}", state.keys_used);
+        if self
+            .cluster
+            .inventory()
+            .snapshot()
+            .nodes()
+            .all(NodeHandle::is_managed)
+        {
+            return key;
+        }
+        // On borrowed nodes, the same key of an earlier run would hide a lost write.
+        format!("{key}-{}", self.cluster.id())
     }
 
     /// Writes a key once, through the leader, or through any running node where no leader is known.
@@ -158,7 +177,10 @@ impl KvSession {
                 let acknowledged = &mut state.acknowledged;
                 acknowledged.insert(key.to_owned(), value.to_owned());
             }
-            Err(error) => state.last_error = Some(error.to_string()),
+            Err(error) => {
+                state.last_error = Some(error.to_string());
+                state.failed_writes += 1;
+            }
         }
         result
     }
@@ -197,9 +219,9 @@ impl KvSession {
         Ok(self.port.set_voters(&leader, &voters).await?)
     }
 
-    /// Waits briefly for a leader before a retry. A timeout is not an error.
+    /// Waits briefly for a leader before a retry; for the next poll if the application has no leaders. A timeout is not an error.
     pub(super) async fn await_leader(&self) {
-        let has_leader = |view: &ReplicaView| view.leader.is_some();
+        let has_leader = |view: &ReplicaView| view.leader.is_some() || !self.has(KvFeature::Leader);
         let wait = self
             .replicas
             .wait_from_now(A_LEADER, LEADER_WITHIN, has_leader);
@@ -253,7 +275,8 @@ impl KvSession {
         let leading = running
             .iter()
             .find(|node| Some(node.name()) == leader.as_ref());
-        leading.or_else(|| running.first()).cloned()
+        let next = || running.get(self.state().failed_writes.checked_rem(running.len())?);
+        leading.or_else(next).cloned()
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

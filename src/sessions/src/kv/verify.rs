@@ -9,7 +9,7 @@ use futures::{StreamExt, stream};
 use tokio::time::Instant;
 use trellis_domain::NodeHandle;
 
-use super::{KvError, KvSession, Read, ReplicaView};
+use super::{KvError, KvFeature, KvSession, Read, ReplicaView};
 use crate::{Needs, StepError, StepResult};
 
 /// The number of concurrent reads.
@@ -33,15 +33,56 @@ impl KvSession {
     pub async fn verify_everywhere(&self, within: Duration) -> StepResult<usize> {
         let deadline = Instant::now() + within;
         // Later writes may not be everywhere yet.
-        let acknowledged = self.acknowledged();
-        self.verify_leader(&acknowledged, within).await?;
+        let acknowledged = self.to_verify()?;
+        if self.has(KvFeature::Leader) {
+            self.verify_leader(&acknowledged, within).await?;
+        }
         let nodes = self.cluster().running().len();
         let goal = format!("all {nodes} running nodes to have the same keys");
         let same = |view: &ReplicaView| view.members.len() == nodes && view.is_replicated();
         let left = deadline.saturating_duration_since(Instant::now());
         self.wait_for(Needs::AnyNode, &goal, left, same).await?;
-        for node in self.cluster().running() {
-            match self.verify_node(&node, Read::Local, &acknowledged).await {
+        // Otherwise only the reads themselves show whether a node has caught up.
+        let has_caught_up = self.has(KvFeature::Leader) && self.has(KvFeature::Progress);
+        loop {
+            match self.verify_running(Read::Local, &acknowledged).await {
+                Ok(()) => return Ok(acknowledged.len()),
+                Err(error) if has_caught_up || Instant::now() >= deadline => return Err(error),
+                Err(_) => self.waiter().interruptible(self.await_leader()).await?,
+            }
+        }
+    }
+
+    /// Checks by linearizable reads that the leader has every acknowledged write with its last value. After a change of leader it reads from the new one. Without leaders it reads from every running node.
+    ///
+    /// # Errors
+    /// The lost writes; no leader that answers in time; or no acknowledged write at all.
+    pub async fn verify_at_leader(&self, within: Duration) -> StepResult {
+        let acknowledged = self.to_verify()?;
+        if !self.has(KvFeature::Leader) {
+            return self.verify_running(Read::Linearizable, &acknowledged).await;
+        }
+        self.verify_leader(&acknowledged, within).await
+    }
+
+    fn to_verify(&self) -> StepResult<BTreeMap<String, String>> {
+        let acknowledged = Some(self.acknowledged()).filter(|writes| !writes.is_empty());
+        acknowledged
+            .ok_or_else(|| StepError::new("there is nothing to check: no write was acknowledged"))
+    }
+
+    async fn verify_running(
+        &self,
+        read: Read,
+        acknowledged: &BTreeMap<String, String>,
+    ) -> StepResult {
+        let running = self.cluster().running();
+        if running.is_empty() {
+            return Err(StepError::new("no node is running"));
+        }
+        for node in running {
+            let reads = self.verify_node(&node, read, acknowledged);
+            match self.waiter().interruptible(reads).await? {
                 Ok(()) => {}
                 Err(Failure::Lost(error)) => return Err(error),
                 Err(Failure::Unread(error)) => {
@@ -49,15 +90,7 @@ impl KvSession {
                 }
             }
         }
-        Ok(acknowledged.len())
-    }
-
-    /// Checks by linearizable reads that the leader has every acknowledged write with its last value. After a change of leader it reads from the new one.
-    ///
-    /// # Errors
-    /// The lost writes; no leader that answers in time; or no acknowledged write at all.
-    pub async fn verify_at_leader(&self, within: Duration) -> StepResult {
-        self.verify_leader(&self.acknowledged(), within).await
+        Ok(())
     }
 
     async fn verify_leader(
@@ -65,11 +98,6 @@ impl KvSession {
         acknowledged: &BTreeMap<String, String>,
         within: Duration,
     ) -> StepResult {
-        if acknowledged.is_empty() {
-            return Err(StepError::new(
-                "there is nothing to check: no write was acknowledged",
-            ));
-        }
         let deadline = Instant::now() + within;
         loop {
             let left = deadline.saturating_duration_since(Instant::now());

@@ -85,18 +85,24 @@ impl fmt::Display for ReplicaView {
                 continue;
             }
             let leader = member.leader.as_ref().map_or("no leader", NodeName::as_str);
-            let applied = member
-                .applied
-                .map_or_else(|| "none".to_owned(), |index| index.to_string());
             write!(
                 f,
-                "\n  {name}: {} in term {}, follows {leader}, applied {applied}, {} keys ({:.8}), {} voters",
-                member.role,
-                member.term,
-                member.keys,
-                member.digest,
-                member.voters.len()
+                "\n  {name}: {} in term {}, follows {leader}",
+                member.role, member.term
             )?;
+            // An application file need not define these values.
+            if let Some(index) = member.applied {
+                write!(f, ", applied {index}")?;
+            }
+            if member.keys > 0 {
+                write!(f, ", {} keys", member.keys)?;
+            }
+            if !member.digest.is_empty() {
+                write!(f, " ({:.8})", member.digest)?;
+            }
+            if !member.voters.is_empty() {
+                write!(f, ", {} voters", member.voters.len())?;
+            }
         }
         Ok(())
     }

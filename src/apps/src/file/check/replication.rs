@@ -1,0 +1,95 @@
+//! Validates the tables `[client]` and `[replica]`.
+
+use std::collections::BTreeMap;
+
+use toml::Spanned;
+
+use super::{Checked, Checker};
+use crate::{
+    ReplicaField, Request, ValueRef,
+    file::raw::{RawClient, RawFile, RawRequest, Text},
+    keys::KeyRequests,
+    template,
+};
+
+impl Checker<'_> {
+    pub(super) fn client(&self, raw: &RawClient) -> Checked<KeyRequests> {
+        let read = |raw| self.key_request(raw, &["key"]);
+        Ok(KeyRequests {
+            write: self.key_request(&raw.write, &["key", "value"])?,
+            read: read(&raw.read)?,
+            local_read: raw.local_read.as_ref().map(read).transpose()?,
+            refused: self.error_texts(&raw.refused)?,
+            no_quorum: self.error_texts(&raw.no_quorum)?,
+        })
+    }
+
+    pub(super) fn replica(&self, raw: &RawFile) -> Checked<BTreeMap<ReplicaField, ValueRef>> {
+        let mut values = BTreeMap::new();
+        for (field, text) in &raw.replica {
+            if *field == ReplicaField::Leader && raw.roles.leader.is_none() {
+                return Err(self.at(text.span(), "`replica.leader` needs `roles.leader`"));
+            }
+            values.extend(self.value(Some(text))?.map(|value| (*field, value)));
+        }
+        // A role such as `status/leader = {{ node.name }}` also shows which leader each node follows.
+        let role = raw
+            .roles
+            .leader
+            .as_ref()
+            .map(|role| role.get_ref().replace([' ', '"'], ""));
+        let named = role
+            .as_ref()
+            .and_then(|role| role.strip_suffix("={{node.name}}"));
+        if let Some(Ok(value)) = named
+            .filter(|it| !it.ends_with(['!', '<', '>']))
+            .map(str::parse)
+            && !values.contains_key(&ReplicaField::Id)
+        {
+            values.entry(ReplicaField::Leader).or_insert(value);
+        }
+        Ok(values)
+    }
+
+    /// A request that ignores its node or one of its `operands` would let checks pass without evidence.
+    fn key_request(
+        &self,
+        raw: &Spanned<RawRequest>,
+        operands: &'static [&'static str],
+    ) -> Checked<Request> {
+        let mut checker = self.clone();
+        checker.known.operands = operands;
+        let samples = operands
+            .iter()
+            .map(|name| ((*name).to_owned(), (*name).into()));
+        checker.variables.extend(samples);
+        let mut request = checker.request(raw)?;
+        request.escapes = true;
+        let texts = request.templates().into_iter();
+        let used: Vec<String> = texts
+            .flat_map(|text| template::variables_in(text).unwrap_or_default())
+            .collect();
+        let uses = |name: &str| used.iter().any(|used| used.split('.').next() == Some(name));
+        if let Some(unused) = operands.iter().find(|name| !uses(name)) {
+            let error = self.at(raw.span(), format!("the request does not use `{unused}`"));
+            return Err(error.with_help(format!(
+                "write {{{{ {unused} }}}} into its path, body or arguments"
+            )));
+        }
+        if request.port().is_none() && !uses("node") {
+            let error = self.at(raw.span(), "the command is the same for all nodes");
+            return Err(
+                error.with_help("pass the address of the node, as in {{ node.client.address }}")
+            );
+        }
+        Ok(request)
+    }
+
+    fn error_texts(&self, texts: &[Text]) -> Checked<Vec<String>> {
+        let text = |text: &Text| match text.get_ref().trim() {
+            "" => Err(self.at(text.span(), "an empty text would match every answer")),
+            _ => Ok(text.get_ref().clone()),
+        };
+        texts.iter().map(text).collect()
+    }
+}

@@ -1,0 +1,264 @@
+//! The key-value port of an application file, from `roles.leader`, `[client]` and `[replica]`.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use futures::future::join_all;
+use tokio::time::timeout;
+use trellis_apps::{FileApp, KeyError, ReplicaField, ReplicaState};
+use trellis_domain::{NodeHandle, NodeName};
+use trellis_observation::ObservedSource;
+
+use super::{KvError, KvFeature, MemberView, Read, ReplicaView, ReplicatedKv};
+
+/// The key that is read to see whether a node without a role answers.
+const PROBE_KEY: &str = "trellis-probe";
+const PROBE_WITHIN: Duration = Duration::from_secs(2);
+const NEEDS_RUST: &str = "a key-value port in Rust, since a file cannot change the voters";
+
+/// The state of each running node, or why it is unknown.
+type States = BTreeMap<NodeName, Result<ReplicaState, String>>;
+
+/// The key-value port of an application file.
+pub struct FileKv {
+    app: FileApp,
+    seen: Mutex<Seen>,
+}
+
+/// What earlier polls of the cluster have shown.
+#[derive(Default)]
+struct Seen {
+    /// The optional values that any node has reported.
+    values: BTreeSet<String>,
+    /// The names of nodes by their ids, also of nodes that are down now.
+    names: BTreeMap<String, NodeName>,
+}
+
+impl FileKv {
+    /// The port of `app`; `None` if its file has neither `roles.leader` nor `[client]`.
+    pub fn of(app: &FileApp) -> Option<Self> {
+        (app.file().has_leader() || app.file().has_client()).then(|| Self {
+            app: app.clone(),
+            seen: Mutex::default(),
+        })
+    }
+
+    async fn state(&self, node: &NodeHandle) -> Result<ReplicaState, String> {
+        let client = self.app.client(node);
+        if !self.app.file().has_leader() {
+            match timeout(PROBE_WITHIN, client.read_key(PROBE_KEY, true)).await {
+                Err(_) => return Err(format!("no answer within {PROBE_WITHIN:?}")),
+                Ok(Err(KeyError::NoAnswer(text) | KeyError::Other(text))) => return Err(text),
+                Ok(_) => {}
+            }
+        }
+        client.replica_state().await
+    }
+
+    fn view_of(&self, mut states: States) -> ReplicaView {
+        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        seen.update(&mut states);
+        let shows_followers = self.app.file().reports(ReplicaField::Leader);
+        let leader = if shows_followers && self.app.file().reports(ReplicaField::Voters) {
+            quorum_leader(&states)
+        } else {
+            only_leader(&states)
+        };
+        let member = |state: &Result<ReplicaState, String>| match state {
+            Ok(state) if shows_followers => seen.member(state),
+            Ok(state) => MemberView {
+                leader: leader.cloned(),
+                ..seen.member(state)
+            },
+            Err(reason) => MemberView {
+                role: self.masked(reason),
+                ..MemberView::default()
+            },
+        };
+        ReplicaView {
+            leader: leader.cloned(),
+            term: answered(&states)
+                .filter_map(|(_, state)| state.term)
+                .max()
+                .unwrap_or_default(),
+            members: states
+                .iter()
+                .map(|(name, state)| (name.clone(), member(state)))
+                .collect(),
+        }
+    }
+
+    fn error(&self, error: KeyError) -> KvError {
+        let text = self.masked(&error.to_string());
+        match error {
+            KeyError::Refused(_) => KvError::NotLeader { leader: None, text },
+            KeyError::NoQuorum(_) => KvError::NoQuorum(text),
+            KeyError::NoAnswer(_) => KvError::Unreachable(text),
+            _ => KvError::Other(text),
+        }
+    }
+
+    fn masked(&self, text: &str) -> String {
+        let secrets = self.app.file().secrets();
+        let secrets = secrets.iter().filter(|secret| !secret.is_empty());
+        secrets.fold(text.to_owned(), |text, secret| text.replace(secret, "***"))
+    }
+}
+
+#[async_trait]
+impl ReplicatedKv for FileKv {
+    fn lacks(&self, feature: KvFeature) -> Option<&'static str> {
+        let file = self.app.file();
+        let (has, needed) = match feature {
+            KvFeature::Keys => (file.has_client(), "a [client] table in its file"),
+            KvFeature::Leader => (file.has_leader(), "`roles.leader` in its file"),
+            KvFeature::Followers => (
+                file.reports(ReplicaField::Leader),
+                "`replica.leader` in its file",
+            ),
+            KvFeature::Progress => (
+                file.reports(ReplicaField::Applied) || file.reports(ReplicaField::Digest),
+                "`replica.applied` or `replica.digest` in its file",
+            ),
+            KvFeature::Voters => (
+                file.reports(ReplicaField::Voters),
+                "`replica.voters` in its file",
+            ),
+            KvFeature::Membership => (false, NEEDS_RUST),
+        };
+        (!has).then_some(needed)
+    }
+
+    fn for_cluster(&self) -> Option<Arc<dyn ReplicatedKv>> {
+        Some(Arc::new(Self::of(&self.app)?))
+    }
+
+    async fn view(&self, nodes: &[ObservedSource<NodeHandle>]) -> ReplicaView {
+        let states = join_all(nodes.iter().map(|node| self.state(&node.source))).await;
+        let names = nodes.iter().map(|node| node.source.name().clone());
+        self.view_of(names.zip(states).collect())
+    }
+
+    async fn put(&self, node: &NodeHandle, key: &str, value: &str) -> Result<(), KvError> {
+        let written = self.app.client(node).write_key(key, value).await;
+        written.map_err(|error| self.error(error))
+    }
+
+    async fn get(
+        &self,
+        node: &NodeHandle,
+        key: &str,
+        read: Read,
+    ) -> Result<Option<String>, KvError> {
+        let value = self
+            .app
+            .client(node)
+            .read_key(key, read == Read::Local)
+            .await;
+        value.map_err(|error| self.error(error))
+    }
+
+    async fn add_learner(&self, leader: &NodeHandle, _: &NodeHandle) -> Result<(), KvError> {
+        self.set_voters(leader, &[]).await
+    }
+
+    async fn set_voters(&self, _: &NodeHandle, _: &[NodeHandle]) -> Result<(), KvError> {
+        Err(KvError::Other(format!(
+            "the application needs {NEEDS_RUST}"
+        )))
+    }
+}
+
+impl Seen {
+    /// Learns from a poll, and turns states that prove nothing into errors.
+    fn update(&mut self, states: &mut States) {
+        for (name, state) in answered(states) {
+            self.names.insert(state.id.clone(), name.clone());
+            let reported = state
+                .optional
+                .iter()
+                .filter(|(_, is_reported)| **is_reported);
+            self.values.extend(reported.map(|(value, _)| value.clone()));
+        }
+        for (name, result) in states {
+            let Ok(state) = result else { continue };
+            let owner = &self.names[&state.id];
+            // It may be misspelt, so its absence does not mean that there is no leader.
+            if let Some(value) = state.optional.keys().find(|it| !self.values.contains(*it)) {
+                *result = Err(format!("no node has reported {value}"));
+            } else if owner != name {
+                *result = Err(format!("it has the same `replica.id` as {owner}"));
+            }
+        }
+    }
+
+    fn member(&self, state: &ReplicaState) -> MemberView {
+        let leader = state.leader.as_ref().filter(|id| !id.is_empty());
+        MemberView {
+            answers: true,
+            role: if state.leads { "leader" } else { "not leader" }.to_owned(),
+            term: state.term.unwrap_or_default(),
+            // A primary often reports no leader of its own.
+            leader: leader
+                .or(state.leads.then_some(&state.id))
+                .map(|id| self.name(id)),
+            applied: state.applied,
+            voters: state
+                .voters
+                .iter()
+                .flatten()
+                .map(|id| self.name(id))
+                .collect(),
+            digest: state.digest.clone().unwrap_or_default(),
+            keys: 0,
+        }
+    }
+
+    /// The name of the node with this id. A node that never answered gets a name from its id.
+    fn name(&self, id: &str) -> NodeName {
+        let unknown = || {
+            let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(id);
+            let name = format!("id-{id}")
+                .parse()
+                .or_else(|_| format!("id-{hash:x}").parse());
+            name.expect("hex digits are valid in a node name")
+        };
+        self.names.get(id).cloned().unwrap_or_else(unknown)
+    }
+}
+
+fn answered(states: &States) -> impl Iterator<Item = (&NodeName, &ReplicaState)> {
+    states
+        .iter()
+        .filter_map(|(name, state)| Some((name, state.as_ref().ok()?)))
+}
+
+/// The one node that meets the role. A node that does not answer could be a second one.
+fn only_leader(states: &States) -> Option<&NodeName> {
+    let mut leaders = answered(states).filter(|(_, state)| state.leads);
+    let (name, _) = leaders.next()?;
+    (leaders.next().is_none() && states.values().all(Result::is_ok)).then_some(name)
+}
+
+/// The one node that meets the role, and that a majority of its voters follows in its term.
+fn quorum_leader(states: &States) -> Option<&NodeName> {
+    let has_quorum = |leader: &ReplicaState| {
+        let voters = leader.voters.clone().unwrap_or_default();
+        let followers = answered(states).filter(|(_, state)| {
+            let follows = state.id == leader.id || state.leader.as_ref() == Some(&leader.id);
+            follows && state.term == leader.term && voters.contains(&state.id)
+        });
+        2 * followers.count() > voters.len()
+    };
+    let mut leaders = answered(states).filter(|(_, state)| state.leads && has_quorum(state));
+    let (name, _) = leaders.next()?;
+    leaders.next().is_none().then_some(name)
+}
+
+#[cfg(test)]
+mod tests;
