@@ -267,6 +267,10 @@ impl Application for FileApp {
         Some(Arc::new(self.in_cluster(logs, access)))
     }
 
+    fn with_dependencies(&self, nodes: &[(String, NodeHandle)]) -> Option<Arc<dyn Application>> {
+        Some(Arc::new(self.with_needs(nodes.iter().cloned())))
+    }
+
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
         let client = self.client(node);
         let variables = client.variables(&Variables::new());

@@ -61,6 +61,12 @@ pub trait Application: Send + Sync + 'static {
         None
     }
 
+    /// The application with the running nodes of its dependencies, by their names; `None` if it does not use their addresses.
+    fn with_dependencies(&self, nodes: &[(String, NodeHandle)]) -> Option<Arc<dyn Application>> {
+        let _ = nodes;
+        None
+    }
+
     /// Checks once whether `node` is ready. The harness repeats the call, with a deadline for each.
     ///
     /// # Errors

@@ -162,6 +162,28 @@ pub enum BootstrapError {
     /// The run was interrupted.
     #[error("interrupted while {0}")]
     Cancelled(&'static str),
+    /// An application that this one needs did not start.
+    #[error("{app} needs {name}")]
+    #[non_exhaustive]
+    Dependency {
+        /// The application.
+        app: String,
+        /// The name of the dependency.
+        name: String,
+        /// The cause.
+        source: DynError,
+    },
+}
+
+impl BootstrapError {
+    /// The error of the dependency `name` of `app`.
+    pub fn dependency(app: &str, name: &str, source: impl Into<DynError>) -> Self {
+        Self::Dependency {
+            app: app.to_owned(),
+            name: name.to_owned(),
+            source: source.into(),
+        }
+    }
 }
 
 impl From<InventoryError> for BootstrapError {

@@ -1,5 +1,6 @@
 //! The running cluster.
 //!
+//! A [`Run`] owns the life of its clusters, for features, scenarios and `trellis up` alike.
 //! Steps access the nodes of a scenario through [`Cluster`], which checks ownership, capability and state before each operation.
 
 mod cluster;
@@ -11,6 +12,7 @@ mod monitor;
 mod operations;
 mod panics;
 mod recording;
+mod run;
 mod sources;
 mod tasks;
 
@@ -18,6 +20,7 @@ pub use cluster::Cluster;
 pub use error::OperationError;
 pub use journal::{Journal, JournalEntry};
 pub use logs::LogDigest;
+pub use run::{ClusterPlan, Dependency, OwnedCluster, Run, RunError, RunRequest, SingleScenario};
 pub use sources::NodeSources;
 pub use tasks::{TaskFailure, Tasks, panic_message};
 pub use trellis_bootstrap::SharedInventory;

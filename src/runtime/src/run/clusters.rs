@@ -1,0 +1,248 @@
+//! The life of a cluster: its dependencies start first, and end last.
+
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use futures::{FutureExt as _, future::BoxFuture};
+use trellis_bootstrap::{
+    Application, BootstrapError, BootstrapRequest, ClusterRequest, Deployer, PlannedOperation,
+    RunLedger, in_one_line,
+};
+use trellis_domain::{ManagedNode, NodeHandle, ScenarioSources, ScenarioSpec};
+
+use super::Run;
+use crate::{Cluster, Journal};
+
+/// An application of which one node starts before the cluster that needs it.
+#[derive(Clone)]
+pub struct Dependency {
+    name: String,
+    app: Arc<dyn Application>,
+    dependencies: Vec<Self>,
+}
+
+impl Dependency {
+    /// The dependency `name`, with its own dependencies. Its node has that name in capitals.
+    pub fn new(name: String, app: Arc<dyn Application>, dependencies: Vec<Self>) -> Self {
+        Self {
+            name,
+            app,
+            dependencies,
+        }
+    }
+}
+
+/// A cluster to start.
+#[non_exhaustive]
+pub struct ClusterPlan {
+    /// Its name, unique among all clusters of all runs.
+    pub id: String,
+    /// Its managed and borrowed nodes, and when it is ready.
+    pub spec: ScenarioSpec,
+    /// The application of its nodes.
+    pub app: Arc<dyn Application>,
+    /// The applications that start before it.
+    pub dependencies: Vec<Dependency>,
+    /// The folder that gets the files of its nodes and dependencies.
+    pub folder: PathBuf,
+    /// The folder for the logs and the collected configurations of its nodes.
+    pub logs: PathBuf,
+    /// Other clusters that its nodes must reach, by their names.
+    pub reaches: Vec<String>,
+    /// Operations that are checked before the cluster is handed over.
+    pub operations: Vec<PlannedOperation>,
+    /// Replaces the backend of the run.
+    pub deployer: Option<Arc<dyn Deployer>>,
+    /// Replaces the ledger of the run.
+    pub ledger: Option<Arc<RunLedger>>,
+}
+
+impl ClusterPlan {
+    /// A cluster without dependencies, with its logs in `nodes` below `folder`.
+    pub fn new(id: String, spec: ScenarioSpec, app: Arc<dyn Application>, folder: &Path) -> Self {
+        Self {
+            id,
+            spec,
+            app,
+            dependencies: Vec::new(),
+            folder: folder.to_owned(),
+            logs: folder.join("nodes"),
+            reaches: Vec::new(),
+            operations: Vec::new(),
+            deployer: None,
+            ledger: None,
+        }
+    }
+
+    fn of_dependency(
+        &self,
+        dependency: &Dependency,
+        number: usize,
+    ) -> Result<Self, BootstrapError> {
+        let Dependency {
+            name,
+            app,
+            dependencies,
+        } = dependency.clone();
+        let node = name.to_uppercase().parse();
+        let node =
+            node.map_err(|error| BootstrapError::dependency(self.spec.app.as_str(), &name, error))?;
+        let sources = ScenarioSources::Managed {
+            nodes: vec![ManagedNode::new(node)],
+            external: Vec::new(),
+        };
+        let mut spec = ScenarioSpec::new(app.name().clone(), sources);
+        spec.ready_within = spec.ready_within.max(self.spec.ready_within);
+        let (id, folder) = (
+            format!("{}-n{number}", self.id),
+            self.folder.join("needs").join(name),
+        );
+        Ok(Self {
+            dependencies,
+            ledger: self.ledger.clone(),
+            ..Self::new(id, spec, app, &folder)
+        })
+    }
+}
+
+/// A running cluster with those of its dependencies. Cheap to clone; clones share them.
+#[derive(Clone)]
+pub struct OwnedCluster {
+    /// Each with the folder of its logs, in the order of their start.
+    clusters: Vec<(Cluster, PathBuf)>,
+}
+
+impl Run {
+    /// Starts the dependencies of `plan` and then its nodes, and waits until they are ready. Incidents of all of them go to `journal`.
+    ///
+    /// # Errors
+    /// A cluster that did not start. Only logs and configurations are left then.
+    pub fn boot(
+        self: Arc<Self>,
+        plan: ClusterPlan,
+        journal: Journal,
+    ) -> BoxFuture<'static, Result<OwnedCluster, BootstrapError>> {
+        let boot = async move {
+            let mut owned = OwnedCluster {
+                clusters: Vec::new(),
+            };
+            let Err(error) = self.boot_into(&mut owned, plan, &journal).await else {
+                return Ok(owned);
+            };
+            owned.halt().await;
+            for problem in owned.release().await {
+                journal.note(problem);
+            }
+            Err(error)
+        };
+        boot.boxed()
+    }
+
+    async fn boot_into(
+        self: &Arc<Self>,
+        owned: &mut OwnedCluster,
+        mut plan: ClusterPlan,
+        journal: &Journal,
+    ) -> Result<(), BootstrapError> {
+        // Borrowed nodes have their own.
+        if !plan.dependencies.is_empty() && !plan.spec.sources.managed().is_empty() {
+            let nodes = self.boot_dependencies(owned, &mut plan, journal).await?;
+            plan.app = plan.app.with_dependencies(&nodes).unwrap_or(plan.app);
+        }
+        let request = BootstrapRequest {
+            spec: plan.spec,
+            app: plan.app,
+            deployer: plan
+                .deployer
+                .unwrap_or_else(|| Arc::clone(&self.request.deployer)),
+            attach: self.request.attach.clone(),
+            cluster: ClusterRequest {
+                network: plan.id,
+                reaches: plan.reaches,
+                folder: plan.folder.join("cluster"),
+                logs: plan.logs.clone(),
+                ledger: plan.ledger.unwrap_or_else(|| Arc::clone(&self.ledger)),
+            },
+            planned: plan.operations,
+            keep_on_failure: Some(plan.logs.clone()),
+            progress: Arc::clone(&self.request.progress),
+            cancel: self.request.cancel.child_token(),
+        };
+        let cluster = Cluster::boot(request, journal.clone()).await?;
+        owned.clusters.push((cluster, plan.logs));
+        Ok(())
+    }
+
+    /// Returns the node of each dependency, and lets `plan` reach them.
+    async fn boot_dependencies(
+        self: &Arc<Self>,
+        owned: &mut OwnedCluster,
+        plan: &mut ClusterPlan,
+        journal: &Journal,
+    ) -> Result<Vec<(String, NodeHandle)>, BootstrapError> {
+        let mut nodes = Vec::new();
+        for (dependency, number) in plan.dependencies.iter().zip(1..) {
+            let (app, name) = (plan.spec.app.as_str(), &dependency.name);
+            let boot =
+                Arc::clone(self).boot(plan.of_dependency(dependency, number)?, journal.clone());
+            let started = boot.await.map_err(|error| match error {
+                BootstrapError::Cancelled(_) => error,
+                error => BootstrapError::dependency(app, name, error),
+            })?;
+            let inventory = started.cluster().inventory().snapshot();
+            let table = trellis_report::inventory_table(&inventory);
+            self.request
+                .progress
+                .note(&format!("{name} for {app}\n{table}"));
+            nodes.extend(inventory.nodes().map(|node| (name.clone(), node.clone())));
+            plan.reaches.push(started.cluster().id().to_owned());
+            owned.clusters.extend(started.clusters);
+        }
+        Ok(nodes)
+    }
+}
+
+impl OwnedCluster {
+    /// The cluster that was asked for.
+    pub fn cluster(&self) -> &Cluster {
+        &self.clusters.last().expect("it has started").0
+    }
+
+    /// Stops all managed nodes, which completes [`Journal::incidents`].
+    pub async fn halt(&self) {
+        for (cluster, _) in self.clusters.iter().rev() {
+            cluster.halt().await;
+        }
+    }
+
+    /// Copies the configurations of the owned nodes next to their logs.
+    pub async fn collect(&self) {
+        for (cluster, logs) in &self.clusters {
+            cluster.collect(logs).await;
+        }
+    }
+
+    /// Removes all owned resources. Returns the problems: resources that are left, and panics of background tasks.
+    #[must_use]
+    pub async fn release(&self) -> Vec<String> {
+        let mut problems = Vec::new();
+        for (cluster, _) in self.clusters.iter().rev() {
+            if let Err(error) = cluster.release().await {
+                problems.push(format!(
+                    "cannot release all resources: {}",
+                    in_one_line(&error)
+                ));
+            }
+            problems.extend(
+                cluster
+                    .tasks()
+                    .panics()
+                    .iter()
+                    .map(|panic| in_one_line(panic)),
+            );
+        }
+        problems
+    }
+}
