@@ -60,7 +60,7 @@ impl Port for ChainPort {
     ) -> StepResult<Option<Arc<dyn Application>>> {
         let nodes = world.plan.nodes.clone();
         world.draft.chain.nodes = nodes;
-        if world.draft.chain.joins_existing {
+        if world.draft.chain.joins_existing && world.public_chain.is_none() {
             let peers = world.extension::<PublicPeers>();
             let peers = peers.into_iter().flat_map(|peers| &peers.nodes);
             let known: Vec<ExternalNode> = peers.chain(&world.draft.external).cloned().collect();

@@ -18,7 +18,7 @@ use std::{
     env,
     ffi::OsString,
     io,
-    path::PathBuf,
+    path::{self, PathBuf},
     process::ExitCode,
     sync::Arc,
     time::{Duration, Instant},
@@ -27,11 +27,10 @@ use std::{
 use futures::future::BoxFuture;
 use thiserror::Error;
 use trellis_apps::AppFile;
-use trellis_bootstrap::{
-    AttachProvider, ClusterFiles, Deployer, LedgerError, ProviderError, raise_open_files,
-};
-use trellis_report::RunFolderError;
+use trellis_bootstrap::{AttachProvider, ClusterFiles, Deployer};
+use trellis_runtime::RunError;
 use trellis_scenario::Publishing;
+use trellis_sessions::{AppRegistry, AppSource, FindError};
 use trellis_settings::{RunSettings, Settings, TomlError};
 
 use options::HarnessOptions;
@@ -75,8 +74,9 @@ pub struct RemoteRun<'a> {
 #[must_use]
 pub struct Harness {
     features: PathBuf,
+    registry: AppRegistry,
+    /// The applications of the registry, once they are loaded. The first is the default.
     apps: Vec<SuiteApp>,
-    fallback_apps: Vec<SuiteApp>,
     app_files: Option<PathBuf>,
     deployers: Vec<(&'static str, MakeDeployer)>,
     launcher: Option<Launcher>,
@@ -90,33 +90,23 @@ pub struct Harness {
 /// Why a run did not begin, or was aborted.
 #[derive(Debug, Error)]
 enum HarnessError {
-    #[error("there is no application; describe one in apps/NAME.toml, which `trellis init` writes")]
-    NoApplication,
+    #[error(transparent)]
+    Application(#[from] FindError),
     #[error("unknown backend {wanted:?}; known backends: {} (others need a build with --all-features)", known.join(", "))]
     UnknownDeployer {
         wanted: String,
         known: Vec<&'static str>,
     },
     #[error(transparent)]
-    Backend(#[from] ProviderError),
-    #[error("{0}")]
-    UnknownApp(StepError),
+    Run(#[from] RunError),
     #[error("there are no features in {}", .0.display())]
     NoFeatures(PathBuf),
     #[error("{0}\nnothing was started; use --allow-empty to allow an empty selection")]
     Empty(String),
     #[error(transparent)]
     Selection(#[from] SelectionError),
-    #[error(transparent)]
-    Folder(#[from] RunFolderError),
-    #[error(transparent)]
-    Ledger(#[from] LedgerError),
-    #[error("invalid run name")]
-    Name(#[from] trellis_domain::NameError),
     #[error("cannot start the async runtime")]
     Runtime(#[source] io::Error),
-    #[error("cannot create the event log of the run")]
-    EventLog(#[source] io::Error),
     #[error("this program cannot publish events; build it with the cargo feature `publish`")]
     NoPublisher,
     #[error("--inside needs `trellis test`, built with --all-features")]
@@ -131,7 +121,7 @@ impl Harness {
         Self {
             features: features.into(),
             apps: Vec::new(),
-            fallback_apps: Vec::new(),
+            registry: AppRegistry::default(),
             app_files: None,
             deployers: Vec::new(),
             launcher: None,
@@ -145,13 +135,21 @@ impl Harness {
 
     /// Adds an application; scenarios that name none use the first.
     pub fn app(mut self, app: SuiteApp) -> Self {
-        self.apps.push(app);
+        self.registry.add(AppSource::Code, app.into());
         self
     }
 
     /// Registers applications after those of files, which take precedence and remain the default.
     pub fn fallback_apps(mut self, apps: impl IntoIterator<Item = SuiteApp>) -> Self {
-        self.fallback_apps.extend(apps);
+        for app in apps {
+            self.registry.add(AppSource::Fallback, app.into());
+        }
+        self
+    }
+
+    /// Adds the applications and bindings of a registry.
+    pub fn applications(mut self, registry: AppRegistry) -> Self {
+        self.registry.merge(registry);
         self
     }
 
@@ -222,7 +220,6 @@ impl Harness {
 
     /// The same with these arguments, the first of which is the program.
     pub fn run_with(mut self, arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
-        raise_open_files();
         let mut options = match HarnessOptions::parse_as(self.command, arguments) {
             Ok(options) => options,
             Err(error) => {
@@ -243,10 +240,13 @@ impl Harness {
             Ok(settings) => settings,
             Err(error) => return refuse(error, "settings", &options.run),
         };
-        if let Err(error) = self.load_app_files(&options) {
+        let loaded = self.load_apps(&options);
+        if let Err(FindError::File(error)) = loaded {
             return refuse(error, "application", &options.run);
         }
-        self.execute(&options, settings, &screen)
+        loaded
+            .map_err(HarnessError::from)
+            .and_then(|()| self.execute(&options, settings, &screen))
             .unwrap_or_else(|error| {
                 let code = match error {
                     HarnessError::Broken(_) => EXIT_RED,
@@ -263,20 +263,17 @@ impl Harness {
         settings: Settings,
         screen: &Screen,
     ) -> Result<ExitCode, HarnessError> {
-        let Ok(features) = self.features.canonicalize() else {
-            return Err(HarnessError::NoFeatures(self.features));
+        self.features = match self.features.canonicalize() {
+            Ok(features) => features,
+            // Features that the command line names can be anywhere.
+            Err(_) if !options.selection(&self.features).inputs.is_empty() => {
+                path::absolute(&self.features).unwrap_or(self.features)
+            }
+            Err(_) => return Err(HarnessError::NoFeatures(self.features)),
         };
-        self.features = features;
         if options.run.publishes() && self.publisher.is_none() {
             return Err(HarnessError::NoPublisher);
         }
-        for app in std::mem::take(&mut self.fallback_apps) {
-            self.add_unless_known(app);
-        }
-        if let Some(files) = &self.cluster_files {
-            self.apps.push(SuiteApp::shared(files.application()));
-        }
-        self.choose_app(options)?;
         let backend = self.choose_backend(options)?;
         let begun = Instant::now();
         let settings = Arc::new(settings);
@@ -311,10 +308,17 @@ impl Harness {
         }
         if options.inside {
             let launch = self.launcher.ok_or(HarnessError::NoLauncher)?;
+            let is_named = |app: &SuiteApp| {
+                checked
+                    .plans
+                    .values()
+                    .any(|plan| plan.app.as_ref() == Some(app.name()))
+            };
             let apps = self
                 .apps
                 .iter()
-                .filter(|app| app.missing(&*backend.deployer).is_empty());
+                .filter(|app| !app.must_be_named || is_named(app));
+            let apps = apps.filter(|app| app.inner.missing(&*backend.deployer).is_empty());
             return Ok(launch(RemoteRun {
                 settings: &settings,
                 features: checked
@@ -338,24 +342,15 @@ impl Harness {
         mut checked: SuiteCheck,
         backend: Backend,
     ) -> Result<ExitCode, HarnessError> {
-        let backend_name = backend.name;
         let publisher = self.publisher.take();
         let plans = std::mem::take(&mut checked.plans);
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .enable_all()
             .build()
             .map_err(HarnessError::Runtime)?;
-        if plans.values().any(|plan| plan.nodes_max > 0) {
-            runtime.block_on(backend.deployer.check())?;
-        }
-        let context = self.prepare(options, settings, screen, backend, plans)?;
-        let mut recording = Recording::begin(
-            context.log.clone(),
-            context.folder.path(),
-            backend_name,
-            &checked.features,
-            screen.clone(),
-        );
+        let context = runtime.block_on(self.prepare(options, settings, screen, backend, plans))?;
+        let run = &context.suite.run;
+        let mut recording = Recording::begin(Arc::clone(run), &checked.features, screen.clone());
         let plans = &context.suite.plans;
         for (scenario, plan) in plans.iter().filter(|(_, plan)| !plan.missing.is_empty()) {
             recording.skip(scenario, &plan.missing);
@@ -368,7 +363,7 @@ impl Harness {
             runtime.spawn(signals.handle(cancel.clone(), screen.clone()));
             let publishing = publisher.filter(|_| options.run.publishes());
             let publishing = publishing.map(|publisher| {
-                let folder = context.folder.path().to_owned();
+                let folder = run.folder().path().to_owned();
                 let screen = screen.clone();
                 Publishing::begin(publisher(options.run.clone(), folder), move |error| {
                     screen.error_line(format_args!("error: {error}"));
@@ -381,11 +376,11 @@ impl Harness {
         };
         // A thread that hangs ends with the process.
         runtime.shutdown_timeout(THREADS_END_WITHIN);
-        if let Err(error) = summary::left(&context.suite.ledger, screen) {
+        if let Err(error) = summary::left(run.ledger(), screen) {
             screen.error_line(StepError::from(error));
         }
         summary::missing(&context.suite.plans, screen);
-        summary::outcome(&outcome, context.folder.path(), screen);
+        summary::outcome(&outcome, run.folder().path(), screen);
         ended.map_err(HarnessError::Broken)?;
         Ok(exit_code(&outcome, cancel.is_cancelled()))
     }

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use cucumber::codegen::submit;
 use trellis_domain::NodeHandle;
 use trellis_runtime::Cluster;
-use trellis_sessions::kv::{KvSession, ReplicatedKv};
+use trellis_sessions::kv::{KvFeature, KvSession, ReplicatedKv};
 
-use crate::{Extension, Port, StepError, StepResult, Subject, TrellisWorld, roles::FormerLeader};
+use crate::{
+    Extension, Port, StepError, StepResult, Subject, SuiteApp, TrellisWorld, roles::FormerLeader,
+};
 
 mod keys;
 mod leaders;
@@ -33,6 +35,38 @@ impl Port for KvPort {
         world.add_session(KvSession::new(Arc::clone(&self.0), cluster.clone()));
         world.add_session(FormerLeader::default());
     }
+}
+
+/// The features that the step `expression` of the source file `path` depends on.
+pub(crate) fn features_of(path: &str, expression: &str) -> &'static [KvFeature] {
+    use KvFeature::{Followers, Keys, Leader, Membership, Progress, Voters};
+    let has = |words| expression.contains(words);
+    if !Subject::of(path).any(|subject| subject.name == SUBJECT.name) || has("every node answers") {
+        &[]
+    } else if has("to the voters") {
+        &[Membership]
+    } else if path.ends_with("keys.rs") {
+        &[Keys]
+    } else if has("follows the leader") {
+        &[Leader, Followers]
+    } else if has("has caught up") {
+        &[Leader, Progress]
+    } else if has("a vote") {
+        &[Voters]
+    } else {
+        &[Leader]
+    }
+}
+
+/// Refuses a key-value port that lacks one of `features`.
+pub(crate) fn require(app: &SuiteApp, features: &[KvFeature]) -> StepResult {
+    let lacks = |feature: &KvFeature| app.inner.kv.as_ref()?.lacks(*feature);
+    features.iter().find_map(lacks).map_or(Ok(()), |needed| {
+        Err(StepError::new(format!(
+            "for this step, the application {} needs {needed}",
+            app.name()
+        )))
+    })
 }
 
 /// The running nodes. Fails if there are none, since any claim about all of them would pass.

@@ -3,6 +3,7 @@
 //! Steps name no provider and no application. They get a cluster from the [`TrellisWorld`], act on it through `trellis-runtime`, and wait on observations; anything specific to an application is behind a [`Port`].
 //! Composition roots register applications and backends with a [`Harness`] and run it. Other crates can add steps: see [`Subject`], [`Extension`] and [`effects!`].
 
+mod app;
 mod chain;
 pub mod check;
 mod cluster;
@@ -16,7 +17,6 @@ mod kv;
 mod lifecycle;
 mod monitoring;
 mod parameters;
-mod program;
 mod roles;
 mod scenario;
 mod serial;
@@ -27,6 +27,7 @@ mod table;
 mod values;
 mod world;
 
+pub use app::SuiteApp;
 pub use draft::Draft;
 pub use effect::{Effect, Recorded, StepArguments, StepEffects, foreign_names};
 pub use extension::Extension;
@@ -34,11 +35,9 @@ pub use external::ExternalRow;
 pub use harness::{Harness, RemoteRun};
 pub use lifecycle::start_nodes;
 pub use parameters::{Count, NodeRef, ParameterType, Within};
-pub use program::Program;
 pub use subject::{Port, Subject};
-pub use suite::SuiteApp;
 pub use table::rows_of;
-pub use trellis_scenario::{Needs, StepError, StepResult};
+pub use trellis_sessions::{Needs, Program, StepError, StepResult};
 pub use values::Reads;
 pub use world::TrellisWorld;
 

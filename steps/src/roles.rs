@@ -28,12 +28,12 @@ impl TrellisWorld {
         match node {
             NodeRef::Named(name) => Ok(self.cluster()?.node(name)?.name().clone()),
             NodeRef::Leader => {
-                let leader = self.leader().await?;
+                let leader = self.kv()?.leader(LEADER_WITHIN).await?;
                 former()?.set(&leader);
                 Ok(leader)
             }
             NodeRef::Follower => {
-                let leader = self.leader().await?;
+                let leader = self.kv()?.leader(LEADER_WITHIN).await?;
                 let running = self.cluster()?.running();
                 let follower = running.iter().find(|node| *node.name() != leader);
                 follower.map(|node| node.name().clone()).ok_or_else(|| {
@@ -45,14 +45,6 @@ impl TrellisWorld {
             NodeRef::FormerLeader => former()?.get().ok_or_else(|| {
                 StepError::new("there is no former leader: no earlier step named the leader")
             }),
-        }
-    }
-
-    /// The leader that a quorum agrees on, or the one that the file of the application describes.
-    async fn leader(&self) -> StepResult<NodeName> {
-        match self.described_leader(LEADER_WITHIN).await {
-            Some(leader) => leader,
-            None => self.kv()?.leader(LEADER_WITHIN).await,
         }
     }
 }

@@ -1,10 +1,7 @@
 //! The suite: the state that all scenarios of a run share.
 
 use std::{
-    any::Any,
     collections::{BTreeMap, BTreeSet, HashMap},
-    env, fmt,
-    path::PathBuf,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicU64, Ordering},
@@ -13,147 +10,19 @@ use std::{
 
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
-use trellis_apps::{AppFile, FileApp};
-use trellis_bootstrap::{
-    Application, AttachProvider, Deployer, DescribedCluster, PlannedOperation, Progress, RunLedger,
-};
+use trellis_bootstrap::{DescribedCluster, PlannedOperation, Progress};
 use trellis_domain::{AppName, AttachSpec, Credential, NodeName};
-use trellis_scenario::{ScenarioApp, chain::ChainApp, kv::ReplicatedKv};
+use trellis_runtime::Run;
+use trellis_sessions::FindError;
 use trellis_settings::Settings;
 
-use crate::{
-    Port, Program, ScenarioKey, StepError, chain::ChainPort, kv::KvPort, serial::SerialLock,
-    values::FilePort,
-};
-
-/// An application that scenarios may use.
-#[derive(Clone)]
-pub struct SuiteApp {
-    pub(crate) application: Arc<dyn Application>,
-    pub(crate) ports: Vec<Arc<dyn Port>>,
-    pub(crate) needs: Vec<Program>,
-}
-
-impl fmt::Debug for SuiteApp {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("SuiteApp")
-            .field(self.application.name())
-            .finish()
-    }
-}
-
-impl From<ScenarioApp> for SuiteApp {
-    fn from(app: ScenarioApp) -> Self {
-        let plain = Self::shared(app.application().clone());
-        let mut suite_app = app.file.map_or(plain, Self::described);
-        if let Some(kv) = app.kv {
-            suite_app = suite_app.with(KvPort(kv));
-        }
-        if let Some(chain) = app.chain {
-            suite_app = suite_app.with(ChainPort(chain));
-        }
-        suite_app
-    }
-}
-
-impl SuiteApp {
-    /// An application that supports only steps about its nodes: starting, stopping, configuring them.
-    pub fn new(application: impl Application) -> Self {
-        Self::shared(Arc::new(application))
-    }
-
-    pub(crate) fn shared(application: Arc<dyn Application>) -> Self {
-        Self {
-            application,
-            ports: Vec::new(),
-            needs: Vec::new(),
-        }
-    }
-
-    /// An application that a file describes.
-    pub fn described(app: FileApp) -> Self {
-        let file = Arc::clone(app.file());
-        let suite_app = Self::new(app.clone()).with(FilePort(app));
-        match &file.program {
-            Some(program) => {
-                let install = file.install.clone().unwrap_or_default();
-                suite_app.needs(Program::named(program, install))
-            }
-            None => suite_app,
-        }
-    }
-
-    /// Its application file; an empty one if it has none.
-    pub(crate) fn file(&self) -> Arc<AppFile> {
-        match self.port::<FilePort>() {
-            Some(port) => Arc::clone(port.0.file()),
-            None => Arc::new(AppFile::without_file(self.name().clone())),
-        }
-    }
-
-    /// The application's name.
-    pub fn name(&self) -> &AppName {
-        self.application.name()
-    }
-
-    /// Adds support for the steps of a subject.
-    #[must_use]
-    pub fn with(mut self, port: impl Port) -> Self {
-        self.ports.push(Arc::new(port));
-        self
-    }
-
-    /// Adds support for key-value steps.
-    #[must_use]
-    pub fn with_kv(self, kv: impl ReplicatedKv) -> Self {
-        self.with(KvPort(Arc::new(kv)))
-    }
-
-    /// Adds support for chain steps.
-    #[must_use]
-    pub fn with_chain(self, chain: impl ChainApp) -> Self {
-        self.with(ChainPort(Arc::new(chain)))
-    }
-
-    /// Declares an external program that its nodes need. If it is missing, scenarios that start a node are skipped, or refused with `--missing fail`.
-    #[must_use]
-    pub fn needs(mut self, program: Program) -> Self {
-        self.needs.push(program);
-        self
-    }
-
-    /// The programs that it needs on `deployer` and that this machine lacks.
-    pub(crate) fn missing(&self, deployer: &dyn Deployer) -> Vec<Program> {
-        if !deployer.needs_program(self.file().image.is_some()) {
-            return Vec::new();
-        }
-        let search_path = env::var_os("PATH");
-        let missing = self
-            .needs
-            .iter()
-            .filter(|needed| !needed.is_on(search_path.as_deref()));
-        missing.cloned().collect()
-    }
-
-    /// Its port of this type.
-    pub(crate) fn port<T: Port>(&self) -> Option<&T> {
-        let mut ports = self.ports.iter();
-        ports.find_map(|port| (&**port as &dyn Any).downcast_ref())
-    }
-
-    pub(crate) fn chain(&self) -> Option<&dyn ChainApp> {
-        self.port::<ChainPort>().map(|port| &*port.0)
-    }
-
-    /// The subjects whose steps it supports.
-    pub(crate) fn subjects(&self) -> Vec<&'static str> {
-        self.ports.iter().flat_map(|port| port.subjects()).collect()
-    }
-}
+use crate::{Program, ScenarioKey, StepError, SuiteApp, serial::SerialLock};
 
 /// The requirements of a scenario, found by the check before the run.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ScenarioPlan {
+    /// The application that it names.
+    pub(crate) app: Option<AppName>,
     /// The maximum number of concurrent nodes.
     pub(crate) nodes_max: usize,
     /// The managed nodes that its steps name.
@@ -170,14 +39,10 @@ pub(crate) struct ScenarioPlan {
 pub(crate) struct Suite {
     /// The applications; the first is the default.
     pub(crate) apps: Vec<SuiteApp>,
-    /// The backend for managed nodes.
-    pub(crate) deployer: Arc<dyn Deployer>,
-    /// The attach providers.
-    pub(crate) attach: Vec<Arc<dyn AttachProvider>>,
-    /// The ledger of owned resources.
-    pub(crate) ledger: Arc<RunLedger>,
-    /// The run folder.
-    pub(crate) folder: PathBuf,
+    /// Starts the clusters, and keeps the record.
+    pub(crate) run: Arc<Run>,
+    /// The names of the attach providers.
+    pub(crate) providers: Vec<&'static str>,
     /// How many nodes may run at one time.
     pub(crate) budget: usize,
     /// One permit for each node of the budget.
@@ -219,11 +84,18 @@ impl Suite {
 
     /// The application called `name`, or the default one.
     pub(crate) fn app(&self, name: Option<&AppName>) -> Result<&SuiteApp, StepError> {
-        let found = match name {
-            Some(name) => self.apps.iter().find(|app| app.application.name() == name),
-            None => self.apps.first(),
+        let Some(name) = name else {
+            let default = self.apps.first().filter(|app| !app.must_be_named);
+            return Ok(default.ok_or(FindError::NoDefault)?);
         };
-        found.ok_or_else(|| unknown_app(name.map_or("", AppName::as_str), &self.apps))
+        self.apps
+            .iter()
+            .find(|app| app.name() == name)
+            .ok_or_else(|| {
+                let known: Vec<&str> = self.apps.iter().map(|app| app.name().as_str()).collect();
+                let (name, known) = (name.to_string(), known.join(", "));
+                FindError::Unknown { name, known }.into()
+            })
     }
 
     /// The cluster that a phrase calls `name`, with the credential that the settings have for its nodes.
@@ -231,8 +103,7 @@ impl Suite {
         &self,
         name: &str,
     ) -> Result<(AttachSpec, Option<Credential>), StepError> {
-        let providers: Vec<&str> = self.attach.iter().map(|provider| provider.name()).collect();
-        let attach = attach_spec(name, &self.settings, &providers).map_err(StepError::new)?;
+        let attach = attach_spec(name, &self.settings, &self.providers).map_err(StepError::new)?;
         Ok((attach, self.settings.cluster_credential(name)?))
     }
 
@@ -273,14 +144,5 @@ pub(crate) fn attach_spec(
     Err(format!(
         "unknown attach provider {:?}; {known}",
         attach.provider
-    ))
-}
-
-/// The error for an application that is not one of `apps`.
-pub(crate) fn unknown_app(name: &str, apps: &[SuiteApp]) -> StepError {
-    let known: Vec<&str> = apps.iter().map(|app| app.name().as_str()).collect();
-    let known = known.join(", ");
-    StepError::new(format!(
-        "unknown application {name:?}; known applications: {known}"
     ))
 }

@@ -4,18 +4,12 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use async_trait::async_trait;
 use serde_json::Value;
 use trellis_apps::{Answer, Claim, FileApp, LogMarks, ValuesView};
-use trellis_bootstrap::Application;
-use trellis_domain::NodeName;
 use trellis_runtime::Cluster;
 use trellis_scenario::NodeValues;
 
-use crate::{
-    Extension, Needs, Port, StepError, StepResult, TrellisWorld, kv::SUBJECT as KV,
-    roles::FormerLeader,
-};
+use crate::{Extension, Needs, Port, StepError, StepResult, TrellisWorld};
 
 mod commands;
 mod comparisons;
@@ -29,54 +23,21 @@ mod watched;
 
 pub use effects::Reads;
 
-/// The subject of applications whose file defines a leader.
-pub(crate) const LEADER: &str = "leader";
+/// The name of these steps in messages. Every application supports them.
+const SUBJECT: &str = "value";
 
 /// Connects the phrases to an application that a file describes.
 pub(crate) struct FilePort(pub(crate) FileApp);
 
-#[async_trait]
 impl Port for FilePort {
     fn subjects(&self) -> Vec<&'static str> {
-        let leads = self.0.file().has_leader();
-        leads.then_some(LEADER).into_iter().collect()
-    }
-
-    /// Starts a node of every application that the file needs, and passes their addresses to this one.
-    async fn application(
-        &self,
-        world: &mut TrellisWorld,
-    ) -> StepResult<Option<Arc<dyn Application>>> {
-        let file = self.0.file();
-        if file.needs.is_empty() {
-            return Ok(None);
-        }
-        let mut needed = Vec::new();
-        for (name, path) in &file.needs {
-            let failed = |error: StepError| error.within(format!("{} needs {name}", file.name));
-            let node: NodeName = name.to_uppercase().parse()?;
-            let folder = world.folder().join("needs").join(name);
-            let mut dependency = world.foreign(folder)?;
-            // Its crashes and alarms fail the scenario, too.
-            dependency.journal = world.journal.clone();
-            dependency.title = format!("{name} for {}", world.title);
-            let app = path.file_stem().unwrap_or_default().to_string_lossy();
-            dependency.draft.app = Some(app.parse()?);
-            // Boxed, since a needed application could need others.
-            let booted = Box::pin(dependency.boot([node.clone()])).await;
-            let handle = booted.and_then(|()| Ok(dependency.cluster()?.node(&node)?));
-            world.needed.push(dependency);
-            let handle = handle.map_err(failed)?;
-            needed.push((name.clone(), handle));
-        }
-        Ok(Some(Arc::new(self.0.with_needs(needed))))
+        Vec::new()
     }
 
     fn connect(&self, world: &mut TrellisWorld, cluster: &Cluster) {
         let secrets = self.0.file().secrets();
         world.extension_mut::<ValueState>().secrets.extend(secrets);
         world.add_session(NodeValues::new(self.0.clone(), cluster));
-        world.add_session(FormerLeader::default());
     }
 }
 
@@ -119,7 +80,7 @@ impl TrellisWorld {
 
     /// The clients and watched values of the nodes. An application without a file is queried at its port `http`.
     pub(crate) fn values(&mut self) -> StepResult<NodeValues> {
-        if let Ok(values) = self.session::<NodeValues>(LEADER) {
+        if let Ok(values) = self.session::<NodeValues>(SUBJECT) {
             return Ok(values.clone());
         }
         let cluster = self.cluster()?.clone();
@@ -127,23 +88,6 @@ impl TrellisWorld {
         let values = NodeValues::new(app, &cluster);
         self.add_session(values.clone());
         Ok(values)
-    }
-
-    /// Waits for the leader as the application file defines it; `None` if it defines none.
-    pub(crate) async fn described_leader(&self, within: Duration) -> Option<StepResult<NodeName>> {
-        if self
-            .session::<trellis_sessions::kv::KvSession>(KV.name)
-            .is_ok()
-        {
-            return None;
-        }
-        let values = self.session::<NodeValues>(LEADER).ok()?.clone();
-        let claim = Claim::leads(values.file())?;
-        let found = self.await_claim(&values, claim, within).await;
-        Some(found.and_then(|(claim, view)| {
-            let leader = claim.leader_in(&view);
-            leader.ok_or_else(|| StepError::new("no node leads"))
-        }))
     }
 
     /// Waits until a claim is true, and shows the values of the nodes meanwhile.

@@ -16,8 +16,8 @@ use cucumber::World;
 use tokio::{sync::OwnedSemaphorePermit, task::JoinHandle};
 use trellis_bootstrap::RunLedger;
 use trellis_domain::{NodeHandle, NodeName};
-use trellis_runtime::{Cluster, Journal, OperationError};
-use trellis_scenario::{
+use trellis_runtime::{Cluster, Journal, OperationError, OwnedCluster};
+use trellis_sessions::{
     Waiter,
     chain::{ChainSession, WalletRegistry},
     kv::KvSession,
@@ -46,8 +46,10 @@ pub struct TrellisWorld {
     pub(crate) draft: Draft,
     pub(crate) journal: Journal,
     pub(crate) cluster: Option<Cluster>,
-    /// The clusters of the applications that its application needs.
-    pub(crate) needed: Vec<Self>,
+    /// The cluster with its dependencies, for their release.
+    pub(crate) owned: Option<OwnedCluster>,
+    /// The stand-in for a public chain. It outlives the clusters of the scenario.
+    pub(crate) public_chain: Option<Box<Self>>,
     /// Starts that no step awaited so far.
     pub(crate) starting: Vec<(NodeName, JoinHandle<Result<NodeHandle, OperationError>>)>,
     /// State of steps for as long as the cluster runs.
@@ -80,8 +82,8 @@ impl TrellisWorld {
         if suite.cancel.is_cancelled() {
             return Err(io::ErrorKind::Interrupted.into());
         }
-        let ledger = Arc::clone(&suite.ledger);
-        let folder = suite.folder.join("unnamed");
+        let ledger = Arc::clone(suite.run.ledger());
+        let folder = suite.run.folder().path().join("unnamed");
         Ok(Self::with(suite, ledger, folder))
     }
 
@@ -95,7 +97,8 @@ impl TrellisWorld {
             draft: Draft::default(),
             journal: Journal::default(),
             cluster: None,
-            needed: Vec::new(),
+            owned: None,
+            public_chain: None,
             starting: Vec::new(),
             sessions: Extensions::default(),
             extensions: Extensions::default(),

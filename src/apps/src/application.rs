@@ -79,6 +79,12 @@ impl FileApp {
         }
     }
 
+    /// Replaces the HTTP client, for example by one with other certificates.
+    #[must_use]
+    pub fn with_http(self, http: Client) -> Self {
+        Self { http, ..self }
+    }
+
     /// The application file.
     pub fn file(&self) -> &Arc<AppFile> {
         &self.file

@@ -31,7 +31,7 @@ use raw::RawFile;
 use vocabulary::{Scope, Vocabulary};
 
 /// An application as its file describes it.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct AppFile {
     /// The name of the file, which features use.
     pub name: AppName,
@@ -43,6 +43,7 @@ pub struct AppFile {
     pub image: Option<String>,
     /// The installation command, shown if the program is missing.
     pub install: Option<String>,
+    binding: Option<BindingKey>,
     pub(crate) args: Vec<String>,
     pub(crate) env: BTreeMap<String, String>,
     pub(crate) ports: Vec<PortSpec>,
@@ -65,6 +66,27 @@ pub struct AppFile {
     /// The files of required applications; one node of each starts first.
     pub needs: BTreeMap<String, PathBuf>,
     known: Vocabulary,
+}
+
+/// The key `binding` of an application file, with its location.
+#[derive(Debug, Clone)]
+pub struct BindingKey {
+    name: toml::Spanned<String>,
+    file: PathBuf,
+    text: String,
+}
+
+impl BindingKey {
+    /// The name of the binding.
+    pub fn name(&self) -> &str {
+        self.name.get_ref()
+    }
+
+    /// An error at this key.
+    pub fn error(&self, message: impl Into<String>) -> TomlError {
+        TomlError::at(&self.file, &self.text, self.name.span(), message)
+            .showing_values(&self.file, &self.text)
+    }
 }
 
 /// The content of a node's file.
@@ -244,6 +266,11 @@ impl AppFile {
         let texts = files.chain(&self.args).chain(self.env.values());
         let mut used = texts.flat_map(|text| template::variables_in(text).unwrap_or_default());
         used.any(|used| used.strip_prefix("values.") == Some(name))
+    }
+
+    /// The binding that it selects: code for the steps that a file cannot describe.
+    pub fn binding(&self) -> Option<&BindingKey> {
+        self.binding.as_ref()
     }
 
     /// Whether it has a `[client]` table.

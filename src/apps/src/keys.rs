@@ -47,15 +47,16 @@ impl NodeClient {
     pub async fn write_key(&self, key: &str, value: &str) -> Result<(), KeyError> {
         let keys = self.key_requests()?;
         let (answer, _) = self.send_key(&keys.write, key, value).await?;
-        let is_done = answer.is_success
-            && !matches!(
-                filtered(&keys.write, &answer),
-                Some(Err(_) | Ok(Value::Null | Value::Bool(false)))
-            );
-        // Some clients print a refusal and exit with 0.
-        match keys.failure(&keys.write, &answer) {
-            KeyError::Other(_) if is_done => Ok(()),
-            failure => Err(failure),
+        let failure = keys.failure(&keys.write, &answer);
+        let is_done = match filtered(&keys.write, &answer) {
+            Some(result) => !matches!(result, Err(_) | Ok(Value::Null | Value::Bool(false))),
+            // Some clients print a refusal and exit with 0.
+            None => matches!(failure, KeyError::Other(_)),
+        };
+        if answer.is_success && is_done {
+            Ok(())
+        } else {
+            Err(failure)
         }
     }
 

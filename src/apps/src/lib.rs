@@ -30,7 +30,7 @@ pub use application::{FileApp, nodes_variable};
 pub use claim::{Claim, Comparison};
 pub use client::{Answer, NodeClient, RequestError};
 pub use condition::Condition;
-pub use file::AppFile;
+pub use file::{AppFile, BindingKey};
 pub use keys::KeyError;
 pub use logs::{LogMarks, LogSearch};
 pub use observer::ValuesObserver;

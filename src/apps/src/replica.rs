@@ -105,6 +105,10 @@ impl NodeClient {
                 }
                 ReplicaField::Term => state.term = Some(number()?),
                 ReplicaField::Applied => state.applied = Some(number()?),
+                // A filter gives null for a misspelt field, on all nodes alike.
+                ReplicaField::Digest if has_null(&found) => {
+                    return Err(invalid("a digest without null"));
+                }
                 ReplicaField::Digest => state.digest = Some(text?),
                 ReplicaField::Voters => {
                     let ids = found
@@ -132,5 +136,13 @@ impl NodeClient {
             }
         });
         Ok(try_join_all(answers).await?.into_iter().collect())
+    }
+}
+
+fn has_null(value: &Value) -> bool {
+    match value {
+        Value::Array(values) => values.iter().any(has_null),
+        Value::Object(fields) => fields.values().any(has_null),
+        other => other.is_null(),
     }
 }

@@ -3,19 +3,18 @@
 /// Implements the listed methods of [`Application`](crate::Application) by calling those of a field: `delegate_application!(inner: name, ports);`.
 ///
 /// A wrapper must also implement `for_cluster`, or the inner application probes its nodes without knowing their logs and backend.
-/// The calling crate must depend on `trellis-domain`.
 #[macro_export]
 macro_rules! delegate_application {
     ($field:ident: $($method:ident),+) => {
         $($crate::delegate_application!(@$method $field);)+
     };
     (@name $field:ident) => {
-        fn name(&self) -> &::trellis_domain::AppName {
+        fn name(&self) -> &$crate::domain::AppName {
             self.$field.name()
         }
     };
     (@capabilities $field:ident) => {
-        fn capabilities(&self) -> ::trellis_domain::CapabilitySet {
+        fn capabilities(&self) -> $crate::domain::CapabilitySet {
             self.$field.capabilities()
         }
     };

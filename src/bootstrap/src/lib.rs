@@ -59,6 +59,9 @@ pub use shared_inventory::SharedInventory;
 pub use cfgsync_core::{ArtifactFile, FileMode};
 
 pub use readable::in_one_line;
+/// For [`delegate_application!`].
+#[doc(hidden)]
+pub use trellis_domain as domain;
 
 /// Any error that an application or provider returns.
 pub type DynError = Box<dyn std::error::Error + Send + Sync>;

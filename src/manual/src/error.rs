@@ -45,6 +45,9 @@ pub enum UpError {
     /// An application or backend panicked.
     #[error("the start of the cluster panicked")]
     Panicked(#[from] tokio::task::JoinError),
+    /// The backend is not available, or the run cannot be recorded.
+    #[error(transparent)]
+    Run(#[from] trellis_runtime::RunError),
 }
 
 /// A failed request to a supervisor.

@@ -18,4 +18,4 @@ pub use messages::{Action, ActionReport, ClusterStatus, NodeStatus, Phase, Relea
 pub use provider::UpClusters;
 pub use registry::{KnownClusters, known_clusters, remove_leftovers};
 pub use spec::{SpecError, UpSpec};
-pub use supervisor::{UpRequest, up};
+pub use supervisor::{UpOptions, UpRequest, up, up_with};

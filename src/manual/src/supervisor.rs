@@ -11,12 +11,13 @@ use std::{
 use tokio::{net::UnixListener, sync::watch, task::JoinHandle, time::timeout};
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
-    Application, AttachProvider, BootstrapError, BootstrapRequest, ClusterRequest, Deployer,
-    Progress, RunLedger, in_one_line,
+    Application, AttachProvider, BootstrapError, Deployer, Progress, RunLedger, in_one_line,
 };
-use trellis_domain::{ClusterName, NodeName, Ownership, ScenarioSpec};
+use trellis_domain::{ClusterName, NodeName, Ownership, RunId, ScenarioSpec};
 use trellis_report::inventory_table;
-use trellis_runtime::{Cluster, Journal};
+use trellis_runtime::{
+    Cluster, ClusterPlan, Dependency, Journal, OwnedCluster, Run, RunRequest, SingleScenario,
+};
 
 use crate::{
     Phase, Released, UpError, events, known_clusters,
@@ -50,6 +51,20 @@ pub struct UpRequest {
     pub end: CancellationToken,
 }
 
+type OnReady = Box<dyn FnOnce(&Cluster) + Send>;
+
+/// Further arguments of a supervisor.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct UpOptions {
+    /// The folder that gets the run folder; by default `history` in the state folder.
+    pub out: Option<PathBuf>,
+    /// The applications that start before the cluster.
+    pub dependencies: Vec<Dependency>,
+    /// Called when the cluster is ready, to start its observers.
+    pub on_ready: Option<OnReady>,
+}
+
 /// Starts a cluster and runs it until its end is requested. Returns `None` if that happens before it is ready.
 ///
 /// Two calls for the same name at the same moment can both be refused.
@@ -57,29 +72,19 @@ pub struct UpRequest {
 /// # Errors
 /// A cluster that did not start. Only its logs remain.
 pub async fn up(request: UpRequest) -> Result<Option<Released>, UpError> {
-    let run = new_run(&request.name)?;
-    let folder = run_folder(&request.state, &run);
+    up_with(request, UpOptions::default()).await
+}
+
+/// Like [`up`], with `options`.
+pub async fn up_with(request: UpRequest, options: UpOptions) -> Result<Option<Released>, UpError> {
+    let id = new_run(&request.name)?;
+    let folder = run_folder(&request.state, &id);
     let unusable = |source| UpError::Folder {
         folder: folder.clone(),
         source,
     };
     remove_leftovers(&request.state).map_err(unusable)?;
-    let ledger = Arc::new(RunLedger::open(&request.state, run.clone())?);
-    let known = known_clusters(&request.state)?;
-    let mut running = known.up.iter();
-    if running.any(|(name, other)| *name == request.name && *other != run) {
-        ledger.close()?;
-        let name = request.name;
-        return Err(UpError::AlreadyUp { name });
-    }
-    if known.killed.iter().any(|(name, _)| *name == request.name) {
-        request.progress.note(&format!(
-            "an earlier supervisor of {} was killed; `trellis clean` removes its leftovers",
-            request.name
-        ));
-    }
-    // It locks the ledgers of killed runs.
-    drop(known);
+    let run = open(&request, options.out.clone(), id).await?;
     let supervisor = Arc::new(Supervisor {
         name: request.name.clone(),
         spec: request.spec_file.clone(),
@@ -92,9 +97,9 @@ pub async fn up(request: UpRequest) -> Result<Option<Released>, UpError> {
     });
     let stop_serving = CancellationToken::new();
     let serving = serve(&folder, &supervisor, stop_serving.clone()).map_err(unusable)?;
-    let outcome = supervise(&request, &folder, &ledger, &supervisor).await;
+    let outcome = supervise(&request, options, &folder, &run, &supervisor).await;
     let released = Released {
-        left: left_behind(&ledger),
+        left: left_behind(run.ledger()),
         ..outcome.as_ref().ok().cloned().flatten().unwrap_or_default()
     };
     match &released.left {
@@ -109,6 +114,41 @@ pub async fn up(request: UpRequest) -> Result<Option<Released>, UpError> {
     // A client that reads nothing must not delay the end.
     let _ = timeout(DRAIN_WITHIN, serving).await;
     Ok(outcome?.and(Some(released)))
+}
+
+/// Opens the run of a cluster whose name is free.
+async fn open(request: &UpRequest, out: Option<PathBuf>, id: RunId) -> Result<Arc<Run>, UpError> {
+    // So that a refused call leaves no run folder.
+    check_name(request, &id)?;
+    let out = out.unwrap_or_else(|| request.state.join("history"));
+    let mut run = RunRequest::new(Arc::clone(&request.deployer), out, request.state.clone());
+    run.starts_nodes = !request.spec.sources.managed().is_empty();
+    run.attach.clone_from(&request.attach);
+    run.id = Some(id.clone());
+    (run.progress, run.cancel) = (Arc::clone(&request.progress), request.end.clone());
+    let run = Run::open(run).await?;
+    // Only the ledger reserves the name.
+    if let Err(error) = check_name(request, &id) {
+        run.ledger().close()?;
+        return Err(error);
+    }
+    let killed = known_clusters(&request.state)?.killed;
+    if killed.iter().any(|(name, _)| *name == request.name) {
+        request.progress.note(&format!(
+            "an earlier supervisor of {} was killed; `trellis clean` removes its leftovers",
+            request.name
+        ));
+    }
+    Ok(run)
+}
+
+/// Refuses a name that a run other than `id` has.
+fn check_name(request: &UpRequest, id: &RunId) -> Result<(), UpError> {
+    let mut running = known_clusters(&request.state)?.up.into_iter();
+    match running.find(|(name, other)| *name == request.name && other != id) {
+        Some((name, _)) => Err(UpError::AlreadyUp { name }),
+        None => Ok(()),
+    }
 }
 
 /// Serves clients until `stop`, then completes the open requests.
@@ -141,13 +181,44 @@ fn left_behind(ledger: &RunLedger) -> Option<String> {
 /// Brings the cluster up, keeps it, and releases it. `None` if its end was requested before it was ready.
 async fn supervise(
     request: &UpRequest,
+    options: UpOptions,
     folder: &Path,
-    ledger: &Arc<RunLedger>,
+    run: &Arc<Run>,
     supervisor: &Supervisor,
 ) -> Result<Option<Released>, UpError> {
-    let Some(cluster) = boot(request, folder, ledger).await? else {
+    let record = SingleScenario::begin(run, request.name.as_str(), &request.spec_file, 1);
+    let finish = |failures: &[String], interrupted| {
+        if let Err(error) = record.finish(failures, interrupted) {
+            request.progress.note(&in_one_line(&error));
+        }
+    };
+    let booted = boot(request, options.dependencies, folder, run, record.journal()).await;
+    let Some(owned) = booted.inspect_err(|error| finish(&[in_one_line(error)], false))? else {
+        finish(&[], true);
         return Ok(None);
     };
+    if let Some(on_ready) = options.on_ready {
+        on_ready(owned.cluster());
+    }
+    request
+        .progress
+        .note(&format!("run folder: {}", run.folder().path().display()));
+    let released = keep(request, &owned, supervisor).await;
+    owned.halt().await;
+    let incidents = owned.cluster().journal().incidents();
+    let mut failures: Vec<String> = incidents.iter().map(ToString::to_string).collect();
+    for problem in owned.release().await {
+        // The ledger still lists the remaining resources.
+        request.progress.note(&problem);
+        failures.push(problem);
+    }
+    finish(&failures, false);
+    Ok(Some(released))
+}
+
+/// Reports the events of a ready cluster until its end is requested.
+async fn keep(request: &UpRequest, owned: &OwnedCluster, supervisor: &Supervisor) -> Released {
+    let cluster = owned.cluster();
     let running = (Phase::Running, Some(cluster.clone()));
     supervisor.stage.send_replace(running);
     let progress = &request.progress;
@@ -159,8 +230,10 @@ async fn supervise(
     }
     let table = inventory_table(&cluster.inventory().snapshot());
     progress.note(&format!("{} is up\n{table}", request.name));
-    let report = events::report_changes(cluster.clone(), Arc::clone(progress));
-    cluster.tasks().spawn("events", report);
+    for cluster in owned.all() {
+        let report = events::report_changes(cluster.clone(), Arc::clone(progress));
+        cluster.tasks().spawn("events", report);
+    }
     let probe = events::probe_borrowed(cluster.clone(), Arc::clone(progress));
     cluster.tasks().spawn("probes of borrowed nodes", probe);
 
@@ -172,47 +245,35 @@ async fn supervise(
         let nodes = nodes.nodes().filter(|node| node.ownership == ownership);
         nodes.map(|node| node.name().clone()).collect()
     };
-    if let Err(error) = cluster.release().await {
-        // The ledger still lists the remaining resources.
-        progress.note(&in_one_line(&error));
-    }
-    Ok(Some(Released {
+    Released {
         ended: names(Ownership::Owned),
         untouched: names(Ownership::Borrowed),
         left: None,
-    }))
+    }
 }
 
 async fn boot(
     request: &UpRequest,
+    dependencies: Vec<Dependency>,
     folder: &Path,
-    ledger: &Arc<RunLedger>,
-) -> Result<Option<Cluster>, UpError> {
+    run: &Arc<Run>,
+    journal: Journal,
+) -> Result<Option<OwnedCluster>, UpError> {
     let logs = folder.join("logs");
-    let boot = BootstrapRequest {
-        spec: request.spec.clone(),
-        app: Arc::clone(&request.app),
-        deployer: Arc::clone(&request.deployer),
-        attach: request.attach.clone(),
-        cluster: ClusterRequest {
-            network: ledger.run().to_string(),
-            reaches: Vec::new(),
-            folder: folder.join("cluster"),
-            logs: logs.clone(),
-            ledger: Arc::clone(ledger),
-        },
-        planned: Vec::new(),
-        keep_on_failure: Some(logs.clone()),
-        progress: Arc::clone(&request.progress),
-        cancel: request.end.clone(),
-    };
+    let (id, app) = (run.ledger().run().to_string(), Arc::clone(&request.app));
+    let mut plan = ClusterPlan::new(id, request.spec.clone(), app, folder);
+    plan.logs.clone_from(&logs);
+    plan.dependencies = dependencies;
     // A task of its own, so that a panic in an application is an error.
-    match tokio::spawn(Cluster::boot(boot, Journal::default())).await? {
+    match tokio::spawn(Arc::clone(run).boot(plan, journal)).await? {
         Ok(cluster) => Ok(Some(cluster)),
         Err(BootstrapError::Cancelled(_)) => Ok(None),
         Err(source) => Err(UpError::Bootstrap {
             name: request.name.clone(),
-            logs,
+            logs: match source {
+                BootstrapError::Dependency { .. } => folder.join("needs"),
+                _ => logs,
+            },
             source: Box::new(source),
         }),
     }

@@ -134,6 +134,11 @@ impl Run {
         Ok(Arc::new(run))
     }
 
+    /// The name of its backend.
+    pub fn backend(&self) -> &'static str {
+        self.request.backend
+    }
+
     /// Its folder.
     pub fn folder(&self) -> &RunFolder {
         &self.folder

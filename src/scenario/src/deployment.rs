@@ -1,21 +1,11 @@
 //! Deployment: the cluster of a scenario, the record of its run, and the release of both.
 
-use std::{
-    sync::Arc,
-    time::{Instant, SystemTime},
-};
+use std::sync::Arc;
 
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
-use trellis_bootstrap::{
-    BootstrapRequest, ClusterRequest, Deployer, Progress, RunLedger, Silent, raise_open_files,
-};
-use trellis_domain::{ScenarioSources, ScenarioSpec};
-use trellis_report::{
-    Attempt, EVENTS_VERSION, Event, EventLog, Reason, RunFolder, SelectedScenario, Status,
-    write_page,
-};
-use trellis_runtime::{Cluster, Journal};
+use trellis_bootstrap::{Deployer, Progress, Silent};
+use trellis_runtime::{Cluster, ClusterPlan, OwnedCluster, Run, RunRequest, SingleScenario};
 use trellis_settings::RunSettings;
 
 use crate::{
@@ -23,9 +13,6 @@ use crate::{
     chain::{ChainDeployment, ChainSession, WalletRegistry},
     kv::KvSession,
 };
-
-/// The folder for the logs and configurations of nodes, in that of the run.
-const NODES: &str = "nodes";
 
 /// Deploys scenarios. Every [`Deployer`] does.
 pub trait DeployScenario {
@@ -66,18 +53,11 @@ impl Scenario {
 pub(crate) struct Deployment {
     pub(crate) scenario: Scenario,
     pub(crate) context: Arc<Context>,
-    pub(crate) folder: RunFolder,
-    record: Record,
-    ledger: Arc<RunLedger>,
+    pub(crate) run: Arc<Run>,
+    owned: OwnedCluster,
+    record: SingleScenario,
     pub(crate) publishing: Option<Publishing>,
     is_released: bool,
-}
-
-/// The record of the run.
-struct Record {
-    log: EventLog,
-    attempt: Attempt,
-    begun: Instant,
 }
 
 impl Deployment {
@@ -88,62 +68,51 @@ impl Deployment {
         progress: Arc<dyn Progress>,
         stop: CancellationToken,
     ) -> StepResult<Self> {
-        raise_open_files();
-        deployer.check().await?;
         if scenario.plan.queries_metrics && settings.metrics_query_url.is_none() {
             return Err(StepError::new(Query::NO_SERVER));
         }
-        let folder = RunFolder::create(settings.out.as_ref().unwrap_or(&scenario.target_dir))?;
-        let ledger = RunLedger::open(&settings.state_folder(), folder.id().parse()?)?;
-        let ledger = Arc::new(ledger);
-        let record = Record::begin(&folder, deployer.name(), &scenario)?;
         let chain = scenario.app.chain.as_ref();
         let chain = chain
             .map(|chain| chain.deploy(&scenario.plan.chain))
             .transpose()?;
         let app = match &chain {
             Some(chain) => chain.application(),
-            None => Arc::clone(&scenario.app.application),
+            None => Arc::clone(scenario.app.application()),
         };
-        let sources = ScenarioSources::Managed {
-            nodes: scenario.nodes.clone(),
-            external: Vec::new(),
-        };
-        let request = BootstrapRequest {
-            spec: ScenarioSpec::new(app.name().clone(), sources),
+        let dependencies = scenario.app.dependencies()?;
+        let out = settings.out.as_ref().unwrap_or(&scenario.target_dir);
+        let mut request = RunRequest::new(deployer, out.clone(), settings.state_folder());
+        request.starts_nodes = !scenario.spec.sources.managed().is_empty();
+        request.attach.clone_from(&scenario.providers);
+        (request.progress, request.cancel) = (progress, stop.clone());
+        let run = Run::open(request).await?;
+        let (file, line) = &scenario.location;
+        let record = SingleScenario::begin(&run, &scenario.name, file, *line as usize);
+        let folder = run.folder();
+        let mut plan = ClusterPlan::new(
+            folder.id().to_owned(),
+            scenario.spec.clone(),
             app,
-            deployer,
-            attach: Vec::new(),
-            cluster: ClusterRequest {
-                network: folder.id().to_owned(),
-                reaches: Vec::new(),
-                folder: folder.path().join("cluster"),
-                logs: folder.path().join(NODES),
-                ledger: Arc::clone(&ledger),
-            },
-            planned: scenario.plan.operations.clone(),
-            keep_on_failure: Some(folder.path().join(NODES)),
-            progress,
-            cancel: stop.clone(),
-        };
-        let journal = Journal::new(record.log.clone(), record.attempt.clone());
-        let cluster = match Cluster::boot(request, journal).await {
-            Ok(cluster) => cluster,
+            folder.path(),
+        );
+        plan.dependencies = dependencies;
+        plan.operations.clone_from(&scenario.plan.operations);
+        let owned = match Arc::clone(&run).boot(plan, record.journal()).await {
+            Ok(owned) => owned,
             Err(error) => {
-                let failure = Failure::new("the start of the cluster", error);
-                record.end(std::slice::from_ref(&failure));
-                ledger.close()?;
-                return Err(failure.error);
+                let mut failures = vec![Failure::new("the start of the cluster", error)];
+                finish(&run, &record, &mut failures);
+                return Err(failures.remove(0).error);
             }
         };
-        let mut context = context(&scenario, chain, cluster).interrupted_by(stop);
+        let mut context = context(&scenario, chain, owned.cluster().clone()).interrupted_by(stop);
         context.monitoring = Monitoring::start(&context.cluster, settings);
         Ok(Self {
             scenario,
             context: Arc::new(context),
-            folder,
+            run,
+            owned,
             record,
-            ledger,
             publishing: None,
             is_released: false,
         })
@@ -151,26 +120,17 @@ impl Deployment {
 
     /// Stops all nodes, removes the resources of the run, and completes its record. Adds incidents and cleanup errors to `failures`.
     pub(crate) async fn release(&mut self, failures: &mut Vec<Failure>) {
-        let cluster = &self.context.cluster;
-        cluster.halt().await;
-        let incidents = cluster.journal().incidents().into_iter();
+        self.owned.halt().await;
+        let incidents = self.context.cluster.journal().incidents().into_iter();
         let incidents = incidents.map(|event| StepError::new(event.to_string()));
         failures.extend(incidents.map(|error| Failure::new("nodes", error)));
         if !failures.is_empty() {
-            cluster.collect(&self.folder.path().join(NODES)).await;
+            self.owned.collect().await;
         }
-        let left = cluster.release().await.err();
-        failures.extend(left.map(|error| Failure::new("cleanup", error)));
-        let unclosed = self.ledger.close().err();
-        failures.extend(unclosed.map(|error| Failure::new("cleanup", error)));
-        let panics = cluster.tasks().panics().into_iter();
-        failures.extend(panics.map(|panic| Failure::new("background tasks", panic)));
+        let problems = self.owned.release().await.into_iter().map(StepError::new);
+        failures.extend(problems.map(|error| Failure::new("cleanup", error)));
         self.is_released = true;
-        self.record.end(failures);
-        let lost = self.record.log.check().err();
-        failures.extend(lost.map(|error| Failure::new("record of the run", error)));
-        let page = write_page(self.folder.path()).err();
-        failures.extend(page.map(|error| Failure::new("page of the run", error)));
+        finish(&self.run, &self.record, failures);
         if let Some(publishing) = self.publishing.take() {
             let error = publishing.end().await.err();
             failures.extend(error.map(|error| Failure::new("record of the run", error)));
@@ -186,11 +146,11 @@ impl Drop for Deployment {
         self.context.stop.cancel();
         // Without a runtime the backend kills the nodes, and `trellis clean` removes their files.
         if let Ok(runtime) = Handle::try_current() {
-            let (cluster, ledger) = (self.context.cluster.clone(), Arc::clone(&self.ledger));
+            let (owned, ledger) = (self.owned.clone(), Arc::clone(self.run.ledger()));
             runtime.spawn(async move {
-                cluster.halt().await;
-                if let Err(error) = cluster.release().await {
-                    tracing::warn!(%error, "not everything could be released");
+                owned.halt().await;
+                for problem in owned.release().await {
+                    tracing::warn!(%problem, "the release of a dropped scenario failed");
                 }
                 // A ledger that stays is removed by `trellis clean`.
                 let _ = ledger.close();
@@ -222,54 +182,14 @@ fn context(
     context
 }
 
-impl Record {
-    fn begin(folder: &RunFolder, backend: &str, scenario: &Scenario) -> StepResult<Self> {
-        let log = EventLog::create(folder.path())?;
-        let selected = SelectedScenario {
-            file: scenario.location.0.clone(),
-            line: scenario.location.1 as usize,
-            keyword: "Scenario".to_owned(),
-            name: scenario.name.clone(),
-            ..SelectedScenario::default()
-        };
-        let attempt = Attempt {
-            scenario: selected.id(),
-            attempt: 1,
-        };
-        let started = Event::RunStarted {
-            version: EVENTS_VERSION,
-            run: folder.id().to_owned(),
-            started_at: humantime::format_rfc3339_millis(SystemTime::now()).to_string(),
-            backend: backend.to_owned(),
-        };
-        log.record(None, started);
-        log.record(None, Event::ScenarioSelected(selected));
-        log.record(Some(&attempt), Event::AttemptStarted);
-        Ok(Self {
-            log,
-            attempt,
-            begun: Instant::now(),
-        })
-    }
-
-    fn end(&self, failures: &[Failure]) {
-        let all: Vec<String> = failures.iter().map(ToString::to_string).collect();
-        let reason = all.first().map(|first| Reason {
-            message: first.clone(),
-            details: all.join("\n"),
-        });
-        let status = match failures {
-            [] => Status::Passed,
-            _ => Status::Failed,
-        };
-        let duration_us = u64::try_from(self.begun.elapsed().as_micros()).unwrap_or(u64::MAX);
-        let finished = Event::AttemptFinished {
-            status,
-            duration_us,
-            reason,
-        };
-        self.log.record(Some(&self.attempt), finished);
-        let interrupted = false;
-        self.log.record(None, Event::RunFinished { interrupted });
-    }
+/// Closes the ledger and completes the record. Adds the errors of both to `failures`.
+fn finish(run: &Run, record: &SingleScenario, failures: &mut Vec<Failure>) {
+    let unclosed = run.ledger().close().err();
+    failures.extend(unclosed.map(|error| Failure::new("cleanup", error)));
+    let texts: Vec<String> = failures.iter().map(ToString::to_string).collect();
+    // An interruption after the last expectation changes nothing.
+    let lost = record
+        .finish(&texts, run.is_interrupted() && !texts.is_empty())
+        .err();
+    failures.extend(lost.map(|error| Failure::new("record of the run", error)));
 }

@@ -1,18 +1,22 @@
 //! Scenario files: the Rust API as TOML, for an application given by name or file.
 
 use std::{
+    collections::BTreeMap,
     ops::Range,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 use serde::{Deserialize, Deserializer, de::Error as _};
-use trellis_settings::{Scalars, TomlError, read_toml};
+use trellis_domain::NodeName;
+use trellis_settings::{
+    ClusterSettings, NodeSettings, Scalars, TomlError, parse_toml, process_variable, read_text,
+};
 
 use crate::{
     AllSubmitted, Always, Convergence, Faults, Finally, Kills, Latency, Liveness, NothingLost,
     Pauses, Query, Reads, Requests, Restarts, Scenario, ScenarioApp, ScenarioBuilder, Shape,
-    Topology, Transfers, Writes, kv::Read,
+    StepError, StepResult, Topology, Transfers, Writes, kv::Read,
 };
 
 /// A scenario that a file describes.
@@ -24,7 +28,7 @@ pub struct ScenarioFile {
     name: Option<String>,
     /// The application: its name, or its file relative to this one, such as `apps/etcd.toml`.
     pub app: Option<String>,
-    /// How many nodes the cluster begins with.
+    /// How many nodes the scenario starts: by default 3, or none if it borrows nodes.
     #[serde(default = "default_nodes")]
     pub nodes: usize,
     /// How long the workloads run.
@@ -36,10 +40,19 @@ pub struct ScenarioFile {
     topology: Shape,
     #[serde(default)]
     overrides: Scalars,
+    attach: Option<ClusterSettings>,
+    #[serde(default)]
+    external: BTreeMap<NodeName, NodeSettings>,
     #[serde(default, rename = "workload", deserialize_with = "workloads")]
     workloads: Vec<WorkloadTable>,
     #[serde(default, rename = "expect")]
     expectations: Vec<ExpectTable>,
+}
+
+/// The number of nodes without its default.
+#[derive(Deserialize)]
+struct WrittenNodes {
+    nodes: Option<usize>,
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -131,7 +144,12 @@ impl ScenarioFile {
     /// # Errors
     /// A file that cannot be read, or its first mistake.
     pub fn load(path: &Path) -> Result<Self, TomlError> {
-        let file: Self = read_toml(path)?;
+        let text = read_text(path)?;
+        let mut file: Self = parse_toml(path, &text)?;
+        let WrittenNodes { nodes } = parse_toml(path, &text)?;
+        if nodes.is_none() && (file.attach.is_some() || !file.external.is_empty()) {
+            file.nodes = 0;
+        }
         let path = path.to_owned();
         Ok(Self { path, ..file })
     }
@@ -157,6 +175,9 @@ impl ScenarioFile {
         if let Some(seed) = self.seed {
             scenario = scenario.seed(seed);
         }
+        if let Err(error) = self.borrow(&mut scenario) {
+            scenario.mistakes.push(error.to_string());
+        }
         for (path, value) in &self.overrides.0 {
             scenario = scenario.override_config(path, value);
         }
@@ -164,6 +185,32 @@ impl ScenarioFile {
         scenario = workloads.fold(scenario, |scenario, table| table.add_to(scenario));
         let expectations = self.expectations.iter().cloned();
         expectations.fold(scenario, |scenario, table| table.add_to(scenario))
+    }
+
+    /// Adds the borrowed nodes, with their credentials.
+    fn borrow(&self, scenario: &mut ScenarioBuilder) -> StepResult {
+        let failed = |error, of: &str| {
+            StepError::from(error).within(format!("cannot read the credential for {of}"))
+        };
+        for (name, node) in &self.external {
+            let node = node.read(name, &self.path, process_variable);
+            scenario
+                .external
+                .push(node.map_err(|error| failed(error, name.as_str()))?);
+        }
+        if let Some(cluster) = &self.attach {
+            let folder = self.path.parent().unwrap_or(Path::new(""));
+            let attach = cluster.attach_spec(folder);
+            let credential = cluster
+                .credential
+                .as_ref()
+                .map(|source| source.read(folder, process_variable));
+            let credential = credential
+                .transpose()
+                .map_err(|error| failed(error, &attach.cluster))?;
+            scenario.attach = Some((attach, credential));
+        }
+        Ok(())
     }
 }
 

@@ -53,9 +53,11 @@ pub use latency::{Latencies, RequestSummary};
 pub use monitoring::{Monitoring, Query};
 pub use publishing::Publishing;
 pub use runner::{Failure, Load, Report, Runner, ScenarioFailed};
-pub use scenario::{InvalidScenario, Scenario, ScenarioApp, ScenarioBuilder};
+pub use scenario::{InvalidScenario, Scenario, ScenarioBuilder};
 pub use topology::{Shape, Topology};
-pub use trellis_sessions::{Needs, StepError, StepResult, Waiter, chain, kv};
+pub use trellis_sessions::{Needs, ScenarioApp, StepError, StepResult, Waiter, chain, kv};
 pub use values::NodeValues;
 pub use workload::{Context, Expectation, Plan, Workload};
-pub use workloads::{Faults, Kills, Pauses, Reads, Requests, Restarts, Transfers, Writes};
+pub use workloads::{
+    Faults, Kills, Pauses, Reads, Requests, Restarts, Transfers, Writes, keep_mining,
+};

@@ -96,7 +96,7 @@ impl Runner {
 
     /// The folder of the run.
     pub fn folder(&self) -> &Path {
-        self.0.folder.path()
+        self.0.run.folder().path()
     }
 
     /// Sends the events in the folder of the run to a server. `publish` must return after the last one; its error fails the run.
@@ -125,7 +125,7 @@ impl Runner {
             seed: deployment.scenario.seed,
             took,
             requests: deployment.context.latencies().summary(),
-            folder: deployment.folder.path().to_owned(),
+            folder: deployment.run.folder().path().to_owned(),
             dashboard,
         };
         if failures.is_empty() {

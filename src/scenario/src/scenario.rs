@@ -1,64 +1,17 @@
 //! Scenarios: a cluster, its workloads and its expectations, validated before anything starts.
 
-use std::{
-    any::Any, collections::BTreeMap, fmt, panic::Location, path::PathBuf, sync::Arc, time::Duration,
-};
+use std::{collections::BTreeMap, fmt, panic::Location, path::PathBuf, sync::Arc, time::Duration};
 
 use thiserror::Error;
-use trellis_apps::FileApp;
-use trellis_bootstrap::Application;
-use trellis_domain::ManagedNode;
+use trellis_bootstrap::AttachProvider;
+use trellis_domain::{
+    AttachSpec, Credential, ExternalNode, ManagedNode, ScenarioSources, ScenarioSpec,
+};
+use trellis_sessions::AppRegistry;
 
 use crate::{
-    Expectation, Load, Plan, Topology, Workload,
-    chain::{ChainApp, ChainOptions},
-    kv::ReplicatedKv,
+    Expectation, Load, Plan, ScenarioApp, Topology, Workload, chain::ChainOptions, kv::KvFeature,
 };
-
-/// The application of a scenario, with the ports that its workloads and expectations need.
-#[derive(Clone)]
-pub struct ScenarioApp {
-    pub(crate) application: Arc<dyn Application>,
-    /// The file that describes it, if there is one.
-    pub file: Option<FileApp>,
-    /// Its key-value operations.
-    pub kv: Option<Arc<dyn ReplicatedKv>>,
-    /// Its chain operations.
-    pub chain: Option<Arc<dyn ChainApp>>,
-}
-
-impl ScenarioApp {
-    /// The application.
-    pub fn application(&self) -> &Arc<dyn Application> {
-        &self.application
-    }
-
-    /// Adds key-value operations.
-    #[must_use]
-    pub fn with_kv(mut self, port: impl ReplicatedKv) -> Self {
-        self.kv = Some(Arc::new(port));
-        self
-    }
-
-    /// Adds chain operations.
-    #[must_use]
-    pub fn with_chain(mut self, port: impl ChainApp) -> Self {
-        self.chain = Some(Arc::new(port));
-        self
-    }
-}
-
-impl<A: Application> From<A> for ScenarioApp {
-    fn from(application: A) -> Self {
-        let any: &dyn Any = &application;
-        Self {
-            file: any.downcast_ref::<FileApp>().cloned(),
-            application: Arc::new(application),
-            kv: None,
-            chain: None,
-        }
-    }
-}
 
 /// A scenario that can be deployed.
 #[derive(Clone)]
@@ -67,7 +20,8 @@ pub struct Scenario {
     /// The file and line that describe it.
     pub(crate) location: (String, u32),
     pub(crate) app: ScenarioApp,
-    pub(crate) nodes: Vec<ManagedNode>,
+    pub(crate) spec: ScenarioSpec,
+    pub(crate) providers: Vec<Arc<dyn AttachProvider>>,
     pub(crate) plan: Plan,
     pub(crate) load: Load,
     pub(crate) seed: u64,
@@ -99,7 +53,12 @@ pub struct ScenarioBuilder {
     name: String,
     location: (String, u32),
     app: Option<ScenarioApp>,
-    topology: Topology,
+    topology: Option<Topology>,
+    pub(crate) attach: Option<(AttachSpec, Option<Credential>)>,
+    providers: Vec<Arc<dyn AttachProvider>>,
+    /// Mistakes in its file.
+    pub(crate) mistakes: Vec<String>,
+    pub(crate) external: Vec<ExternalNode>,
     overrides: BTreeMap<String, String>,
     chain: ChainOptions,
     load: Load,
@@ -116,7 +75,11 @@ impl Scenario {
             name: name.into(),
             location: (caller.file().to_owned(), caller.line()),
             app: None,
-            topology: Topology::full_mesh(1),
+            topology: None,
+            attach: None,
+            mistakes: Vec::new(),
+            providers: Vec::new(),
+            external: Vec::new(),
             overrides: BTreeMap::new(),
             chain: ChainOptions::default(),
             load: Load::default(),
@@ -135,7 +98,28 @@ impl ScenarioBuilder {
 
     /// Sets the nodes and their connections.
     pub fn topology(mut self, topology: Topology) -> Self {
-        self.topology = topology;
+        self.topology = Some(topology);
+        self
+    }
+
+    /// Borrows the nodes of a running cluster instead of starting any. `credential` is for nodes that get none from their provider.
+    pub fn attach(mut self, cluster: AttachSpec, credential: Option<Credential>) -> Self {
+        self.attach = Some((cluster, credential));
+        self
+    }
+
+    /// Adds providers that find the cluster of [`ScenarioBuilder::attach`].
+    pub fn attach_providers(
+        mut self,
+        providers: impl IntoIterator<Item = Arc<dyn AttachProvider>>,
+    ) -> Self {
+        self.providers.extend(providers);
+        self
+    }
+
+    /// Borrows a running node. Without a topology, no other node is started then.
+    pub fn external(mut self, node: ExternalNode) -> Self {
+        self.external.push(node);
         self
     }
 
@@ -193,46 +177,86 @@ impl ScenarioBuilder {
     /// All mistakes at once.
     pub fn build(self) -> Result<Scenario, InvalidScenario> {
         let seed = self.seed.unwrap_or_else(|| fastrand::u64(..));
-        let mut nodes = self.topology.managed_nodes(seed);
-        for node in &mut nodes {
-            node.overrides.clone_from(&self.overrides);
-        }
+        let nodes = self.managed_nodes(seed);
         let app = self.app.as_ref();
         let names = nodes.iter().map(|node| node.name.clone()).collect();
-        let has_kv = app.is_some_and(|app| app.kv.is_some());
+        let has_kv = app
+            .and_then(|app| app.kv.as_ref())
+            .is_some_and(|kv| kv.lacks(KvFeature::Keys).is_none());
         let has_chain = app.is_some_and(|app| app.chain.is_some());
-        let mut plan = Plan::new(names, self.chain, has_kv, has_chain);
+        let mut plan = Plan::new(names, self.chain.clone(), has_kv, has_chain);
+        plan.mistakes.clone_from(&self.mistakes);
         plan.chain.nodes.extend(plan.nodes.iter().cloned());
         if let Some(file) = app.and_then(|app| app.file.as_ref()) {
             plan.file = Arc::clone(file.file());
-            if let Some(needed) = file.file().needs.keys().next() {
-                plan.refuse(format!(
-                    "the application needs {needed}, which only features can start"
-                ));
-            }
         }
-        if nodes.is_empty() {
-            plan.refuse("the topology has no node");
-        }
+        let sources = self.sources(nodes, &mut plan);
         self.load.plan(&mut plan);
         let Some(app) = self.app else {
             plan.refuse("there is no application; set it with `application`");
             return Err(invalid(self.name, plan));
         };
+        let app = AppRegistry::default()
+            .resolve(app.clone())
+            .unwrap_or_else(|error| {
+                plan.refuse(format!(
+                    "{error}; load application files with `trellis::applications()`"
+                ));
+                app
+            });
         check_app(&app, &mut plan);
         if !plan.mistakes.is_empty() {
             return Err(invalid(self.name, plan));
         }
+        let mut spec = ScenarioSpec::new(app.name().clone(), sources);
+        spec.attached_credential = self.attach.and_then(|(_, credential)| credential);
         Ok(Scenario {
             name: self.name,
             location: self.location,
             app,
-            nodes,
+            spec,
+            providers: self.providers,
             plan,
             load: self.load,
             seed,
             target_dir: self.target_dir,
         })
+    }
+
+    fn managed_nodes(&self, seed: u64) -> Vec<ManagedNode> {
+        let borrows = self.attach.is_some() || !self.external.is_empty();
+        let default = Topology::full_mesh(usize::from(!borrows));
+        let mut nodes = self
+            .topology
+            .as_ref()
+            .unwrap_or(&default)
+            .managed_nodes(seed);
+        for node in &mut nodes {
+            node.overrides.clone_from(&self.overrides);
+        }
+        nodes
+    }
+
+    fn sources(&self, nodes: Vec<ManagedNode>, plan: &mut Plan) -> ScenarioSources {
+        let external = self.external.clone();
+        if nodes.is_empty() && !self.overrides.is_empty() {
+            plan.refuse("overrides need nodes that the scenario starts");
+        }
+        match self.attach.clone() {
+            Some((attach, _)) => {
+                if !nodes.is_empty() {
+                    plan.refuse("managed nodes cannot be combined with an attached cluster; list its nodes as external nodes instead");
+                }
+                ScenarioSources::Attached { attach, external }
+            }
+            None if nodes.is_empty() => {
+                if external.is_empty() {
+                    plan.refuse("the topology has no node");
+                }
+                ScenarioSources::ExternalOnly { external }
+            }
+            None => ScenarioSources::Managed { nodes, external },
+        }
     }
 }
 
@@ -241,13 +265,13 @@ fn check_app(app: &ScenarioApp, plan: &mut Plan) {
     if let Some(Err(error)) = app.chain.as_ref().map(|chain| chain.deploy(&plan.chain)) {
         plan.refuse(error.to_string());
     }
-    let capabilities = app.application.capabilities();
+    let capabilities = app.application().capabilities();
     let refused = plan.operations.iter().filter(|planned| {
         let needed = planned.operation.capability();
         !capabilities.contains(needed)
     });
     let refused = refused.map(|planned| {
-        let name = app.application.name();
+        let name = app.name();
         format!(
             "{}: {name} does not support the operation `{}`",
             planned.step, planned.operation

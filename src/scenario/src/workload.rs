@@ -108,7 +108,7 @@ impl Plan {
     /// Requires an application with key-value operations.
     pub fn require_kv(&mut self, name: &dyn fmt::Display) {
         if !self.has_kv {
-            self.refuse(format!("{name}: the application has no key-value port"));
+            self.refuse(format!("{name}: the application has no key-value port; an application file needs a [client] table"));
         }
     }
 

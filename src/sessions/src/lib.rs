@@ -1,14 +1,21 @@
 //! Applications as features, scenario files and Rust tests use them.
 //!
+//! The [`AppRegistry`] finds a [`ScenarioApp`] by its name or file.
 //! An application supports key-value or chain operations through a port: [`kv::ReplicatedKv`] or [`chain::ChainApp`].
 //! [`KvSession`](kv::KvSession) and [`ChainSession`](chain::ChainSession) use it on one cluster, and remember acknowledged writes and submitted transactions.
 
+mod app;
 pub mod chain;
 mod error;
 pub mod kv;
 mod needs;
+mod program;
+mod registry;
 mod waiter;
 
+pub use app::ScenarioApp;
 pub use error::{StepError, StepResult};
 pub use needs::Needs;
+pub use program::Program;
+pub use registry::{AppRegistry, AppSource, FindError};
 pub use waiter::Waiter;

@@ -99,7 +99,7 @@ fn declare_blend(world: &mut TrellisWorld, providers: usize) -> StepResult {
     if !app.chain().is_some_and(ChainApp::has_blend) {
         world.journal.note(format!(
             "{} has no Blend service; no node is declared as a provider",
-            app.application.name()
+            app.name()
         ));
     }
     Ok(())

@@ -5,17 +5,27 @@ use std::{sync::Arc, time::Duration};
 use cucumber::{gherkin::Step, given, when};
 use tokio::sync::watch;
 use trellis_chain::{ChainSource, sync::SyncCheck};
-use trellis_domain::{Credential, Endpoint, ExternalNode};
+use trellis_domain::{Credential, Endpoint, ExternalNode, NodeName};
 
 use crate::{
-    Extension, Needs, StepError, StepResult, TrellisWorld, Within, effects, table::rows_of,
+    Count, Extension, Needs, StepError, StepResult, TrellisWorld, Within, effects, table::rows_of,
 };
 
 const PEERS: [&str; 3] = ["public_cryptarchia_endpoint", "username", "password"];
+const TWO_CHAINS: &str = "the scenario already has a public chain; use either one local public chain or a list of public peers";
 /// The default deadline for nodes to be synced.
 const SYNCED_WITHIN: Duration = Duration::from_mins(5);
+/// The limit of a local public chain, whose nodes are outside the node budget.
+const LOCAL_NODES_MAX: usize = 9;
 
 effects! {
+    "a local public chain of {count} node(s) with {int} blocks" => |step| {
+        match (step.get::<usize>(0)?, step.get::<u32>(1)?) {
+            // A synced node may be two blocks behind.
+            (1..=LOCAL_NODES_MAX, 3..) => Ok(Vec::new()),
+            _ => Err(format!("expected 1 to {LOCAL_NODES_MAX} nodes and at least 3 blocks")),
+        }
+    },
     "I have public cryptarchia endpoint peers:" => |step| rows_of(step, PEERS).map(|_| Vec::new()),
 }
 
@@ -31,6 +41,9 @@ impl Extension for PublicPeers {}
 /// Lists nodes of the public chain, in a table with the columns `public_cryptarchia_endpoint`, `username` and `password`; leave both credentials empty for an open endpoint. `env(NAME)` reads an environment variable, and is required for a password.
 #[given(expr = "I have public cryptarchia endpoint peers:")]
 fn public_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
+    if world.public_chain.is_some() {
+        return Err(StepError::new(TWO_CHAINS));
+    }
     let rows = rows_of(step, PEERS).map_err(StepError::new)?;
     for row in rows {
         let number = world.extension_mut::<PublicPeers>().nodes.len() + 1;
@@ -38,6 +51,50 @@ fn public_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
         let listed = &mut world.extension_mut::<PublicPeers>().nodes;
         reject_duplicate(listed, &peer)?;
         listed.push(peer);
+    }
+    Ok(())
+}
+
+/// Starts a stand-in for a public chain: at most 9 nodes of the application, `PUBLIC_1` and so on, outside the cluster. Waits up to 5 minutes for this many blocks (at least 3), or mines them; the chain keeps growing. The nodes become the public peers and initial peers of the scenario, whose own nodes join their chain. Must come after the phrases about the genesis, and before the cluster.
+#[given(expr = "a local public chain of {count} node(s) with {int} blocks")]
+async fn local_public_chain(world: &mut TrellisWorld, count: Count, blocks: u32) -> StepResult {
+    let options = world.draft()?.chain.clone();
+    if world.public_chain.is_some() || !world.extension_mut::<PublicPeers>().nodes.is_empty() {
+        return Err(StepError::new(TWO_CHAINS));
+    }
+    let mut public = world.foreign(world.folder().join("public"))?;
+    public.title = format!("public chain of {}", world.title);
+    public.draft.chain = options;
+    // The genesis also funds the nodes of the scenario.
+    public.plan.nodes.clone_from(&world.plan.nodes);
+    let public = world.public_chain.insert(Box::new(public));
+    let names = (1..=*count).map(|number| format!("PUBLIC_{number}").parse());
+    public
+        .boot(names.collect::<Result<Vec<NodeName>, _>>()?)
+        .await?;
+    let (cluster, deployment) = (
+        public.cluster()?.clone(),
+        Arc::clone(public.chain()?.deployment()),
+    );
+    let first = "PUBLIC_1".parse()?;
+    if !deployment.makes_blocks(&cluster.node(&first)?).await? {
+        public
+            .run(&format!("When I mine {blocks} blocks on {first}"))
+            .await?;
+        // A new node may ask only one peer for blocks, until another one announces a block.
+        trellis_scenario::keep_mining(public.chain()?, &first).await?;
+    }
+    let seconds = SYNCED_WITHIN.as_secs();
+    let grown = format!(
+        "Then all nodes have at least {blocks} blocks and converged to within 2 blocks in {seconds} seconds"
+    );
+    public.run(&grown).await?;
+    let options = &mut world.draft.chain;
+    options.existing_deployment = deployment.shared_settings(cluster.id());
+    // The shared settings contain them.
+    options.deployment_overrides.clear();
+    for node in cluster.running() {
+        options.initial_peers.push(deployment.peer_address(&node)?);
     }
     Ok(())
 }
@@ -115,29 +172,42 @@ async fn synced_in(world: &mut TrellisWorld, within: Within) -> StepResult {
     await_synced(world, *within).await
 }
 
-async fn await_synced(world: &TrellisWorld, within: Duration) -> StepResult {
-    let listed = world.extension::<PublicPeers>();
-    let Some(PublicPeers { nodes, stall_after }) = listed.filter(|peers| !peers.nodes.is_empty())
-    else {
+/// The clients of all public peers, also of those that are down.
+fn public_sources(world: &TrellisWorld) -> StepResult<Vec<Arc<dyn ChainSource>>> {
+    if let Some(public) = &world.public_chain {
+        let (chain, nodes) = (public.chain()?, public.cluster()?.inventory().snapshot());
+        return nodes.nodes().map(|node| chain.source(node)).collect();
+    }
+    let listed = world
+        .extension::<PublicPeers>()
+        .filter(|peers| !peers.nodes.is_empty());
+    let Some((app, listed)) = world.app()?.chain().zip(listed) else {
         return Err(StepError::new(
             "no public peers are known; add the step `I have public cryptarchia endpoint peers:`",
         ));
     };
+    listed
+        .nodes
+        .iter()
+        .map(|peer| app.public_source(peer))
+        .collect()
+}
+
+async fn await_synced(world: &TrellisWorld, within: Duration) -> StepResult {
+    let publics = public_sources(world)?;
     let chain = world.chain()?;
     let running = chain.cluster().running();
     let locals: Vec<Arc<dyn ChainSource>> = running
         .iter()
         .map(|node| chain.source(node))
         .collect::<StepResult<_>>()?;
-    let app = world.app()?.chain().expect("there is a chain session");
-    let publics: Vec<Arc<dyn ChainSource>> = nodes
-        .iter()
-        .map(|peer| app.public_source(peer))
-        .collect::<StepResult<_>>()?;
     let (sender, latest) = watch::channel(String::from("no node was queried yet"));
     let mut check = SyncCheck::new(locals, publics, within);
-    if let Some(after) = stall_after {
-        check.stall_after = Some(*after);
+    if let Some(after) = world
+        .extension::<PublicPeers>()
+        .and_then(|peers| peers.stall_after)
+    {
+        check.stall_after = Some(after);
     }
     let check = check.run(|progress| {
         sender.send_replace(progress.to_string());

@@ -160,7 +160,7 @@ async fn perform_cycle(world: &TrellisWorld, wallets: &[WalletView], cycle: Cycl
 /// Names the deployer of a declared scenario. It has no effect: `--on` chooses the backend of a run.
 #[given(expr = "deployer is {string}")]
 fn deployer(world: &mut TrellisWorld, name: String) {
-    let backend = world.suite.deployer.name();
+    let backend = world.suite.run.backend();
     world
         .journal
         .note(format!("the deployer {name:?} is {backend} in this run"));

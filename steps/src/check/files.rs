@@ -196,10 +196,8 @@ fn unreadable_path(error: &WalkError) -> Option<Problem> {
 
 /// The displayed path of a feature: its canonical path or its link, relative to the parent of `root`.
 fn shown(file: &Path, found: &Path, root: &Path) -> PathBuf {
-    let above = root
-        .canonicalize()
-        .ok()
-        .and_then(|root| root.parent().map(Path::to_owned));
+    let root = root.canonicalize().unwrap_or_else(|_| root.to_owned());
+    let above = root.parent().map(Path::to_owned);
     let relative = above.and_then(|above| {
         let relative = file.strip_prefix(&above);
         let relative = relative.or_else(|_| found.strip_prefix(&above));

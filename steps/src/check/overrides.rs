@@ -65,9 +65,9 @@ impl Planner<'_> {
                 }
                 continue;
             }
-            let name = app.application.name().clone();
+            let name = app.name().clone();
             let samples = samples.entry(name);
-            let samples = samples.or_insert_with(|| samples_of(&*app.application));
+            let samples = samples.or_insert_with(|| samples_of(&**app.inner.application()));
             if let Some(wrong) = patch_error(samples, &set) {
                 self.problem(&step, wrong.to_string(), None);
             }

@@ -5,9 +5,10 @@ use std::collections::{BTreeSet, HashMap};
 use cucumber::gherkin::Step;
 use trellis_bootstrap::DescribedCluster;
 use trellis_domain::{AppName, NodeName, start_waves};
+use trellis_sessions::FindError;
 
 use super::{
-    SuiteFacts,
+    AppFacts, SuiteFacts,
     definitions::{Definition, Definitions, Found},
     load::LoadedFeature,
     names::Names,
@@ -256,6 +257,12 @@ impl Planner<'_> {
         }
         self.plan.nodes_max = self.plan.nodes_max.max(self.managed.len());
         self.plan.nodes.extend(self.managed.iter().cloned());
+        self.plan.app.clone_from(&self.app);
+        if self.lacks_app() && !self.uncertain {
+            let help = "or name one with `the application is \"..\"`".to_owned();
+            self.problems
+                .add(at(FindError::NoDefault.to_string()).with_help(help));
+        }
         self.plan.missing = self.missing();
         if self.plan.nodes_max > self.facts.budget {
             let message = format!(
@@ -276,6 +283,18 @@ impl Planner<'_> {
             }
         }
         self.plan
+    }
+
+    /// Whether the scenario names no application, and no default one can run its nodes.
+    fn lacks_app(&self) -> bool {
+        let files = self.facts.cluster_files.as_ref();
+        let needs_file =
+            |app: &AppFacts| files.is_some_and(|files| *files.application().name() == app.name);
+        let starts_nodes = !self.managed.is_empty() && self.described.is_none();
+        self.app.is_none()
+            && self
+                .app_facts()
+                .is_none_or(|app| starts_nodes && needs_file(app))
     }
 
     /// The programs that it needs and that this machine lacks.

@@ -1,12 +1,13 @@
 //! Subjects in a plan: refuses steps that the application of the scenario does not support, such as key-value steps on a chain.
 
 use cucumber::gherkin::Step;
+use trellis_sessions::kv::KvFeature;
 
 use super::{AppFacts, definitions::Definition, plan::Planner};
 use crate::{
     kv,
     subject::{Subject, unsupported},
-    values::{LEADER, Reads},
+    values::Reads,
 };
 
 impl Planner<'_> {
@@ -15,13 +16,22 @@ impl Planner<'_> {
         for subject in Subject::of(definition.location.path) {
             self.check_subject(subject.name, step);
         }
+        self.check_features(
+            kv::features_of(definition.location.path, &definition.expression),
+            step,
+        );
     }
 
     /// The same for a step that calls a node by its role.
     pub(super) fn check_leaders(&mut self, step: &Step) {
-        let is_described = |app: &AppFacts| app.subjects.contains(&LEADER);
-        if !self.app_facts().is_some_and(is_described) {
-            self.check_subject(kv::SUBJECT.name, step);
+        self.check_subject(kv::SUBJECT.name, step);
+        self.check_features(&[KvFeature::Leader], step);
+    }
+
+    fn check_features(&mut self, features: &[KvFeature], step: &Step) {
+        let app = self.app_facts().and_then(|app| app.registered.as_ref());
+        if let Some(Err(error)) = app.map(|app| kv::require(app, features)) {
+            self.problem(step, error.to_string(), None);
         }
     }
 
@@ -51,6 +61,15 @@ impl Planner<'_> {
                 names.join(", ")
             ),
         };
+        let has_file = app
+            .registered
+            .as_ref()
+            .is_some_and(|app| app.inner.file.is_some());
+        let help = if has_file && subject == kv::SUBJECT.name {
+            "add `roles.leader` or a [client] table to its file".to_owned()
+        } else {
+            help
+        };
         self.problem(step, message, Some(help));
     }
 
@@ -60,7 +79,9 @@ impl Planner<'_> {
         let described = self.described.as_ref().map(|described| &described.app);
         match self.app.as_ref().or(described) {
             Some(wanted) => apps.find(|app| app.name == *wanted),
-            None => apps.next(),
+            None => apps
+                .next()
+                .filter(|app| !app.registered.as_ref().is_some_and(|app| app.must_be_named)),
         }
     }
 }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use cucumber::event::ScenarioFinished;
-use trellis_report::{Attempt, EventLog, FailedStep, FailureReport, LogLine, RunFolder};
+use trellis_report::{Attempt, FailedStep, FailureReport, LogLine};
 use trellis_runtime::{Cluster, Journal};
 
 use crate::{ScenarioKey, ScenarioRef, Suite, TrellisWorld, serial::SERIAL, world::describe_nodes};
@@ -33,9 +33,6 @@ impl AttemptKey {
 /// The shared state of the hooks and the tracker.
 pub(crate) struct Context {
     pub(crate) suite: Arc<Suite>,
-    pub(crate) folder: RunFolder,
-    /// Where the events of the run are written.
-    pub(crate) log: EventLog,
     /// Whether bundles of scenarios that passed are kept, too.
     pub(crate) keep: bool,
     /// The command that runs a scenario, without the scenario.
@@ -54,17 +51,9 @@ struct Evidence {
 }
 
 impl Context {
-    pub(crate) fn new(
-        suite: Arc<Suite>,
-        folder: RunFolder,
-        log: EventLog,
-        keep: bool,
-        command: String,
-    ) -> Self {
+    pub(crate) fn new(suite: Arc<Suite>, keep: bool, command: String) -> Self {
         Self {
             suite,
-            folder,
-            log,
             keep,
             command,
             begun: Mutex::default(),
@@ -82,7 +71,7 @@ impl Context {
     ) -> FailureReport {
         let mut evidence = self.evidence.lock().unwrap_or_else(PoisonError::into_inner);
         let evidence = evidence.remove(key).unwrap_or_else(|| Evidence {
-            bundle: self.folder.path().to_owned(),
+            bundle: self.suite.run.folder().path().to_owned(),
             ..Evidence::default()
         });
         FailureReport {
@@ -119,7 +108,11 @@ impl Context {
     pub(super) async fn before(self: Arc<Self>, target: ScenarioRef<'_>, world: &mut TrellisWorld) {
         let (key, name) = (target.key(), &target.scenario.name);
         let attempt = self.next_attempt(&key);
-        let folder = self.folder.attempt(&key.feature, key.line, name, attempt);
+        let folder = self
+            .suite
+            .run
+            .folder()
+            .attempt(&key.feature, key.line, name, attempt);
         world.title = target.full_name();
         world.attempt = attempt;
         world.folder.clone_from(&folder);
@@ -128,7 +121,7 @@ impl Context {
             scenario: key,
             attempt,
         };
-        world.journal = Journal::new(self.log.clone(), key.recorded());
+        world.journal = Journal::new(self.suite.run.log().clone(), key.recorded());
         if let Err(error) = tokio::fs::create_dir_all(&folder).await {
             panic!("cannot create {}: {error}", folder.display());
         }
@@ -175,7 +168,11 @@ impl Context {
         };
         let released = world.release().await;
         if passed && !keep && released.is_ok() {
-            remove(world.folder.clone(), self.folder.path().to_owned()).await;
+            remove(
+                world.folder.clone(),
+                self.suite.run.folder().path().to_owned(),
+            )
+            .await;
             return;
         }
         let key = AttemptKey { scenario, attempt };
@@ -199,7 +196,7 @@ impl Context {
         if missing.is_empty() {
             return;
         }
-        if let Err(error) = self.folder.note_missing(&world.title, missing) {
+        if let Err(error) = self.suite.run.folder().note_missing(&world.title, missing) {
             tracing::warn!(%error, "cannot record the missing nodes");
         }
     }
@@ -207,11 +204,10 @@ impl Context {
 
 /// Copies the configurations of the nodes below the scenario's folder, next to their logs.
 async fn collect(world: &TrellisWorld) {
-    let Some(cluster) = world.cluster.clone() else {
+    let Some(owned) = world.owned.clone() else {
         return;
     };
-    let target = world.nodes_folder();
-    let copy = tokio::spawn(async move { cluster.collect(&target).await });
+    let copy = tokio::spawn(async move { owned.collect().await });
     if let Err(error) = copy.await {
         tracing::warn!(%error, "cannot collect the node configurations");
     }

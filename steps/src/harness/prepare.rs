@@ -3,16 +3,15 @@
 use std::{
     collections::HashMap,
     fs,
-    path::{Path, PathBuf},
+    path::Path,
     sync::{Arc, atomic::AtomicU64},
 };
 
 use tokio::sync::Semaphore;
-use tokio_util::sync::CancellationToken;
-use trellis_apps::FileApp;
-use trellis_bootstrap::{AttachProvider, Deployer, RunLedger};
-use trellis_report::{EventLog, RunFolder};
-use trellis_settings::{Settings, TomlError};
+use trellis_bootstrap::{AttachProvider, Deployer};
+use trellis_runtime::{Run, RunRequest};
+use trellis_sessions::{AppSource, FindError, ScenarioApp};
+use trellis_settings::Settings;
 
 use super::{
     Harness, HarnessError, empty,
@@ -25,7 +24,6 @@ use crate::{
     ScenarioKey, ScenarioPlan, Suite, SuiteApp,
     check::{AppFacts, Selection, SuiteCheck, SuiteFacts, check},
     serial::SerialLock,
-    suite::unknown_app,
 };
 
 /// The backend of a run and its attach providers.
@@ -37,39 +35,33 @@ pub(super) struct Backend {
 }
 
 impl Harness {
-    /// Adds the applications of the TOML files in the application folder, which need not exist.
-    pub(super) fn load_app_files(&mut self, options: &HarnessOptions) -> Result<(), TomlError> {
-        let Some(folder) = options.run.apps.as_ref().or(self.app_files.as_ref()) else {
-            return Ok(());
-        };
-        let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-        let mut files: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
-        files.retain(|file| file.extension().is_some_and(|end| end == "toml"));
-        files.sort();
-        for file in files {
-            let app = SuiteApp::described(FileApp::load(&file)?);
-            // A registered application may support more steps than its file.
-            self.add_unless_known(app);
+    /// Loads all applications of the registry, with the chosen one as the default.
+    pub(super) fn load_apps(&mut self, options: &HarnessOptions) -> Result<(), FindError> {
+        if let Some(folder) = options.run.apps.as_ref().or(self.app_files.as_ref()) {
+            self.registry.add_folder(folder);
         }
-        Ok(())
-    }
-
-    pub(super) fn add_unless_known(&mut self, app: SuiteApp) {
-        if self.apps.iter().all(|known| known.name() != app.name()) {
-            self.apps.push(app);
+        if let Some(files) = &self.cluster_files {
+            self.registry.add(
+                AppSource::Fallback,
+                ScenarioApp::shared(files.application()),
+            );
         }
-    }
-
-    /// Makes the chosen application the default one.
-    pub(super) fn choose_app(&mut self, options: &HarnessOptions) -> Result<(), HarnessError> {
-        let Some(wanted) = &options.run.app else {
-            return Ok(());
-        };
-        let mut apps = self.apps.iter();
-        let Some(chosen) = apps.position(|app| app.name().as_str() == wanted) else {
-            return Err(HarnessError::UnknownApp(unknown_app(wanted, &self.apps)));
-        };
-        self.apps[..=chosen].rotate_right(1);
+        if let Some(chosen) = &options.run.app {
+            self.apps.push(self.registry.find(chosen)?.into());
+        }
+        for (source, inner) in self.registry.all()? {
+            if self
+                .apps
+                .first()
+                .is_none_or(|first| first.name() != inner.name())
+            {
+                let must_be_named = source == AppSource::Shipped;
+                self.apps.push(SuiteApp {
+                    inner,
+                    must_be_named,
+                });
+            }
+        }
         Ok(())
     }
 
@@ -127,13 +119,13 @@ impl Harness {
         backend: &Backend,
     ) -> Result<SuiteCheck, HarnessError> {
         if self.apps.is_empty() {
-            return Err(HarnessError::NoApplication);
+            return Err(FindError::NoDefault.into());
         }
         let facts = |app: &SuiteApp| AppFacts {
-            name: app.application.name().clone(),
-            capabilities: app.application.capabilities(),
+            name: app.name().clone(),
+            capabilities: app.inner.application().capabilities(),
             subjects: app.subjects(),
-            missing: app.missing(&*backend.deployer),
+            missing: app.inner.missing(&*backend.deployer).into_iter().collect(),
             registered: Some(app.clone()),
         };
         let facts = SuiteFacts {
@@ -152,8 +144,8 @@ impl Harness {
         Ok(check(&self.features, selection, &facts)?)
     }
 
-    /// Creates the folder, the ledger and the suite of the run.
-    pub(super) fn prepare(
+    /// Opens the run and creates its suite.
+    pub(super) async fn prepare(
         self,
         options: &HarnessOptions,
         settings: Arc<Settings>,
@@ -163,9 +155,18 @@ impl Harness {
     ) -> Result<Arc<Context>, HarnessError> {
         let state = options.run.state_folder();
         summary::abandoned(&state, screen);
-        let folder = RunFolder::create(options.run.out.as_deref().unwrap_or(&self.target))?;
-        log_to(folder.path(), options.run.log.as_deref().unwrap_or("info"));
-        let log = EventLog::create(folder.path()).map_err(HarnessError::EventLog)?;
+        let out = options.run.out.clone().unwrap_or(self.target);
+        let mut request = RunRequest::new(backend.deployer, out, state);
+        let providers = backend.attach.iter().map(|it| it.name()).collect();
+        (request.backend, request.attach) = (backend.name, backend.attach);
+        request.starts_nodes = plans.values().any(|plan| plan.nodes_max > 0);
+        request.progress = Arc::new(Console::new(screen.clone()));
+        let (progress, cancel) = (Arc::clone(&request.progress), request.cancel.clone());
+        let run = Run::open(request).await?;
+        log_to(
+            run.folder().path(),
+            options.run.log.as_deref().unwrap_or("info"),
+        );
         screen.line(format_args!(
             "running {} on {}: at most {} at one time, at most {} nodes",
             summary::counted(plans.len(), "scenario"),
@@ -175,15 +176,13 @@ impl Harness {
         ));
         let suite = Suite {
             apps: self.apps,
-            deployer: backend.deployer,
-            attach: backend.attach,
-            ledger: Arc::new(RunLedger::open(&state, folder.id().parse()?)?),
-            folder: folder.path().to_owned(),
+            run,
+            providers,
             budget: backend.budget,
             permits: Arc::new(Semaphore::new(backend.budget)),
             serial: SerialLock::default(),
-            cancel: CancellationToken::new(),
-            progress: Arc::new(Console::new(screen.clone())),
+            cancel,
+            progress,
             plans,
             settings,
             clusters: AtomicU64::new(0),
@@ -191,8 +190,6 @@ impl Harness {
         let command = rerun_command(self.command, options);
         let context = Context::new(
             suite.install(),
-            folder,
-            log,
             options.run.keep.unwrap_or_default(),
             command,
         );

@@ -1,53 +1,30 @@
 //! The recording of a run: its events, and the reports that are made from them.
 
-use std::{
-    path::{Path, PathBuf},
-    time::{Instant, SystemTime},
-};
+use std::{sync::Arc, time::Instant};
 
 use cucumber::gherkin::Feature;
-use trellis_report::{
-    EVENTS_VERSION, Event, EventLog, Reason, Reports, SelectedFeature, SelectedScenario, Status,
-    Totals, write_page,
-};
+use trellis_report::{Event, Reason, SelectedFeature, SelectedScenario, Status, Totals};
+use trellis_runtime::Run;
 
 use super::{hooks::AttemptKey, screen::Screen};
 use crate::{Program, ScenarioKey, ScenarioRef, StepError};
 
 /// Writes `events.ndjson` of a run, and the reports that are made from it.
 pub(crate) struct Recording {
-    folder: PathBuf,
-    log: EventLog,
-    reports: Reports,
+    run: Arc<Run>,
     screen: Screen,
     /// Whether a write error was printed.
     has_reported_error: bool,
 }
 
 impl Recording {
-    /// Begins the recording of a run in `folder`, with the scenarios that are selected.
-    pub(crate) fn begin(
-        log: EventLog,
-        folder: &Path,
-        backend: &str,
-        features: &[Feature],
-        screen: Screen,
-    ) -> Self {
+    /// Begins the recording of `run`, with the scenarios that are selected.
+    pub(crate) fn begin(run: Arc<Run>, features: &[Feature], screen: Screen) -> Self {
         let mut recording = Self {
-            folder: folder.to_owned(),
-            log,
-            reports: Reports::new(folder),
+            run,
             screen,
             has_reported_error: false,
         };
-        let run = folder.file_name().unwrap_or_default();
-        let started = Event::RunStarted {
-            version: EVENTS_VERSION,
-            run: run.to_string_lossy().into_owned(),
-            started_at: humantime::format_rfc3339_millis(SystemTime::now()).to_string(),
-            backend: backend.to_owned(),
-        };
-        recording.add(None, started);
         for event in selected(features) {
             recording.add(None, event);
         }
@@ -75,27 +52,27 @@ impl Recording {
     /// Records an event of `attempt`, or of the whole run.
     pub(crate) fn add(&mut self, attempt: Option<&AttemptKey>, event: Event) {
         let attempt = attempt.map(AttemptKey::recorded);
-        let recorded = self.log.record(attempt.as_ref(), event);
-        self.reports.apply(recorded);
-        if let Err(error) = self.log.check() {
+        self.run.record(attempt.as_ref(), event);
+        if let Err(error) = self.run.log().check() {
             self.report_error(error);
         }
     }
 
     /// When the reports are to be saved again, if they are not up to date.
     pub(crate) fn due(&self) -> Option<Instant> {
-        self.reports.due()
+        self.run.reports().due()
     }
 
     pub(crate) fn save(&mut self) {
-        if let Err(error) = self.reports.save() {
+        let saved = self.run.reports().save();
+        if let Err(error) = saved {
             self.report_error(error);
         }
     }
 
     /// The results so far.
     pub(crate) fn totals(&self) -> Totals {
-        self.reports.totals()
+        self.run.reports().totals()
     }
 
     /// Ends the recording.
@@ -103,11 +80,7 @@ impl Recording {
     /// # Errors
     /// Events or reports that are missing in the folder of the run.
     pub(crate) fn end(&mut self, interrupted: bool) -> Result<(), StepError> {
-        self.add(None, Event::RunFinished { interrupted });
-        self.reports.save()?;
-        self.log.check()?;
-        write_page(&self.folder)?;
-        Ok(())
+        Ok(self.run.finish(interrupted)?)
     }
 
     /// Prints a write error, but only the first: on a full disk every write fails.

@@ -14,6 +14,7 @@ const WRITE_WITHIN: Duration = Duration::from_secs(30);
 const REPLICATE_WITHIN: Duration = Duration::from_secs(30);
 /// How long the leader may take to read all keys.
 const READ_WITHIN: Duration = Duration::from_secs(15);
+const REFUSED_VALUE: &str = "must not be acknowledged";
 
 /// Writes this many new keys, one after the other, each until a node acknowledges it. The deadline for the whole step is 30 seconds.
 #[when(expr = "I write {count} key(s)")]
@@ -124,19 +125,28 @@ async fn more_writes(world: &mut TrellisWorld, count: Count, within: Within) -> 
     kv.complete_within(&goal, *within, wait).await
 }
 
-/// Writes through every running node at the same time. Each node must refuse within the time, because it has no quorum or is not the leader. Fails if a node acknowledges the write, cannot be reached, or does not answer.
+/// Writes through every running node at the same time. Each node must refuse within the time, because it has no quorum or is not the leader. Fails if a node acknowledges the write, has stored it although it is not the leader, cannot be reached, or does not answer.
 #[then(expr = "writes are refused within {duration}")]
 async fn refused(world: &mut TrellisWorld, within: Within) -> StepResult {
     let kv = world.kv()?;
     let running = super::running_nodes(world)?.into_iter();
     let writes = running.map(|node| async move {
         let key = kv.next_key();
-        let put = kv.port().put(&node, &key, "must not be acknowledged");
+        let put = kv.port().put(&node, &key, REFUSED_VALUE);
         let answer = tokio::time::timeout(*within, put).await;
-        (node, answer)
+        let is_stored = matches!(answer, Ok(Err(KvError::NotLeader { .. }))) && {
+            let read = tokio::time::timeout(*within, kv.port().get(&node, &key, Read::Local));
+            matches!(read.await, Ok(Ok(Some(value))) if value == REFUSED_VALUE)
+        };
+        (node, answer, is_stored)
     });
-    for (node, answer) in world.interruptible(join_all(writes)).await? {
+    for (node, answer, is_stored) in world.interruptible(join_all(writes)).await? {
         match answer {
+            _ if is_stored => {
+                return Err(StepError::new(format!(
+                    "{node} refused a write, but has stored it"
+                )));
+            }
             Ok(Err(error @ (KvError::NotLeader { .. } | KvError::NoQuorum(_)))) => {
                 world
                     .journal

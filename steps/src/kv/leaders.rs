@@ -1,8 +1,8 @@
-//! Leaders: phrases about leaders, followers and voters.
+//! Leaders: phrases about leaders, followers and voters. An application file [defines them](../how-to/bring-your-own.md#leaders); without its `replica.voters`, a quorum is a majority of the running nodes.
 
 use cucumber::then;
 use trellis_domain::NodeName;
-use trellis_sessions::kv::ReplicaView;
+use trellis_sessions::kv::{KvFeature, MemberView, ReplicaView};
 
 use crate::{Count, Needs, NodeRef, StepError, StepResult, TrellisWorld, Within};
 
@@ -32,22 +32,39 @@ async fn agree(world: &mut TrellisWorld, within: Within) -> StepResult {
 async fn another_leader(world: &mut TrellisWorld, within: Within) -> StepResult {
     let former = world.resolve(&NodeRef::FormerLeader).await?;
     let goal = format!("a quorum to agree on a leader other than {former}");
-    let other = |view: &ReplicaView| view.leader.as_ref().is_some_and(|leader| *leader != former);
+    let has_quorum = world.kv()?.has(KvFeature::Voters);
+    let other = |view: &ReplicaView| {
+        let followers = view.members.values().filter(|it| it.leader == view.leader);
+        view.leader.as_ref().is_some_and(|leader| *leader != former)
+            && (has_quorum || 2 * followers.count() > view.members.len())
+    };
     wait_for(world, Needs::AnyNode, &goal, within, &other).await
 }
 
-/// Waits until one poll finds no leader that a quorum of the voters agrees on. There may be one later.
+/// Waits until all running nodes answer one poll, and it finds no leader that a quorum of the voters agrees on. There may be one later. With an application file, a leader must have been seen before; without its `replica.leader` and `replica.voters`, no node may have the role.
 #[then(expr = "no leader is agreed on within {duration}")]
 async fn no_leader(world: &mut TrellisWorld, within: Within) -> StepResult {
-    let goal = "the nodes to have no leader that a quorum agrees on";
-    let none = |view: &ReplicaView| view.leader.is_none();
-    wait_for(world, Needs::Nothing, goal, within, &none).await
+    // Steps that other steps run were not checked before the run.
+    super::require(world.app()?, &[KvFeature::Leader])?;
+    let goal = "the nodes to answer, and to have no leader that a quorum agrees on";
+    let kv = world.kv()?;
+    let has_quorum = kv.has(KvFeature::Voters) && kv.has(KvFeature::Followers);
+    let is_clear = |it: &MemberView| it.answers && (has_quorum || it.role != "leader");
+    let none = |view: &ReplicaView| view.leader.is_none() && view.members.values().all(is_clear);
+    wait_for(world, Needs::Nothing, goal, within, &none).await?;
+    if world.app()?.inner.file.is_some() && !kv.had_leader() {
+        return Err(StepError::new(
+            "no leader was ever seen, so `roles.leader` or [replica] may be wrong; add `the nodes agree on a leader` before the fault",
+        ));
+    }
+    Ok(())
 }
 
 /// Waits until the node follows the leader that a quorum agrees on, in the highest term, and is not the leader itself.
 #[then(expr = "{node} follows the leader within {duration}")]
 async fn follows(world: &mut TrellisWorld, node: NodeRef, within: Within) -> StepResult {
     let name = world.resolve(&node).await?;
+    super::require(world.app()?, &[KvFeature::Followers])?;
     let goal = format!("{name} to follow another node that a quorum agrees on as leader");
     let follows = |view: &ReplicaView| {
         let leader = view.leader.as_ref().filter(|leader| **leader != name);
@@ -58,10 +75,11 @@ async fn follows(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Ste
     wait_for(world, Needs::node(&name), &goal, within, &follows).await
 }
 
-/// Waits until the node has the same keys and values as the leader, at the same log entry. The leader itself has always caught up.
+/// Waits until the node has the same keys and values as the leader, at the same log entry. The leader itself has always caught up. With an application file it compares only `replica.digest` and `replica.applied`, as far as the file has them.
 #[then(expr = "{node} has caught up within {duration}")]
 async fn caught_up(world: &mut TrellisWorld, node: NodeRef, within: Within) -> StepResult {
     let name = world.resolve(&node).await?;
+    super::require(world.app()?, &[KvFeature::Progress])?;
     let goal = format!("{name} to have the same keys as the leader");
     let same = |view: &ReplicaView| same_as_leader(view, &name);
     wait_for(world, Needs::node(&name), &goal, within, &same).await

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use cucumber::{then, when};
 use trellis_scenario::{Context, Expectation as _, Latency, Requests, Workload as _};
 
-use super::{LEADER, ValueState, effects::request, parameters::RequestText};
+use super::{SUBJECT, ValueState, effects::request, parameters::RequestText};
 use crate::{Count, Extension, Needs, StepError, StepResult, TrellisWorld, Within, effects};
 
 /// How long the first successful answer may take.
@@ -34,7 +34,7 @@ impl Extension for Load {
 
 impl TrellisWorld {
     fn load(&mut self) -> StepResult<Arc<Context>> {
-        if let Ok(Load(context)) = self.session(LEADER) {
+        if let Ok(Load(context)) = self.session(SUBJECT) {
             return Ok(Arc::clone(context));
         }
         let values = self.values()?;

@@ -2,12 +2,10 @@
 
 use std::sync::Arc;
 
-use trellis_bootstrap::{BootstrapRequest, ClusterRequest};
 use trellis_domain::{NodeName, ScenarioSpec};
-use trellis_runtime::Cluster;
+use trellis_runtime::{Cluster, ClusterPlan};
 use trellis_scenario::Monitoring;
 
-use super::release::release;
 use crate::{StepError, StepResult, TrellisWorld, cluster::ALREADY_RUNNING};
 
 impl TrellisWorld {
@@ -24,40 +22,36 @@ impl TrellisWorld {
         self.draft()?;
         self.plan.nodes.extend(names.iter().cloned());
         let app = self.app()?.clone();
-        let mut application = Arc::clone(&app.application);
-        for port in &app.ports {
+        let mut application = Arc::clone(app.inner.application());
+        let ports = app.ports();
+        for port in &ports {
             if let Some(configured) = port.application(self).await? {
                 application = configured;
             }
         }
         let spec = self.draft.spec(application.name().clone(), names)?;
         self.take_budget(&spec).await?;
-        let described = self.draft.described.as_ref();
-        let deployer = described.map_or(&self.suite.deployer, |(_, cluster)| &cluster.deployer);
-        let needed = self.needed.iter().filter_map(|it| it.cluster.as_ref());
-        let request = BootstrapRequest {
-            app: application,
-            deployer: Arc::clone(deployer),
-            attach: self.suite.attach.clone(),
-            cluster: ClusterRequest {
-                network: format!("{}-{}", self.ledger.run(), self.suite.next_number()),
-                reaches: needed.map(|cluster| cluster.id().to_owned()).collect(),
-                folder: self.folder.join("cluster"),
-                logs: self.nodes_folder(),
-                ledger: Arc::clone(&self.ledger),
-            },
-            planned: self.plan.operations.clone(),
-            keep_on_failure: Some(self.nodes_folder()),
-            progress: Arc::clone(&self.suite.progress),
-            cancel: self.suite.cancel.child_token(),
-            spec,
-        };
-        let journal = self.journal.clone();
-        let boot = tokio::spawn(Cluster::boot(request, journal));
-        let cluster = boot.await.map_err(StepError::from)??;
+        let id = format!("{}-{}", self.ledger.run(), self.suite.next_number());
+        let mut plan = ClusterPlan::new(id, spec, application, &self.folder);
+        plan.dependencies = app.inner.dependencies()?;
+        plan.logs = self.nodes_folder();
+        plan.operations.clone_from(&self.plan.operations);
+        plan.ledger = Some(Arc::clone(&self.ledger));
+        if let Some((_, described)) = &self.draft.described {
+            plan.deployer = Some(Arc::clone(&described.deployer));
+        }
+        if let Some(public) = &self.public_chain {
+            plan.reaches.push(public.cluster()?.id().to_owned());
+        }
+        let boot = Arc::clone(&self.suite.run).boot(plan, self.journal.clone());
+        let cluster = self
+            .owned
+            .insert(tokio::spawn(boot).await??)
+            .cluster()
+            .clone();
         self.cluster = Some(cluster.clone());
         self.add_session(Monitoring::start(&cluster, &self.suite.settings.run));
-        for port in &app.ports {
+        for port in &ports {
             port.connect(self, &cluster);
         }
         self.suite
@@ -71,23 +65,22 @@ impl TrellisWorld {
     /// # Errors
     /// A node that is not stopped, or resources that are left.
     pub(crate) async fn replace_cluster(&mut self) -> StepResult {
-        let Some(cluster) = self.cluster.clone() else {
+        let Some(owned) = self.owned.clone() else {
             return Ok(());
         };
         self.finish_starts().await?;
-        let nodes = cluster.inventory().snapshot();
+        let nodes = owned.cluster().inventory().snapshot();
         if !nodes.nodes().all(|node| node.state.is_down()) {
             return Err(StepError::new(ALREADY_RUNNING));
         }
         // Incidents stay in the journal, for the verdict.
-        self.halt().await;
-        cluster.collect(&self.nodes_folder()).await;
+        self.halt_cluster().await;
+        owned.collect().await;
         self.earlier_clusters += 1;
         self.sessions.release().await;
-        self.cluster = None;
         self.draft = std::mem::take(&mut self.draft).for_another_cluster();
         self.journal.note("the cluster was replaced by another one");
-        release(&cluster).await
+        self.release_cluster().await
     }
 
     /// Waits for room in the node budget. A scenario takes its whole share at once, so that no two can block each other.

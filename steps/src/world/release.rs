@@ -1,7 +1,6 @@
 //! Release: ends the nodes of a scenario and removes everything that it owns.
 
 use trellis_report::ClusterEvent;
-use trellis_runtime::Cluster;
 use trellis_scenario::Monitoring;
 
 use crate::{StepError, StepResult, TrellisWorld};
@@ -9,21 +8,26 @@ use crate::{StepError, StepResult, TrellisWorld};
 impl TrellisWorld {
     /// Ends all nodes and reads their logs to the end. Returns the incidents that no step expected.
     pub(crate) async fn halt(&mut self) -> Vec<ClusterEvent> {
+        self.halt_cluster().await;
+        let mut incidents = self.journal.incidents();
+        if let Some(public) = &mut self.public_chain {
+            incidents.extend(Box::pin(public.halt()).await);
+        }
+        incidents
+    }
+
+    pub(super) async fn halt_cluster(&mut self) {
         self.finish_invariants().await;
         if let Some(monitoring) = self.sessions.get::<Monitoring>() {
             monitoring.note_dashboard();
         }
-        if let Some(cluster) = self.cluster.clone() {
+        if let Some(owned) = self.owned.clone() {
             // Not on the thread of the steps, which must not block.
-            let halted = tokio::spawn(async move { cluster.halt().await }).await;
+            let halted = tokio::spawn(async move { owned.halt().await }).await;
             if let Err(error) = halted {
                 tracing::warn!(%error, "cannot stop the nodes");
             }
         }
-        for needed in &mut self.needed {
-            Box::pin(needed.halt()).await;
-        }
-        self.journal.incidents()
     }
 
     /// Ends everything that the scenario owns; called by the `after` hook.
@@ -33,13 +37,9 @@ impl TrellisWorld {
     pub async fn release(&mut self) -> StepResult {
         self.sessions.release().await;
         let failed = self.abort_starts().await;
-        let released = match self.cluster.take() {
-            Some(cluster) => release(&cluster).await,
-            None => Ok(()),
-        };
-        let mut released = released.and(failed);
-        for mut needed in std::mem::take(&mut self.needed) {
-            released = released.and(Box::pin(needed.release()).await);
+        let mut released = self.release_cluster().await.and(failed);
+        if let Some(mut public) = self.public_chain.take() {
+            released = released.and(Box::pin(public.release()).await);
         }
         self.extensions.release().await;
         // Even after an error: reports may keep this World for long, and other scenarios wait for the budget.
@@ -49,6 +49,17 @@ impl TrellisWorld {
             self.ledger.close()?;
         }
         released
+    }
+
+    pub(super) async fn release_cluster(&mut self) -> StepResult {
+        self.cluster = None;
+        let Some(owned) = self.owned.take() else {
+            return Ok(());
+        };
+        match &owned.release().await[..] {
+            [] => Ok(()),
+            problems => Err(StepError::new(problems.join("\n"))),
+        }
     }
 
     /// Waits for the starts in the background, each of which has a deadline.
@@ -76,22 +87,5 @@ impl TrellisWorld {
             }
         }
         result
-    }
-}
-
-/// Releases a cluster. A panic in one of its background tasks is a failure, too, also during the release.
-pub(super) async fn release(cluster: &Cluster) -> StepResult {
-    let left = cluster.release().await.err();
-    let left = left.map(|error| StepError::from(error).within("cannot release all resources"));
-    let panics = cluster.tasks().panics().into_iter().map(StepError::from);
-    let errors: Vec<String> = left
-        .into_iter()
-        .chain(panics)
-        .map(|error| error.to_string())
-        .collect();
-    if errors.is_empty() {
-        Ok(())
-    } else {
-        Err(StepError::new(errors.join("\n")))
     }
 }

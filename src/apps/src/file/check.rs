@@ -15,7 +15,7 @@ use trellis_domain::AppName;
 use trellis_settings::{TomlError, parse_toml, read_text, suggest};
 
 use super::{
-    AppFile, Content, program_path,
+    AppFile, BindingKey, Content, program_path,
     raw::{RawContent, RawFile, RawPort, RawRequest, Text},
     sample,
     vocabulary::{Scope, Vocabulary},
@@ -88,6 +88,11 @@ impl<'a> Checker<'a> {
             folder,
             image: raw.image.clone(),
             install: raw.install.clone(),
+            binding: raw.binding.clone().map(|name| BindingKey {
+                name,
+                file: self.file.to_owned(),
+                text: self.text.to_owned(),
+            }),
             args: raw.args.iter().map(|text| text.get_ref().clone()).collect(),
             env: env.collect(),
             files: self.files(raw)?,

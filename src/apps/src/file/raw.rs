@@ -17,6 +17,7 @@ pub(super) struct RawFile {
     pub(super) program: Option<String>,
     pub(super) image: Option<String>,
     pub(super) install: Option<String>,
+    pub(super) binding: Option<Text>,
     pub(super) args: Vec<Text>,
     pub(super) env: BTreeMap<String, Text>,
     pub(super) ports: BTreeMap<String, Spanned<RawPort>>,

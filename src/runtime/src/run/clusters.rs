@@ -210,6 +210,11 @@ impl OwnedCluster {
         &self.clusters.last().expect("it has started").0
     }
 
+    /// That cluster and those of its dependencies.
+    pub fn all(&self) -> impl Iterator<Item = &Cluster> {
+        self.clusters.iter().map(|(cluster, _)| cluster)
+    }
+
     /// Stops all managed nodes, which completes [`Journal::incidents`].
     pub async fn halt(&self) {
         for (cluster, _) in self.clusters.iter().rev() {

@@ -3,7 +3,7 @@
 use std::{fmt, ops::Range, time::Duration};
 
 use async_trait::async_trait;
-use trellis_domain::{NodeName, Operation};
+use trellis_domain::{NodeName, Operation, Ownership};
 use trellis_runtime::{Cluster, OperationError};
 
 use crate::{Context, Plan, StepResult, Workload, workload::random_duration};
@@ -116,7 +116,11 @@ impl Workload for Faults {
             }
         }
         let nodes = self.nodes(&plan.nodes);
-        if nodes.is_empty() {
+        if plan.nodes.is_empty() {
+            plan.refuse(format!(
+                "{self}: the scenario starts no node, and borrowed nodes are never changed"
+            ));
+        } else if nodes.is_empty() {
             plan.refuse(format!("{self}: all nodes are spared"));
         }
         let operations: &[Operation] = match self.fault {
@@ -131,7 +135,10 @@ impl Workload for Faults {
 
     async fn run(&self, context: &Context) -> StepResult {
         let nodes = context.cluster.inventory().snapshot();
-        let nodes: Vec<NodeName> = nodes.nodes().map(|node| node.name().clone()).collect();
+        let owned = nodes
+            .nodes()
+            .filter(|node| node.ownership == Ownership::Owned);
+        let nodes: Vec<NodeName> = owned.map(|node| node.name().clone()).collect();
         let nodes = self.nodes(&nodes);
         let mut random = context.random(self);
         while context

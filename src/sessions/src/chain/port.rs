@@ -1,12 +1,15 @@
 //! The port: an application whose nodes keep a chain.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use readable::NodeUrl;
 use trellis_bootstrap::Application;
-use trellis_chain::{ChainObserverConfig, ChainSource, Owner};
-use trellis_domain::{Credential, ExternalNode, NodeHandle};
+use trellis_chain::{
+    ChainObserverConfig, ChainSource, Owner,
+    http::{HttpAuth, HttpConfig},
+};
+use trellis_domain::{Credential, Endpoint, ExternalNode, NodeHandle};
 
 use super::{ChainOptions, ChainWallets};
 use crate::{StepError, StepResult};
@@ -34,6 +37,39 @@ pub trait ChainApp: Send + Sync + 'static {
     /// # Errors
     /// Endpoints that nodes of this application do not have.
     fn public_source(&self, node: &ExternalNode) -> StepResult<Arc<dyn ChainSource>>;
+
+    /// The client of a node that is known by one URL, as for `trellis sync-check`. By default a [`public_source`](ChainApp::public_source).
+    ///
+    /// # Errors
+    /// An address that nodes of this application cannot have.
+    fn source_at(&self, config: HttpConfig) -> StepResult<Arc<dyn ChainSource>> {
+        let name = config
+            .name
+            .replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+        self.public_source(&ExternalNode {
+            // The end has the port and the path, in which nodes differ.
+            name: format!("AT_{}", &name[name.len().saturating_sub(40)..]).parse()?,
+            endpoints: [Endpoint::new(
+                "http".parse()?,
+                config.url.expose().as_str(),
+            )?]
+            .into(),
+            credential: match config.auth {
+                HttpAuth::None => None,
+                HttpAuth::Basic { user, password } => Some(Credential::Basic {
+                    user,
+                    password: password.into(),
+                }),
+                HttpAuth::Bearer(token) => Some(Credential::Bearer(token.into())),
+            },
+            listed_in: "the command line".to_owned(),
+        })
+    }
+
+    /// The time without a new block after which `trellis sync-check` reports a stalled chain; `None` if blocks are rare.
+    fn stalls_after(&self) -> Option<Duration> {
+        Some(Duration::from_mins(1))
+    }
 
     /// Whether its nodes have a Blend service, whose providers a scenario can declare.
     fn has_blend(&self) -> bool {
@@ -69,6 +105,12 @@ pub trait ChainDeployment: Send + Sync + 'static {
 
     /// The wallets of the chain, if it has any. `network` is that of the cluster.
     fn wallets(&self, network: &str) -> Option<Arc<dyn ChainWallets>>;
+
+    /// The [`ChainOptions::existing_deployment`] with which other nodes join the chain of the cluster `cluster`; `None` if they need none.
+    fn shared_settings(&self, cluster: &str) -> Option<String> {
+        let _ = cluster;
+        None
+    }
 
     /// Makes `node` refuse exactly `others` as peers. Its data is kept.
     ///

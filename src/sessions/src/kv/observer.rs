@@ -1,6 +1,13 @@
 //! The observer of replicas: polls the running nodes through the port, and records the leader.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{
+    convert::Infallible,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use trellis_domain::NodeHandle;
@@ -15,15 +22,19 @@ use super::{ReplicaView, ReplicatedKv};
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
 /// Observes the replicas of one cluster.
-pub struct ReplicaObserver(Arc<dyn ReplicatedKv>);
+pub struct ReplicaObserver(Arc<dyn ReplicatedKv>, Arc<AtomicBool>);
 
 impl ReplicaObserver {
-    /// Starts observing the nodes of `cluster`; ends with it.
-    pub(super) fn start(port: Arc<dyn ReplicatedKv>, cluster: &Cluster) -> ObservationHandle<Self> {
+    /// Starts observing the nodes of `cluster`; ends with it. Sets `had_leader` at the first leader.
+    pub(super) fn start(
+        port: Arc<dyn ReplicatedKv>,
+        cluster: &Cluster,
+        had_leader: Arc<AtomicBool>,
+    ) -> ObservationHandle<Self> {
         let config = ObservationConfig::default()
             .with_name("replicas")
             .with_interval(POLL_EVERY);
-        let replicas = cluster.observe(Self(port), |node| Some(node.clone()), config);
+        let replicas = cluster.observe(Self(port, had_leader), |node| Some(node.clone()), config);
         cluster.record(&replicas, |view, _| vec![view.fact()]);
         replicas
     }
@@ -46,6 +57,7 @@ impl Observer for ReplicaObserver {
         view: &mut ReplicaView,
     ) -> Result<Vec<Infallible>, PollFailure<Infallible>> {
         *view = self.0.view(nodes).await;
+        self.1.fetch_or(view.leader.is_some(), Ordering::Relaxed);
         Ok(Vec::new())
     }
 

@@ -2,7 +2,10 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -27,6 +30,7 @@ const A_LEADER: &str = "a leader that a quorum agrees on";
 pub struct KvSession {
     port: Arc<dyn ReplicatedKv>,
     replicas: ObservationHandle<ReplicaObserver>,
+    had_leader: Arc<AtomicBool>,
     cluster: Cluster,
     waiter: Waiter,
     state: Arc<Mutex<State>>,
@@ -46,8 +50,10 @@ impl KvSession {
     /// Starts observing the replicas of `cluster`.
     pub fn new(port: Arc<dyn ReplicatedKv>, cluster: Cluster) -> Self {
         let port = port.for_cluster().unwrap_or(port);
+        let had_leader = Arc::default();
         Self {
-            replicas: ReplicaObserver::start(Arc::clone(&port), &cluster),
+            replicas: ReplicaObserver::start(Arc::clone(&port), &cluster, Arc::clone(&had_leader)),
+            had_leader,
             port,
             waiter: Waiter::of(&cluster),
             cluster,
@@ -72,6 +78,11 @@ impl KvSession {
 
     pub(super) fn waiter(&self) -> &Waiter {
         &self.waiter
+    }
+
+    /// Whether any view so far had a leader.
+    pub fn had_leader(&self) -> bool {
+        self.had_leader.load(Ordering::Relaxed)
     }
 
     /// The last view of the replicas.

@@ -5,15 +5,16 @@ use std::sync::{Arc, atomic::AtomicU64};
 use async_trait::async_trait;
 use cucumber::event::Retries;
 use cucumber::gherkin::{GherkinEnv, Scenario};
+use futures::FutureExt as _;
 use tempfile::TempDir;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, NodeControl, ProviderError, ReapError, ReapReport,
-    RunLedger, Silent,
+    Silent,
 };
 use trellis_domain::CapabilitySet;
-use trellis_report::{EventLog, RunFolder};
+use trellis_runtime::RunRequest;
 use trellis_settings::Settings;
 
 use super::*;
@@ -56,15 +57,20 @@ struct Run {
 impl Run {
     fn new() -> Self {
         let root = tempfile::tempdir().unwrap();
-        let folder = RunFolder::create(&root.path().join("out")).unwrap();
-        let ledger = RunLedger::open(root.path(), folder.id().parse().unwrap()).unwrap();
+        let request = RunRequest::new(
+            Arc::new(NoDeployer),
+            root.path().join("out"),
+            root.path().to_owned(),
+        );
+        let run = trellis_runtime::Run::open(request)
+            .now_or_never()
+            .unwrap()
+            .unwrap();
         let cancel = CancellationToken::new();
         let suite = Suite {
             apps: Vec::new(),
-            deployer: Arc::new(NoDeployer),
-            attach: Vec::new(),
-            ledger: Arc::new(ledger),
-            folder: folder.path().to_owned(),
+            run: Arc::clone(&run),
+            providers: Vec::new(),
             budget: 1,
             permits: Arc::new(Semaphore::new(1)),
             serial: crate::serial::SerialLock::default(),
@@ -78,15 +84,8 @@ impl Run {
         let mut feature = Feature::parse(text, GherkinEnv::default()).unwrap();
         feature.path = Some("a b.feature".into());
         let scenario = Source::new(feature.scenarios[0].clone());
-        let log = EventLog::create(folder.path()).unwrap();
-        let recording = Recording::begin(
-            log.clone(),
-            folder.path(),
-            "nowhere",
-            std::slice::from_ref(&feature),
-            Screen::of_process(),
-        );
-        let context = Context::new(Arc::new(suite), folder, log, false, "run".into());
+        let recording = Recording::begin(run, std::slice::from_ref(&feature), Screen::of_process());
+        let context = Context::new(Arc::new(suite), false, "run".into());
         let tracker = Tracker::new(Arc::new(context), recording);
         Self {
             tracker,

@@ -37,12 +37,12 @@ impl Program {
     }
 
     /// The message if it is missing.
-    pub(crate) fn missing_message(&self) -> String {
+    pub fn missing_message(&self) -> String {
         format!("{} is not on this machine", self.name.display())
     }
 
     /// The command that installs it.
-    pub(crate) fn install(&self) -> &str {
+    pub fn install(&self) -> &str {
         &self.install
     }
 }

@@ -1,0 +1,158 @@
+//! An application with its ports, its programs and its dependencies.
+
+use std::{
+    any::Any,
+    collections::{BTreeMap, BTreeSet},
+    env,
+    sync::Arc,
+};
+
+use trellis_apps::FileApp;
+use trellis_bootstrap::{Application, Deployer};
+use trellis_domain::{AppName, NodeName};
+use trellis_runtime::Dependency;
+
+use crate::{
+    Program, StepResult,
+    chain::{ChainApp, ChainOptions},
+    kv::{FileKv, ReplicatedKv},
+};
+
+/// An application, with the ports that steps, workloads and expectations need.
+#[derive(Clone)]
+pub struct ScenarioApp {
+    application: Arc<dyn Application>,
+    /// The file that describes it, if there is one.
+    pub file: Option<FileApp>,
+    /// Its key-value operations.
+    pub kv: Option<Arc<dyn ReplicatedKv>>,
+    /// Its chain operations.
+    pub chain: Option<Arc<dyn ChainApp>>,
+    programs: Vec<Program>,
+    extensions: Vec<Arc<dyn Any + Send + Sync>>,
+    /// The applications in `needs` of its file; `None` until a registry has resolved it.
+    pub(crate) needed: Option<BTreeMap<String, Self>>,
+}
+
+impl ScenarioApp {
+    /// An application without a file and without ports.
+    pub fn shared(application: Arc<dyn Application>) -> Self {
+        Self {
+            application,
+            file: None,
+            kv: None,
+            chain: None,
+            programs: Vec::new(),
+            extensions: Vec::new(),
+            needed: None,
+        }
+    }
+
+    /// The application.
+    pub fn application(&self) -> &Arc<dyn Application> {
+        &self.application
+    }
+
+    /// Its name.
+    pub fn name(&self) -> &AppName {
+        self.application.name()
+    }
+
+    /// Replaces the application that runs its nodes. Its file still defines watches, roles and requests.
+    #[must_use]
+    pub fn run_by(mut self, application: impl Application) -> Self {
+        self.application = Arc::new(application);
+        self
+    }
+
+    /// Adds key-value operations.
+    #[must_use]
+    pub fn with_kv(mut self, port: impl ReplicatedKv) -> Self {
+        self.kv = Some(Arc::new(port));
+        self
+    }
+
+    /// Adds chain operations.
+    #[must_use]
+    pub fn with_chain(mut self, port: impl ChainApp) -> Self {
+        self.chain = Some(Arc::new(port));
+        self
+    }
+
+    /// Declares an external program that its nodes need, besides that of its file.
+    #[must_use]
+    pub fn needs(mut self, program: Program) -> Self {
+        self.programs.push(program);
+        self
+    }
+
+    /// Adds a value for a higher layer, such as the port of further steps.
+    #[must_use]
+    pub fn with_extension(mut self, extension: impl Any + Send + Sync) -> Self {
+        self.extensions.push(Arc::new(extension));
+        self
+    }
+
+    /// Its extensions of this type.
+    pub fn extensions<T: Any>(&self) -> impl Iterator<Item = &T> {
+        self.extensions.iter().filter_map(|it| it.downcast_ref())
+    }
+
+    /// The programs that it and its dependencies need on `deployer`, and that this machine lacks.
+    pub fn missing(&self, deployer: &dyn Deployer) -> BTreeSet<Program> {
+        let needed = self.needed.iter().flatten();
+        let mut missing: BTreeSet<Program> =
+            needed.flat_map(|(_, app)| app.missing(deployer)).collect();
+        let file = self.file.as_ref().map(FileApp::file);
+        if deployer.needs_program(file.is_some_and(|file| file.image.is_some())) {
+            let of_file = file.and_then(|file| {
+                Some(Program::named(
+                    file.program.as_ref()?,
+                    file.install.clone().unwrap_or_default(),
+                ))
+            });
+            let search_path = env::var_os("PATH");
+            let programs = self.programs.iter().cloned().chain(of_file);
+            missing.extend(programs.filter(|program| !program.is_on(search_path.as_deref())));
+        }
+        missing
+    }
+
+    /// The dependencies of a cluster that starts now.
+    ///
+    /// # Errors
+    /// A dependency whose chain cannot be configured.
+    pub fn dependencies(&self) -> StepResult<Vec<Dependency>> {
+        let dependency = |(name, app): (&String, &Self)| {
+            let mut options = ChainOptions::default();
+            options
+                .nodes
+                .insert(name.to_uppercase().parse::<NodeName>()?);
+            let application = match &app.chain {
+                Some(chain) => chain.deploy(&options)?.application(),
+                None => Arc::clone(&app.application),
+            };
+            Ok(Dependency::new(
+                name.clone(),
+                application,
+                app.dependencies()?,
+            ))
+        };
+        self.needed.iter().flatten().map(dependency).collect()
+    }
+}
+
+impl<A: Application> From<A> for ScenarioApp {
+    fn from(application: A) -> Self {
+        let any: &dyn Any = &application;
+        let file = any.downcast_ref::<FileApp>().cloned();
+        Self {
+            kv: file
+                .as_ref()
+                .and_then(FileKv::of)
+                .map(|kv| Arc::new(kv) as _),
+            file,
+            ..Self::shared(Arc::new(application))
+        }
+    }
+}
