@@ -28,12 +28,22 @@ const BLOCKS_MAX: u64 = 50;
 pub struct BitcoinSource {
     rpc: BitcoinRpc,
     finality_depth: u64,
+    /// Nodes report no peer id. One on this machine is known by its port, under any name of the loopback.
+    local_id: Option<String>,
 }
 
 impl BitcoinSource {
     /// A source whose blocks are final at [`FINALITY_DEPTH`].
     pub fn new(config: HttpConfig) -> Result<Self, HttpConfigError> {
+        let url = config.url.expose();
+        let is_local = matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]"));
+        // A gateway can have several nodes behind one port.
+        let is_direct = url.path() == "/" && url.query().is_none();
+        let port = url
+            .port_or_known_default()
+            .filter(|_| is_local && is_direct);
         Ok(Self {
+            local_id: port.map(|port| format!("localhost:{port}")),
             rpc: BitcoinRpc::new(config)?,
             finality_depth: FINALITY_DEPTH,
         })
@@ -79,7 +89,7 @@ impl ChainSource for BitcoinSource {
             chain_id: Some(info.chain),
             genesis: Some(self.rpc.call("getblockhash", json!([0])).await?),
             protocol: Some(protocol),
-            peer_id: None,
+            peer_id: self.local_id.clone(),
         })
     }
 
