@@ -43,8 +43,6 @@ const OUR_FOLDERS: &[&str] = &[
     "tests/",
     "docs/",
 ];
-/// The feature that a reader of the tutorial writes.
-const TUTORIAL_FEATURE: &str = "features/first.feature";
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -174,7 +172,7 @@ fn named_files_and_tests_exist() {
             let mut file = None;
             for code in line.split('`').skip(1).step_by(2) {
                 let is_path = OUR_FOLDERS.iter().any(|folder| code.starts_with(folder));
-                if is_path && code != TUTORIAL_FEATURE && !code.contains('*') {
+                if is_path && !code.contains('*') {
                     let path = root().join(code);
                     assert!(path.exists(), "{} names {code}", page.display());
                     file = path.is_file().then_some(path);

@@ -9,11 +9,9 @@ use std::{
 };
 
 use openraft_kv::OpenRaftKv;
-use test_support::{
-    machine::has_docker, openraft::OpenRaftPort, test_folder::TestFolder,
-    trellis_command::TrellisCommand,
-};
+use test_support::{machine::has_docker, test_folder::TestFolder, trellis_command::TrellisCommand};
 use trellis::ComposeFiles;
+use trellis::systems::openraft::OpenRaftPort;
 use trellis_bootstrap::{BootstrapRequest, ClusterFiles as _};
 use trellis_domain::{ManagedNode, ScenarioSources};
 use trellis_runtime::{Cluster, Journal};

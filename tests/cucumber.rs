@@ -2,40 +2,37 @@
 //!
 //! This is the composition root, which registers applications. `cargo test --test cucumber -- --help` lists its options.
 
-use std::{env, path::Path, process::ExitCode, sync::Arc};
+use std::{path::Path, process::ExitCode, sync::Arc};
 
-use bitcoin_node::BitcoinApp;
 use openraft_kv::OpenRaftKv;
 use test_support::{
-    bitcoin::BitcoinPort,
-    etcd_kv::EtcdPort,
-    logos::{self, LogosPort},
-    openraft::OpenRaftPort,
     port_conflict::PortConflict,
     signals::Signals,
     sleeper::Sleeper,
     steps::{Programs, foreign},
 };
-use trellis::{FileApp, Program, SuiteApp, command::Trellis};
+use trellis::{
+    Program, SuiteApp,
+    command::Trellis,
+    systems::{
+        bitcoin::{BitcoinApp, BitcoinPort},
+        devchain,
+        logos::LogosPort,
+        openraft::OpenRaftPort,
+    },
+};
 
 fn main() -> ExitCode {
+    // These replace the shipped applications, whose nodes would run this large program.
     let program = env!("CARGO_BIN_EXE_openraft-kv-node");
     let app = OpenRaftKv::new(program);
     if Programs::is_trellis() {
         return Trellis::new().app(app).main();
     }
     let devchain = env!("CARGO_BIN_EXE_devchain-node");
-    let devchain_app = logos::devchain("devchain", devchain);
-    let rehearsal = logos::devchain("logos-rehearsal", devchain);
+    let devchain_app = devchain::application("devchain", devchain);
+    let rehearsal = devchain::application("logos-rehearsal", devchain);
     let litecoin = BitcoinApp::litecoin(foreign::secret());
-    let file = env::var_os(logos::VARIABLE).filter(|file| !file.is_empty());
-    let logos = match logos::logos(file.as_deref().map(Path::new)) {
-        Ok(logos) => logos,
-        Err(error) => {
-            eprintln!("{error}");
-            return ExitCode::from(2);
-        }
-    };
     Programs {
         cfgsync_server: env!("CARGO_BIN_EXE_cfgsync-server-command").into(),
         cfgsync_client: env!("CARGO_BIN_EXE_cfgsync-client-command").into(),
@@ -45,28 +42,15 @@ fn main() -> ExitCode {
     let closed = app.clone().with_token(foreign::secret());
     let closed = closed.called("openraft-kv-with-token".parse().expect("a valid name"));
     let described = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fixtures/apps");
-    let etcd = match FileApp::load(&described.join("etcd.toml")) {
-        Ok(etcd) => etcd,
-        Err(error) => {
-            eprintln!("{}", error.render(false));
-            return ExitCode::from(2);
-        }
-    };
     trellis::harness(Path::new(env!("CARGO_MANIFEST_DIR")).join("../features"))
         .app(SuiteApp::new(app.clone()).with_kv(OpenRaftPort::new(app.clone())))
         .app(SuiteApp::new(squatted).with_kv(OpenRaftPort::new(app)))
         .app(SuiteApp::new(closed.clone()).with_kv(OpenRaftPort::new(closed)))
-        .app(SuiteApp::described(etcd).with_kv(EtcdPort::new(node_http::client())))
         .app(SuiteApp::new(devchain_app.clone()).with_chain(LogosPort::devchain(devchain_app)))
         .app(
             SuiteApp::new(litecoin.clone())
                 .with_chain(BitcoinPort::new(litecoin))
                 .needs(Program::named("litecoind", "apt-get install litecoind")),
-        )
-        .app(
-            SuiteApp::new(logos.clone())
-                .needs(logos::program(&logos))
-                .with_chain(LogosPort::new(logos)),
         )
         // Shows that a settings file with templates is enough to run a Logos node.
         .app(SuiteApp::new(rehearsal.clone()).with_chain(LogosPort::new(rehearsal)))

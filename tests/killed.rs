@@ -17,8 +17,9 @@ use std::{
 
 use openraft_kv::OpenRaftKv;
 use rustix::process::{Pid, Signal, kill_process};
-use test_support::{openraft::OpenRaftPort, test_folder::processes_of};
+use test_support::test_folder::processes_of;
 use trellis::SuiteApp;
+use trellis::systems::openraft::OpenRaftPort;
 
 #[cfg(feature = "docker")]
 #[path = "killed/neighbour.rs"]

@@ -15,6 +15,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("readable", &[]),
     ("node-http", &[]),
     ("released-book", &[]),
+    ("outside-crate", &[]),
     ("trellis-domain", &["readable"]),
     ("trellis-gherkin", &[]),
     ("trellis-cucumber", &[]),
@@ -64,6 +65,22 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-observation",
             "trellis-report",
             "trellis-runtime",
+            "trellis-settings",
+        ],
+    ),
+    (
+        "trellis-systems",
+        &[
+            "devchain",
+            "node-http",
+            "openraft-kv",
+            "readable",
+            "trellis-apps",
+            "trellis-bootstrap",
+            "trellis-chain",
+            "trellis-domain",
+            "trellis-observation",
+            "trellis-sessions",
             "trellis-settings",
         ],
     ),
@@ -153,6 +170,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-apps",
             "trellis-bootstrap",
             "trellis-chain",
+            "trellis-cucumber",
             "trellis-docker",
             "trellis-domain",
             "trellis-kubernetes",
@@ -167,6 +185,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-settings",
             "trellis-static",
             "trellis-steps",
+            "trellis-systems",
         ],
     ),
     // Separate from trellis-report, so that only users of `--publish` build a NATS client.
@@ -176,24 +195,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("fixture-node", &["node-http", "readable", "trellis-domain"]),
     ("devchain", &["fixture-node", "node-http"]),
-    (
-        "bitcoin-node",
-        &[
-            "trellis-apps",
-            "trellis-bootstrap",
-            "trellis-chain",
-            "trellis-domain",
-        ],
-    ),
-    (
-        "logos-node",
-        &[
-            "trellis-apps",
-            "trellis-bootstrap",
-            "trellis-chain",
-            "trellis-domain",
-        ],
-    ),
+    ("bitcoin-node", &["trellis-systems"]),
+    ("logos-node", &["trellis-systems"]),
     (
         "openraft-kv",
         &[
@@ -224,32 +227,21 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "test-support",
         &[
-            "bitcoin-node",
             "devchain",
-            "logos-node",
             "node-http",
             "openraft-kv",
-            "readable",
             "trellis",
             "trellis-bootstrap",
-            "trellis-chain",
             "trellis-cucumber",
             "trellis-domain",
             "trellis-local",
-            "trellis-observation",
             "trellis-scenario",
             "trellis-steps",
         ],
     ),
     (
         "tests",
-        &[
-            "cfgsync-runtime",
-            "devchain",
-            "openraft-kv",
-            "test-support",
-            "trellis",
-        ],
+        &["cfgsync-runtime", "devchain", "openraft-kv", "trellis"],
     ),
 ];
 

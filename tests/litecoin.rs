@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use bitcoin_node::BitcoinApp;
 use serde_json::json;
 use test_support::{
     machine,
     test_folder::{TestFolder, node},
 };
 use tokio::time::{sleep, timeout};
+use trellis::systems::bitcoin::BitcoinApp;
 use trellis_chain::{
     BlockId, ChainObserver, ChainObserverConfig, ChainSource, LedgerConfig, SourceErrorKind,
     StartAt, Submitted, bitcoin::BitcoinSource,

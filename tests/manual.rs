@@ -256,7 +256,7 @@ fn an_invalid_file_is_explained() {
     assert!(printed.err.contains("bad.toml:2"), "{printed:?}");
     trellis.fails(&["up", "none.toml"], 2, &["cannot read none.toml"]);
     trellis.write("other.toml", "app = \"kv\"\nnodes = 1\n");
-    let unknown = &["there is no application", "openraft-kv"];
+    let unknown = &["unknown application", "openraft-kv"];
     trellis.fails(&["up", "other.toml"], 2, unknown);
     trellis.assert_clean();
 }

@@ -6,13 +6,9 @@ use async_trait::async_trait;
 use openraft_kv::OpenRaftKv;
 use serde_json::Value;
 use test_support::{
-    logos::{self, LogosPort},
-    machine::has_etcd,
-    openraft::OpenRaftPort,
-    sleeper::Sleeper,
-    test_folder::processes_of,
-    trellis_command::TrellisCommand,
+    machine::has_etcd, sleeper::Sleeper, test_folder::processes_of, trellis_command::TrellisCommand,
 };
+use trellis::systems::{logos::LogosPort, openraft::OpenRaftPort};
 use trellis_local::{LocalConfig, LocalDeployer};
 use trellis_scenario::{
     AllSubmitted, Context, Convergence, DeployScenario as _, Expectation, Kills, Liveness,
@@ -36,7 +32,8 @@ fn openraft() -> ScenarioApp {
 }
 
 fn devchain() -> ScenarioApp {
-    let app = logos::devchain("devchain", env!("CARGO_BIN_EXE_devchain-node"));
+    let app =
+        trellis::systems::devchain::application("devchain", env!("CARGO_BIN_EXE_devchain-node"));
     ScenarioApp::from(app.clone()).with_chain(LogosPort::devchain(app))
 }
 

@@ -10,7 +10,6 @@ use std::{
 use devchain::DevchainClient;
 use serde_json::Value;
 use test_support::{
-    logos,
     test_folder::{TestFolder, node},
     trellis_command::Printed,
 };
@@ -53,9 +52,10 @@ struct Network {
 async fn network(nodes: usize) -> Network {
     static NETWORKS: AtomicU16 = AtomicU16::new(0);
     let number = NETWORKS.fetch_add(1, Ordering::Relaxed);
-    let app = logos::devchain("devchain", env!("CARGO_BIN_EXE_devchain-node"))
-        .with_value("leaders", nodes)
-        .with_value("security_parameter", 200);
+    let app =
+        trellis::systems::devchain::application("devchain", env!("CARGO_BIN_EXE_devchain-node"))
+            .with_value("leaders", nodes)
+            .with_value("security_parameter", 200);
     let test_folder = TestFolder::new(&format!("sync-check-{number}"));
     let names: Vec<String> = (1..=nodes).map(|number| format!("NODE_{number}")).collect();
     let nodes = names.iter().map(|name| node(name, &[])).collect();

@@ -4,7 +4,6 @@
 
 use std::time::Duration;
 
-use test_support::logos;
 use tokio::{
     task::JoinSet,
     time::{Instant, interval},
@@ -53,7 +52,7 @@ async fn main() -> StepResult {
 async fn measure(rate: u32) -> StepResult<(Measured, Measured)> {
     let folder = tempfile::tempdir()?;
     let scenario = Scenario::builder("requests")
-        .application(logos::devchain(
+        .application(trellis::systems::devchain::application(
             "devchain",
             env!("CARGO_BIN_EXE_devchain-node"),
         ))

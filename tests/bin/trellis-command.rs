@@ -3,17 +3,17 @@
 use std::{env, process::ExitCode};
 
 use openraft_kv::OpenRaftKv;
-use test_support::{
-    logos::{self, LogosPort},
-    openraft::OpenRaftPort,
+use trellis::{
+    command::Trellis,
+    scenario::ScenarioApp,
+    systems::{devchain, logos::LogosPort, openraft::OpenRaftPort},
 };
-use trellis::{command::Trellis, scenario::ScenarioApp};
 
 fn main() -> ExitCode {
     // The programs of this package are in one folder.
     let node = env::current_exe().unwrap_or_default();
     let kv = OpenRaftKv::new(node.with_file_name("openraft-kv-node"));
-    let devchain = logos::devchain("devchain", node.with_file_name("devchain-node"));
+    let devchain = devchain::application("devchain", node.with_file_name("devchain-node"));
     Trellis::new()
         .app(ScenarioApp::from(kv.clone()).with_kv(OpenRaftPort::new(kv)))
         .app(ScenarioApp::from(devchain.clone()).with_chain(LogosPort::devchain(devchain)))

@@ -1,10 +1,9 @@
-//! A faucet for devchain networks, and its client for the faucet steps.
+//! A faucet for devchain networks.
 //!
 //! `POST <url>/<key>` pays one round to the key. An error is a status with a sentence.
 
-use std::{net::Ipv4Addr, sync::Arc, time::Duration};
+use std::{net::Ipv4Addr, sync::Arc};
 
-use async_trait::async_trait;
 use axum::{
     Router,
     extract::{Path, State},
@@ -13,21 +12,14 @@ use axum::{
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use devchain::{DevchainClient, FEE, Ledger, Notes, PublicKey, Wallet, transaction::Note};
-use readable::NodeUrl;
 use tokio::{net::TcpListener, sync::Mutex, task::JoinHandle};
-use trellis_chain::Owner;
-use trellis_domain::{Credential, Secret};
-use trellis_scenario::{
-    StepError, StepResult,
-    chain::{Faucet, WalletResource},
-};
+use trellis_domain::Secret;
+use trellis_scenario::{StepResult, chain::WalletResource};
 
 /// The value of one payment.
 const ROUND: u64 = 1000;
 /// The account of the faucet. Features use small account numbers.
 const ACCOUNT: u64 = 1 << 40;
-/// The deadline for an answer.
-const ANSWER_WITHIN: Duration = Duration::from_secs(20);
 const USER: &str = "tester";
 
 /// The funds of the faucet in the genesis block.
@@ -140,34 +132,4 @@ async fn pay(
     let change = outputs.filter(|(_, _, note)| note.pk == own);
     *notes = change.map(|(_, id, note)| (id, note.value)).collect();
     Ok(())
-}
-
-/// A client for faucets of devchain networks.
-pub(crate) struct FaucetClient;
-
-#[async_trait]
-impl Faucet for FaucetClient {
-    async fn request(
-        &self,
-        url: &NodeUrl,
-        credential: Option<&Credential>,
-        owner: &Owner,
-    ) -> StepResult {
-        let url = url.at(owner.to_string()).expose();
-        let mut request = node_http::client().post(url).timeout(ANSWER_WITHIN);
-        request = match credential {
-            None => request,
-            Some(Credential::Basic { user, password }) => {
-                request.basic_auth(user, Some(password.expose()))
-            }
-            Some(Credential::Bearer(token)) => request.bearer_auth(token.expose()),
-        };
-        let answer = request.send().await?;
-        let status = answer.status();
-        if status.is_success() {
-            return Ok(());
-        }
-        let message = answer.text().await?;
-        Err(StepError::new(format!("{message} (status {status})")))
-    }
 }

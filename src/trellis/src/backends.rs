@@ -9,7 +9,7 @@ use trellis_settings::RunSettings;
 use trellis_static::StaticProvider;
 use trellis_steps::Harness;
 
-type MakeDeployer = fn(&RunSettings) -> Arc<dyn Deployer>;
+pub(crate) type MakeDeployer = fn(&RunSettings) -> Arc<dyn Deployer>;
 
 /// The deployers by name. The first is the default.
 pub(crate) const DEPLOYERS: &[(&str, MakeDeployer)] = &[
@@ -33,9 +33,14 @@ pub(crate) const DEPLOYERS: &[(&str, MakeDeployer)] = &[
     }),
 ];
 
-/// A harness for the features below `features`, with all backends that the cargo features of this crate enable.
+/// A harness for the features below `features`, with the shipped [`applications`](crate::applications) and all backends that the cargo features of this crate enable.
+///
+/// In a process that was started as a node it does not return; see [`serve_as_node`](crate::systems::serve_as_node).
 pub fn harness(features: impl Into<PathBuf>) -> Harness {
-    let mut harness = Harness::new(features).attach_providers(attach_providers);
+    trellis_systems::serve_as_node();
+    let mut harness = Harness::new(features)
+        .applications(crate::applications())
+        .attach_providers(attach_providers);
     for (name, make) in DEPLOYERS {
         harness = harness.deployer(name, make);
     }

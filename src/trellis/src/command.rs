@@ -27,12 +27,12 @@ use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use trellis_bootstrap::{Deployer, raise_open_files};
 use trellis_domain::ClusterName;
 use trellis_manual::{ClientError, ClusterClient};
-use trellis_scenario::ScenarioApp;
+use trellis_sessions::{AppRegistry, AppSource, ScenarioApp};
 use trellis_settings::{RunSettings, Settings, ignore_empty_variables};
 
 use exit::Failure;
 
-use crate::backends::DEPLOYERS;
+use crate::backends::{DEPLOYERS, MakeDeployer};
 
 /// The default folder for the folders of runs.
 const OUT: &str = "target/trellis";
@@ -49,6 +49,7 @@ With nodes of a public chain: sync-check";
 #[derive(Debug, Parser)]
 #[command(
     name = "trellis",
+    version,
     arg_required_else_help = true,
     disable_help_subcommand = true,
     verbatim_doc_comment,
@@ -136,22 +137,41 @@ impl ClusterArguments {
 #[derive(Default)]
 pub struct Trellis {
     apps: Vec<ScenarioApp>,
+    registry: AppRegistry,
+    deployers: Vec<(&'static str, MakeDeployer)>,
 }
 
 impl Trellis {
-    /// A command without applications.
+    /// A command with the shipped applications and backends.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Registers an application, with the ports that scenario files need. The first is the default.
+    /// Registers an application, with its ports, for all subcommands. The first is the default.
     pub fn app(mut self, app: impl Into<ScenarioApp>) -> Self {
         self.apps.push(app.into());
         self
     }
 
+    /// Adds the applications and bindings of a registry.
+    pub fn applications(mut self, registry: AppRegistry) -> Self {
+        self.registry.merge(registry);
+        self
+    }
+
+    /// Adds a backend for `--on`. `name` must be its [`Deployer::name`], by which `trellis clean` finds it.
+    pub fn backend(
+        mut self,
+        name: &'static str,
+        make: fn(&RunSettings) -> Arc<dyn Deployer>,
+    ) -> Self {
+        self.deployers.push((name, make));
+        self
+    }
+
     /// Runs the command with the arguments of this process.
     pub fn main(self) -> ExitCode {
+        trellis_systems::serve_as_node();
         raise_open_files();
         let matches = ignore_empty_variables(Arguments::command()).get_matches();
         let arguments = Arguments::from_arg_matches(&matches);
@@ -160,49 +180,66 @@ impl Trellis {
             Command::Init(arguments) => init::run(&arguments),
             Command::Test(arguments) => return test::run(self, &state, arguments),
             Command::Run(arguments) => run::run(&self, &state, &arguments),
-            Command::Up(arguments) => up::run(self, &state, &arguments),
-            Command::Down(arguments) => cluster::down(&state, &arguments),
+            Command::Up(arguments) => up::run(&self, &state, &arguments),
+            Command::Down(arguments) => cluster::down(&self, &state, &arguments),
             Command::Status(arguments) => cluster::status(&state, &arguments),
             Command::Logs(arguments) => node::logs(&state, &arguments),
             Command::Start(arguments) => node::start(&state, &arguments),
             Command::Stop(arguments) => node::stop(&state, &arguments),
             Command::Restart(arguments) => node::restart(&state, &arguments),
             Command::History(arguments) => history::run(&state, &arguments),
-            Command::Clean(arguments) => clean::run(&state, &arguments),
-            Command::SyncCheck(arguments) => sync_check::run(&state, &arguments),
+            Command::Clean(arguments) => clean::run(&self, &state, &arguments),
+            Command::SyncCheck(arguments) => sync_check::run(&self, &state, &arguments),
         };
         done.map_or_else(Failure::exit, |()| ExitCode::SUCCESS)
     }
 
-    /// The application called `name`, or the first one.
-    fn find_app(&self, name: Option<&str>) -> Result<&ScenarioApp, Failure> {
-        choose("application", name, &self.apps, |app| {
-            app.application().name().as_str()
-        })
+    /// All applications: those of this command, those of the project, and the shipped ones.
+    fn registry(&self, settings: &RunSettings) -> AppRegistry {
+        let mut registry = crate::applications();
+        registry.merge(self.registry.clone());
+        for app in &self.apps {
+            registry.add(AppSource::Code, app.clone());
+        }
+        registry.add_folder(settings.apps.as_deref().unwrap_or(test::APPS.as_ref()));
+        registry
+    }
+
+    fn backends(&self) -> impl Iterator<Item = &(&'static str, MakeDeployer)> {
+        DEPLOYERS.iter().chain(&self.deployers)
+    }
+
+    /// The backend called `name`, else that of the settings, else the first one.
+    fn find_backend(
+        &self,
+        name: Option<&str>,
+        settings: &RunSettings,
+    ) -> Result<Arc<dyn Deployer>, Failure> {
+        let wanted = name.or(settings.on.as_deref()).unwrap_or(DEPLOYERS[0].0);
+        let (_, make) = self
+            .backends()
+            .find(|(name, _)| *name == wanted)
+            .ok_or_else(|| {
+                let known: Vec<&str> = self.backends().map(|(name, _)| *name).collect();
+                Failure::usage(format!(
+                    "there is no backend {wanted:?}; known: {}",
+                    known.join(", ")
+                ))
+            })?;
+        Ok(make(settings))
     }
 }
 
-/// The backend called `name`, else that of the settings, else the first one.
-fn backend(name: Option<&str>, settings: &RunSettings) -> Result<Arc<dyn Deployer>, Failure> {
-    let name = name.or(settings.on.as_deref());
-    let (_, make) = choose("backend", name, DEPLOYERS, |(name, _)| name)?;
-    Ok(make(settings))
-}
-
-/// The `wanted` entry, or the first one.
-fn choose<'a, T>(
-    kind: &str,
-    wanted: Option<&str>,
-    known: &'a [T],
-    name: impl Fn(&T) -> &str,
-) -> Result<&'a T, Failure> {
-    let mut entries = known.iter();
-    let found = entries.find(|entry| wanted.is_none_or(|wanted| wanted == name(entry)));
-    found.ok_or_else(|| {
-        let wanted = wanted.unwrap_or_default();
-        let known = known.iter().map(name).collect::<Vec<_>>().join(", ");
-        Failure::usage(format!("there is no {kind} {wanted:?}; known: {known}"))
-    })
+/// Fails with the installation command if nodes of `app` lack a program.
+fn require_programs(app: &ScenarioApp, deployer: &dyn Deployer) -> Result<(), Failure> {
+    let Some(program) = app.missing(deployer).pop_first() else {
+        return Ok(());
+    };
+    let text = match (program.missing_message(), program.install()) {
+        (missing, "") => missing,
+        (missing, install) => format!("{missing}; to install it: {install}"),
+    };
+    Err(Failure::new(exit::FAILED, text))
 }
 
 /// Runs `work` on a new runtime.

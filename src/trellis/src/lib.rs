@@ -1,29 +1,52 @@
 //! The facade: everything that a test crate needs to run features on its own application.
 //!
-//! Implement [`Application`], register it with a [`harness`], and call [`Harness::main`].
-//! For the steps about keys and leaders, also bind [`kv::ReplicatedKv`].
+//! A test program calls [`harness`] and then [`Harness::main`]. To extend it:
+//!
+//! | with | implement | and register it by |
+//! | --- | --- | --- |
+//! | an application | [`Application`] | [`Harness::app`] |
+//! | key-value steps | [`kv::ReplicatedKv`] | [`SuiteApp::with_kv`] |
+//! | a chain binding | [`scenario::chain::ChainApp`], [`ChainSource`] | [`AppRegistry::add_binding`] |
+//! | a backend | [`Deployer`], [`NodeControl`] | [`Harness::deployer`] |
+//! | steps | functions with [`given`], [`when`] or [`then`] | `extern crate trellis as cucumber;` |
 
 mod backends;
 pub mod command;
 
+pub use async_trait::async_trait;
 pub use backends::harness;
-pub use trellis_apps::{AppFile, FileApp};
+pub use cucumber::{Parameter, gherkin, given, then, when};
+// The step attributes expand to these paths.
+#[doc(hidden)]
+pub use cucumber::{World, codegen, step};
+pub use readable::NodeUrl;
+pub use trellis_apps::{self as apps, AppFile, FileApp};
 pub use trellis_bootstrap::{
-    Address, Application, ArtifactFile, DynError, NodeCommand, NodePlan, NodePort, PeerPlan,
-    PortSpec, Probe, SelfDescription, Transport,
+    self as bootstrap, Address, Application, ArtifactFile, AttachProvider, Deployer, DynError,
+    FileMode, NodeCommand, NodeControl, NodePlan, NodePort, PeerPlan, PortSpec, Probe,
+    SelfDescription, Transport, delegate_application,
 };
+pub use trellis_chain::{self as chain, ChainSource};
 #[cfg(feature = "docker")]
 pub use trellis_docker::{
     ComposeFiles, ComposeProvider, ComposeServices, DockerConfig, DockerDeployer,
 };
 pub use trellis_domain::{
-    AppName, Capability, CapabilitySet, NetworkIdentity, NodeHandle, NodeName, PeerId,
+    self as domain, AppName, Capability, CapabilitySet, NetworkIdentity, NodeHandle, NodeName,
+    PeerId,
 };
 #[cfg(feature = "kubernetes")]
 pub use trellis_kubernetes::{KubernetesConfig, KubernetesDeployer, KubernetesProvider};
 pub use trellis_local::{LocalConfig, LocalDeployer};
 pub use trellis_manual::UpClusters;
 pub use trellis_observation as observation;
-pub use trellis_runtime::Cluster;
+pub use trellis_runtime::{self as runtime, Cluster};
 pub use trellis_scenario::{self as scenario, kv};
-pub use trellis_steps::{Harness, Program, StepError, StepResult, SuiteApp, TrellisWorld};
+pub use trellis_sessions::{AppRegistry, AppSource, FindError, ScenarioApp};
+pub use trellis_settings::{self as settings, RunSettings};
+pub use trellis_static::StaticProvider;
+pub use trellis_steps::{
+    self as steps, Count, Extension, Harness, NodeRef, Port, Program, StepError, StepResult,
+    Subject, SuiteApp, TrellisWorld, Within, effects,
+};
+pub use trellis_systems::{self as systems, applications};

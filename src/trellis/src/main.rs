@@ -1,4 +1,4 @@
-//! The `trellis` command for applications that files describe; everything it does is in [`trellis::command`].
+//! The `trellis` command; everything it does is in [`trellis::command`].
 
 fn main() -> std::process::ExitCode {
     trellis::command::Trellis::new().main()

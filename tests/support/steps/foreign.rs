@@ -95,7 +95,10 @@ impl ForeignClusters {
             for node in &cluster.nodes {
                 let name = node.handle.name();
                 set(format!("{name}_URL"), node.url());
-                set(format!("{name}_USER"), bitcoin_node::USER.to_owned());
+                set(
+                    format!("{name}_USER"),
+                    trellis::systems::bitcoin::USER.to_owned(),
+                );
                 set(format!("{name}_PASSWORD"), secret().expose().to_owned());
                 if let Ok(deployment) = &deployment {
                     set(

@@ -113,6 +113,13 @@ impl HarnessJob {
             }
         }
         let harness = images.build(&env::current_exe()?).await?;
+        // In the pod, this program has another path, by which it starts itself as a node.
+        built.extend(
+            harness
+                .entrypoint
+                .iter()
+                .map(|path| (path.into(), harness.clone())),
+        );
         Objects::new(self, api::namespace(run.as_str()), harness, &built)
     }
 }

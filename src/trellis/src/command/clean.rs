@@ -6,7 +6,7 @@ use clap::Args;
 use trellis_bootstrap::{AbandonedRun, Resource, known_runs};
 use trellis_manual::remove_leftovers;
 
-use super::{StateArguments, block_on, console::print_progress, exit::Failure};
+use super::{StateArguments, Trellis, block_on, console::print_progress, exit::Failure};
 
 /// Removes the leftovers of killed runs and clusters.
 ///
@@ -27,9 +27,13 @@ pub(crate) struct Arguments {
     images: bool,
 }
 
-pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), Failure> {
+pub(crate) fn run(
+    trellis: &Trellis,
+    state: &StateArguments,
+    arguments: &Arguments,
+) -> Result<(), Failure> {
     if let Some(age) = arguments.older_than {
-        return clean_stale(state, arguments, age);
+        return clean_stale(trellis, state, arguments, age);
     }
     let folder = state.folder()?;
     let known = known_runs(&folder)?;
@@ -50,24 +54,25 @@ pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), F
             }
         } else {
             // A failure does not affect the other runs.
-            let cleaned = clean_run(state, run);
+            let cleaned = clean_run(trellis, state, run);
             result = result.and(cleaned);
         }
     }
     if arguments.images {
-        result = result.and(remove_images(state));
+        result = result.and(remove_images(trellis, state));
     }
     result
 }
 
 /// Removes the leftovers of runs on any machine.
 fn clean_stale(
+    trellis: &Trellis,
     state: &StateArguments,
     arguments: &Arguments,
     age: Duration,
 ) -> Result<(), Failure> {
     let settings = state.settings()?;
-    let deployer = super::backend(arguments.on.as_deref(), &settings)?;
+    let deployer = trellis.find_backend(arguments.on.as_deref(), &settings)?;
     let stale = block_on(deployer.reap_stale(age, arguments.dry_run))??;
     if stale.is_empty() {
         print_progress("nothing to clean");
@@ -83,9 +88,9 @@ fn clean_stale(
     Ok(())
 }
 
-fn remove_images(state: &StateArguments) -> Result<(), Failure> {
+fn remove_images(trellis: &Trellis, state: &StateArguments) -> Result<(), Failure> {
     let settings = state.settings().unwrap_or_default();
-    for (_, make) in super::DEPLOYERS {
+    for (_, make) in trellis.backends() {
         for image in block_on(make(&settings).remove_images())?? {
             print_progress(format_args!("removed image {image}"));
         }
@@ -94,7 +99,11 @@ fn remove_images(state: &StateArguments) -> Result<(), Failure> {
 }
 
 /// Removes the leftovers of a killed run on all its backends, then its ledger.
-pub(crate) fn clean_run(state: &StateArguments, run: AbandonedRun) -> Result<(), Failure> {
+pub(crate) fn clean_run(
+    trellis: &Trellis,
+    state: &StateArguments,
+    run: AbandonedRun,
+) -> Result<(), Failure> {
     // An invalid settings file must not prevent the cleanup.
     let settings = state.settings().unwrap_or_default();
     let backends: BTreeSet<&str> = run.left().iter().map(|left| &*left.backend).collect();
@@ -103,7 +112,8 @@ pub(crate) fn clean_run(state: &StateArguments, run: AbandonedRun) -> Result<(),
     }
     let mut result = Ok(());
     for backend in backends {
-        let cleaned = super::backend(Some(backend), &settings)
+        let cleaned = trellis
+            .find_backend(Some(backend), &settings)
             .and_then(|deployer| Ok(block_on(deployer.reap(&run))??));
         match cleaned {
             Ok(report) => print_progress(format_args!("{}: {report}", run.run())),

@@ -8,7 +8,7 @@ use trellis_domain::{ClusterName, NodeName};
 use trellis_manual::{ClientError, ClusterClient, ClusterStatus, Phase, Released, known_clusters};
 
 use super::{
-    ClusterArguments, StateArguments, block_on,
+    ClusterArguments, StateArguments, Trellis, block_on,
     clean::clean_run,
     console::{print_json, print_progress, print_result},
     exit::{FAILED, Failure},
@@ -103,12 +103,16 @@ fn as_text((name, status): &StatusEntry) -> String {
     text.trim_end().to_owned()
 }
 
-pub(super) fn down(state: &StateArguments, cluster: &ClusterArguments) -> Result<(), Failure> {
+pub(super) fn down(
+    trellis: &Trellis,
+    state: &StateArguments,
+    cluster: &ClusterArguments,
+) -> Result<(), Failure> {
     let folder = state.folder()?;
     let client = match cluster.client(&folder) {
         Err(ClientError::Killed { name, run }) => {
             print_progress(format_args!("the supervisor of {name} was killed"));
-            clean_run(state, run)?;
+            clean_run(trellis, state, run)?;
             return print_result(format_args!("{name} is down"));
         }
         client => client?,

@@ -4,6 +4,7 @@ use std::{error::Error, io::Write as _, process::ExitCode};
 
 use trellis_bootstrap::in_one_line;
 use trellis_manual::{ClientError, SpecError};
+use trellis_sessions::FindError;
 use trellis_settings::{RunSettings, TomlError};
 
 pub(crate) const FAILED: u8 = 1;
@@ -62,6 +63,7 @@ impl<E: Error + 'static> From<E> for Failure {
         let error: &(dyn Error + 'static) = &error;
         let toml = match error.downcast_ref() {
             Some(SpecError::Toml(toml)) => Some(toml),
+            _ if let Some(FindError::File(toml)) = error.downcast_ref() => Some(toml),
             _ => error.downcast_ref::<TomlError>(),
         };
         if let Some(toml) = toml {
@@ -70,7 +72,12 @@ impl<E: Error + 'static> From<E> for Failure {
         let code = match error.downcast_ref() {
             Some(ClientError::NotUp { .. } | ClientError::Killed { .. }) => NOT_FOUND,
             Some(ClientError::Ambiguous { .. }) => USAGE,
-            _ if error.is::<SpecError>() || error.is::<clap::Error>() => USAGE,
+            _ if error.is::<SpecError>()
+                || error.is::<FindError>()
+                || error.is::<clap::Error>() =>
+            {
+                USAGE
+            }
             _ => FAILED,
         };
         Self::new(code, in_one_line(error))

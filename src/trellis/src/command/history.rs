@@ -1,4 +1,4 @@
-//! `trellis history`: leaders, node uptime, chains and reorgs of a feature run.
+//! `trellis history`: leaders, node uptime, chains and reorgs of a run.
 
 use std::path::PathBuf;
 
@@ -14,7 +14,7 @@ use super::{
 
 /// Shows the history of a run.
 ///
-/// The leaders, the uptime of nodes and the chain heads of a feature run, also while it is running.
+/// The leaders, the uptime of nodes and the chain heads of `trellis test`, `run` or `up`, also while it is running.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     /// Run folder, or its name in the default folder.

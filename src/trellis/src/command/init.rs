@@ -3,32 +3,9 @@
 use std::{fs, path::Path};
 
 use clap::Args;
+use trellis_systems::Starter;
 
 use super::{console::print_progress, exit::Failure};
-
-/// Programs with a bundled application file: the program, the name of the application, and its file.
-const BUNDLED: &[(&str, &str, &str)] = &[
-    (
-        "etcd",
-        "etcd",
-        include_str!("../../../../fixtures/apps/etcd.toml"),
-    ),
-    (
-        "nats-server",
-        "nats",
-        include_str!("../../../../fixtures/apps/nats.toml"),
-    ),
-    (
-        "redis-server",
-        "redis",
-        include_str!("../../../../fixtures/apps/redis.toml"),
-    ),
-    (
-        "mosquitto",
-        "mosquitto",
-        include_str!("../../../../fixtures/apps/mosquitto.toml"),
-    ),
-];
 
 const SETTINGS: &str = r#"# Defaults for the options of `trellis test --help`.
 [run]
@@ -41,7 +18,7 @@ apps = "apps"
 /// `apps/NAME.toml` describes how a node runs, and `features/NAME.feature` is a first test.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The program that runs a node: a name on `PATH`, or a path
+    /// The program that runs a node: a name on `PATH`, or a path. Known systems: devchain, etcd, litecoin, logos, mosquitto, nats, redis
     program: String,
     /// Name of the application [default: that of the program]
     #[arg(long, value_name = "NAME")]
@@ -50,11 +27,11 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let program = &arguments.program;
-    let known = BUNDLED.iter().find(|(known, ..)| known == program);
+    let known = Starter::find(program);
     let file = Path::new(program).file_name().unwrap_or_default();
     let default = known.map_or_else(
         || file.to_string_lossy().into_owned(),
-        |(_, name, _)| (*name).to_owned(),
+        |known| known.name.to_owned(),
     );
     let name = arguments.name.clone().unwrap_or(default);
     if let Err(error) = name.parse::<trellis_domain::AppName>() {
@@ -62,17 +39,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
             "{error}; choose a name with --name"
         )));
     }
-    let app = match known {
-        // The first comment is about the features of Trellis.
-        Some((.., text)) => text
-            .split_inclusive('\n')
-            .skip_while(|line| line.starts_with('#'))
-            .collect(),
-        None => template(program),
-    };
+    let app = known.map_or_else(|| template(program), |known| known.file.to_owned());
+    let first = known.and_then(|known| known.feature(&name));
     let mut files = vec![
         (format!("apps/{name}.toml"), app),
-        (format!("features/{name}.feature"), feature(&name)),
+        (
+            format!("features/{name}.feature"),
+            first.unwrap_or_else(|| feature(&name)),
+        ),
     ];
     if !Path::new("trellis.toml").exists() {
         files.push(("trellis.toml".to_owned(), SETTINGS.to_owned()));
@@ -89,7 +63,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         fs::write(path, text)?;
         print_progress(format_args!("wrote {path}"));
     }
-    if known.is_none() {
+    if known.is_none_or(|known| !known.is_complete) {
         print_progress(format_args!(
             "\nNext, edit apps/{name}.toml to pass the listen address to {program}, and run:"
         ));
@@ -126,6 +100,12 @@ ports = {{ http = 8080 }}
 
 # Values that features can check, as in `every node has status/role within 5 seconds`.
 # watch = {{ status = "GET /status" }}
+
+# For the steps about leaders and keys.
+# roles = {{ leader = "status/role = leader" }}
+# [client]
+# write = {{ request = "PUT /keys/{{{{ key }}}}", body = "{{{{ value }}}}" }}
+# read = "GET /keys/{{{{ key }}}}"
 
 # [files]
 # "config.yaml" = '''

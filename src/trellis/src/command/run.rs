@@ -12,10 +12,7 @@ use clap::Args;
 use serde_json::json;
 use tokio::time::interval;
 use tokio_util::sync::CancellationToken;
-use trellis_apps::FileApp;
-use trellis_scenario::{
-    Context, Failure as ScenarioFailure, Report, RequestSummary, ScenarioApp, ScenarioFile,
-};
+use trellis_scenario::{Context, Failure as ScenarioFailure, Report, RequestSummary, ScenarioFile};
 
 use super::{
     StateArguments, Trellis, block_on,
@@ -27,7 +24,7 @@ use super::{
 /// How often progress is shown if the output is not a terminal.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Runs a scenario file: workloads and faults on a new cluster, with expectations.
+/// Runs a scenario file: workloads and faults on a cluster, with expectations.
 ///
 /// Exit code: 0 passed, 1 failed, 2 invalid arguments or file, 130 interrupted.
 #[derive(Debug, Args)]
@@ -66,15 +63,21 @@ pub(crate) fn run(
     file.nodes = arguments.nodes.map_or(file.nodes, NonZeroUsize::get);
     file.run_for = arguments.run_for.unwrap_or(file.run_for);
     file.seed = arguments.seed.or(file.seed);
-    let app = if let Some(path) = file.app_file() {
-        ScenarioApp::from(FileApp::load(&path)?)
-    } else {
-        let name = file.app.as_deref().or(settings.app.as_deref());
-        trellis.find_app(name)?.clone()
+    let registry = trellis.registry(&settings);
+    let app = match file.app_file() {
+        Some(path) => registry.load(&path)?,
+        None => registry.choose(file.app.as_deref().or(settings.app.as_deref()))?,
     };
-    let deployer = super::backend(arguments.on.as_deref(), &settings)?;
-    let scenario = file.scenario(app).build();
+    let deployer = trellis.find_backend(arguments.on.as_deref(), &settings)?;
+    let providers = crate::backends::attach_providers(&settings);
+    let scenario = file
+        .scenario(app.clone())
+        .attach_providers(providers)
+        .build();
     let scenario = scenario.map_err(|errors| Failure::usage(errors.to_string()))?;
+    if file.nodes > 0 {
+        super::require_programs(&app, &*deployer)?;
+    }
     let console = Arc::new(Console::new(arguments.json));
     let stop = CancellationToken::new();
     let failure = |text: String| {

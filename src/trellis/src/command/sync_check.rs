@@ -12,16 +12,14 @@ use clap::Args;
 use serde_json::{Value, json};
 use trellis_chain::sync::{NoTarget, SyncCheck, SyncProgress, SyncReport, Verdict};
 
-use self::nodes::{NodeArguments, Wire};
+use self::nodes::NodeArguments;
 use super::{
-    StateArguments, block_on,
+    StateArguments, Trellis, block_on,
     console::print_progress,
     exit::{FAILED, Failure, INTERRUPTED, NO_TARGET, OTHER_NETWORK},
     signals::Signals,
 };
 
-/// The default limit for peers without new blocks. Bitcoin has none, because its blocks are rare.
-const STALL_AFTER: Duration = Duration::from_mins(1);
 /// Time between two lines of progress.
 const PROGRESS_EVERY: Duration = Duration::from_secs(3);
 
@@ -52,13 +50,17 @@ pub(crate) struct Arguments {
     json: bool,
 }
 
-pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), Failure> {
-    let (local, public) = arguments.nodes.sources(state)?;
+pub(crate) fn run(
+    trellis: &Trellis,
+    state: &StateArguments,
+    arguments: &Arguments,
+) -> Result<(), Failure> {
+    let chain = arguments.nodes.chain(trellis, state)?;
+    let (local, public) = arguments.nodes.sources(&*chain, state)?;
     let mut check = SyncCheck::new(local, public, arguments.within);
     check.interval = Duration::from_millis(arguments.every_ms.get());
     check.lag_max = arguments.lag;
-    let default = (arguments.nodes.wire == Wire::Logos).then_some(STALL_AFTER);
-    check.stall_after = arguments.stall_after.or(default);
+    check.stall_after = arguments.stall_after.or(chain.stalls_after());
     let mut output = Output {
         json: arguments.json,
         checks: 0,

@@ -10,7 +10,7 @@ use super::{OUT, StateArguments, Trellis};
 pub(super) const FEATURES: &str = "features";
 pub(super) const APPS: &str = "apps";
 
-/// Runs features on the applications in `apps`.
+/// Runs features on the applications in `apps`, or on a shipped one.
 ///
 /// `trellis test --help` shows all options.
 #[derive(Debug, Args)]
@@ -35,11 +35,15 @@ pub(crate) fn run(trellis: Trellis, state: &StateArguments, arguments: Arguments
         }
     }
     all.extend(arguments.arguments);
-    let harness = crate::harness(FEATURES)
+    let mut harness = crate::harness(FEATURES)
         .command("trellis test")
         .app_files(APPS)
+        .applications(trellis.registry)
         .fallback_apps(trellis.apps.into_iter().map(Into::into))
         .target_dir(OUT);
+    for (name, make) in trellis.deployers {
+        harness = harness.deployer(name, make);
+    }
     #[cfg(feature = "kubernetes")]
     let harness = {
         let arguments = all[1..].to_vec();

@@ -1,16 +1,23 @@
 //! `trellis up`: brings a cluster up from a file, and keeps it.
 
-use std::{num::NonZeroUsize, path::PathBuf, sync::Arc};
+use std::{fs, num::NonZeroUsize, path::PathBuf, sync::Arc};
 
 use clap::Args;
 use tokio_util::sync::CancellationToken;
-use trellis_apps::{AppFile, FileApp};
-use trellis_bootstrap::Progress as _;
-use trellis_domain::{AppName, ClusterName};
-use trellis_manual::{UpClusters, UpRequest, UpSpec, up};
+use trellis_apps::AppFile;
+use trellis_bootstrap::{Application, Progress as _};
+use trellis_domain::{AppName, ClusterName, ScenarioSpec};
+use trellis_manual::{UpClusters, UpOptions, UpRequest, UpSpec, up_with};
+use trellis_scenario::Monitoring;
+use trellis_sessions::{
+    ScenarioApp, StepResult,
+    chain::{ChainOptions, ChainSession, WalletRegistry},
+    kv::KvSession,
+};
+use trellis_settings::RunSettings;
 
 use super::{
-    StateArguments, Trellis, block_on,
+    OUT, StateArguments, Trellis, block_on,
     cluster::report,
     console::Console,
     exit::{Failure, INTERRUPTED},
@@ -26,8 +33,11 @@ const NODES: usize = 3;
 /// The first Ctrl-C stops the nodes and removes their files. The second one ends everything at once.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// File that describes the cluster, or an application, such as apps/etcd.toml
+    /// File that describes the cluster, or an application by its file or name, such as apps/etcd.toml or devchain
     spec: PathBuf,
+    /// Backend for the nodes, such as docker [default: as in the file or in trellis.toml, else local]
+    #[arg(long, value_name = "BACKEND")]
+    on: Option<String>,
     /// Number of nodes, with an application [default: 3]
     #[arg(long, value_name = "N")]
     nodes: Option<NonZeroUsize>,
@@ -40,45 +50,20 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(
-    mut trellis: Trellis,
+    trellis: &Trellis,
     state: &StateArguments,
     arguments: &Arguments,
 ) -> Result<(), Failure> {
-    let mut settings = state.settings()?;
-    let spec = if AppFile::is_app_file(&arguments.spec) {
-        let app = FileApp::load(&arguments.spec)?;
-        if let Some(needed) = app.file().needs.keys().next() {
-            return Err(Failure::usage(format!(
-                "{} needs {needed}, which only features can start",
-                app.file().name
-            )));
-        }
-        trellis.apps = vec![app.into()];
-        settings.app = None;
-        UpSpec::of_nodes(
-            &arguments.spec,
-            arguments.nodes.map_or(NODES, NonZeroUsize::get),
-        )
-    } else if arguments.nodes.is_some() {
-        return Err(Failure::usage(
-            "--nodes needs an application file, but this is a cluster file",
-        ));
-    } else {
-        UpSpec::load(&arguments.spec)?
-    };
-    #[cfg(feature = "docker")]
-    if spec.attaches() {
-        trellis.apps.push(crate::ComposeServices::default().into());
+    let settings = state.settings()?;
+    let (spec, app) = load(trellis, &settings, arguments)?;
+    let on = arguments.on.as_deref().or(spec.on.as_deref());
+    let deployer = trellis.find_backend(on, &settings)?;
+    let scenario = spec.scenario(app.name().clone())?;
+    if !scenario.sources.managed().is_empty() {
+        super::require_programs(&app, &*deployer)?;
     }
-    if trellis.apps.is_empty() {
-        return Err(Failure::usage(
-            "specify an application file, such as apps/etcd.toml; `trellis init` writes one",
-        ));
-    }
-    let app = spec.app.as_ref().map(AppName::as_str);
-    let app = app.or(settings.app.as_deref());
-    let app = trellis.find_app(app)?.application();
-    let deployer = super::backend(spec.on.as_deref(), &settings)?;
+    let (app, options) = deploy(app, &scenario, settings.clone())
+        .map_err(|error| Failure::usage(error.to_string()))?;
     let name = arguments.name.clone().map_or_else(|| spec.name(), Ok)?;
     let folder = settings.state_folder();
     let mut attach = crate::backends::attach_providers(&settings);
@@ -91,8 +76,8 @@ pub(crate) fn run(
     let request = UpRequest {
         name: name.clone(),
         spec_file: spec.file.display().to_string(),
-        spec: spec.scenario(app.name().clone())?,
-        app: Arc::clone(app),
+        spec: scenario,
+        app,
         deployer,
         attach,
         state: folder,
@@ -101,11 +86,90 @@ pub(crate) fn run(
     };
     let released = block_on(async {
         cancel_on_signal(end, Arc::clone(&console))?;
-        Ok::<_, Failure>(up(request).await?)
+        Ok::<_, Failure>(up_with(request, options).await?)
     })??;
     let Some(released) = released else {
         let text = format!("{name} was ended before it was ready");
         return Err(Failure::new(INTERRUPTED, text));
     };
     report(&name, released, |text| console.note(text))
+}
+
+/// The cluster and the application that the command line names.
+fn load(
+    trellis: &Trellis,
+    settings: &RunSettings,
+    arguments: &Arguments,
+) -> Result<(UpSpec, ScenarioApp), Failure> {
+    let (registry, path) = (trellis.registry(settings), &arguments.spec);
+    let numbered = || UpSpec::of_nodes(path, arguments.nodes.map_or(NODES, NonZeroUsize::get));
+    if AppFile::is_app_file(path) {
+        return Ok((numbered(), registry.load(path)?));
+    }
+    if !path.is_file() && path.extension().is_none() && path.components().count() == 1 {
+        return Ok((numbered(), registry.find(&path.to_string_lossy())?));
+    }
+    let spec = UpSpec::load(path)?;
+    if arguments.nodes.is_some() {
+        return Err(Failure::usage(
+            "--nodes needs an application file, but this is a cluster file",
+        ));
+    }
+    #[cfg(feature = "docker")]
+    let mut registry = registry;
+    #[cfg(feature = "docker")]
+    if spec.attaches() {
+        registry.add(
+            crate::AppSource::Code,
+            crate::ComposeServices::default().into(),
+        );
+    }
+    let name = spec.app.as_ref().map(AppName::as_str);
+    let app = registry.choose(name.or(settings.app.as_deref()))?;
+    Ok((spec, app))
+}
+
+/// The application for the nodes of `spec`, and the options that record their leaders and chains.
+fn deploy(
+    app: ScenarioApp,
+    spec: &ScenarioSpec,
+    settings: RunSettings,
+) -> StepResult<(Arc<dyn Application>, UpOptions)> {
+    let mut chain = ChainOptions::default();
+    chain
+        .nodes
+        .extend(spec.sources.managed().iter().map(|node| node.name.clone()));
+    let deployment = app
+        .chain
+        .as_ref()
+        .map(|app| app.deploy(&chain))
+        .transpose()?;
+    let application = deployment
+        .as_ref()
+        .map_or_else(|| Arc::clone(app.application()), |it| it.application());
+    // Borrowed nodes are spared: observers poll several times a second, possibly for days.
+    let observes = !chain.nodes.is_empty() && spec.sources.external().is_empty();
+    let mut options = UpOptions::default();
+    // The current folder need not be writable.
+    options.out = settings
+        .out
+        .clone()
+        .or_else(|| fs::create_dir_all(OUT).ok().map(|()| OUT.into()));
+    options.dependencies = app.dependencies()?;
+    // All of these run as tasks of the cluster, until it ends.
+    options.on_ready = Some(Box::new(move |cluster| {
+        Monitoring::start(cluster, &settings);
+        if let Some(kv) = app.kv.filter(|_| observes) {
+            KvSession::new(kv, cluster.clone());
+        }
+        if let Some(deployment) = deployment.filter(|_| observes) {
+            ChainSession::new(
+                deployment,
+                cluster.clone(),
+                chain,
+                WalletRegistry::default(),
+            );
+        }
+    }));
+    Ok((application, options))
 }

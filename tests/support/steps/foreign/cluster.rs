@@ -1,16 +1,13 @@
 //! One foreign cluster: its start, and the check that it was not affected.
 
-use std::{io::ErrorKind, net::TcpStream, sync::Arc, time::Duration};
+use std::{io::ErrorKind, net::TcpStream};
 
 use trellis_domain::{Credential, Endpoint, ExternalNode, NodeHandle, NodeName, NodeState};
-use trellis_scenario::chain::funding_wallet;
+use trellis_scenario::keep_mining;
 use trellis_steps::{StepError, StepResult, TrellisWorld};
 
 use super::secret;
 use crate::{chain_faucet, falsify::FalsifyingProxy};
-
-/// The interval of blocks on foreign Bitcoin-family chains, whose nodes do not make blocks by themselves.
-const BLOCK_EVERY: Duration = Duration::from_millis(500);
 
 pub(super) struct ForeignCluster {
     /// The cluster, in its own World.
@@ -61,7 +58,7 @@ impl ForeignCluster {
                         height_step(30)
                     ))
                     .await?;
-                mine(&foreign, first).await?;
+                keep_mining(foreign.chain()?, first).await?;
             }
             _ if is_kv => foreign.run("When I write 1 key").await?,
             _ => {}
@@ -181,25 +178,4 @@ pub(super) fn height_step(height: u64) -> String {
     format!(
         "Then all nodes have at least {height} blocks and converged to within 5 blocks in 60 seconds"
     )
-}
-
-/// Makes a block with `node` at intervals, until the cluster is released or the node has ended.
-async fn mine(world: &TrellisWorld, node: &NodeName) -> StepResult {
-    let (chain, cluster) = (world.chain()?, world.cluster()?);
-    let deployment = Arc::clone(chain.deployment());
-    let node = cluster.node(node)?;
-    let owner = chain.open(funding_wallet(node.name())).await?.owner;
-    let stop = cluster.tasks().token().clone();
-    cluster.tasks().spawn("miner", async move {
-        let mining = async {
-            while deployment.mine(&node, 1, &owner).await.is_ok() {
-                tokio::time::sleep(BLOCK_EVERY).await;
-            }
-        };
-        tokio::select! {
-            () = mining => {}
-            () = stop.cancelled() => {}
-        }
-    });
-    Ok(())
 }

@@ -9,14 +9,13 @@ use clap::{Args, ValueEnum};
 use readable::NodeUrl;
 use trellis_chain::{
     ChainSource,
-    bitcoin::BitcoinSource,
-    http::{HttpAuth, HttpConfig, HttpConfigError},
-    logos::LogosSource,
+    http::{HttpAuth, HttpConfig},
 };
+use trellis_sessions::chain::ChainApp;
 use trellis_settings::{process_variable, resolve_cell};
 
 use super::super::{
-    StateArguments, block_on,
+    StateArguments, Trellis, block_on,
     exit::{FAILED, Failure},
 };
 
@@ -33,7 +32,10 @@ pub(super) struct NodeArguments {
     public: Vec<String>,
     /// Interface of the nodes
     #[arg(long, value_enum, default_value = "logos")]
-    pub(super) wire: Wire,
+    wire: Wire,
+    /// Application of the nodes, by its name or file, instead of --wire
+    #[arg(long, value_name = "APP", conflicts_with = "wire")]
+    app: Option<String>,
     /// Variable with the user for the local nodes
     #[arg(long, value_name = "NAME", requires = "local_password_env")]
     local_user_env: Option<String>,
@@ -49,7 +51,7 @@ pub(super) struct NodeArguments {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(super) enum Wire {
+enum Wire {
     /// HTTP interface of Logos nodes
     Logos,
     /// JSON-RPC of Bitcoin Core and its family
@@ -57,6 +59,26 @@ pub(super) enum Wire {
 }
 
 impl NodeArguments {
+    /// The chain port of `--app`, or of a shipped application with the interface of `--wire`.
+    pub(super) fn chain(
+        &self,
+        trellis: &Trellis,
+        state: &StateArguments,
+    ) -> Result<Arc<dyn ChainApp>, Failure> {
+        let app = match (&self.app, self.wire) {
+            (Some(name), _) => trellis.registry(&state.settings()?).find(name)?,
+            // Unlike `logos`, it reads no file.
+            (None, Wire::Logos) => crate::applications().find("devchain")?,
+            (None, Wire::Bitcoin) => crate::applications().find("litecoin")?,
+        };
+        app.chain.clone().ok_or_else(|| {
+            Failure::usage(format!(
+                "the application {} keeps no chain; select one with `binding` in its file",
+                app.name()
+            ))
+        })
+    }
+
     /// The addresses of the local nodes, with those of all nodes of a named cluster.
     fn local(&self, state: &StateArguments) -> Result<Vec<String>, Failure> {
         let mut urls = Vec::new();
@@ -66,7 +88,11 @@ impl NodeArguments {
         Ok(urls)
     }
 
-    pub(super) fn sources(&self, state: &StateArguments) -> Result<Sources, Failure> {
+    pub(super) fn sources(
+        &self,
+        chain: &dyn ChainApp,
+        state: &StateArguments,
+    ) -> Result<Sources, Failure> {
         let local_urls = self.local(state)?;
         let local = auth(
             self.local_user_env.as_ref(),
@@ -93,11 +119,12 @@ impl NodeArguments {
             // Addresses can differ in a key that is not shown.
             let count = names.entry(name.to_owned()).or_default();
             *count += 1;
-            let name = match count {
+            let name: Arc<str> = match count {
                 1 => name.into(),
                 count => format!("{name} ({count})").into(),
             };
-            sources.push(self.wire.source(name, url, auth.clone())?);
+            let source = chain.source_at(HttpConfig::new(Arc::clone(&name), url, auth.clone()));
+            sources.push(source.map_err(|error| Failure::usage(format!("{name}: {error}")))?);
         }
         let public = sources.split_off(local_urls.len());
         Ok((sources, public))
@@ -158,20 +185,4 @@ fn address(url: &str) -> Result<NodeUrl, Failure> {
             "invalid node address: {error}; expected a URL such as http://127.0.0.1:8080"
         ))
     })
-}
-
-impl Wire {
-    fn source(
-        self,
-        name: Arc<str>,
-        url: NodeUrl,
-        auth: HttpAuth,
-    ) -> Result<Arc<dyn ChainSource>, Failure> {
-        let invalid = |error: HttpConfigError| Failure::usage(format!("{name}: {error}"));
-        let config = HttpConfig::new(Arc::clone(&name), url, auth);
-        Ok(match self {
-            Self::Logos => Arc::new(LogosSource::new(config).map_err(invalid)?),
-            Self::Bitcoin => Arc::new(BitcoinSource::new(config).map_err(invalid)?),
-        })
-    }
 }

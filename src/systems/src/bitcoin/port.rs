@@ -1,4 +1,4 @@
-//! Binds Bitcoin-family nodes to the chain steps. Their wallets are in `bitcoin_wallets`.
+//! Binds Bitcoin-family nodes to the chain steps.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,23 +7,22 @@ use std::{
 };
 
 use async_trait::async_trait;
-use bitcoin_node::BitcoinApp;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
-use trellis::{Application, NodeHandle, NodeName};
+use trellis_bootstrap::Application;
 use trellis_chain::{
     ChainObserverConfig, ChainSource, LedgerConfig, Owner, StartAt,
     bitcoin::{BitcoinRpc, BitcoinSource},
     http::{HttpAuth, HttpConfig},
 };
-use trellis_domain::{Credential, ExternalNode};
-use trellis_scenario::{
+use trellis_domain::{Credential, ExternalNode, NodeHandle, NodeName};
+use trellis_sessions::{
     StepError, StepResult,
     chain::{ChainApp, ChainDeployment, ChainOptions, ChainWallets},
 };
 
-use crate::bitcoin_wallets::BitcoinWallets;
+use super::{BitcoinApp, wallets::BitcoinWallets};
 
 /// The deadline for a connection to close.
 const CLOSED_WITHIN: Duration = Duration::from_secs(10);
@@ -77,7 +76,15 @@ impl ChainApp for BitcoinPort {
             }
         };
         let config = HttpConfig::new(node.name.as_str(), endpoint.url().clone(), auth);
+        self.source_at(config)
+    }
+
+    fn source_at(&self, config: HttpConfig) -> StepResult<Arc<dyn ChainSource>> {
         Ok(Arc::new(BitcoinSource::new(config)?))
+    }
+
+    fn stalls_after(&self) -> Option<Duration> {
+        None
     }
 }
 

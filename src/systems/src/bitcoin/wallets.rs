@@ -1,18 +1,19 @@
 //! Wallets of Bitcoin-family nodes. The wallet of an account is on its home node.
 
 use async_trait::async_trait;
-use bitcoin_node::BitcoinApp;
 use serde::Deserialize;
 use serde_json::json;
-use trellis::NodeHandle;
 use trellis_chain::{
     OutputId, Owner, Transaction, TxId,
     bitcoin::{BitcoinRpc, RawTransaction},
 };
-use trellis_scenario::{
+use trellis_domain::NodeHandle;
+use trellis_sessions::{
     StepError, StepResult,
     chain::{AccountRef, BuiltTransaction, ChainWallets, Defect},
 };
+
+use super::BitcoinApp;
 
 /// The fee of each transaction; enough for the largest that nodes relay.
 const FEE: u64 = 100_000;

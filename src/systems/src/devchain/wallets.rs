@@ -7,9 +7,9 @@ use devchain::{
     Account, FEE, Genesis, Id, NoteId, Notes, Wallet,
     transaction::{Note, Payload, SignedTransaction, note_id},
 };
-use trellis::{NodeHandle, NodeName};
 use trellis_chain::{LedgerConfig, Output, OutputId, Owner, Transaction};
-use trellis_scenario::{
+use trellis_domain::{NodeHandle, NodeName};
+use trellis_sessions::{
     StepResult,
     chain::{AccountRef, BuiltTransaction, ChainOptions, ChainWallets, Defect},
 };

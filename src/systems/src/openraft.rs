@@ -4,7 +4,19 @@ use async_trait::async_trait;
 use openraft_kv::{ClientError, KvClient, NodeId, NodeState, OpenRaftKv, RaftSnapshot};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_observation::ObservedSource;
-use trellis_scenario::kv::{KvError, MemberView, Read, ReplicaView, ReplicatedKv};
+use trellis_sessions::{
+    Program, ScenarioApp,
+    kv::{KvError, MemberView, Read, ReplicaView, ReplicatedKv},
+};
+
+use crate::node_program::{INSTALL, RUN_AS, program};
+
+pub(crate) fn shipped() -> ScenarioApp {
+    let app = OpenRaftKv::new(program()).with_variable(RUN_AS, "openraft-kv");
+    ScenarioApp::from(app.clone())
+        .with_kv(OpenRaftPort::new(app))
+        .needs(Program::named(program(), INSTALL))
+}
 
 /// Binds the port to the client of openraft-kv.
 pub struct OpenRaftPort {

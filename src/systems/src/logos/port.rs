@@ -2,67 +2,25 @@
 //!
 //! A scenario can change the values that the templates of the nodes use. Only devchain has wallets, since its keys are known; see `devchain`.
 
-use std::{
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::SystemTime,
-};
+use std::{sync::Arc, time::SystemTime};
 
 use async_trait::async_trait;
 use devchain::{DevchainClient, Genesis};
-use logos_node::LogosApp;
-use trellis::{AppFile, Application, NodeHandle, Program};
-use trellis_chain::{ChainObserverConfig, ChainSource, StartAt};
-use trellis_domain::{ExternalNode, NoEndpoint};
-use trellis_scenario::{
+use trellis_bootstrap::Application;
+use trellis_chain::{
+    ChainObserverConfig, ChainSource, StartAt, http::HttpConfig, logos::LogosSource,
+};
+use trellis_domain::{ExternalNode, NoEndpoint, NodeHandle};
+use trellis_sessions::{
     StepError, StepResult,
     chain::{ChainApp, ChainDeployment, ChainOptions, ChainWallets, Faucet},
 };
 
-use crate::{
-    chain_faucet::FaucetClient,
-    devchain::{DevchainWallets, accounts, ledger},
+use super::LogosApp;
+use crate::devchain::{
+    faucet::FaucetClient,
+    wallets::{DevchainWallets, accounts, ledger},
 };
-
-/// The variable with the path of the application file for Logos nodes.
-pub const VARIABLE: &str = "TRELLIS_LOGOS_NODE";
-const DEVCHAIN: &str = include_str!("../../fixtures/devchain/devchain.toml");
-
-/// Real Logos nodes of the application file `file`. Without a file, only running nodes can be used.
-///
-/// # Errors
-/// The first problem in the file.
-pub fn logos(file: Option<&Path>) -> StepResult<LogosApp> {
-    let name = "logos".parse()?;
-    let Some(file) = file else {
-        return Ok(LogosApp::new(AppFile::without_file(name)));
-    };
-    let mut file = AppFile::load(file).map_err(|error| StepError::new(error.render(false)))?;
-    file.name = name;
-    Ok(LogosApp::new(file))
-}
-
-/// devchain as the application `name`, run by the node program at `program`.
-///
-/// # Panics
-/// The files of the fixture are invalid.
-pub fn devchain(name: &str, program: impl Into<PathBuf>) -> LogosApp {
-    let file = AppFile::parse(Path::new(name), DEVCHAIN);
-    let mut file = file.expect("the file comes with the repository");
-    file.program = Some(program.into());
-    LogosApp::new(file)
-}
-
-/// The program of the nodes of `app`.
-pub fn program(app: &LogosApp) -> Program {
-    match &app.file().program {
-        Some(program) => Program::named(program, format!("see the file in {VARIABLE}")),
-        None => Program::named(
-            "a Logos node",
-            format!("set {VARIABLE} to its application file; see docs/src/how-to/chains.md"),
-        ),
-    }
-}
 
 /// Binds the chain steps to an application with the interface of Logos nodes.
 pub struct LogosPort {
@@ -143,6 +101,12 @@ impl ChainApp for LogosPort {
             app.deployment("")?;
         }
         let is_devchain = self.is_devchain;
+        if is_devchain {
+            let genesis = serde_saphyr::from_str::<Genesis>(&app.deployment("")?);
+            genesis.map_err(|error| {
+                StepError::from(error).within("deployment.yaml is not a genesis of devchain")
+            })?;
+        }
         Ok(Arc::new(Logos { app, is_devchain }))
     }
 
@@ -169,6 +133,10 @@ impl ChainApp for LogosPort {
         Ok(Arc::new(self.app.public_source(node)?))
     }
 
+    fn source_at(&self, config: HttpConfig) -> StepResult<Arc<dyn ChainSource>> {
+        Ok(Arc::new(LogosSource::new(config)?))
+    }
+
     fn has_blend(&self) -> bool {
         !self.is_devchain
     }
@@ -189,7 +157,7 @@ impl Logos {
     fn genesis(&self, network: &str) -> Genesis {
         let text = self.app.deployment(network);
         let text = text.expect("the port has rendered it before");
-        serde_saphyr::from_str(&text).expect("the template of devchain is a genesis")
+        serde_saphyr::from_str(&text).expect("the port has parsed it before")
     }
 }
 
@@ -225,6 +193,10 @@ impl ChainDeployment for Logos {
     fn wallets(&self, network: &str) -> Option<Arc<dyn ChainWallets>> {
         let wallets = || DevchainWallets(self.genesis(network));
         self.is_devchain.then(|| Arc::new(wallets()) as _)
+    }
+
+    fn shared_settings(&self, cluster: &str) -> Option<String> {
+        self.app.deployment(cluster).ok()
     }
 
     async fn refuse_peers(&self, node: &NodeHandle, others: &[NodeHandle]) -> StepResult {

@@ -1,0 +1,331 @@
+//! The application for Logos nodes, and for nodes with the same interface.
+//!
+//! Releases differ in their program and configuration, so an application file describes them; see `docs/src/how-to/chains.md`.
+//! This module adds the client, and the values that depend on the scenario.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    path::Path,
+    sync::Arc,
+    time::SystemTime,
+};
+
+use async_trait::async_trait;
+use thiserror::Error;
+use trellis_apps::{AppFile, FileApp};
+use trellis_bootstrap::{
+    Address, Application, ArtifactFile, DynError, NodePlan, PatchError, PeerPlan, PortAccess,
+    Probe, SelfDescription, Transport, apply_overrides, delegate_application,
+};
+use trellis_chain::{
+    ChainSource,
+    http::{HttpAuth, HttpConfig, HttpConfigError},
+    logos::LogosSource,
+};
+use trellis_domain::{
+    Capability, CapabilitySet, Credential, Endpoint, ExternalNode, NetworkIdentity, NoEndpoint,
+    NodeHandle, NodeName, PeerId,
+};
+
+/// The port for clients.
+const HTTP: &str = "http";
+/// The port for peers.
+const P2P: &str = "p2p";
+/// The file that takes the overrides of single nodes.
+const CONFIG: &str = "node.yaml";
+/// The file that all nodes of a chain share.
+const DEPLOYMENT: &str = "deployment.yaml";
+
+/// An unusable deployment file, or a node without a usable endpoint.
+#[derive(Debug, Error)]
+pub enum LogosError {
+    /// The deployment file is missing, or depends on the node.
+    #[error("cannot render {DEPLOYMENT}")]
+    Deployment(#[source] DynError),
+    /// An override does not fit the deployment file.
+    #[error(transparent)]
+    Override(#[from] PatchError),
+    /// The node has no such endpoint.
+    #[error(transparent)]
+    NoEndpoint(#[from] NoEndpoint),
+    /// The endpoint of the node is invalid.
+    #[error(transparent)]
+    Endpoint(#[from] HttpConfigError),
+}
+
+/// Logos nodes that an application file describes. Cheap to clone.
+#[derive(Clone)]
+pub struct LogosApp {
+    file: FileApp,
+    initial_peers: Vec<String>,
+    ibd_peers: Option<BTreeSet<NodeName>>,
+    existing_deployment: Option<String>,
+    deployment_overrides: BTreeMap<String, String>,
+}
+
+impl LogosApp {
+    /// The application of `file`. Its chain begins now.
+    pub fn new(file: AppFile) -> Self {
+        Self::of(FileApp::new(file))
+    }
+
+    pub(crate) fn of(file: FileApp) -> Self {
+        let app = Self {
+            file,
+            initial_peers: Vec::new(),
+            ibd_peers: None,
+            existing_deployment: None,
+            deployment_overrides: BTreeMap::new(),
+        };
+        app.with_genesis_time(SystemTime::now())
+    }
+
+    /// Sets the start of the chain.
+    #[must_use]
+    pub fn with_genesis_time(mut self, time: SystemTime) -> Self {
+        let since_1970 = time
+            .duration_since(SystemTime::UNIX_EPOCH)
+            .unwrap_or_default();
+        self.file = self
+            .file
+            .with_value("genesis_time_unix_ms", since_1970.as_millis());
+        self.with_value("genesis_time", humantime::format_rfc3339_seconds(time))
+    }
+
+    /// Replaces `values.NAME` of the file by a text.
+    #[must_use]
+    pub fn with_value(mut self, name: &str, value: impl ToString) -> Self {
+        self.file = self.file.with_value(name, value.to_string());
+        self
+    }
+
+    /// Also connects all nodes to these addresses outside the cluster.
+    #[must_use]
+    pub fn with_initial_peers(self, initial_peers: Vec<String>) -> Self {
+        Self {
+            initial_peers,
+            ..self
+        }
+    }
+
+    /// Makes founding nodes download the chain first, from these peers, or from all if the set is empty. Other nodes always download it from all peers.
+    #[must_use]
+    pub fn with_ibd_peers(self, peers: BTreeSet<NodeName>) -> Self {
+        Self {
+            ibd_peers: Some(peers),
+            ..self
+        }
+    }
+
+    /// Uses this text as the deployment file, to join an existing chain.
+    #[must_use]
+    pub fn with_deployment(self, text: String) -> Self {
+        Self {
+            existing_deployment: Some(text),
+            ..self
+        }
+    }
+
+    /// Changes values at dotted paths of the deployment file.
+    #[must_use]
+    pub fn with_deployment_overrides(self, overrides: BTreeMap<String, String>) -> Self {
+        Self {
+            deployment_overrides: overrides,
+            ..self
+        }
+    }
+
+    /// The application file.
+    pub fn file(&self) -> &AppFile {
+        self.file.file()
+    }
+
+    /// Whether nodes get a deployment file.
+    pub fn has_deployment(&self) -> bool {
+        self.file().has_file(DEPLOYMENT)
+    }
+
+    /// The deployment file of a cluster on `network`.
+    ///
+    /// # Errors
+    /// There is none, or overrides do not fit.
+    pub fn deployment(&self, network: &str) -> Result<String, LogosError> {
+        let text = match &self.existing_deployment {
+            Some(text) => text.clone(),
+            None => self
+                .file
+                .shared_file(DEPLOYMENT, network)
+                .map_err(LogosError::Deployment)?,
+        };
+        if self.deployment_overrides.is_empty() {
+            return Ok(text);
+        }
+        Ok(apply_overrides(
+            DEPLOYMENT,
+            &text,
+            &self.deployment_overrides,
+        )?)
+    }
+
+    /// A chain source for `node`, with its credential.
+    ///
+    /// # Errors
+    /// A node without an HTTP endpoint.
+    pub fn source(&self, node: &NodeHandle) -> Result<LogosSource, LogosError> {
+        let endpoint = node.required_endpoint(HTTP)?;
+        source(node.name(), endpoint, node.credential.as_ref())
+    }
+
+    /// A chain source for a node outside the inventory, such as a public peer.
+    ///
+    /// # Errors
+    /// A node without endpoints.
+    pub fn public_source(&self, node: &ExternalNode) -> Result<LogosSource, LogosError> {
+        let missing = || NoEndpoint::new(&node.name, HTTP);
+        let endpoint = node.endpoints.first().ok_or_else(missing)?;
+        source(&node.name, endpoint, node.credential.as_ref())
+    }
+
+    /// The multiaddress of `node` for its peers.
+    ///
+    /// # Errors
+    /// A node without a p2p endpoint.
+    pub fn peer_address(&self, node: &NodeHandle) -> Result<String, LogosError> {
+        let address = node.required_endpoint(P2P)?.peer_address();
+        let address = Address {
+            host: address.host().to_owned(),
+            port: address.port(),
+            scheme: "".into(),
+        };
+        Ok(self.multiaddress(&address))
+    }
+
+    /// `/ip4/127.0.0.1/udp/3000/quic-v1` or `/dns/node-1/tcp/3000`.
+    fn multiaddress(&self, address: &Address) -> String {
+        let Address { host, port, .. } = address;
+        let kind = match host.parse() {
+            Ok(IpAddr::V4(_)) => "ip4",
+            Ok(IpAddr::V6(_)) => "ip6",
+            Err(_) => "dns",
+        };
+        let p2p = self
+            .ports()
+            .into_iter()
+            .find(|it| it.endpoint.as_str() == P2P);
+        match p2p.map_or(Transport::Udp, |it| it.transport) {
+            Transport::Tcp => format!("/{kind}/{host}/tcp/{port}"),
+            Transport::Udp => format!("/{kind}/{host}/udp/{port}/quic-v1"),
+        }
+    }
+
+    /// Whether `node` downloads the chain from `peer` before it goes online.
+    fn downloads_from(&self, node: &NodePlan, peer: &NodeName) -> bool {
+        match &self.ibd_peers {
+            None => !node.founding,
+            Some(peers) => peers.is_empty() || peers.contains(peer),
+        }
+    }
+}
+
+#[async_trait]
+impl Application for LogosApp {
+    delegate_application!(file: name, ports, command, log_alarms);
+
+    fn capabilities(&self) -> CapabilitySet {
+        let takes_overrides = self.config_artifact().is_some();
+        let all = Capability::ALL.into_iter();
+        all.filter(|capability| *capability != Capability::ConfigPatch || takes_overrides)
+            .collect()
+    }
+
+    fn artifacts(
+        &self,
+        node: &NodePlan,
+        peers: &[PeerPlan],
+    ) -> Result<Vec<ArtifactFile>, DynError> {
+        let (mut initial, mut ibd) = (Vec::new(), Vec::new());
+        for peer in peers.iter().filter(|peer| peer.name != node.name) {
+            // A borrowed node may have no known p2p endpoint.
+            let Some(address) = peer.address(P2P) else {
+                continue;
+            };
+            let address = self.multiaddress(address);
+            if self.downloads_from(node, &peer.name) {
+                ibd.push(address.clone());
+            }
+            initial.push(address);
+        }
+        initial.extend(self.initial_peers.iter().cloned());
+        let app = self.file.clone().with_value("peers", initial);
+        let mut files = app.with_value("ibd_peers", ibd).artifacts(node, peers)?;
+        if let Some(file) = files.iter_mut().find(|file| file.path == DEPLOYMENT) {
+            file.content = self.deployment(&node.network)?.into_bytes();
+        }
+        Ok(files)
+    }
+
+    fn config_artifact(&self) -> Option<&str> {
+        self.file().has_file(CONFIG).then_some(CONFIG)
+    }
+
+    fn for_cluster(&self, logs: &Path, access: PortAccess) -> Option<Arc<dyn Application>> {
+        let file = self.file.in_cluster(logs, access);
+        Some(Arc::new(Self {
+            file,
+            ..self.clone()
+        }))
+    }
+
+    fn with_dependencies(&self, nodes: &[(String, NodeHandle)]) -> Option<Arc<dyn Application>> {
+        let file = self.file.with_needs(nodes.iter().cloned());
+        Some(Arc::new(Self {
+            file,
+            ..self.clone()
+        }))
+    }
+
+    async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
+        self.source(node)?.info().await?;
+        // The file may not fit a borrowed node, which can be of another release.
+        if node.is_managed() {
+            self.file.probe(node).await
+        } else {
+            Ok(Probe::Ready)
+        }
+    }
+
+    async fn identify(&self, node: &NodeHandle) -> Result<SelfDescription, DynError> {
+        let identity = self.source(node)?.identity().await?;
+        Ok(SelfDescription {
+            // The oldest releases do not report it.
+            peer_id: identity.peer_id.map(PeerId::new),
+            network: NetworkIdentity {
+                network: identity.chain_id,
+                genesis: identity.genesis.map(|genesis| genesis.to_string()),
+                api: Some("logos-http".to_owned()),
+                ..NetworkIdentity::default()
+            },
+        })
+    }
+}
+
+fn source(
+    name: &NodeName,
+    endpoint: &Endpoint,
+    credential: Option<&Credential>,
+) -> Result<LogosSource, LogosError> {
+    let auth = match credential {
+        None => HttpAuth::None,
+        Some(Credential::Basic { user, password }) => HttpAuth::Basic {
+            user: user.clone(),
+            password: password.expose().to_owned(),
+        },
+        Some(Credential::Bearer(token)) => HttpAuth::Bearer(token.expose().to_owned()),
+    };
+    let config = HttpConfig::new(name.as_str(), endpoint.url().clone(), auth);
+    Ok(LogosSource::new(config)?)
+}
+
+#[cfg(test)]
+mod tests;

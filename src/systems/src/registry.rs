@@ -1,0 +1,48 @@
+//! The registry of the shipped applications and bindings.
+
+use trellis_apps::{AppFile, FileApp};
+use trellis_bootstrap::Application as _;
+use trellis_sessions::{AppRegistry, AppSource::Shipped, ScenarioApp, StepError, StepResult};
+
+use crate::{bitcoin, devchain, logos, openraft};
+
+/// The applications `devchain`, `litecoin`, `logos` and `openraft-kv`, and the bindings `bitcoin`, `devchain` and `logos`.
+pub fn applications() -> AppRegistry {
+    type Bind = fn(ScenarioApp, &FileApp) -> StepResult<ScenarioApp>;
+    let bindings: [(_, Bind); 3] = [
+        ("bitcoin", bitcoin::bind),
+        ("devchain", |app, file| Ok(devchain::bind(app, file))),
+        ("logos", |app, file| Ok(logos::bind(app, file))),
+    ];
+    let mut apps = AppRegistry::default();
+    for (name, bind) in bindings {
+        apps.add_binding(name, move |app, file| {
+            check_ports(file).and_then(|()| bind(app, file))
+        });
+    }
+    for (name, text) in [
+        ("devchain", devchain::FILE),
+        ("litecoin", bitcoin::LITECOIN),
+    ] {
+        apps.add_with(Shipped, name, move || {
+            Ok(FileApp::new(AppFile::parse(name.as_ref(), text)?).into())
+        });
+    }
+    apps.add_with(Shipped, "logos", logos::from_environment);
+    apps.add_with(Shipped, "openraft-kv", || Ok(openraft::shipped()));
+    apps
+}
+
+fn check_ports(file: &FileApp) -> StepResult {
+    let has = |name| {
+        file.ports()
+            .iter()
+            .any(|port| port.endpoint.as_str() == name)
+    };
+    if has("http") && has("p2p") {
+        return Ok(());
+    }
+    Err(StepError::new(
+        "this binding needs the ports `http`, for clients, and `p2p`, for peers",
+    ))
+}

@@ -1,0 +1,71 @@
+//! The files that `trellis init` writes for the systems that it knows.
+
+use crate::{bitcoin, devchain};
+
+/// Each with the program and the name of the application, either of which selects it.
+const STARTERS: &[Starter] = &[
+    Starter::new("devchain", "devchain", devchain::FILE)
+        .with_feature(include_str!("../features/devchain.feature")),
+    Starter::new("etcd", "etcd", include_str!("../apps/etcd.toml"))
+        .with_feature(include_str!("../features/etcd.feature")),
+    Starter::new("litecoind", "litecoin", bitcoin::LITECOIN)
+        .with_feature(include_str!("../features/litecoin.feature")),
+    Starter {
+        is_complete: false,
+        ..Starter::new("logos-node", "logos", include_str!("../apps/logos.toml"))
+    },
+    Starter::new(
+        "mosquitto",
+        "mosquitto",
+        include_str!("../apps/mosquitto.toml"),
+    ),
+    Starter::new("nats-server", "nats", include_str!("../apps/nats.toml")),
+    Starter::new("redis-server", "redis", include_str!("../apps/redis.toml")),
+];
+
+/// The first files for a known system.
+#[derive(Debug)]
+pub struct Starter {
+    program: &'static str,
+    /// The name of the application.
+    pub name: &'static str,
+    /// Its application file.
+    pub file: &'static str,
+    /// Whether the file runs without changes.
+    pub is_complete: bool,
+    feature: Option<&'static str>,
+}
+
+impl Starter {
+    /// The starter for a program or application of this name.
+    pub fn find(name: &str) -> Option<&'static Self> {
+        STARTERS
+            .iter()
+            .find(|it| it.program == name || it.name == name)
+    }
+
+    /// Its own first feature, for an application called `name`.
+    pub fn feature(&self, name: &str) -> Option<String> {
+        Some(
+            self.feature?
+                .replace(&format!("\"{}\"", self.name), &format!("\"{name}\"")),
+        )
+    }
+
+    const fn new(program: &'static str, name: &'static str, file: &'static str) -> Self {
+        Self {
+            program,
+            name,
+            file,
+            is_complete: true,
+            feature: None,
+        }
+    }
+
+    const fn with_feature(self, feature: &'static str) -> Self {
+        Self {
+            feature: Some(feature),
+            ..self
+        }
+    }
+}

@@ -1,0 +1,18 @@
+//! The `trellis` command as users install it, in empty folders.
+
+mod clusters;
+mod keys;
+mod phrases;
+
+use test_support::trellis_command::TrellisCommand;
+
+fn trellis() -> TrellisCommand {
+    TrellisCommand::new(env!("CARGO_BIN_EXE_trellis"))
+}
+
+/// Runs one scenario, from a file outside of `features`.
+#[track_caller]
+fn assert_steps(trellis: &TrellisCommand, steps: &str, code: i32, parts: &[&str]) {
+    trellis.write("my.feature", &format!("Feature: F\nScenario: S\n{steps}\n"));
+    trellis.call(&["test", "my.feature"]).assert(code, parts);
+}

@@ -1,0 +1,19 @@
+//! The test program of a crate that depends only on `trellis`.
+
+// The step attributes refer to a crate of this name.
+extern crate trellis as cucumber;
+
+use trellis::{NodeRef, StepError, StepResult, TrellisWorld, then};
+
+#[then(expr = "{node} was started {int} times")]
+async fn was_started(world: &mut TrellisWorld, node: NodeRef, times: u32) -> StepResult {
+    let name = world.resolve(&node).await?;
+    match world.cluster()?.node(&name)?.incarnation {
+        starts if starts == times => Ok(()),
+        starts => Err(StepError::new(format!("{name} was started {starts} times"))),
+    }
+}
+
+fn main() -> std::process::ExitCode {
+    trellis::harness("features").app_files("apps").main()
+}
