@@ -33,13 +33,18 @@ editor:
 deny:
     cargo deny check licenses bans sources
 
-# Benchmarks, as ratios within one run.
+# Benchmarks, as ratios within one run, each with the profile that its program ships with.
 bench:
-    cargo bench --workspace
+    cargo bench --workspace --exclude projection
+    cargo bench -p projection --profile dist
 
-# The `trellis` command as one static program for download.
+# An archive with the static `trellis` command and its licences; needs jq.
 dist:
-    cargo rustc -p trellis --bin trellis --all-features --profile dist --config 'profile.dist.opt-level="s"' -- -C target-feature=+crt-static
+    .ci/dist
+
+# Compares the public API with a release; needs jq and `cargo install cargo-semver-checks`.
+semver RELEASE="e283cb3":
+    .ci/semver {{RELEASE}}
 
 # The book; needs `cargo install mdbook`.
 book:
