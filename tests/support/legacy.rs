@@ -67,7 +67,7 @@ pub mod etcd_kv {
     };
 
     /// The key-value port of the file that `trellis init etcd` writes.
-    #[deprecated = "use the tables [client] and [replica], which `trellis init etcd` writes"]
+    #[deprecated = "use the tables `[client]` and `[replica]`, which `trellis init etcd` writes"]
     pub struct EtcdPort(FileKv);
 
     impl EtcdPort {
