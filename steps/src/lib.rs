@@ -25,6 +25,7 @@ mod subject;
 mod suite;
 mod table;
 mod values;
+mod verdict;
 mod world;
 
 pub use app::SuiteApp;
@@ -37,8 +38,10 @@ pub use lifecycle::start_nodes;
 pub use parameters::{Count, NodeRef, ParameterType, Within};
 pub use subject::{Port, Subject};
 pub use table::rows_of;
+pub use trellis_domain::Evidence;
 pub use trellis_sessions::{Needs, Program, StepError, StepResult};
 pub use values::Reads;
+pub use verdict::{Passed, Verdict};
 pub use world::TrellisWorld;
 
 use scenario::{ScenarioKey, ScenarioRef};

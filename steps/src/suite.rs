@@ -53,6 +53,8 @@ pub(crate) struct Suite {
     pub(crate) cancel: CancellationToken,
     /// Shows the progress of waits.
     pub(crate) progress: Arc<dyn Progress>,
+    /// Whether the evidence of each assertion is shown.
+    pub(crate) shows_evidence: bool,
     /// The plan of each scenario.
     pub(crate) plans: HashMap<ScenarioKey, ScenarioPlan>,
     /// The settings of the run, with named clusters and external nodes.

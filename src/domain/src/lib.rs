@@ -6,6 +6,7 @@
 
 mod capability;
 mod endpoint;
+mod evidence;
 mod inventory;
 mod merge;
 mod name;
@@ -20,6 +21,7 @@ mod sources;
 
 pub use capability::{Capability, CapabilitySet};
 pub use endpoint::{Endpoint, EndpointError, HostPort};
+pub use evidence::{Evidence, NoEvidence};
 pub use inventory::{InventoryError, NodeInventory, UnknownNode};
 pub use merge::MergeError;
 pub use name::{AppName, ClusterName, EndpointName, NameError, NodeName, PeerId, RunId};

@@ -6,8 +6,10 @@
 
 mod error;
 mod node_url;
+mod secrets;
 mod text;
 
 pub use error::{in_one_line, with_causes};
 pub use node_url::NodeUrl;
+pub use secrets::{conceal, masked};
 pub use text::{json, text};

@@ -11,7 +11,7 @@
 use std::{fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use trellis_domain::NodeName;
+use trellis_domain::{Evidence, NodeName};
 
 use crate::Fact;
 
@@ -248,6 +248,13 @@ pub enum ClusterEvent {
         #[serde(default, skip_serializing_if = "String::is_empty")]
         result: String,
     },
+    /// An assertion passed.
+    Passed {
+        /// The step or expectation.
+        assertion: String,
+        /// The observations on which it passed.
+        evidence: Evidence,
+    },
     /// A condition that must always be true was false.
     Violated {
         /// The condition, and the values that the nodes reported.
@@ -325,6 +332,10 @@ impl fmt::Display for ClusterEvent {
                 }
                 lines(f, log_lines)
             }
+            Self::Passed {
+                assertion,
+                evidence,
+            } => write!(f, "passed: {assertion}: {evidence}"),
             Self::Violated { text, step } => {
                 write!(f, "{text}\n  while this step was running: {step}")
             }

@@ -11,7 +11,7 @@ use trellis_bootstrap::{
     bootstrap,
 };
 use trellis_domain::{
-    NodeHandle, NodeName, NodeState, Operation, Permit, ReadinessPolicy, ScenarioSources,
+    Evidence, NodeHandle, NodeName, NodeState, Operation, Permit, ReadinessPolicy, ScenarioSources,
     ScenarioSpec, UnknownNode,
 };
 use trellis_observation::{ObservationConfig, ObservationHandle, ObservationRuntime, Observer};
@@ -180,6 +180,22 @@ impl Cluster {
     /// The running nodes.
     pub fn running(&self) -> Vec<NodeHandle> {
         self.inner.inventory.snapshot().running().cloned().collect()
+    }
+
+    /// Completes the evidence for a claim about all nodes: adds each node that is not among its sources, with its state.
+    pub fn with_left_out(&self, mut evidence: Evidence) -> Evidence {
+        for node in self.inner.inventory.snapshot().nodes() {
+            let name = node.name().as_str();
+            let left_out = evidence.left_out().map(|(node, _)| node);
+            if !evidence.sources().chain(left_out).any(|it| it == name) {
+                evidence = if node.state.is_running() {
+                    evidence.leaving_out(name, "not observed")
+                } else {
+                    evidence.leaving_out(name, &node.state)
+                };
+            }
+        }
+        evidence
     }
 
     /// Checks whether `operation` is allowed on a node. Every operation requires it.

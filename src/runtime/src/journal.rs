@@ -10,7 +10,7 @@ use std::{
 use serde_json::Value;
 use tokio::sync::watch;
 use trellis_bootstrap::ExitReport;
-use trellis_domain::{NodeHandle, NodeName};
+use trellis_domain::{Evidence, NodeHandle, NodeName};
 use trellis_report::{Attempt, ClusterEvent, Event, EventLog, Fact};
 
 use crate::{LogDigest, logs::contains_any};
@@ -151,9 +151,22 @@ impl Journal {
         self.0.state.send_modify(|state| state.step = text);
     }
 
+    /// The step that runs, or ran last.
+    pub fn step(&self) -> String {
+        self.0.state.borrow().step.clone()
+    }
+
+    /// Records the evidence of an assertion that passed.
+    pub fn passed(&self, assertion: String, evidence: Evidence) {
+        self.record(ClusterEvent::Passed {
+            assertion,
+            evidence,
+        });
+    }
+
     /// Records a violated invariant, with the step that was running. No step can expect that.
     pub fn violated(&self, text: String) {
-        let step = self.0.state.borrow().step.clone();
+        let step = self.step();
         self.record_incident(ClusterEvent::Violated { text, step });
     }
 

@@ -46,7 +46,7 @@ pub use trellis_sessions::{AppRegistry, AppSource, FindError, ScenarioApp};
 pub use trellis_settings::{self as settings, RunSettings};
 pub use trellis_static::StaticProvider;
 pub use trellis_steps::{
-    self as steps, Count, Extension, Harness, NodeRef, Port, Program, StepError, StepResult,
-    Subject, SuiteApp, TrellisWorld, Within, effects,
+    self as steps, Count, Evidence, Extension, Harness, NodeRef, Port, Program, StepError,
+    StepResult, Subject, SuiteApp, TrellisWorld, Verdict, Within, effects,
 };
 pub use trellis_systems::{self as systems, applications};

@@ -77,7 +77,7 @@ pub(crate) struct HarnessOptions {
     /// Prints the manifest for --inside and runs nothing
     #[arg(long, requires = "inside")]
     pub(crate) print: bool,
-    /// Shows more; twice for doc strings
+    /// Shows the evidence of each assertion; twice for doc strings too
     #[arg(short, action = ArgAction::Count)]
     pub(crate) verbose: u8,
     /// Settings file [default: the nearest trellis.toml above the features]

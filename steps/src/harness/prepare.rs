@@ -183,6 +183,7 @@ impl Harness {
             serial: SerialLock::default(),
             cancel,
             progress,
+            shows_evidence: options.verbose > 0,
             plans,
             settings,
             clusters: AtomicU64::new(0),

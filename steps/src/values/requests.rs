@@ -189,6 +189,7 @@ fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
         let rest = world.suite.settings.cell(rest)?;
         let state = world.extension_mut::<ValueState>();
         if matches!(rest, Cell::Variable { .. }) {
+            readable::conceal(rest.text());
             state.secrets.push(rest.text().to_owned());
         }
         let value = state.fill(&format!("{before}{}", rest.text()))?;
@@ -271,6 +272,7 @@ fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String) -> St
     let text = value
         .as_str()
         .map_or_else(|| value.to_string(), str::to_owned);
+    readable::conceal(&text);
     state.secrets.push(text);
     state.recorded.insert(name, value);
     Ok(())

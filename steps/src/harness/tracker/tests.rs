@@ -76,6 +76,7 @@ impl Run {
             serial: crate::serial::SerialLock::default(),
             cancel: cancel.clone(),
             progress: Arc::new(Silent),
+            shows_evidence: false,
             plans: HashMap::new(),
             settings: Arc::new(Settings::empty(|_| None)),
             clusters: AtomicU64::new(0),
