@@ -72,6 +72,15 @@ impl Draft {
         (1..=count).map(|n| format!("NODE_{n}").parse().expect("NODE_n is a node name"))
     }
 
+    /// The same for a number in a feature, which is checked against its limit first.
+    ///
+    /// # Errors
+    /// Too many nodes.
+    pub fn checked_names(count: usize) -> Result<Vec<NodeName>, String> {
+        let count = trellis_settings::Limit::NODES.check(count);
+        Ok(Self::names(count.map_err(|error| error.to_string())?).collect())
+    }
+
     /// A managed node called `name`, with the overrides that it should have.
     pub fn node(&self, name: NodeName) -> ManagedNode {
         let mut overrides = self.overrides.clone();

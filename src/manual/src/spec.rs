@@ -17,8 +17,8 @@ use trellis_domain::{
     SourcesError,
 };
 use trellis_settings::{
-    ClusterSettings, CredentialError, NodeSettings, Scalars, TomlError, deserialize_duration,
-    process_variable, read_toml,
+    ClusterSettings, CredentialError, Limit, LimitError, NodeSettings, Scalars, TomlError,
+    deserialize_duration, process_variable, read_toml,
 };
 
 /// The content of a cluster file.
@@ -80,15 +80,30 @@ impl From<Readiness> for ReadinessPolicy {
 }
 
 /// The nodes to start: a number, or a table for each.
-#[derive(Debug, Clone, Default)]
-struct Nodes(Vec<ManagedNode>);
+#[derive(Debug, Clone)]
+enum Nodes {
+    /// `NODE_1` and so on.
+    Numbered(usize),
+    Listed(Vec<ManagedNode>),
+}
+
+impl Default for Nodes {
+    fn default() -> Self {
+        Self::Numbered(0)
+    }
+}
 
 impl Nodes {
-    /// `NODE_1` and so on.
-    fn numbered(count: usize) -> Self {
-        let names = (1..=count).map(|number| format!("NODE_{number}").parse());
-        let nodes = names.map(|name| ManagedNode::new(name.expect("it is a node name")));
-        Self(nodes.collect())
+    fn managed(&self) -> Result<Vec<ManagedNode>, LimitError> {
+        match self {
+            Self::Numbered(count) => {
+                let numbers = 1..=Limit::NODES.check(*count)?;
+                let names = numbers.map(|number| format!("NODE_{number}").parse());
+                let nodes = names.map(|name| ManagedNode::new(name.expect("it is a node name")));
+                Ok(nodes.collect())
+            }
+            Self::Listed(nodes) => Limit::NODES.check(nodes.len()).map(|_| nodes.clone()),
+        }
     }
 }
 
@@ -116,7 +131,7 @@ impl<'de> Deserialize<'de> for Nodes {
                     return Err(E::invalid_value(Unexpected::Signed(count), &self));
                 }
                 let count = usize::try_from(count).map_err(E::custom)?;
-                Ok(Nodes::numbered(count))
+                Ok(Nodes::Numbered(count))
             }
 
             fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Nodes, A::Error> {
@@ -127,7 +142,7 @@ impl<'de> Deserialize<'de> for Nodes {
                     connected_to: table.connected_to,
                     overrides: table.overrides.0,
                 });
-                Ok(Nodes(nodes.collect()))
+                Ok(Nodes::Listed(nodes.collect()))
             }
         }
 
@@ -170,6 +185,9 @@ pub enum SpecError {
         /// The cause.
         source: SourcesError,
     },
+    /// Too many nodes.
+    #[error(transparent)]
+    Limit(#[from] LimitError),
 }
 
 impl UpSpec {
@@ -193,7 +211,7 @@ impl UpSpec {
     pub fn of_nodes(file: &Path, count: usize) -> Self {
         Self {
             file: file.to_owned(),
-            nodes: Nodes::numbered(count),
+            nodes: Nodes::Numbered(count),
             ..Self::default()
         }
     }
@@ -213,7 +231,7 @@ impl UpSpec {
     /// The cluster to bring up, with its credentials.
     ///
     /// # Errors
-    /// Inconsistent nodes, or a credential that cannot be read.
+    /// Too many or inconsistent nodes, or a credential that cannot be read.
     pub fn scenario(&self, app: AppName) -> Result<ScenarioSpec, SpecError> {
         let file = self.file.clone();
         let folder = file.parent().unwrap_or(Path::new(""));
@@ -227,8 +245,9 @@ impl UpSpec {
             external.push(node.map_err(failed(name.as_str()))?);
         }
         let mut credential = None;
+        let nodes = self.nodes.managed()?;
         let sources = match &self.attach {
-            Some(_) if !self.nodes.0.is_empty() => return Err(SpecError::TwoSources { file }),
+            Some(_) if !nodes.is_empty() => return Err(SpecError::TwoSources { file }),
             Some(cluster) => {
                 let attach = cluster.attach_spec(folder);
                 let source = cluster.credential.as_ref();
@@ -236,11 +255,8 @@ impl UpSpec {
                 credential = read.transpose().map_err(failed(&attach.cluster))?;
                 ScenarioSources::Attached { attach, external }
             }
-            None if self.nodes.0.is_empty() => ScenarioSources::ExternalOnly { external },
-            None => ScenarioSources::Managed {
-                nodes: self.nodes.0.clone(),
-                external,
-            },
+            None if nodes.is_empty() => ScenarioSources::ExternalOnly { external },
+            None => ScenarioSources::Managed { nodes, external },
         };
         let valid = sources.validate();
         valid.map_err(|source| SpecError::Sources { file, source })?;
@@ -339,6 +355,7 @@ mod tests {
                 "[nodes.A]\nconected_to = []\n",
                 "unknown key nodes.A.conected_to",
             ),
+            ("nodes = 77777777777\n", "at most 1000"),
             ("nodes = 0\n", "expected a number of nodes"),
             ("name = \"a b\"\nnodes = 1\n", "cluster name"),
             ("nodes = 1\nreadiness = \"some\"\n", "{ quorum = 2 }"),

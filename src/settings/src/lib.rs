@@ -7,6 +7,7 @@
 mod cell;
 mod credential;
 mod legacy;
+mod limits;
 mod nodes;
 mod run;
 mod settings;
@@ -14,6 +15,7 @@ mod toml_file;
 
 pub use cell::{Cell, CellError, resolve_cell};
 pub use credential::{CredentialError, CredentialSource, Variables, process_variable};
+pub use limits::{Limit, LimitError};
 pub use nodes::{ClusterSettings, NodeSettings, endpoints};
 pub use run::{ColorChoice, RunSettings, ignore_empty_variables};
 pub use settings::{LookupError, Settings};

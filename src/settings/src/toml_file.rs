@@ -2,6 +2,8 @@
 //!
 //! No error shows a value, because any value may be a secret.
 
+mod tagged;
+
 use std::{collections::BTreeMap, fs, ops::Range, path::Path, sync::Arc, time::Duration};
 
 use miette::{Diagnostic, GraphicalReportHandler, GraphicalTheme, NamedSource, SourceSpan};
@@ -97,10 +99,15 @@ pub fn parse_toml<T: DeserializeOwned>(file: &Path, text: &str) -> Result<T, Tom
         let shown = error.to_string();
         let path = shown.trim_end().rsplit_once("\nin `");
         let path = path.map_or("", |(_, path)| path.trim_end_matches('`'));
-        let (message, help) = explain(path, error.message());
+        let (path, span) = match tagged::locate::<T>(text, path, error.message()) {
+            Some((Some(key), span)) => (format!("{path}.{key}"), Some(span)),
+            Some((None, span)) => (path.to_owned(), Some(span)),
+            None => (path.to_owned(), error.span()),
+        };
+        let (message, help) = explain(&path, error.message());
         TomlError {
             help,
-            ..at(error.span(), message)
+            ..at(span, message)
         }
     })
 }
@@ -119,12 +126,34 @@ pub fn explain(path: &str, message: &str) -> (String, Option<String>) {
     }
     let shows_value = problem.starts_with("invalid ") || problem.starts_with("unknown variant ");
     let message = if shows_value && !expected.is_empty() {
-        format!("expected {expected}")
+        format!("expected {}", in_plain_words(expected))
     } else {
         message.replace("missing field", "missing key")
     };
     let colon = if path.is_empty() { "" } else { ": " };
     (format!("{path}{colon}{message}"), None)
+}
+
+/// Replaces the name of a Rust type in a message of serde.
+fn in_plain_words(expected: &str) -> &str {
+    let is_table = ["struct ", "internally tagged enum "].map(|it| expected.starts_with(it));
+    match expected {
+        "u8" => "a whole number from 0 to 255",
+        "u16" => "a whole number from 0 to 65535",
+        "u32" => "a whole number from 0 to 4294967295",
+        "u64" | "usize" => "a whole number, 0 or more",
+        "i32" | "i64" | "isize" => "a whole number",
+        "a nonzero u16" => "a whole number from 1 to 65535",
+        "f32" | "f64" => "a number",
+        "a boolean" => "true or false",
+        "a sequence" => "a list",
+        "a map" => "a table",
+        "path string" => "a path",
+        "variant identifier" => "a string",
+        _ if expected.starts_with("a nonzero u") => "a whole number, 1 or more",
+        _ if is_table.contains(&true) => "a table",
+        _ => expected,
+    }
 }
 
 /// Suggests the most similar known name, or lists all known names.
@@ -224,6 +253,31 @@ impl From<BTreeMap<String, Scalar>> for Scalars {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn messages_name_no_rust_types() {
+        for (text, expected) in [
+            (
+                "run.nodes = 0",
+                "run.nodes: expected a whole number, 1 or more",
+            ),
+            (
+                "run.retry = -1",
+                "run.retry: expected a whole number, 0 or more",
+            ),
+            (
+                "run.docker_cpus = 'a'",
+                "run.docker_cpus: expected a number",
+            ),
+            ("run.keep = 1", "run.keep: expected true or false"),
+            ("run.out = 1", "run.out: expected a path"),
+            ("run = 1", "run: expected a table"),
+            ("nodes = 1", "nodes: expected a table"),
+        ] {
+            let error = parse_toml::<crate::Settings>("a.toml".as_ref(), text).unwrap_err();
+            assert_eq!(error.to_string(), expected);
+        }
+    }
 
     #[test]
     fn excerpts_show_keys_and_no_values() {
