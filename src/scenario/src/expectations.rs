@@ -7,7 +7,7 @@ use std::{fmt, time::Duration};
 use async_trait::async_trait;
 use trellis_chain::Inclusion;
 
-use crate::{Context, Expectation, Needs, Plan, StepError, StepResult, values::parse_statement};
+use crate::{Context, Expectation, Needs, Plan, StepResult, values::parse_statement};
 
 /// The chain gets new blocks all the time, also during faults.
 #[derive(Debug, Clone, Copy)]
@@ -237,47 +237,5 @@ impl Expectation for Finally {
         let watcher = values.watcher();
         watcher.wait_until(&mut claim, self.within).await?;
         Ok(())
-    }
-}
-
-/// A share of all [`Requests`](crate::Requests) is answered in time. A request that fails counts as too slow.
-#[derive(Debug, Clone, Copy)]
-pub struct Latency {
-    percent: f64,
-    within: Duration,
-}
-
-impl Latency {
-    /// `percent` of the requests are answered `within` this time, counted from when they were due.
-    pub fn of(percent: f64, within: Duration) -> Self {
-        Self { percent, within }
-    }
-}
-
-impl fmt::Display for Latency {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { percent, within } = self;
-        write!(f, "{percent} % of requests answered within {within:?}")
-    }
-}
-
-#[async_trait]
-impl Expectation for Latency {
-    fn plan(&self, plan: &mut Plan) {
-        plan.require_percent(self, self.percent);
-    }
-
-    async fn evaluate(&self, context: &Context) -> StepResult {
-        let latencies = context.latencies();
-        let share = latencies.share_within(self.within);
-        let share = share.ok_or_else(|| StepError::new("no request was sent"))?;
-        if share * 100.0 >= self.percent {
-            return Ok(());
-        }
-        let mut text = format!("only {:.2} % were; {}", share * 100.0, latencies.summary());
-        if let Some(error) = latencies.last_error() {
-            text = format!("{text}; the last error: {error}");
-        }
-        Err(StepError::new(text))
     }
 }

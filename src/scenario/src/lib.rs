@@ -29,6 +29,7 @@
 //!
 //! Not here: ports and sessions (`trellis-sessions`), phrases (`trellis-steps`), and anything that names an application or a backend.
 
+mod arbiter;
 mod command_file;
 mod deployment;
 mod expectations;
@@ -38,6 +39,7 @@ mod monitoring;
 mod publishing;
 mod runner;
 mod scenario;
+mod share;
 mod topology;
 mod values;
 mod workload;
@@ -45,11 +47,9 @@ mod workloads;
 
 pub use command_file::CommandFile;
 pub use deployment::DeployScenario;
-pub use expectations::{
-    AllSubmitted, Always, Convergence, Finally, Latency, Liveness, NothingLost,
-};
+pub use expectations::{AllSubmitted, Always, Convergence, Finally, Liveness, NothingLost};
 pub use file::ScenarioFile;
-pub use latency::{Latencies, RequestSummary};
+pub use latency::{Latencies, Latency, RequestSummary};
 pub use monitoring::{Monitoring, Query};
 pub use publishing::Publishing;
 pub use runner::{Failure, Load, Report, Runner, ScenarioFailed};

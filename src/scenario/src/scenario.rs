@@ -174,8 +174,12 @@ impl ScenarioBuilder {
     /// Checks the scenario.
     ///
     /// # Errors
-    /// All mistakes at once.
+    /// All mistakes at once; for too many nodes, only that one.
     pub fn build(self) -> Result<Scenario, InvalidScenario> {
+        if let Some(Err(error)) = self.topology.as_ref().map(Topology::check_size) {
+            let (name, mistakes) = (self.name, vec![error.to_string()]);
+            return Err(InvalidScenario { name, mistakes });
+        }
         let seed = self.seed.unwrap_or_else(|| fastrand::u64(..));
         let nodes = self.managed_nodes(seed);
         let app = self.app.as_ref();

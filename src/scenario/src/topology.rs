@@ -1,9 +1,10 @@
 //! Topology: how many nodes a cluster begins with, and which of them are connected.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 use trellis_domain::{ManagedNode, NodeName};
+use trellis_settings::{Limit, LimitError};
 
 /// The nodes `NODE_1`, `NODE_2` and so on, and the peers of each. Connections are symmetric.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,7 +62,7 @@ impl Topology {
     pub fn groups(sizes: impl IntoIterator<Item = usize>) -> Self {
         let sizes: Vec<usize> = sizes.into_iter().collect();
         Self {
-            nodes: sizes.iter().sum(),
+            nodes: sum(&sizes),
             shape: Shape::Groups(sizes),
         }
     }
@@ -72,17 +73,28 @@ impl Topology {
         name.parse().expect("NODE_n is a node name")
     }
 
+    /// Checks the number of nodes against its limit.
+    pub(crate) fn check_size(&self) -> Result<(), LimitError> {
+        let in_groups = match &self.shape {
+            Shape::Groups(sizes) => sum(sizes),
+            _ => 0,
+        };
+        Limit::NODES.check(self.nodes.max(in_groups)).map(drop)
+    }
+
     /// The nodes, each with those of its peers that start before it.
     pub(crate) fn managed_nodes(&self, seed: u64) -> Vec<ManagedNode> {
-        let connections = self.connections(seed);
-        let node = |number| {
-            let earlier = connections.iter().filter(|(_, later)| *later == number);
-            let earlier = earlier.map(|(earlier, _)| Self::name(*earlier));
-            ManagedNode {
-                // All founding nodes know each other then.
-                connected_to: (self.shape != Shape::FullMesh).then(|| earlier.collect()),
-                ..ManagedNode::new(Self::name(number))
+        // All founding nodes know each other in a full mesh.
+        let names_peers = self.shape != Shape::FullMesh;
+        let mut peers = BTreeMap::<usize, Vec<NodeName>>::new();
+        if names_peers {
+            for (earlier, later) in self.connections(seed) {
+                peers.entry(later).or_default().push(Self::name(earlier));
             }
+        }
+        let node = |number| ManagedNode {
+            connected_to: names_peers.then(|| peers.remove(&number).unwrap_or_default()),
+            ..ManagedNode::new(Self::name(number))
         };
         (1..=self.nodes).map(node).collect()
     }
@@ -112,6 +124,10 @@ impl Topology {
             }
         }
     }
+}
+
+fn sum(sizes: &[usize]) -> usize {
+    sizes.iter().copied().fold(0, usize::saturating_add)
 }
 
 fn mesh(first: usize, last: usize) -> impl Iterator<Item = (usize, usize)> {

@@ -14,10 +14,11 @@ use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::PlannedOperation;
 use trellis_domain::{NodeName, Operation};
 use trellis_runtime::Cluster;
-use trellis_settings::RunSettings;
+use trellis_settings::{Limit, RunSettings};
 
 use crate::{
     Latencies, Monitoring, NodeValues, StepError, StepResult,
+    arbiter::Arbiter,
     chain::{ChainOptions, ChainSession},
     kv::KvSession,
     values::parse_claim,
@@ -126,6 +127,19 @@ impl Plan {
         }
     }
 
+    /// Requires a number within its limit, and returns whether it is.
+    pub(crate) fn require_limit(
+        &mut self,
+        name: &dyn fmt::Display,
+        limit: Limit,
+        count: impl Copy + TryInto<u64>,
+    ) -> bool {
+        let checked = limit.check(count);
+        checked
+            .map_err(|error| self.refuse(format!("{name}: {error}")))
+            .is_ok()
+    }
+
     /// Requires a valid statement about watched values.
     pub(crate) fn require_statement(&mut self, name: &dyn fmt::Display, statement: &str) {
         if let Err(problem) = parse_claim(statement, &self.file, self.nodes.len()) {
@@ -162,6 +176,7 @@ pub struct Context {
     pub(crate) interrupt: CancellationToken,
     pub(crate) file: FileApp,
     pub(crate) monitoring: Monitoring,
+    pub(crate) arbiter: Arbiter,
     values: OnceLock<NodeValues>,
     latencies: Latencies,
 }
@@ -183,6 +198,7 @@ impl Context {
             chain,
             seed,
             file: without_file(),
+            arbiter: Arbiter::default(),
             values: OnceLock::new(),
             latencies: Latencies::default(),
         }

@@ -1,9 +1,12 @@
 //! Ready-made workloads.
 
+mod delivery;
 mod faults;
 mod mining;
 mod reads;
 mod requests;
+mod schedule;
+mod sender;
 mod transfers;
 mod writes;
 
@@ -13,3 +16,6 @@ pub use reads::Reads;
 pub use requests::Requests;
 pub use transfers::Transfers;
 pub use writes::Writes;
+
+/// How long a node may take to answer.
+const ANSWER_WITHIN: std::time::Duration = std::time::Duration::from_secs(10);

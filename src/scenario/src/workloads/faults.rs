@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use trellis_domain::{NodeName, Operation, Ownership};
 use trellis_runtime::{Cluster, OperationError};
 
-use crate::{Context, Plan, StepResult, Workload, workload::random_duration};
+use crate::{Context, Plan, StepResult, Workload, arbiter::Lease, workload::random_duration};
 
 /// Restarts nodes.
 #[derive(Debug)]
@@ -42,6 +42,8 @@ impl Pauses {
 }
 
 /// A workload that disturbs nodes. When it stops, all nodes run again.
+///
+/// A fault takes a node that no other fault holds, or waits for one.
 #[derive(Debug, Clone)]
 pub struct Faults {
     fault: Fault,
@@ -141,24 +143,46 @@ impl Workload for Faults {
         let nodes: Vec<NodeName> = owned.map(|node| node.name().clone()).collect();
         let nodes = self.nodes(&nodes);
         let mut random = context.random(self);
+        let mut has_happened = false;
         while context
             .pause(random_duration(&mut random, &self.interval))
             .await
         {
-            let chosen = random.usize(..nodes.len());
-            let chosen = if self.is_for_all {
-                &nodes[..]
+            // Drawn whatever other faults hold, so that the seed gives the same sequence.
+            let preferred = random.usize(..nodes.len());
+            // Each fault happens at least once, even if others hold its nodes until the stop.
+            let end = if has_happened {
+                &context.stop
             } else {
-                &nodes[chosen..=chosen]
+                &context.interrupt
             };
-            self.inject(context, chosen).await?;
+            let lease = self.lease(context, &nodes, preferred);
+            let Some(lease) = end.run_until_cancelled(lease).await else {
+                break;
+            };
+            if context.stop.is_cancelled() {
+                let text =
+                    format!("{self}: other faults held its nodes until the workloads stopped");
+                context.cluster.journal().note(text);
+            }
+            self.inject(context, lease).await?;
+            has_happened = true;
         }
         Ok(())
     }
 }
 
 impl Faults {
-    async fn inject(&self, context: &Context, nodes: &[NodeName]) -> StepResult {
+    async fn lease(&self, context: &Context, nodes: &[NodeName], preferred: usize) -> Lease {
+        if self.is_for_all {
+            context.arbiter.all_of(nodes).await
+        } else {
+            context.arbiter.one_of(nodes, preferred).await
+        }
+    }
+
+    async fn inject(&self, context: &Context, lease: Lease) -> StepResult {
+        let nodes = lease.nodes();
         let on_all = |operation| {
             let apply = move |cluster, node| apply(cluster, node, operation);
             context.cluster.on_all(nodes, apply)

@@ -2,8 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use trellis_domain::NodeName;
+use tokio::time::{Instant, sleep};
+use trellis_domain::{NodeName, NodeState};
 
+use super::ANSWER_WITHIN;
 use crate::{
     StepResult,
     chain::{ChainSession, funding_wallet},
@@ -11,17 +13,32 @@ use crate::{
 
 const BLOCK_EVERY: Duration = Duration::from_millis(500);
 
-/// Mines two blocks a second on `node`, until the cluster is released or the node refuses.
+/// Mines two blocks a second on `node`, whenever it runs, until the cluster is released. A running node that refuses for 10 seconds fails the scenario.
 ///
 /// # Errors
 /// An unknown node, or one without a wallet for the rewards.
 pub async fn keep_mining(chain: &ChainSession, node: &NodeName) -> StepResult {
     let (cluster, deployment) = (chain.cluster(), Arc::clone(chain.deployment()));
     let owner = chain.open(funding_wallet(node)).await?.owner;
-    let node = cluster.node(node)?;
+    let (name, journal) = (
+        cluster.node(node)?.name().clone(),
+        cluster.journal().clone(),
+    );
+    let inventory = cluster.inventory().clone();
     cluster.tasks().spawn("miner", async move {
-        while deployment.mine(&node, 1, &owner).await.is_ok() {
-            tokio::time::sleep(BLOCK_EVERY).await;
+        let mut failing_since = None;
+        // The address of a node may change when it restarts.
+        while let Ok(node) = inventory.node(&name) {
+            if node.state == NodeState::Running
+                && let Err(error) = deployment.mine(&node, 1, &owner).await
+            {
+                if failing_since.get_or_insert_with(Instant::now).elapsed() >= ANSWER_WITHIN {
+                    return journal.violated(format!("cannot keep mining on {name}: {error}"));
+                }
+            } else {
+                failing_since = None;
+            }
+            sleep(BLOCK_EVERY).await;
         }
     });
     Ok(())

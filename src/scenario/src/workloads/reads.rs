@@ -1,13 +1,17 @@
 //! Reads that must see every acknowledged write.
 
-use std::fmt;
+use std::{fmt, pin::pin};
 
 use async_trait::async_trait;
 use futures::future::join_all;
+use tokio::time::{Instant, timeout};
 
-use crate::{Context, Plan, StepError, StepResult, Workload, kv::Read};
+use super::{ANSWER_WITHIN, delivery::Delivery};
+use crate::{Context, Plan, StepError, StepResult, Workload, kv::Read, share::Share};
 
 /// Writes a key, and then reads it from all running nodes. Each node must return the acknowledged value, or refuse.
+///
+/// It also fails if no node answers for more than half of the time. The time of a fault does not count.
 #[derive(Debug, Clone, Copy)]
 pub struct Reads(Read);
 
@@ -31,17 +35,53 @@ impl Workload for Reads {
     }
 
     async fn run(&self, context: &Context) -> StepResult {
+        let delivery = Delivery::default();
+        let work = self.read_until_stopped(context, &delivery);
+        let (answered, last_error) = delivery.during(context, work).await?;
+        let problem = if answered == 0 {
+            "no read was answered".to_owned()
+        } else if !delivery.is_met(Share::HALF) {
+            format!(
+                "no read was answered for more than half of the time, and no fault explains it; {answered} were answered"
+            )
+        } else {
+            let journal = context.cluster.journal();
+            journal.note(format!("{self}: {answered} answered, none stale"));
+            return Ok(());
+        };
+        let cause = last_error.unwrap_or_else(|| "a write was not acknowledged".to_owned());
+        Err(StepError::new(format!("{problem}; last seen: {cause}")))
+    }
+}
+
+impl Reads {
+    /// Returns the number of answers, and the last refusal since the last acknowledged write.
+    async fn read_until_stopped(
+        self,
+        context: &Context,
+        delivery: &Delivery,
+    ) -> StepResult<(u64, Option<String>)> {
         let kv = context.kv()?;
-        let mut answered = 0;
+        let (mut answered, mut last_error, mut since) = (0, None, Instant::now());
         loop {
             // A new key each time, because a write without an answer may take effect later.
             let key = kv.next_key();
-            let written = kv.put_until_acknowledged(&key, &key);
+            let written = async {
+                let mut written = pin!(kv.put_until_acknowledged(&key, &key));
+                // In parts, so that a short fault does not explain a long stall.
+                while timeout(ANSWER_WITHIN, &mut written).await.is_err() {
+                    delivery.spend(&mut since, false);
+                    last_error = None;
+                }
+            };
             if context.stop.run_until_cancelled(written).await.is_none() {
-                break;
+                delivery.spend(&mut since, false);
+                return Ok((answered, last_error));
             }
             let nodes = context.cluster.running();
             let reads = nodes.iter().map(|node| kv.port().get(node, &key, self.0));
+            let before = answered;
+            last_error = None;
             for (node, read) in nodes.iter().zip(join_all(reads).await) {
                 match read {
                     Ok(Some(value)) if value == key => answered += 1,
@@ -50,17 +90,11 @@ impl Workload for Reads {
                             "stale read: {node} returned {value:?} for {key} after its write was acknowledged"
                         )));
                     }
-                    Err(_refused) => {}
+                    Err(refusal) => last_error = Some(format!("{node}: {refusal}")),
                 }
             }
+            // One answer is enough: followers may refuse by design.
+            delivery.spend(&mut since, answered > before);
         }
-        if answered == 0 {
-            return Err(StepError::new("no read was answered"));
-        }
-        context
-            .cluster
-            .journal()
-            .note(format!("{self}: {answered} answered, none stale"));
-        Ok(())
     }
 }

@@ -1,26 +1,21 @@
 //! Requests at a constant rate.
 
-use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, fmt};
 
 use async_trait::async_trait;
-use tokio::{
-    task::JoinSet,
-    time::{Instant, interval},
-};
 use tokio_util::sync::CancellationToken;
-use trellis_apps::{AppFile, NodeClient, Request, Variables};
-use trellis_report::Fact;
+use trellis_apps::{AppFile, Request};
+use trellis_settings::Limit;
 
-use crate::{Context, Latencies, Plan, StepError, StepResult, Workload};
-
-/// How long a node may take to answer.
-const ANSWER_WITHIN: Duration = Duration::from_secs(10);
-/// How many requests may wait for their answers; others fail.
-const IN_FLIGHT_MAX: usize = 10_000;
-/// How often the running nodes are looked up.
-const REFRESH_EVERY: Duration = Duration::from_millis(100);
+use super::{
+    delivery::Delivery,
+    sender::{Mode, Sender},
+};
+use crate::{Context, Plan, StepError, StepResult, Workload};
 
 /// Sends a request to the running nodes round-robin at a constant rate, whether or not earlier ones were answered.
+///
+/// It fails if more than half of its requests fail or cannot be sent. Failures during a fault do not count, and a [`Latency`](crate::Latency) can state a lower share.
 #[derive(Debug, Clone)]
 pub struct Requests {
     per_second: u32,
@@ -62,6 +57,32 @@ impl Requests {
         self.answered.cancelled().await;
     }
 
+    /// Like [`Workload::run`], for a caller that awaits [`Requests::answered`] and needs no complete summary.
+    ///
+    /// Requests that fail before the first success are tolerated. After the stop it waits only for the answers that its result depends on.
+    ///
+    /// # Errors
+    /// An invalid rate or request, or too few successes.
+    pub async fn run_in_background(&self, context: &Context) -> StepResult {
+        self.send(context, Mode::Background).await
+    }
+
+    async fn send(&self, context: &Context, mode: Mode) -> StepResult {
+        let rate = self.checked_rate().map_err(StepError::new)?;
+        let request = self.parsed_request(context.values().file());
+        let request = request.map_err(StepError::new)?;
+        let delivery = Delivery::default();
+        let sender = Sender::new(context, &delivery, request, rate, mode, &self.answered);
+        delivery.during(context, sender.run()).await
+    }
+
+    fn checked_rate(&self) -> Result<u32, String> {
+        match self.per_second {
+            0 => Err("it needs a rate".to_owned()),
+            rate => Limit::RATE.check(rate).map_err(|error| error.to_string()),
+        }
+    }
+
     fn parsed_request(&self, file: &AppFile) -> Result<Request, String> {
         let request = file.request(&self.request)?;
         let request = request.with_headers(self.headers.clone());
@@ -81,82 +102,13 @@ impl fmt::Display for Requests {
 #[async_trait]
 impl Workload for Requests {
     fn plan(&self, plan: &mut Plan) {
-        if self.per_second == 0 {
-            plan.refuse(format!("{self}: it needs a rate"));
-        }
-        if let Err(problem) = self.parsed_request(&plan.file) {
+        let request = self.parsed_request(&plan.file);
+        for problem in [self.checked_rate().err(), request.err()].iter().flatten() {
             plan.refuse(format!("{self}: {problem}"));
         }
     }
 
     async fn run(&self, context: &Context) -> StepResult {
-        let values = context.values();
-        let request = self.parsed_request(values.file()).map_err(StepError::new)?;
-        let request = Arc::new(request);
-        let latencies = context.latencies();
-        // Requests that are late are sent at once, and their latency counts from when they were due.
-        let mut due = interval(Duration::from_secs(1) / self.per_second);
-        let mut refresh = interval(REFRESH_EVERY);
-        let mut nodes = values.running();
-        let mut has_success = false;
-        let mut count = 0;
-        let mut sent = JoinSet::new();
-        loop {
-            tokio::select! {
-                () = context.stop.cancelled() => break,
-                _ = refresh.tick() => {
-                    nodes = values.running();
-                    record(context);
-                }
-                Some(is_success) = sent.join_next() => if is_success? && !has_success {
-                    has_success = true;
-                    self.answered.cancel();
-                },
-                due = due.tick() => {
-                    count += 1;
-                    match nodes.get(count % nodes.len().max(1)) {
-                        None => latencies.add(Err("no node is running".to_owned())),
-                        Some(_) if sent.len() == IN_FLIGHT_MAX => {
-                            latencies.add(Err(format!("{IN_FLIGHT_MAX} requests are not answered yet")));
-                        }
-                        Some(node) => {
-                            sent.spawn(send(node.clone(), Arc::clone(&request), due, latencies.clone()));
-                        }
-                    }
-                }
-            }
-        }
-        if sent.join_all().await.contains(&true) || has_success {
-            return Ok(());
-        }
-        let error = latencies.last_error().unwrap_or_default();
-        Err(StepError::new(format!(
-            "no request was answered with a success; the last error: {error}"
-        )))
+        self.send(context, Mode::Workload).await
     }
-}
-
-/// Records the requests of the last second, for the history of the run.
-fn record(context: &Context) {
-    if let Some(recent) = context.latencies().take_recent() {
-        let journal = context.cluster.journal();
-        journal.observe(|| vec![Fact::new("requests", None, recent)]);
-    }
-}
-
-/// Returns whether the answer was a success.
-async fn send(node: NodeClient, request: Arc<Request>, due: Instant, latencies: Latencies) -> bool {
-    let answer = node.send(&request, &Variables::new(), ANSWER_WITHIN).await;
-    let result = match answer {
-        Ok(answer) if answer.is_success => Ok(due.elapsed()),
-        Ok(answer) => Err(format!("{} answered {answer}", node.node())),
-        Err(error) => Err(format!(
-            "{}: {}",
-            node.node(),
-            readable::in_one_line(&error)
-        )),
-    };
-    let is_success = result.is_ok();
-    latencies.add(result);
-    is_success
 }

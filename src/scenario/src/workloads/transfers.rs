@@ -3,11 +3,15 @@
 use std::{fmt, time::Duration};
 
 use async_trait::async_trait;
+use futures::FutureExt as _;
 use tokio::time::{Instant, timeout_at};
+use trellis_settings::Limit;
 
+use super::{delivery::Delivery, schedule::Schedule};
 use crate::{
     Context, Plan, StepError, StepResult, Workload,
     chain::{AccountRef, ChainSession, NamedWallet, WalletResource, WalletView},
+    share::Share,
 };
 
 /// How long a payment may wait for pending coins.
@@ -18,6 +22,8 @@ const OUTPUTS: u64 = 10;
 const VALUE: u64 = 1;
 
 /// Payments between random wallets.
+///
+/// It fails if more than half of its payments fail or are not sent. Failures during a fault do not count.
 #[derive(Debug, Clone, Copy)]
 pub struct Transfers {
     rate: Rate,
@@ -98,6 +104,10 @@ impl Workload for Transfers {
         if rate == 0 || self.wallets < 2 || self.funds < OUTPUTS {
             plan.refuse(format!("{self}: it needs a rate, two wallets, and funds"));
         }
+        plan.require_limit(self, Limit::RATE, rate);
+        if !plan.require_limit(self, Limit::WALLETS, self.wallets) {
+            return;
+        }
         let resources = (1..=self.wallets).map(|account_index| WalletResource {
             account_index,
             token_count: OUTPUTS,
@@ -106,76 +116,139 @@ impl Workload for Transfers {
         plan.chain.resources.extend(resources);
     }
 
-    /// A payment that fails is counted: its node may be down.
     async fn run(&self, context: &Context) -> StepResult {
+        let delivery = Delivery::default();
+        let work = self.pay_until_stopped(context, &delivery);
+        let Payments {
+            accepted,
+            failed,
+            unsent,
+            last_error,
+        } = delivery.during(context, work).await?;
+        let counts = format!("{accepted} accepted, {failed} failed, {unsent} not sent");
+        context.cluster.journal().note(format!("{self}: {counts}"));
+        let problem = match accepted {
+            0 if failed == 0 => "no transfer was sent: there was no new block".to_owned(),
+            0 => "no transfer was accepted".to_owned(),
+            _ if delivery.is_met(Share::HALF) => return Ok(()),
+            _ => format!(
+                "more than half of the transfers failed or were not sent, and no fault explains it ({counts}); lower the rate, or add wallets"
+            ),
+        };
+        Err(match last_error {
+            Some(error) => error.within(problem),
+            None => StepError::new(problem),
+        })
+    }
+}
+
+#[derive(Default)]
+struct Payments {
+    accepted: u64,
+    failed: u64,
+    /// Those that were due at the stop, behind slower ones.
+    unsent: u64,
+    last_error: Option<StepError>,
+}
+
+impl Transfers {
+    /// A payment that fails is counted: its node may be down.
+    async fn pay_until_stopped(
+        &self,
+        context: &Context,
+        delivery: &Delivery,
+    ) -> StepResult<Payments> {
         let chain = context.chain()?;
         let wallets = self.wallets(context).await?;
         let mut random = context.random(self);
-        let (mut accepted, mut failed, mut last_error) = (0u64, 0u64, None);
-        let mut schedule = Schedule::new(self.rate);
-        while schedule.next(context, chain).await {
-            let from = random.usize(..wallets.len());
-            let to = (from + random.usize(1..wallets.len())) % wallets.len();
-            let output = [(wallets[to].owner.clone(), VALUE)];
-            match chain.pay(&wallets[from], &output, PAID_WITHIN).await {
-                Ok(()) => accepted += 1,
-                Err(error) => {
-                    failed += 1;
-                    last_error = Some(error);
+        let mut payments = Payments::default();
+        let mut queue = Queue::new(self.rate);
+        let paying = async {
+            while let Some(due) = queue.next(context, chain).await {
+                let from = random.usize(..wallets.len());
+                let to = (from + random.usize(1..wallets.len())) % wallets.len();
+                let output = [(wallets[to].owner.clone(), VALUE)];
+                match chain.pay(&wallets[from], &output, PAID_WITHIN).await {
+                    Ok(()) => {
+                        payments.accepted += 1;
+                        delivery.succeed(1);
+                    }
+                    Err(error) => {
+                        payments.failed += 1;
+                        payments.last_error = Some(error);
+                        delivery.fail(1, due);
+                    }
                 }
             }
-        }
-        let journal = context.cluster.journal();
-        journal.note(format!("{self}: {accepted} accepted, {failed} failed"));
-        match last_error {
-            Some(error) if accepted == 0 => Err(error.within("no transfer was accepted")),
-            None if accepted == 0 => Err(StepError::new(
-                "no transfer was sent: there was no new block",
-            )),
-            _ => Ok(()),
-        }
+        };
+        // The last payment may end long after the stop.
+        let stopped = context.stop.cancelled().map(|()| Instant::now());
+        let ((), stopped) = tokio::join!(paying, stopped);
+        let (unsent, since) = queue.backlog(stopped);
+        delivery.fail(unsent, since);
+        Ok(Payments { unsent, ..payments })
     }
 }
 
-/// The times of payments.
-struct Schedule {
-    rate: Rate,
-    next: Instant,
-    /// The height of the last block that triggered payments.
-    height: u64,
-    /// The number of payments that remain for that block.
-    remaining: u32,
+/// The payments that are due.
+enum Queue {
+    PerSecond(Schedule),
+    PerBlock {
+        rate: u32,
+        /// The last block that triggered payments: its height, when it was seen, and the payments that remain for it.
+        height: u64,
+        seen: Instant,
+        remaining: u32,
+    },
 }
 
-impl Schedule {
+impl Queue {
     fn new(rate: Rate) -> Self {
-        Self {
-            rate,
-            next: Instant::now(),
-            height: 0,
-            remaining: 0,
+        match rate {
+            Rate::PerSecond(rate) => Self::PerSecond(Schedule::new(rate)),
+            Rate::PerBlock(rate) => Self::PerBlock {
+                rate,
+                height: 0,
+                seen: Instant::now(),
+                remaining: 0,
+            },
         }
     }
 
-    /// Waits for the next payment; returns whether there is one.
-    async fn next(&mut self, context: &Context, chain: &ChainSession) -> bool {
-        match self.rate {
-            Rate::PerSecond(rate) => {
-                let stopped = timeout_at(self.next, context.stop.cancelled()).await;
-                self.next += Duration::from_secs(1) / rate;
-                stopped.is_err()
+    /// Waits for the next payment, and returns when it was due; `None` after the stop.
+    async fn next(&mut self, context: &Context, chain: &ChainSession) -> Option<Instant> {
+        match self {
+            Self::PerSecond(schedule) => {
+                let stopped = timeout_at(schedule.next_due(), context.stop.cancelled()).await;
+                stopped.is_err().then(|| schedule.take(1))
             }
-            Rate::PerBlock(rate) => {
-                if self.remaining == 0 {
-                    let grown = height_above(chain, self.height);
-                    let Some(height) = context.stop.run_until_cancelled(grown).await else {
-                        return false;
-                    };
-                    (self.height, self.remaining) = (height, rate);
+            Self::PerBlock {
+                rate,
+                height,
+                seen,
+                remaining,
+            } => {
+                if *remaining == 0 {
+                    let grown = height_above(chain, *height);
+                    *height = context.stop.run_until_cancelled(grown).await?;
+                    (*seen, *remaining) = (Instant::now(), *rate);
                 }
-                self.remaining -= 1;
-                !context.stop.is_cancelled()
+                if context.stop.is_cancelled() {
+                    return None;
+                }
+                *remaining -= 1;
+                Some(*seen)
             }
+        }
+    }
+
+    /// The number of payments that were due at `stopped` and were not taken, and since when.
+    fn backlog(&self, stopped: Instant) -> (u64, Instant) {
+        match self {
+            Self::PerSecond(schedule) => (schedule.backlog(stopped), schedule.next_due()),
+            Self::PerBlock {
+                seen, remaining, ..
+            } => ((*remaining).into(), *seen),
         }
     }
 }

@@ -4,11 +4,15 @@ use std::fmt;
 
 use async_trait::async_trait;
 use futures::future::join_all;
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
+use trellis_settings::Limit;
 
-use crate::{Context, Plan, StepError, StepResult, Workload, kv::WriteCounts};
+use super::delivery::Delivery;
+use crate::{Context, Plan, StepError, StepResult, Workload, kv::WriteCounts, share::Share};
 
 /// Clients that each write new keys, one after the other. After a failure a client waits for a leader.
+///
+/// It fails if writes fail for more than half of the time. The time of a fault does not count.
 #[derive(Debug, Clone, Copy)]
 pub struct Writes {
     clients: usize,
@@ -31,13 +35,21 @@ impl fmt::Display for Writes {
 impl Workload for Writes {
     fn plan(&self, plan: &mut Plan) {
         plan.require_kv(self);
+        plan.require_limit(self, Limit::CLIENTS, self.clients);
+        if self.clients == 0 {
+            plan.refuse(format!("{self}: it needs a client"));
+        }
     }
 
     async fn run(&self, context: &Context) -> StepResult {
         let kv = context.kv()?;
         let (counts, counted) = watch::channel(WriteCounts::default());
-        let clients = (0..self.clients).map(|_| kv.write_until(&context.stop, &counts));
-        join_all(clients).await;
+        let clients = async move {
+            join_all((0..self.clients).map(|_| kv.write_until(&context.stop, &counts))).await;
+        };
+        let delivery = Delivery::default();
+        let work = async { tokio::join!(clients, measure(counted.clone(), &delivery)) };
+        delivery.during(context, work).await;
         let WriteCounts {
             acknowledged,
             failed,
@@ -51,6 +63,21 @@ impl Workload for Writes {
                 "no write was acknowledged; {failed} failed"
             )));
         }
+        if !delivery.is_met(Share::HALF) {
+            return Err(StepError::new(format!(
+                "writes failed for more than half of the time, and no fault explains it; {acknowledged} were acknowledged, {failed} failed"
+            )));
+        }
         Ok(())
+    }
+}
+
+/// Counts the time before each acknowledged write as a success, and the time before each failure as a failure. Ends with the clients.
+async fn measure(mut counts: watch::Receiver<WriteCounts>, delivery: &Delivery) {
+    let (mut since, mut before) = (Instant::now(), 0);
+    while counts.changed().await.is_ok() {
+        let acknowledged = counts.borrow_and_update().acknowledged;
+        delivery.spend(&mut since, acknowledged > before);
+        before = acknowledged;
     }
 }

@@ -1,0 +1,75 @@
+//! The expectation that requests are answered in time.
+
+use std::{fmt, time::Duration};
+
+use async_trait::async_trait;
+use trellis_domain::Evidence;
+
+use crate::{Context, Expectation, Latencies, Plan, StepError, StepResult, share::Share};
+
+/// A share of all [`Requests`](crate::Requests) is answered in time. A request that failed, was not sent or is overdue counts as too slow.
+///
+/// A share below half also lowers the share that each workload must get answered.
+#[derive(Debug, Clone, Copy)]
+pub struct Latency {
+    percent: f64,
+    within: Duration,
+}
+
+impl Latency {
+    /// `percent` of the requests are answered `within` this time, counted from when they were due.
+    pub fn of(percent: f64, within: Duration) -> Self {
+        Self { percent, within }
+    }
+
+    /// Judges all requests that are due by now. Waits, at most as long as the limit, for the answers that the result depends on.
+    ///
+    /// # Errors
+    /// No request, or too few answers in time. The error names the slow nodes.
+    pub async fn check(&self, context: &Context) -> StepResult<Evidence> {
+        let evidence = self.judge(context.latencies()).await?;
+        Ok(context.cluster.with_left_out(evidence))
+    }
+
+    pub(super) async fn judge(&self, latencies: &Latencies) -> StepResult<Evidence> {
+        let share = Share::from_percent(self.percent);
+        latencies.accept(share);
+        let tally = latencies.tally(share, self.within).await;
+        tally.judge(share).map_err(|error| {
+            let mut lines = vec![error.to_string(), latencies.summary().to_string()];
+            lines.extend(
+                latencies
+                    .last_error()
+                    .map(|it| format!("the last error: {it}")),
+            );
+            StepError::new(lines.join("\n  "))
+        })
+    }
+}
+
+impl fmt::Display for Latency {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { percent, within } = self;
+        write!(f, "{percent} % of requests answered within {within:?}")
+    }
+}
+
+#[async_trait]
+impl Expectation for Latency {
+    fn plan(&self, plan: &mut Plan) {
+        plan.require_percent(self, self.percent);
+    }
+
+    /// The workloads judge their requests before this expectation is evaluated.
+    async fn watch(&self, context: &Context) -> StepResult {
+        let share = Share::from_percent(self.percent);
+        context.latencies().accept(share);
+        Ok(())
+    }
+
+    async fn evaluate(&self, context: &Context) -> StepResult {
+        let evidence = self.check(context).await?;
+        context.cluster.journal().passed(self.to_string(), evidence);
+        Ok(())
+    }
+}
