@@ -1,6 +1,6 @@
 //! Scenarios in Rust, on real local processes.
 
-use std::{fmt, fs, path::Path, time::Duration};
+use std::{collections::BTreeSet, fmt, fs, path::Path, time::Duration};
 
 use async_trait::async_trait;
 use openraft_kv::OpenRaftKv;
@@ -10,11 +10,15 @@ use test_support::{
 };
 use trellis::systems::{logos::LogosPort, openraft::OpenRaftPort};
 use trellis_local::{LocalConfig, LocalDeployer};
+use trellis_report::ClusterEvent;
 use trellis_scenario::{
     AllSubmitted, Context, Convergence, DeployScenario as _, Expectation, Kills, Liveness,
     NothingLost, Pauses, Reads, Requests, Restarts, Runner, Scenario, ScenarioApp, ScenarioBuilder,
     ScenarioFailed, StepError, StepResult, Topology, Transfers, Workload, Writes, kv::Read,
 };
+
+#[path = "scenario/load.rs"]
+mod load;
 
 fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
@@ -149,6 +153,62 @@ async fn successes_of_one_request_do_not_hide_another_without_any() {
         .workload(Requests::per_second(10, "GET /nothing"))
         .run_for(secs(1));
     assert_fails(scenario, "GET /nothing a second: no request was answered").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn transfers_that_were_due_and_not_sent_are_a_failure() {
+    let scenario = scenario("too many transfers")
+        .application(devchain())
+        .workload(Transfers::per_second(1_000_000))
+        .run_for(secs(2));
+    assert_fails(scenario, "failed or were not sent").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn faults_that_want_the_same_node_take_turns() -> StepResult {
+    let every = |ms| Duration::from_millis(ms)..Duration::from_millis(ms);
+    let scenario = idle_scenario()
+        .workload(Pauses::every(every(50), Duration::from_millis(400)).sparing(["NODE_1"]))
+        .workload(Kills::every(every(200)).sparing(["NODE_1"]))
+        .workload(Restarts::every(every(200)).of_all_nodes())
+        .run_for(secs(2))
+        .build()?;
+    let runner = deploy(&scenario).await?;
+    let journal = runner.context().cluster.journal().clone();
+    runner.run().await?;
+    let entries = journal.entries();
+    let operations = entries.iter().filter_map(|entry| match &entry.event {
+        ClusterEvent::Operation {
+            operation, node, ..
+        } if node.as_str() == "NODE_2" => Some(operation.as_str()),
+        _ => None,
+    });
+    let operations: Vec<&str> = operations.collect();
+    let faults: BTreeSet<String> = operations.chunks(2).map(|it| it.join(" ")).collect();
+    let expected = ["kill start", "pause resume", "stop start"];
+    assert!(faults.iter().eq(expected), "{operations:?}");
+    Ok(())
+}
+
+#[test]
+fn sizes_above_their_limits_are_refused() {
+    let chain = || scenario("sizes").application(devchain());
+    for (scenario, limit) in [
+        (chain().topology(Topology::ring(usize::MAX)), "nodes"),
+        (chain().topology(Topology::groups([usize::MAX, 2])), "nodes"),
+        (
+            chain().workload(Transfers::per_second(u32::MAX)),
+            "operations",
+        ),
+        (
+            chain().workload(Transfers::per_block(1).between(u64::MAX)),
+            "wallets",
+        ),
+        (chain().workload(Writes::by_clients(usize::MAX)), "clients"),
+    ] {
+        let error = scenario.build().unwrap_err().to_string();
+        assert!(error.contains(&format!("too many {limit}")), "{error}");
+    }
 }
 
 /// An expectation that is breached after the time is over, while a workload completes its operation.

@@ -37,7 +37,7 @@ macro_rules! parameter {
     };
 }
 
-parameter!(Within, Count, NodeRef);
+parameter!(Within, Count, Percent, NodeRef);
 
 /// A time budget: `10 seconds`, `1 minute`, `500 ms`, `1.5 seconds`.
 #[derive(Debug, Clone, Copy, PartialEq, Parameter)]
@@ -112,6 +112,23 @@ impl FromStr for Count {
 impl fmt::Display for Count {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
+    }
+}
+
+/// A share above 0 and up to 100 %: `99 %`, `99%`, `99.9 %`.
+#[derive(Debug, Clone, Copy, PartialEq, Parameter)]
+#[param(name = "percent", regex = "-?\\d+(?:\\.\\d+)?\\s?%")]
+pub(crate) struct Percent(pub(crate) f64);
+
+impl FromStr for Percent {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let number = text.trim_end_matches('%').trim_end().parse().ok();
+        let percent = number.filter(|percent| *percent > 0.0 && *percent <= 100.0);
+        percent
+            .map(Self)
+            .ok_or("expected more than 0 and at most 100 %")
     }
 }
 
@@ -207,6 +224,18 @@ mod tests {
             );
         }
         assert!("10 parsecs".parse::<Within>().is_err());
+    }
+
+    #[test]
+    fn a_percentage_may_have_a_fraction_and_no_blank() {
+        let regex = regex::Regex::new(&format!("^(?:{})$", Percent::REGEX)).unwrap();
+        for (text, percent) in [("100 %", 100.0), ("7%", 7.0), ("99.95 %", 99.95)] {
+            assert!(regex.is_match(text), "{text}");
+            assert_eq!(text.parse(), Ok(Percent(percent)));
+        }
+        for text in ["0 %", "100.1%", "-5 %"] {
+            assert!(text.parse::<Percent>().is_err(), "{text}");
+        }
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::{
     io::{IsTerminal as _, Write as _, stderr},
     num::NonZeroUsize,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -12,6 +12,8 @@ use clap::Args;
 use serde_json::json;
 use tokio::time::interval;
 use tokio_util::sync::CancellationToken;
+use trellis_domain::Evidence;
+use trellis_report::{ClusterEvent, Event, EventReader};
 use trellis_scenario::{Context, Failure as ScenarioFailure, Report, RequestSummary, ScenarioFile};
 
 use super::{
@@ -46,6 +48,9 @@ pub(crate) struct Arguments {
     /// Prints the result as JSON
     #[arg(long)]
     json: bool,
+    /// Shows the evidence of each expectation that passed
+    #[arg(short, long)]
+    verbose: bool,
 }
 
 pub(crate) fn run(
@@ -106,7 +111,8 @@ pub(crate) fn run(
         Ok(report) => (report, Vec::new()),
         Err(failed) => (failed.report, failed.failures),
     };
-    print(&report, &failures, arguments.json)?;
+    let passed = arguments.verbose.then(|| read_passed(&report.folder));
+    print(&report, &failures, passed.transpose()?, arguments.json)?;
     if failures.is_empty() {
         return Ok(());
     }
@@ -116,7 +122,27 @@ pub(crate) fn run(
     )))
 }
 
-fn print(report: &Report, failures: &[ScenarioFailure], as_json: bool) -> Result<(), Failure> {
+/// The expectations that passed, with their evidence, from the record of the run.
+fn read_passed(folder: &Path) -> Result<Vec<(String, Evidence)>, Failure> {
+    let (mut events, mut passed) = (EventReader::open(folder)?, Vec::new());
+    while let Some(recorded) = events.next_event()? {
+        if let Event::Cluster(ClusterEvent::Passed {
+            assertion,
+            evidence,
+        }) = recorded.event
+        {
+            passed.push((assertion, evidence));
+        }
+    }
+    Ok(passed)
+}
+
+fn print(
+    report: &Report,
+    failures: &[ScenarioFailure],
+    passed: Option<Vec<(String, Evidence)>>,
+    as_json: bool,
+) -> Result<(), Failure> {
     let Report {
         scenario,
         seed,
@@ -129,7 +155,7 @@ fn print(report: &Report, failures: &[ScenarioFailure], as_json: bool) -> Result
         let failures = failures
             .iter()
             .map(|failure| json!({ "source": failure.source, "error": failure.error.to_string() }));
-        return print_json(&json!({
+        let mut result = json!({
             "scenario": scenario,
             "seed": seed,
             "took_ms": u64::try_from(took.as_millis()).unwrap_or(u64::MAX),
@@ -137,7 +163,13 @@ fn print(report: &Report, failures: &[ScenarioFailure], as_json: bool) -> Result
             "folder": folder,
             "dashboard": dashboard,
             "failures": failures.collect::<Vec<_>>(),
-        }));
+        });
+        if let Some(passed) = passed {
+            let passed = passed.iter();
+            let passed = passed.map(|(name, it)| json!({ "source": name, "evidence": it }));
+            result["passed"] = passed.collect();
+        }
+        return print_json(&result);
     }
     let result = if failures.is_empty() {
         "passed"
@@ -150,6 +182,10 @@ fn print(report: &Report, failures: &[ScenarioFailure], as_json: bool) -> Result
     ))?;
     if *requests != RequestSummary::default() {
         print_result(requests)?;
+    }
+    for (expectation, evidence) in passed.into_iter().flatten() {
+        let line = format!("  passed: {expectation}: {evidence}");
+        print_result(readable::text(&line))?;
     }
     for failure in failures {
         print_result(format_args!(
@@ -198,6 +234,10 @@ fn progress(context: &Context, elapsed: Duration, run_for: Duration) -> Vec<Stri
     let requests = context.latencies().summary();
     if requests != RequestSummary::default() {
         parts.push(requests.to_string());
+    }
+    match context.latencies().waiting() {
+        0 => {}
+        waiting => parts.push(format!("{waiting} waiting for an answer")),
     }
     if let Ok(chain) = context.chain() {
         parts.extend(chain.last_seen().lines().next().map(str::to_owned));

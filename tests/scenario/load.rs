@@ -1,0 +1,207 @@
+//! The verdicts on load, in scenario files and in features, on nodes that fail or hang.
+
+use std::{
+    fmt::Write as _,
+    sync::Arc,
+    sync::atomic::{AtomicU64, Ordering},
+};
+
+use axum::{Router, extract::Path, http::StatusCode, routing::any};
+use serde_json::Value;
+use test_support::trellis_command::{Printed, TrellisCommand};
+use tokio::{net::TcpListener, runtime::Runtime};
+
+const APP: &str = r#"
+program = "sleep"
+args = ["{{ node.http.port }}"]
+ports = { http = 8080 }
+client = { write = "PUT /work/{{ key }}", read = "GET /echo/{{ key }}" }
+"#;
+
+/// The answers of a node to the requests for `/work`.
+#[derive(Debug, Clone, Copy)]
+enum Node {
+    Healthy,
+    /// Fails the first 10.
+    WarmsUp,
+    /// Fails all but the first 2.
+    Breaks,
+    /// Answers only the first 2.
+    Hangs,
+    /// Fails 2 of 3.
+    Flaky,
+}
+
+impl Node {
+    async fn answer(self, number: u64) -> StatusCode {
+        match self {
+            Self::Hangs if number >= 2 => std::future::pending().await,
+            Self::Breaks if number >= 2 => StatusCode::INTERNAL_SERVER_ERROR,
+            Self::WarmsUp if number < 10 => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Flaky if !number.is_multiple_of(3) => StatusCode::TOO_MANY_REQUESTS,
+            _ => StatusCode::OK,
+        }
+    }
+}
+
+/// A project with the external nodes `N1`, `N2` and so on.
+struct Project {
+    trellis: TrellisCommand,
+    urls: Vec<(String, String)>,
+    _servers: Runtime,
+}
+
+impl Project {
+    fn of(nodes: &[Node]) -> Self {
+        let servers = Runtime::new().unwrap();
+        let serve = |(number, &node): (usize, &Node)| {
+            let listener = servers.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
+            let url = format!("http://{}", listener.local_addr().unwrap());
+            let count = Arc::new(AtomicU64::new(0));
+            let work = any(move || node.answer(count.fetch_add(1, Ordering::Relaxed)));
+            let routes = Router::new()
+                .route("/work", work.clone())
+                .route("/work/{key}", work)
+                .route("/echo/{key}", any(async |Path(key): Path<String>| key));
+            servers.spawn(axum::serve(listener, routes).into_future());
+            (format!("N{number}"), url)
+        };
+        let urls = (1..).zip(nodes).map(serve).collect();
+        let trellis = super::trellis();
+        trellis.write("apps/mock.toml", APP);
+        Self {
+            trellis,
+            urls,
+            _servers: servers,
+        }
+    }
+
+    fn run(&self, tables: &str, options: &[&str]) -> Printed {
+        let mut text = format!("app = 'apps/mock.toml'\nrun_for = '2s'\n{tables}\n");
+        for (name, url) in &self.urls {
+            writeln!(text, "external.{name}.url = '{url}'").unwrap();
+        }
+        self.trellis.write("load.toml", &text);
+        self.trellis
+            .call(&[&["run", "load.toml"], options].concat())
+    }
+
+    /// Runs `steps` while requests are sent.
+    fn test(&self, steps: &str) -> Printed {
+        let mut text = "Given external nodes:\n| node | url |\n".to_owned();
+        for (name, url) in &self.urls {
+            writeln!(text, "| {name} | {url} |").unwrap();
+        }
+        let load = "When the nodes are ready\nAnd I keep sending GET /work 30 times a second";
+        self.trellis
+            .write_scenario(&format!("{text}{load}\n{steps}"));
+        self.trellis.call(&["test", "--app", "mock", "-v"])
+    }
+}
+
+const REQUESTS: &str = "workload = [{ type = 'requests', request = 'GET /work', per_second = 30 }]";
+const RUNS: &str = "And the cluster runs for 1 second";
+
+fn with_latency(percent: u8, within: &str) -> String {
+    format!(
+        "{REQUESTS}\nexpect = [{{ type = 'latency', percent = {percent}, within = '{within}' }}]"
+    )
+}
+
+#[test]
+fn requests_that_mostly_fail_are_a_failure() {
+    let parts = ["only 2 of", "N1 answered", "500"];
+    Project::of(&[Node::Breaks])
+        .run(REQUESTS, &[])
+        .assert(1, &parts);
+    Project::of(&[Node::Breaks]).test(RUNS).assert(1, &parts);
+}
+
+#[test]
+fn an_expectation_can_allow_most_requests_to_fail() {
+    let printed = Project::of(&[Node::Flaky]).run(&with_latency(20, "10s"), &["-v"]);
+    let evidence = "passed: 20 % of requests answered within 10s:";
+    printed.assert(0, &[evidence, "samples of N1 over"]);
+    let steps = format!("{RUNS}\nThen the slowest of 20.5% of answers took less than 10 seconds");
+    let printed = Project::of(&[Node::Flaky]).test(&steps);
+    printed.assert(0, &["samples of N1 over"]);
+}
+
+#[test]
+fn a_feature_tolerates_failures_before_the_first_success() {
+    Project::of(&[Node::WarmsUp]).test("").assert(0, &[]);
+}
+
+#[test]
+fn requests_that_wait_are_too_slow_and_name_their_node() {
+    let steps = format!("{RUNS}\nThen the slowest of 90 % of answers took less than 3 seconds");
+    let printed = Project::of(&[Node::Healthy, Node::Hangs]).test(&steps);
+    printed.assert(1, &["N2: ", "still waiting"]);
+}
+
+#[test]
+fn the_result_for_programs_has_the_evidence() {
+    let project = Project::of(&[Node::Healthy, Node::Breaks]);
+    let printed = project.run(&with_latency(40, "10s"), &["-v", "--json"]);
+    printed.assert(0, &[]);
+    let result: Value = serde_json::from_str(&printed.out).unwrap();
+    let count = |name: &str| result["requests"][name].as_u64().unwrap();
+    let samples = &result["passed"][0]["evidence"]["samples"];
+    assert_eq!(*samples, count("answered") + count("failed"), "{result}");
+    assert!(count("answered") > 0 && count("failed") > 0, "{result}");
+}
+
+#[test]
+fn writes_and_reads_that_stop_succeeding_are_a_failure() {
+    for workload in ["type = 'writes', clients = 1", "type = 'reads'"] {
+        let tables = format!("workload = [{{ {workload} }}]");
+        let printed = Project::of(&[Node::Breaks]).run(&tables, &["--for", "4s"]);
+        printed.assert(1, &["for more than half of the time"]);
+    }
+}
+
+#[test]
+fn a_stopped_node_explains_failures_and_unsent_requests() {
+    let trellis = super::trellis();
+    trellis.write_scenario(
+        "Given a cluster of 1 node
+        When I keep sending GET /health 50 times a second
+        And I stop NODE_1
+        And the cluster runs for 1 second",
+    );
+    trellis.ok(&["test", "--app", "openraft-kv"]);
+}
+
+#[test]
+fn too_many_nodes_are_refused_on_every_way_in() {
+    let (trellis, many) = (super::trellis(), "40000000000");
+    trellis.write("apps/mock.toml", APP);
+    trellis.write("one.toml", "app = 'mock'\nrun_for = '1s'");
+    trellis.write("many.toml", &format!("run_for = '1s'\nnodes = {many}"));
+    trellis.write("cluster.toml", &format!("nodes = {many}"));
+    trellis.write_scenario(&format!("Given a cluster of {many} nodes"));
+    for arguments in [
+        &["test", "--nodes", many][..],
+        &["run", "many.toml"],
+        &["run", "one.toml", "--nodes", many],
+        &["up", "cluster.toml"],
+        &["up", "apps/mock.toml", "--nodes", many],
+    ] {
+        let printed = trellis.call(arguments);
+        printed.assert(2, &["too many nodes", many, "at most 1000"]);
+    }
+}
+
+#[test]
+fn too_high_rates_are_refused_on_every_way_in() {
+    let project = Project::of(&[Node::Healthy]);
+    for rate in ["1000001", "4100000000"] {
+        let parts = [rate, "at most 1000000"];
+        let printed = project.run(&REQUESTS.replace("30", rate), &[]);
+        printed.assert(2, &parts);
+        let printed = project.test(&format!(
+            "And I keep sending GET /work {rate} times a second"
+        ));
+        printed.assert(2, &parts);
+    }
+}
