@@ -1,11 +1,13 @@
 //! Cluster: phrases that configure and start the cluster.
 
 use cucumber::{given, then};
-use trellis_domain::{NodeName, ReadinessPolicy};
+use trellis_domain::{NodeName, NodeState, ReadinessPolicy};
+use trellis_runtime::Cluster;
+use trellis_sessions::Probes;
 
 use crate::{
-    Count, Draft, NodeRef, StepError, StepResult, TrellisWorld, Within, effect::Effect, effects,
-    world::describe_nodes,
+    Count, Draft, Evidence, NodeRef, StepError, StepResult, TrellisWorld, Verdict, Within,
+    effect::Effect, effects, world::describe_nodes,
 };
 
 effects! {
@@ -49,7 +51,7 @@ fn application(world: &mut TrellisWorld, name: String) -> StepResult {
 }
 
 /// Sets the readiness deadline of the cluster and of nodes that start later. The default is 30 seconds. Must come before the cluster.
-#[then(expr = "nodes must be ready within {duration}")]
+#[given(expr = "nodes must be ready within {duration}")]
 fn ready_within(world: &mut TrellisWorld, within: Within) -> StepResult {
     world.draft()?.ready_within = Some(*within);
     Ok(())
@@ -129,16 +131,35 @@ async fn composed(world: &mut TrellisWorld, files: String) -> StepResult {
     world.boot(nodes).await
 }
 
-/// Fails unless exactly this many nodes run at this moment. A node that is starting counts, one that is paused, stopped or has ended does not.
+/// Fails unless exactly this many nodes run at this moment, and each answers a readiness probe as for `{node} is running`. A node that is starting counts when it answers; one that is paused, stopped or has ended does not. Fails if a node is unreachable.
 #[then(expr = "{count} node(s) is/are running")]
-fn running(world: &mut TrellisWorld, count: Count) -> StepResult {
+async fn running(world: &mut TrellisWorld, count: Count) -> Verdict {
     let cluster = world.cluster()?;
-    let running = cluster.running().len();
-    if running == *count {
-        return Ok(());
+    require_reachable(cluster)?;
+    let running = cluster.running();
+    if running.len() != *count {
+        return Err(StepError::new(format!(
+            "{} nodes are running, not {count}\n{}",
+            running.len(),
+            describe_nodes(cluster)
+        )));
     }
-    Err(StepError::new(format!(
-        "{running} nodes are running, not {count}\n{}",
-        describe_nodes(cluster)
-    )))
+    let evidence = if running.is_empty() {
+        Evidence::of("the inventory")
+    } else {
+        Probes::of(cluster).confirm_running(&running).await?
+    };
+    world.passed(cluster.with_left_out(evidence))
+}
+
+/// Refuses a claim about all running nodes while one is unreachable: observers skip it, but it may be running.
+pub(crate) fn require_reachable(cluster: &Cluster) -> StepResult {
+    let inventory = cluster.inventory().snapshot();
+    let mut nodes = inventory.nodes();
+    match nodes.find(|node| node.state == NodeState::Unreachable) {
+        None => Ok(()),
+        Some(node) => Err(StepError::new(format!(
+            "{node} is unreachable, so a claim about all nodes cannot be confirmed; wait for it with `all nodes are ready within 30 seconds`, or remove it from the scenario"
+        ))),
+    }
 }

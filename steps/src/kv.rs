@@ -8,7 +8,8 @@ use trellis_runtime::Cluster;
 use trellis_sessions::kv::{KvFeature, KvSession, ReplicatedKv};
 
 use crate::{
-    Extension, Port, StepError, StepResult, Subject, SuiteApp, TrellisWorld, roles::FormerLeader,
+    Extension, Port, StepError, StepResult, Subject, SuiteApp, TrellisWorld,
+    cluster::require_reachable, roles::FormerLeader,
 };
 
 mod keys;
@@ -69,8 +70,9 @@ pub(crate) fn require(app: &SuiteApp, features: &[KvFeature]) -> StepResult {
     })
 }
 
-/// The running nodes. Fails if there are none, since any claim about all of them would pass.
+/// The nodes of a claim about all running nodes. Fails if there are none, since any claim would pass, and if one is unreachable.
 fn running_nodes(world: &TrellisWorld) -> StepResult<Vec<NodeHandle>> {
+    require_reachable(world.cluster()?)?;
     let running = world.cluster()?.running();
     if running.is_empty() {
         return Err(StepError::new("no node is running"));

@@ -1,13 +1,14 @@
 //! Lifecycle: phrases that start, stop, kill, pause and restart nodes, and that check their state.
 
-use std::{collections::BTreeMap, slice};
+use std::{collections::BTreeMap, slice, time::Instant};
 
 use cucumber::{given, then, when};
-use trellis_domain::{ManagedNode, NodeName, NodeState, Operation, start_waves};
+use trellis_domain::{ManagedNode, NodeHandle, NodeName, NodeState, Operation, start_waves};
 use trellis_runtime::{Cluster, OperationError};
+use trellis_sessions::Probes;
 
 use crate::{
-    Draft, Needs, NodeRef, StepError, StepResult, TrellisWorld, Within,
+    Draft, Evidence, Needs, NodeRef, StepError, StepResult, TrellisWorld, Verdict, Within,
     chain::await_online,
     draft::check_capacity,
     effect::{Effect, StepArguments},
@@ -272,29 +273,34 @@ async fn restore(
         .await?)
 }
 
-/// Fails unless the node runs at this moment; it does not wait. A node whose readiness was not awaited is starting, and fails it.
+/// Fails unless the node runs at this moment, and answers a readiness probe within 10 seconds, even with "not ready". An application whose probes do not ask the node, such as `log` and `port`, cannot show that it hangs. A node whose readiness was not awaited is starting, and fails it.
 #[then(expr = "{node} is running")]
-async fn is_running(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    expect_state(world, &node, &NodeState::Running).await
+async fn is_running(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
+    let node = expect_state(world, &node, &NodeState::Running).await?;
+    let probes = Probes::of(world.cluster()?);
+    world.passed(probes.confirm_running(&[node]).await?)
 }
 
 /// Fails unless a step stopped or killed the node and did not start it again; it does not wait. A node that ended by itself is not stopped.
 #[then(expr = "{node} is stopped")]
-async fn is_stopped(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    expect_state(world, &node, &NodeState::Stopped).await
+async fn is_stopped(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
+    let node = expect_state(world, &node, &NodeState::Stopped).await?;
+    world.passed(Evidence::of(format!("the confirmed end of {node}")))
 }
 
 /// Fails unless a step paused the node and did not resume it; it does not wait.
 #[then(expr = "{node} is paused")]
-async fn is_paused(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    expect_state(world, &node, &NodeState::Paused).await
+async fn is_paused(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
+    let node = expect_state(world, &node, &NodeState::Paused).await?;
+    world.passed(Evidence::of(format!("the confirmed pause of {node}")))
 }
 
 /// Waits until the node has exited by itself; an earlier exit counts. It allows one exit, which would otherwise fail the scenario.
 #[then(expr = "{node} ends by itself within {duration}")]
-async fn ends(world: &mut TrellisWorld, node: NodeRef, within: Within) -> StepResult {
+async fn ends(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
     let inventory = world.cluster()?.inventory().clone();
+    let began = Instant::now();
     let ended = world.journal.expect_end(&name);
     let seen = || trellis_report::inventory_table(&inventory.snapshot());
     let goal = format!("{name} to end by itself");
@@ -308,7 +314,7 @@ async fn ends(world: &mut TrellisWorld, node: NodeRef, within: Within) -> StepRe
             seen()
         )));
     }
-    Ok(())
+    world.passed(Evidence::new([name], 1, began.elapsed())?)
 }
 
 /// Allows log lines with this text, in the whole scenario. Any other panic or alarm in the log of a managed node fails the scenario.
@@ -317,15 +323,17 @@ fn allow_alarm(world: &mut TrellisWorld, text: String) {
     world.journal.allow_alarm(&text);
 }
 
+/// The node, if the inventory lists it in the `expected` state.
 pub(crate) async fn expect_state(
     world: &TrellisWorld,
     node: &NodeRef,
     expected: &NodeState,
-) -> StepResult {
+) -> StepResult<NodeHandle> {
     let name = world.resolve(node).await?;
-    let state = world.cluster()?.node(&name)?.state.clone();
-    if state == *expected {
-        return Ok(());
+    let node = world.cluster()?.node(&name)?;
+    let state = &node.state;
+    if state == expected {
+        return Ok(node);
     }
     Err(StepError::new(format!("{name} is {state}, not {expected}")))
 }

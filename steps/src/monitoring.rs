@@ -3,7 +3,7 @@
 use cucumber::then;
 use trellis_scenario::{Monitoring, Query};
 
-use crate::{Effect, Extension, StepResult, TrellisWorld, effects, parameters::unescape};
+use crate::{Effect, Extension, TrellisWorld, Verdict, effects, parameters::unescape};
 
 impl Extension for Monitoring {}
 
@@ -14,9 +14,9 @@ effects! {
     },
 }
 
-/// Fails if a series of the PromQL query has reached the threshold since the cluster was ready, or if there is no data. Waits for the next scrape first. For example `the query "rate(errors{cluster='$cluster'}[10s])" stays below 5`.
+/// Fails if a series of the PromQL query has reached the threshold since the cluster was ready, or if there is no data. Waits for the next successful scrape of every running node first; a node that stays silent counts as a breach. For example `the query "rate(errors{cluster='$cluster'}[10s])" stays below 5`.
 #[then(expr = "the query {string} stays below {float}")]
-async fn stays_below(world: &mut TrellisWorld, query: String, threshold: f64) -> StepResult {
+async fn stays_below(world: &mut TrellisWorld, query: String, threshold: f64) -> Verdict {
     mostly_stays_below(world, query, threshold, 100).await
 }
 
@@ -27,9 +27,8 @@ async fn mostly_stays_below(
     query: String,
     threshold: f64,
     percent: u8,
-) -> StepResult {
+) -> Verdict {
     let query = Query::stays_below(unescape(&query), threshold).for_percent(percent.into());
-    world
-        .interruptible(query.check(world.session("monitoring")?))
-        .await?
+    let evidence = query.confirm(world.session("monitoring")?);
+    world.passed(world.interruptible(evidence).await??)
 }

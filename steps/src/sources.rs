@@ -1,12 +1,15 @@
 //! Sources: phrases about external and attached nodes, ownership and opt-ins.
 
-use std::str::FromStr;
+use std::{str::FromStr, time::Instant};
 
 use cucumber::{Parameter, gherkin::Step, given, then};
-use trellis_domain::{Capability, NodeState, Ownership, ReadinessPolicy, UnknownIdentity};
+use trellis_domain::{
+    Capability, NodeHandle, NodeState, Ownership, ReadinessPolicy, UnknownIdentity,
+};
+use trellis_sessions::Probes;
 
 use crate::{
-    Count, NodeRef, StepError, StepResult, TrellisWorld, Within,
+    Count, Evidence, NodeRef, StepError, StepResult, TrellisWorld, Verdict, Within,
     effect::Effect,
     effects,
     external::{external_nodes, external_rows},
@@ -71,7 +74,7 @@ fn attached(world: &mut TrellisWorld, cluster: String) -> StepResult {
 }
 
 /// Forms a cluster of the external and attached nodes, and waits until the readiness policy is met (all nodes by default). Fails, naming the missing nodes, if an attached cluster has too few. Managed nodes cannot join this cluster.
-#[then(expr = "the nodes are ready")]
+#[given(expr = "the nodes are ready")]
 async fn boot_borrowed(world: &mut TrellisWorld) -> StepResult {
     world.boot([]).await
 }
@@ -86,16 +89,25 @@ fn source_aware(world: &mut TrellisWorld, managed: Count, total: Count) -> StepR
     Ok(())
 }
 
-/// Waits until all nodes are ready except those that a step stopped or paused, regardless of the readiness policy. Never passes while an attached cluster has missing nodes. An unreachable borrowed node that answers counts as running again.
+/// Waits until all nodes are ready except those that a step stopped or paused, regardless of the readiness policy. Never passes while an attached cluster has missing nodes, or without a running node. An unreachable borrowed node that answers counts as running again.
 #[then(expr = "all nodes are ready within {duration}")]
-async fn all_ready(world: &mut TrellisWorld, within: Within) -> StepResult {
-    await_ready(world, ReadinessPolicy::AllReady, within).await
+async fn all_ready(world: &mut TrellisWorld, within: Within) -> Verdict {
+    let (cluster, began) = (world.cluster()?, Instant::now());
+    await_ready(world, ReadinessPolicy::AllReady, within).await?;
+    let ready = cluster.running();
+    let names = ready.iter().map(NodeHandle::name);
+    let evidence = Evidence::new(names, ready.len() as u64, began.elapsed())?;
+    world.passed(cluster.with_left_out(evidence))
 }
 
 /// Waits until this many nodes are ready, regardless of the readiness policy.
 #[then(expr = "at least {count} node(s) is/are ready within {duration}")]
-async fn some_ready(world: &mut TrellisWorld, count: Count, within: Within) -> StepResult {
-    await_ready(world, ReadinessPolicy::Quorum(*count), within).await
+async fn some_ready(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
+    await_ready(world, ReadinessPolicy::Quorum(*count), within).await?;
+    // The barrier does not report which nodes were ready.
+    let cluster = world.cluster()?;
+    let evidence = Probes::of(cluster).confirm_ready(*count, *within).await?;
+    world.passed(cluster.with_left_out(evidence))
 }
 
 async fn await_ready(world: &TrellisWorld, policy: ReadinessPolicy, within: Within) -> StepResult {
@@ -104,7 +116,7 @@ async fn await_ready(world: &TrellisWorld, policy: ReadinessPolicy, within: With
 }
 
 /// Declares a node as owned although another source lists it as borrowed; otherwise that conflict fails the cluster. Accepts any of its names. Must come before the cluster.
-#[then(expr = "{node} is adopted")]
+#[given(expr = "{node} is adopted")]
 fn adopt(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = node.named()?;
     world.draft()?.adopted.insert(name);
@@ -112,7 +124,7 @@ fn adopt(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 }
 
 /// Allows one borrowed node to be `stopped and started`, `paused and resumed`, `reconfigured`, `saved and restored` or `asked for its log`. Its provider must support that; external nodes have no provider. Each use is recorded. Must come before the cluster.
-#[then(expr = "{node} may be {touched} although it is borrowed")]
+#[given(expr = "{node} may be {touched} although it is borrowed")]
 fn opt_in(world: &mut TrellisWorld, node: NodeRef, allowed: OptIn) -> StepResult {
     let name = node.named()?;
     world.draft()?.opt_ins.allow(name, allowed.0);
@@ -120,7 +132,7 @@ fn opt_in(world: &mut TrellisWorld, node: NodeRef, allowed: OptIn) -> StepResult
 }
 
 /// Refuses a cluster in which only some nodes report a part of their network identity (name, genesis, protocol, API or kind of authentication). By default, unknown parts are only shown. Must come before the cluster.
-#[then(expr = "every node must say which network it is on")]
+#[given(expr = "every node must say which network it is on")]
 fn refuse_unknown(world: &mut TrellisWorld) -> StepResult {
     world.draft()?.unknown_identity = UnknownIdentity::Refuse;
     Ok(())
@@ -128,21 +140,21 @@ fn refuse_unknown(world: &mut TrellisWorld) -> StepResult {
 
 /// Fails unless the node is borrowed, so that it is only queried and submitted to.
 #[then(expr = "{node} is borrowed")]
-async fn is_borrowed(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
+async fn is_borrowed(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     expect_ownership(world, &node, Ownership::Borrowed).await
 }
 
 /// Fails unless the node is owned: the harness started it and will remove it.
 #[then(expr = "{node} is owned")]
-async fn is_owned(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
+async fn is_owned(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     expect_ownership(world, &node, Ownership::Owned).await
 }
 
-async fn expect_ownership(world: &TrellisWorld, node: &NodeRef, expected: Ownership) -> StepResult {
+async fn expect_ownership(world: &TrellisWorld, node: &NodeRef, expected: Ownership) -> Verdict {
     let name = world.resolve(node).await?;
     let node = world.cluster()?.node(&name)?;
     if node.ownership == expected {
-        return Ok(());
+        return world.passed(Evidence::of(format!("the origins of {name}")));
     }
     Err(StepError::new(format!(
         "{node} is {}, not {expected}; it is {}",
@@ -151,19 +163,26 @@ async fn expect_ownership(world: &TrellisWorld, node: &NodeRef, expected: Owners
     )))
 }
 
-/// Fails unless the node is borrowed and has not answered since the cluster started.
+/// Fails unless the node is borrowed, has not answered since the cluster started, and does not answer a readiness probe now.
 #[then(expr = "{node} is unreachable")]
-async fn is_unreachable(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    expect_state(world, &node, &NodeState::Unreachable).await
+async fn is_unreachable(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
+    let node = expect_state(world, &node, &NodeState::Unreachable).await?;
+    let probes = Probes::of(world.cluster()?);
+    if world.interruptible(probes.answers(&node)).await? {
+        return Err(StepError::new(format!(
+            "{node} was unreachable when the cluster started, but answers now"
+        )));
+    }
+    world.passed(Evidence::of(format!("a probe of {node}")))
 }
 
 /// Fails unless an entry of the scenario's journal contains this text. The journal includes each use of an opt-in.
-#[given(expr = "the journal says {string}")]
-fn journal_says(world: &mut TrellisWorld, text: String) -> StepResult {
+#[then(expr = "the journal says {string}")]
+fn journal_says(world: &mut TrellisWorld, text: String) -> Verdict {
     let entries = world.journal.entries();
     let entries: Vec<String> = entries.iter().map(ToString::to_string).collect();
     if entries.iter().any(|entry| entry.contains(&text)) {
-        return Ok(());
+        return world.passed(Evidence::of("the journal"));
     }
     Err(StepError::new(format!(
         "the journal does not contain {text:?}; its entries:\n{}",
@@ -173,10 +192,10 @@ fn journal_says(world: &mut TrellisWorld, text: String) -> StepResult {
 
 /// Fails unless both names mean one node, which two sources list.
 #[then(expr = "{node} and {node} are one node")]
-async fn one_node(world: &mut TrellisWorld, left: NodeRef, right: NodeRef) -> StepResult {
+async fn one_node(world: &mut TrellisWorld, left: NodeRef, right: NodeRef) -> Verdict {
     let (left, right) = (world.resolve(&left).await?, world.resolve(&right).await?);
     if left == right {
-        return Ok(());
+        return world.passed(Evidence::of(format!("the identity of {left}")));
     }
     let cluster = world.cluster()?;
     Err(StepError::new(format!(
@@ -187,11 +206,11 @@ async fn one_node(world: &mut TrellisWorld, left: NodeRef, right: NodeRef) -> St
 
 /// Fails unless this node was expected in the attached cluster but not discovered.
 #[then(expr = "{node} is missing from the attached cluster")]
-fn is_missing(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
+fn is_missing(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let name = node.named()?;
     let cluster = world.cluster()?;
     if cluster.missing().iter().any(|missing| missing.name == name) {
-        return Ok(());
+        return world.passed(Evidence::of("the discovery of the cluster"));
     }
     Err(StepError::new(format!(
         "{name} is not missing\n{}",

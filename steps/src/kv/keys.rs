@@ -1,12 +1,17 @@
 //! Keys: phrases that write and read keys, and check that no write is lost.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use cucumber::{given, then, when};
+use cucumber::{then, when};
 use futures::future::join_all;
-use trellis_sessions::kv::{KvError, Read};
+use tokio::time::timeout;
+use trellis_domain::NodeHandle;
+use trellis_sessions::kv::{KvError, KvSession, Read};
 
-use crate::{Count, NodeRef, StepError, StepResult, TrellisWorld, Within};
+use crate::{
+    Count, Evidence, NodeRef, StepError, StepResult, TrellisWorld, Verdict, Within,
+    cluster::require_reachable,
+};
 
 /// How long writes may take to be acknowledged unless a phrase has a time; much longer than an election.
 const WRITE_WITHIN: Duration = Duration::from_secs(30);
@@ -47,44 +52,37 @@ async fn key_reads(
     key: String,
     expected: String,
     node: NodeRef,
-) -> StepResult {
+) -> Verdict {
     let name = world.resolve(&node).await?;
     let node = world.cluster()?.node(&name)?;
     let read = world.kv()?.port().get(&node, &key, Read::Linearizable);
-    let found = read.await?;
+    let found = world.interruptible(read).await??;
     if found.as_ref() == Some(&expected) {
-        return Ok(());
+        return world.passed(Evidence::of(name));
     }
     Err(StepError::new(format!(
         "key {key:?} reads {found:?} on {name}, not {expected:?}"
     )))
 }
 
-/// Reads every acknowledged key from the leader, linearizably. Then waits until every running node has the same keys and values at the same log entry, reads every acknowledged key from each of them, and compares. The time is for the reads from the leader and the wait together. Fails if no write was acknowledged.
+/// Reads every acknowledged key from the leader, linearizably. Then waits until every running node has the same keys and values at the same log entry, reads every acknowledged key from each of them, and compares. The time is for the reads from the leader and the wait together. Fails if no write was acknowledged, or a node is unreachable.
 #[then(expr = "every node has every acknowledged write within {duration}")]
-async fn replicated(world: &mut TrellisWorld, within: Within) -> StepResult {
-    verify(world, *within).await
+async fn replicated(world: &mut TrellisWorld, within: Within) -> Verdict {
+    require_reachable(world.cluster()?)?;
+    world.passed(world.kv()?.confirm_everywhere(*within).await?)
 }
 
-/// Stops the background writer, if there is one, and checks the same as `every node has every acknowledged write within {duration}`, with 30 seconds.
+/// Stops the background writer, if there is one, and checks the same as `every node has every acknowledged write within {duration}`, with 30 seconds. Unreachable nodes are left out: a write that all others have is not lost.
 #[then(expr = "no acknowledged write is lost")]
-async fn nothing_lost(world: &mut TrellisWorld) -> StepResult {
+async fn nothing_lost(world: &mut TrellisWorld) -> Verdict {
     world.kv()?.stop_writing().await;
-    verify(world, REPLICATE_WITHIN).await
-}
-
-async fn verify(world: &TrellisWorld, within: Duration) -> StepResult {
-    let count = world.kv()?.verify_everywhere(within).await?;
-    world
-        .journal
-        .note(format!("{count} acknowledged writes are on every node"));
-    Ok(())
+    world.passed(world.kv()?.confirm_everywhere(REPLICATE_WITHIN).await?)
 }
 
 /// Reads every acknowledged key from the leader, linearizably, and compares it with the last acknowledged value. Follows a change of leader, for at most 15 seconds.
-#[given(expr = "a linearizable read of every acknowledged key gives its value")]
-async fn linearizable(world: &mut TrellisWorld) -> StepResult {
-    world.kv()?.verify_at_leader(READ_WITHIN).await
+#[then(expr = "a linearizable read of every acknowledged key gives its value")]
+async fn linearizable(world: &mut TrellisWorld) -> Verdict {
+    world.passed(world.kv()?.confirm_at_leader(READ_WITHIN).await?)
 }
 
 /// Starts a background writer, which writes new keys, one after the other, until a step stops it or the scenario ends. Refused writes do not fail the scenario. Fails if there is a writer already.
@@ -110,71 +108,73 @@ async fn stop_writing(world: &mut TrellisWorld) -> StepResult {
 
 /// Waits until the background writer has this many more acknowledged writes than at the beginning of this step. Fails if there is no writer.
 #[then(expr = "{count} more write(s) is/are acknowledged within {duration}")]
-async fn more_writes(world: &mut TrellisWorld, count: Count, within: Within) -> StepResult {
+async fn more_writes(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
     let kv = world.kv()?;
     let mut counts = kv.write_counts().ok_or_else(no_writer)?;
-    let target = counts.borrow().acknowledged + *count as u64;
     let wait = async {
+        let target = kv.acknowledgements() + *count as u64;
         // An error means that the writer has ended, so the target cannot be reached.
-        let reached = counts.wait_for(|counts| counts.acknowledged >= target);
+        let reached = counts.wait_for(|_| kv.acknowledgements() >= target);
         if reached.await.is_err() {
             std::future::pending::<()>().await;
         }
     };
     let goal = format!("{count} more writes to be acknowledged");
-    kv.complete_within(&goal, *within, wait).await
+    world.passed(kv.confirm_writes(&goal, *within, wait).await?)
 }
 
 /// Writes through every running node at the same time. Each node must refuse within the time, because it has no quorum or is not the leader. Fails if a node acknowledges the write, has stored it although it is not the leader, cannot be reached, or does not answer.
 #[then(expr = "writes are refused within {duration}")]
-async fn refused(world: &mut TrellisWorld, within: Within) -> StepResult {
+async fn refused(world: &mut TrellisWorld, within: Within) -> Verdict {
     let kv = world.kv()?;
-    let running = super::running_nodes(world)?.into_iter();
-    let writes = running.map(|node| async move {
-        let key = kv.next_key();
-        let put = kv.port().put(&node, &key, REFUSED_VALUE);
-        let answer = tokio::time::timeout(*within, put).await;
-        let is_stored = matches!(answer, Ok(Err(KvError::NotLeader { .. }))) && {
-            let read = tokio::time::timeout(*within, kv.port().get(&node, &key, Read::Local));
-            matches!(read.await, Ok(Ok(Some(value))) if value == REFUSED_VALUE)
-        };
-        (node, answer, is_stored)
-    });
-    for (node, answer, is_stored) in world.interruptible(join_all(writes)).await? {
-        match answer {
-            _ if is_stored => {
-                return Err(StepError::new(format!(
-                    "{node} refused a write, but has stored it"
-                )));
-            }
-            Ok(Err(error @ (KvError::NotLeader { .. } | KvError::NoQuorum(_)))) => {
-                world
-                    .journal
-                    .note(format!("{node} refused a write: {error}"));
-            }
-            Ok(Err(error)) => {
-                return Err(StepError::from(error)
-                    .within(format!("{node} failed a write, but did not refuse it")));
-            }
-            Ok(Ok(())) => return Err(StepError::new(format!("{node} acknowledged a write"))),
-            Err(_) => {
-                return Err(StepError::new(format!(
-                    "{node} did not answer a write within {within}"
-                )));
-            }
-        }
+    let (began, nodes) = (Instant::now(), super::running_nodes(world)?);
+    let writes = nodes.iter().map(|node| refusal(kv, node, within));
+    for (node, refusal) in nodes
+        .iter()
+        .zip(world.interruptible(join_all(writes)).await?)
+    {
+        let note = format!("{node} refused a write: {}", refusal?);
+        world.journal.note(note);
     }
-    Ok(())
+    let names = nodes.iter().map(NodeHandle::name);
+    let evidence = Evidence::new(names, nodes.len() as u64, began.elapsed())?;
+    world.passed(world.cluster()?.with_left_out(evidence))
+}
+
+/// Writes through `node`, and returns its refusal.
+async fn refusal(kv: &KvSession, node: &NodeHandle, within: Within) -> StepResult<KvError> {
+    let failed = |text: &str| Err(StepError::new(format!("{node} {text}")));
+    let key = kv.next_key();
+    let refusal = match timeout(*within, kv.port().put(node, &key, REFUSED_VALUE)).await {
+        Ok(Err(refusal @ KvError::NoQuorum(_))) => return Ok(refusal),
+        Ok(Err(refusal @ KvError::NotLeader { .. })) => refusal,
+        Ok(Err(error)) => {
+            let context = format!("{node} failed a write, but did not refuse it");
+            return Err(StepError::from(error).within(context));
+        }
+        Ok(Ok(())) => return failed("acknowledged a write"),
+        Err(_) => return failed(&format!("did not answer a write within {within}")),
+    };
+    match timeout(*within, kv.port().get(node, &key, Read::Local)).await {
+        Ok(Ok(Some(value))) if value == REFUSED_VALUE => {
+            failed("refused a write, but has stored it")
+        }
+        Ok(Err(KvError::Unreachable(_))) | Err(_) => failed(
+            "refused a write, but did not answer the read that shows whether it has stored it",
+        ),
+        // A node that refuses writes may refuse reads, too.
+        Ok(_) => Ok(refusal),
+    }
 }
 
 /// Writes one new key until a node acknowledges it.
 #[then(expr = "writes are accepted within {duration}")]
-async fn accepted(world: &mut TrellisWorld, within: Within) -> StepResult {
+async fn accepted(world: &mut TrellisWorld, within: Within) -> Verdict {
     let kv = world.kv()?;
     let key = kv.next_key();
     let write = kv.put_until_acknowledged(&key, "accepted");
-    kv.complete_within("a write to be acknowledged", *within, write)
-        .await
+    let goal = "a write to be acknowledged";
+    world.passed(kv.confirm_writes(goal, *within, write).await?)
 }
 
 /// Replicates the log to the node, then adds it to the voters. Retries after a change of leader, for at most 30 seconds.

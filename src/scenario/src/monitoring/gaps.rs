@@ -55,6 +55,20 @@ pub(super) fn find(
     gaps
 }
 
+/// Whether each running node has a successful scrape in `last`, or a gap at its end. One of them is true after the tolerated delay at the latest.
+pub(super) fn are_final(
+    uptimes: &Uptimes,
+    successes: &[Series],
+    gaps: &[ScrapeGap],
+    last: RangeInclusive<Duration>,
+) -> bool {
+    let mut running = uptimes.iter().filter(|(_, changes)| changes.len() % 2 == 1);
+    running.all(|(node, _)| {
+        let is_open = |gap: &ScrapeGap| gap.node == *node && gap.times.contains(last.end());
+        scrape_times(successes, node).last() >= Some(last.start()) || gaps.iter().any(is_open)
+    })
+}
+
 /// A node has one series for each address that it had.
 fn scrape_times(series: &[Series], node: &NodeName) -> BTreeSet<Duration> {
     series

@@ -12,7 +12,7 @@ use crate::{StepError, StepResult};
 
 /// The deadline for the next scrape of all targets: twice the default interval of Prometheus.
 const SCRAPED_WITHIN: Duration = Duration::from_mins(2);
-const POLL_EVERY: Duration = Duration::from_millis(250);
+pub(super) const POLL_EVERY: Duration = Duration::from_millis(250);
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// Prometheus refuses more than 11,000 points in a series.

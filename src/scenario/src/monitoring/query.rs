@@ -3,11 +3,14 @@
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 use async_trait::async_trait;
+use tokio::time::sleep;
+use trellis_domain::Evidence;
 
 use super::{
     Monitoring,
     gaps::{self, ScrapeGap},
-    prometheus::{Prometheus, Series, Window},
+    now,
+    prometheus::{POLL_EVERY, Prometheus, Series, Window},
 };
 use crate::{Context, Expectation, Plan, StepError, StepResult};
 
@@ -46,6 +49,14 @@ impl Query {
     /// # Errors
     /// A breach with its highest value, a query without data, or an error of the server.
     pub async fn check(&self, monitoring: &Monitoring) -> StepResult {
+        self.confirm(monitoring).await.map(drop)
+    }
+
+    /// Like [`Query::check`], with the evidence: the series of the query, and their values.
+    ///
+    /// # Errors
+    /// As for [`Query::check`].
+    pub async fn confirm(&self, monitoring: &Monitoring) -> StepResult<Evidence> {
         let url = monitoring.prometheus.as_ref();
         let server = Prometheus {
             url: url.ok_or_else(|| StepError::new(Self::NO_SERVER))?.into(),
@@ -57,27 +68,45 @@ impl Query {
         } else {
             "up".to_owned()
         };
+        let asked = now();
         server.await_scrape(&targets).await?;
+        let (window, gaps) = if monitoring.has_targets {
+            Self::await_nodes(&server, monitoring, &targets, asked).await?
+        } else {
+            (Window::since(monitoring.began), Vec::new())
+        };
         let query = self.text.replace("$cluster", cluster);
-        let window = Window::since(monitoring.began);
-        let series = server.range(&query, &window).await?;
-        let mut gaps = Vec::new();
-        if monitoring.has_targets {
-            let scrapes = format!("timestamp({targets})");
-            let attempts = server.range(&scrapes, &window).await?;
-            let successes = format!("{scrapes} and {targets} == 1");
-            let successes = server.range(&successes, &window).await?;
-            gaps = gaps::find(
-                &monitoring.uptimes.borrow(),
-                &attempts,
-                &successes,
-                window.end,
-            );
-        }
-        self.judge(&series, &gaps, &window)
+        self.judge(&server.range(&query, &window).await?, &gaps, &window)
     }
 
-    fn judge(&self, series: &[Series], gaps: &[ScrapeGap], window: &Window) -> StepResult {
+    /// Waits until each running node was scraped after `asked`, or has a gap. A failed scrape alone is too short for a gap, so a node that has just begun to hang would pass.
+    async fn await_nodes(
+        server: &Prometheus,
+        monitoring: &Monitoring,
+        targets: &str,
+        asked: Duration,
+    ) -> StepResult<(Window, Vec<ScrapeGap>)> {
+        let attempted = format!("timestamp({targets})");
+        let succeeded = format!("{attempted} and {targets} == 1");
+        loop {
+            let window = Window::since(monitoring.began);
+            let attempts = server.range(&attempted, &window).await?;
+            let successes = server.range(&succeeded, &window).await?;
+            let uptimes = monitoring.uptimes.borrow().clone();
+            let gaps = gaps::find(&uptimes, &attempts, &successes, window.end);
+            if gaps::are_final(&uptimes, &successes, &gaps, asked..=window.end) {
+                return Ok((window, gaps));
+            }
+            sleep(POLL_EVERY).await;
+        }
+    }
+
+    fn judge(
+        &self,
+        series: &[Series],
+        gaps: &[ScrapeGap],
+        window: &Window,
+    ) -> StepResult<Evidence> {
         // The highest value at each time.
         let mut peaks = BTreeMap::<Duration, (f64, &Series)>::new();
         for one in series {
@@ -103,7 +132,7 @@ impl Query {
         #[expect(clippy::cast_precision_loss, reason = "there are few points")]
         let percent = 100.0 * below.count() as f64 / points as f64;
         if percent >= self.percent {
-            return Ok(());
+            return evidence(series, peaks.len(), window);
         }
         let seconds = |time: Duration| time.saturating_sub(window.start).as_secs();
         let mut lines = vec![format!(
@@ -117,6 +146,21 @@ impl Query {
         }));
         Err(StepError::new(lines.join("\n")))
     }
+}
+
+/// The evidence of `series`, which have data at `points` times of the window.
+fn evidence(series: &[Series], points: usize, window: &Window) -> StepResult<Evidence> {
+    let with_data = series.iter().filter(|it| it.numbers().next().is_some());
+    let source = |it: &Series| it.metric.get("node").cloned();
+    let sources = with_data.map(|it| source(it).unwrap_or_else(|| "Prometheus".to_owned()));
+    let samples = series.iter().flat_map(Series::numbers).count() as u64;
+    let covered = window.step * u32::try_from(points.saturating_sub(1))?;
+    let evidence = Evidence::new(sources, samples, covered)?;
+    let all = window.times().count();
+    Ok(match all.saturating_sub(points) {
+        0 => evidence,
+        empty => evidence.leaving_out(format!("{empty} of {all} points in time"), "no data"),
+    })
 }
 
 impl fmt::Display for Query {
@@ -138,7 +182,9 @@ impl Expectation for Query {
     }
 
     async fn evaluate(&self, context: &Context) -> StepResult {
-        self.check(&context.monitoring).await
+        let evidence = self.confirm(&context.monitoring).await?;
+        context.cluster.journal().passed(self.to_string(), evidence);
+        Ok(())
     }
 }
 
@@ -173,6 +219,22 @@ mod tests {
     fn a_breach_of_any_series_counts_for_its_time() {
         let series: [&[&str]; 2] = [&["5", "1", "1", "1"], &["1", "+Inf", "1", "1"]];
         assert!(holds(50.0, &series) && !holds(51.0, &series));
+    }
+
+    #[test]
+    fn the_evidence_counts_only_points_with_data() {
+        let [start, step, end] = [0, 1, 3].map(Duration::from_secs);
+        let values = [(1.0, "NaN"), (2.0, "1"), (3.0, "2")];
+        let series = Series {
+            metric: [("node".to_owned(), "A".to_owned())].into(),
+            values: values.map(|(time, it)| (time, it.to_owned())).into(),
+        };
+        let query = Query::stays_below("q", 5.0);
+        let evidence = query.judge(&[series], &[], &Window { start, end, step });
+        assert_eq!(
+            evidence.unwrap().to_string(),
+            "2 samples of A over 1.0 s; left out: 2 of 4 points in time (no data)"
+        );
     }
 
     #[test]

@@ -9,8 +9,8 @@ use std::{
     time::Duration,
 };
 
-use tokio::sync::watch;
-use trellis_domain::{NodeHandle, NodeName};
+use tokio::{sync::watch, time::Instant};
+use trellis_domain::{Evidence, NoEvidence, NodeHandle, NodeName};
 use trellis_observation::ObservationHandle;
 use trellis_runtime::Cluster;
 
@@ -39,6 +39,8 @@ pub struct KvSession {
 #[derive(Default)]
 struct State {
     acknowledged: BTreeMap<String, String>,
+    /// How many writes each node has acknowledged.
+    acknowledgements: BTreeMap<NodeName, u64>,
     keys_used: u64,
     /// Moves writes to the next node while there is no leader.
     failed_writes: usize,
@@ -102,12 +104,51 @@ impl KvSession {
         within: Duration,
         predicate: impl Fn(&ReplicaView) -> bool,
     ) -> StepResult<ReplicaView> {
-        let wait = self.replicas.wait_from_now(goal, within, predicate);
+        Ok(self.observe(needs, goal, within, predicate).await?.0)
+    }
+
+    /// Like [`KvSession::wait_for`], for an assertion. The evidence is the answers during the wait of the nodes that answered its last poll.
+    ///
+    /// # Errors
+    /// As for [`KvSession::wait_for`]; or a view that satisfies `predicate` without any answer.
+    pub async fn confirm(
+        &self,
+        needs: Needs,
+        goal: &str,
+        within: Duration,
+        predicate: impl Fn(&ReplicaView) -> bool,
+    ) -> StepResult<Evidence> {
+        let (_, evidence) = self.observe(needs, goal, within, predicate).await?;
+        Ok(self.cluster.with_left_out(evidence?))
+    }
+
+    async fn observe(
+        &self,
+        needs: Needs,
+        goal: &str,
+        within: Duration,
+        predicate: impl Fn(&ReplicaView) -> bool,
+    ) -> StepResult<(ReplicaView, Result<Evidence, NoEvidence>)> {
+        let began = Instant::now();
+        let mut answers = BTreeMap::<NodeName, u64>::new();
+        let counts = &mut answers;
+        let wait = self.replicas.wait_from_now(goal, within, move |view| {
+            for node in view.answering() {
+                *counts.entry(node.clone()).or_default() += 1;
+            }
+            predicate(view)
+        });
         let seen = || self.latest().to_string();
-        match self.waiter.watched(needs, goal, within, seen, wait).await? {
-            Ok(seen) => Ok(seen.snapshot.clone()),
-            Err(error) => Err(StepError::new(error.describe_with(ToString::to_string))),
-        }
+        let view = match self.waiter.watched(needs, goal, within, seen, wait).await? {
+            Ok(seen) => seen.snapshot.clone(),
+            Err(error) => return Err(StepError::new(error.describe_with(ToString::to_string))),
+        };
+        let samples = view.answering().map(|node| answers[node]).sum();
+        let evidence = Evidence::new(view.answering(), samples, began.elapsed()).map(|evidence| {
+            let silent = view.members.iter().filter(|(_, member)| !member.answers);
+            silent.fold(evidence, |it, (node, _)| it.leaving_out(node, "no answer"))
+        });
+        Ok((view, evidence))
     }
 
     /// Waits until a quorum agrees on a leader.
@@ -150,6 +191,35 @@ impl KvSession {
         })
     }
 
+    /// Like [`KvSession::complete_within`], for an assertion. The evidence is the writes that were acknowledged meanwhile.
+    ///
+    /// # Errors
+    /// As for [`KvSession::complete_within`]; or no acknowledged write.
+    pub async fn confirm_writes(
+        &self,
+        goal: &str,
+        within: Duration,
+        work: impl Future<Output = ()>,
+    ) -> StepResult<Evidence> {
+        let (began, before) = (Instant::now(), self.state().acknowledgements.clone());
+        self.complete_within(goal, within, work).await?;
+        let mut new = self.state().acknowledgements.clone();
+        new.retain(|node, count| {
+            *count -= before.get(node).unwrap_or(&0);
+            *count > 0
+        });
+        Ok(Evidence::new(
+            new.keys(),
+            new.values().sum(),
+            began.elapsed(),
+        )?)
+    }
+
+    /// How many writes were acknowledged, repeated keys included.
+    pub fn acknowledgements(&self) -> u64 {
+        self.state().acknowledgements.values().sum()
+    }
+
     /// Every acknowledged key with its last value.
     pub fn acknowledged(&self) -> BTreeMap<String, String> {
         self.state().acknowledged.clone()
@@ -184,7 +254,8 @@ impl KvSession {
         };
         let mut state = self.state();
         match &result {
-            Ok(()) => {
+            Ok(node) => {
+                *state.acknowledgements.entry(node.clone()).or_default() += 1;
                 let acknowledged = &mut state.acknowledged;
                 acknowledged.insert(key.to_owned(), value.to_owned());
             }
@@ -193,7 +264,7 @@ impl KvSession {
                 state.failed_writes += 1;
             }
         }
-        result
+        result.map(drop)
     }
 
     /// Writes a key until a node acknowledges it. The caller sets the deadline.
@@ -264,8 +335,15 @@ impl KvSession {
         state.writer.as_ref().map(|writer| writer.counts.clone())
     }
 
-    async fn put_through(&self, node: NodeHandle, key: &str, value: &str) -> Result<(), KvError> {
+    /// Returns the node that acknowledged the write.
+    async fn put_through(
+        &self,
+        node: NodeHandle,
+        key: &str,
+        value: &str,
+    ) -> Result<NodeName, KvError> {
         let result = self.port.put(&node, key, value).await;
+        let result = result.map(|()| node.name().clone());
         // The node's answer is newer than the last view.
         let Err(KvError::NotLeader {
             leader: Some(leader),
@@ -274,10 +352,11 @@ impl KvSession {
         else {
             return result;
         };
-        match self.cluster.node(leader) {
-            Ok(leader) => self.port.put(&leader, key, value).await,
-            Err(_) => result,
-        }
+        let Ok(leader) = self.cluster.node(leader) else {
+            return result;
+        };
+        self.port.put(&leader, key, value).await?;
+        Ok(leader.name().clone())
     }
 
     fn gateway(&self) -> Option<NodeHandle> {

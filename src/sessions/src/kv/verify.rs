@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures::{StreamExt, stream};
 use tokio::time::Instant;
-use trellis_domain::NodeHandle;
+use trellis_domain::{Evidence, NodeHandle};
 
 use super::{KvError, KvFeature, KvSession, Read, ReplicaView};
 use crate::{Needs, StepError, StepResult};
@@ -31,7 +31,23 @@ impl KvSession {
     /// # Errors
     /// The lost writes; replicas that are not equal in time; or no acknowledged write at all.
     pub async fn verify_everywhere(&self, within: Duration) -> StepResult<usize> {
-        let deadline = Instant::now() + within;
+        Ok(self.read_everywhere(within).await?.0)
+    }
+
+    /// Like [`KvSession::verify_everywhere`], for an assertion. The evidence is one read of each key from each running node.
+    ///
+    /// # Errors
+    /// As for [`KvSession::verify_everywhere`].
+    pub async fn confirm_everywhere(&self, within: Duration) -> StepResult<Evidence> {
+        let (count, evidence) = self.read_everywhere(within).await?;
+        let note = format!("{count} acknowledged writes are on every running node");
+        self.cluster().journal().note(note);
+        Ok(self.cluster().with_left_out(evidence))
+    }
+
+    async fn read_everywhere(&self, within: Duration) -> StepResult<(usize, Evidence)> {
+        let began = Instant::now();
+        let deadline = began + within;
         // Later writes may not be everywhere yet.
         let acknowledged = self.to_verify()?;
         if self.has(KvFeature::Leader) {
@@ -46,7 +62,10 @@ impl KvSession {
         let has_caught_up = self.has(KvFeature::Leader) && self.has(KvFeature::Progress);
         loop {
             match self.verify_running(Read::Local, &acknowledged).await {
-                Ok(()) => return Ok(acknowledged.len()),
+                Ok(nodes) => {
+                    let count = acknowledged.len();
+                    return Ok((count, evidence(&nodes, count, began)?));
+                }
                 Err(error) if has_caught_up || Instant::now() >= deadline => return Err(error),
                 Err(_) => self.waiter().interruptible(self.await_leader()).await?,
             }
@@ -58,11 +77,23 @@ impl KvSession {
     /// # Errors
     /// The lost writes; no leader that answers in time; or no acknowledged write at all.
     pub async fn verify_at_leader(&self, within: Duration) -> StepResult {
+        self.confirm_at_leader(within).await.map(drop)
+    }
+
+    /// Like [`KvSession::verify_at_leader`], for an assertion. The evidence is the reads.
+    ///
+    /// # Errors
+    /// As for [`KvSession::verify_at_leader`].
+    pub async fn confirm_at_leader(&self, within: Duration) -> StepResult<Evidence> {
+        let began = Instant::now();
         let acknowledged = self.to_verify()?;
-        if !self.has(KvFeature::Leader) {
-            return self.verify_running(Read::Linearizable, &acknowledged).await;
-        }
-        self.verify_leader(&acknowledged, within).await
+        let nodes = if self.has(KvFeature::Leader) {
+            vec![self.verify_leader(&acknowledged, within).await?]
+        } else {
+            self.verify_running(Read::Linearizable, &acknowledged)
+                .await?
+        };
+        evidence(&nodes, acknowledged.len(), began)
     }
 
     fn to_verify(&self) -> StepResult<BTreeMap<String, String>> {
@@ -71,17 +102,18 @@ impl KvSession {
             .ok_or_else(|| StepError::new("there is nothing to check: no write was acknowledged"))
     }
 
+    /// Returns the nodes that were read.
     async fn verify_running(
         &self,
         read: Read,
         acknowledged: &BTreeMap<String, String>,
-    ) -> StepResult {
+    ) -> StepResult<Vec<NodeHandle>> {
         let running = self.cluster().running();
         if running.is_empty() {
             return Err(StepError::new("no node is running"));
         }
-        for node in running {
-            let reads = self.verify_node(&node, read, acknowledged);
+        for node in &running {
+            let reads = self.verify_node(node, read, acknowledged);
             match self.waiter().interruptible(reads).await? {
                 Ok(()) => {}
                 Err(Failure::Lost(error)) => return Err(error),
@@ -90,21 +122,22 @@ impl KvSession {
                 }
             }
         }
-        Ok(())
+        Ok(running)
     }
 
+    /// Returns the leader that was read.
     async fn verify_leader(
         &self,
         acknowledged: &BTreeMap<String, String>,
         within: Duration,
-    ) -> StepResult {
+    ) -> StepResult<NodeHandle> {
         let deadline = Instant::now() + within;
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
             let leader = self.cluster().node(&self.leader(left).await?)?;
             let reads = self.verify_node(&leader, Read::Linearizable, acknowledged);
             match self.waiter().interruptible(reads).await? {
-                Ok(()) => return Ok(()),
+                Ok(()) => return Ok(leader),
                 Err(Failure::Lost(error)) => return Err(error),
                 Err(Failure::Unread(error)) if Instant::now() >= deadline => {
                     return Err(StepError::from(error).within(format!(
@@ -147,4 +180,10 @@ impl KvSession {
             lost.join("\n  ")
         ))))
     }
+}
+
+/// The evidence of reading `keys` keys from each of `nodes`.
+fn evidence(nodes: &[NodeHandle], keys: usize, began: Instant) -> StepResult<Evidence> {
+    let (names, reads) = (nodes.iter().map(NodeHandle::name), keys * nodes.len());
+    Ok(Evidence::new(names, reads as u64, began.elapsed())?)
 }

@@ -41,6 +41,18 @@ pub struct ReplicaView {
 }
 
 impl ReplicaView {
+    /// Whether each of `nodes` answered. A port may omit a node for which it has no client.
+    pub fn has_answers_of(&self, nodes: &[NodeName]) -> bool {
+        let answers = |node| self.members.get(node).is_some_and(|member| member.answers);
+        nodes.iter().all(answers)
+    }
+
+    /// The nodes that answered.
+    pub(super) fn answering(&self) -> impl Iterator<Item = &NodeName> {
+        let members = self.members.iter();
+        members.filter_map(|(name, member)| member.answers.then_some(name))
+    }
+
     /// Whether all running nodes answer and hold the same keys and values, as of the same log entry.
     pub fn is_replicated(&self) -> bool {
         let mut states = self
