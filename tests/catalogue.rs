@@ -67,6 +67,21 @@ fn every_step_has_a_description_and_one_attribute() {
     assert!(owners.len() > 40, "too few steps");
 }
 
+/// `tests/twins` requires red twins of each `then`, so no assertion may hide behind another attribute.
+#[test]
+fn exactly_the_asserting_steps_return_a_verdict() {
+    let steps = modules().into_iter().flat_map(|module| module.steps);
+    let (asserting, others): (Vec<_>, Vec<_>) = steps.partition(|step| step.asserts);
+    let wrong = asserting.iter().chain(&others);
+    let wrong = wrong.filter(|step| step.asserts != step.returns_verdict);
+    let wrong: Vec<&String> = wrong.flat_map(|step| &step.expressions).collect();
+    assert!(
+        wrong.is_empty(),
+        "a step that asserts is a `then` and returns `Verdict`, and no other step does: {wrong:#?}"
+    );
+    assert!(asserting.len() > 40, "too few asserting steps");
+}
+
 /// Editors read the sources as text, and cannot read raw strings. `just editor` tests the extension itself.
 #[test]
 fn editors_find_all_steps_and_parameter_types() {

@@ -241,7 +241,14 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     (
         "tests",
-        &["cfgsync-runtime", "devchain", "openraft-kv", "trellis"],
+        &[
+            "cfgsync-runtime",
+            "devchain",
+            "openraft-kv",
+            "projection",
+            "projection-cluster",
+            "trellis",
+        ],
     ),
 ];
 

@@ -1,12 +1,6 @@
 //! PromQL expectations with a real Prometheus, links to Grafana, and the export to an OTLP receiver.
 
-use std::{
-    fs,
-    io::{BufRead as _, BufReader},
-    process::{Child, Command, Stdio},
-    sync::mpsc,
-    thread,
-};
+use std::{fs, sync::mpsc};
 
 use axum::{Router, body::Bytes, extract::Path, routing::post};
 use opentelemetry_proto::tonic::collector::{
@@ -16,6 +10,7 @@ use prost::Message as _;
 use serde_json::Value;
 use test_support::{
     machine::{has, has_etcd},
+    prometheus::Prometheus,
     trellis_command::TrellisCommand,
 };
 
@@ -25,52 +20,6 @@ fn etcd_project() -> TrellisCommand {
     let trellis = TrellisCommand::new(env!("CARGO_BIN_EXE_trellis-command"));
     trellis.write("apps/etcd.toml", include_str!("../fixtures/apps/etcd.toml"));
     trellis
-}
-
-/// A server with the configuration of `fixtures/monitoring`; killed when this is dropped.
-struct Prometheus(Child);
-
-impl Prometheus {
-    /// Returns it with its URL when it is ready.
-    fn start(trellis: &TrellisCommand) -> (Self, String) {
-        trellis.write(
-            "prometheus.yaml",
-            include_str!("../fixtures/monitoring/prometheus.yaml"),
-        );
-        fs::create_dir(trellis.path("targets")).unwrap();
-        let mut command = Command::new("prometheus");
-        command.args([
-            "--config.file=prometheus.yaml",
-            "--storage.tsdb.path=data",
-            "--web.listen-address=127.0.0.1:0",
-        ]);
-        let mut server = Self(
-            command
-                .current_dir(trellis.path(""))
-                .stderr(Stdio::piped())
-                .spawn()
-                .unwrap(),
-        );
-        let mut lines = BufReader::new(server.0.stderr.take().unwrap())
-            .lines()
-            .map_while(Result::ok);
-        let (mut address, mut is_ready) = (None, false);
-        while address.is_none() || !is_ready {
-            let line = lines.next().expect("Prometheus keeps running");
-            is_ready |= line.contains("Server is ready");
-            if line.contains("Listening on") {
-                address = line.split_once("address=").map(|(_, it)| it.to_owned());
-            }
-        }
-        thread::spawn(|| lines.count());
-        (server, format!("http://{}", address.unwrap()))
-    }
-}
-
-impl Drop for Prometheus {
-    fn drop(&mut self) {
-        let _ = (self.0.kill(), self.0.wait());
-    }
 }
 
 #[test]

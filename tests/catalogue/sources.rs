@@ -9,6 +9,9 @@ pub(super) struct StepFunction {
     pub(super) name: String,
     pub(super) expressions: Vec<String>,
     pub(super) doc: String,
+    /// Whether its attribute is `then`.
+    pub(super) asserts: bool,
+    pub(super) returns_verdict: bool,
 }
 
 /// A source file with steps.
@@ -47,14 +50,21 @@ fn module(text: &str) -> Module {
     let mut doc: Vec<&str> = Vec::new();
     let mut expressions = Vec::new();
     let text = with_whole_attributes(text);
-    for line in text.lines() {
+    let mut asserts = false;
+    let mut lines = text.lines();
+    while let Some(line) = lines.next() {
         if let Some(comment) = line.strip_prefix("///") {
             doc.push(comment.trim());
         } else if let Some(expression) = expression(line) {
             expressions.push(expression);
+            asserts = line.starts_with("#[then(");
         } else if !line.starts_with("#[") {
             if !expressions.is_empty() {
+                let mut signature = [line].into_iter().chain(&mut lines);
+                let end = signature.find(|line| line.ends_with(['{', '}']));
                 steps.push(StepFunction {
+                    asserts,
+                    returns_verdict: end.is_some_and(|end| end.ends_with("-> Verdict {")),
                     name: function_name(line),
                     expressions: std::mem::take(&mut expressions),
                     doc: doc.join(" "),

@@ -5,6 +5,7 @@ mod falsify;
 mod legacy;
 pub mod machine;
 pub mod port_conflict;
+pub mod prometheus;
 pub mod signals;
 pub mod sleeper;
 pub mod steps;

@@ -3,6 +3,7 @@
 mod cfgsync;
 mod child;
 pub mod foreign;
+mod hang;
 mod programs;
 mod self_test;
 

@@ -35,6 +35,7 @@ effects! {
     "{node} reports {int} blocks too many" => |step| {
         Ok(vec![Effect::MentionsAny(step.get(0)?)])
     },
+    "the owner of {node} starts it again" => |step| Ok(vec![Effect::MentionsAny(step.get(0)?)]),
     "{node} serves forged headers" => |step| Ok(vec![Effect::MentionsAny(step.get(0)?)]),
 }
 
@@ -240,6 +241,18 @@ async fn slow_down(world: &mut TrellisWorld) -> StepResult {
         cluster.restart_with(&slow).await?;
     }
     Ok(())
+}
+
+/// Starts a foreign node that was killed, without the knowledge of the scenario's cluster.
+#[when(expr = "the owner of {node} starts it again")]
+async fn start_again(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
+    let name = node.named()?;
+    for cluster in &mut ForeignClusters::all(world)?.clusters {
+        if cluster.node(&name).is_some() {
+            return cluster.world.run(&format!("When I start {name}")).await;
+        }
+    }
+    Err(StepError::new(format!("{name} is not a foreign node")))
 }
 
 /// Makes a foreign node report a false height. Its variable contains the address of a falsifying proxy from now on.

@@ -9,7 +9,7 @@ use std::{
 };
 
 use regex::Regex;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Signal, kill_process};
 use tokio::{
     process::Command,
     time::{Instant, sleep},
@@ -19,6 +19,7 @@ use trellis_domain::Secret;
 
 use trellis_steps::{StepError, StepResult};
 
+use crate::steps::hang::pid_of;
 use crate::{
     steps::child::{ChildProcess, on_another_disk},
     trellis_command::is_alive,
@@ -132,16 +133,7 @@ impl HarnessRun {
 
 /// Kills the process of an instance such as `pid 4711` without the harness.
 pub(super) fn kill_instance(instance: &str) -> StepResult {
-    let pid = instance
-        .strip_prefix("pid ")
-        .and_then(|pid| pid.parse().ok())
-        .and_then(Pid::from_raw);
-    let pid = pid.ok_or_else(|| {
-        StepError::new(format!(
-            "{instance:?} is not a process on this machine, so it cannot be killed from outside"
-        ))
-    })?;
-    Ok(kill_process(pid, Signal::KILL)?)
+    Ok(kill_process(pid_of(instance)?, Signal::KILL)?)
 }
 
 /// Node folders below a run folder.

@@ -1,0 +1,92 @@
+//! Checks that each asserting phrase of the catalogue has a twin of either kind.
+
+use std::fs;
+
+use cucumber::codegen::{StepConstructor as _, WorldInventory, inventory};
+use trellis::TrellisWorld;
+
+use crate::{root, twin::Twin};
+
+/// The folders of the catalogue. Other steps test Trellis itself.
+const CATALOGUE: [&str; 2] = ["steps/src", "fixtures/projection-cluster/src"];
+
+/// The phrases that need no `@silent` twin, by reason.
+const SILENCE_CANNOT_MATTER: &[(&str, &[&str])] = &[
+    (
+        "a node in this state does not answer; the @false twins show that a node that hangs is not in it",
+        &[
+            "{node} is stopped",
+            "{node} is paused",
+            "{node} is unreachable",
+            "{node} ends by itself within {duration}",
+        ],
+    ),
+    (
+        "it was decided when the cluster started",
+        &[
+            "{node} is borrowed",
+            "{node} is owned",
+            "{node} and {node} are one node",
+            "{node} is missing from the attached cluster",
+        ],
+    ),
+    (
+        "it judges the answer of an earlier step, which fails without one",
+        &[
+            "the answer has {condition}",
+            "the answer has:",
+            "the answer is:",
+            "the answer is, in any order:",
+        ],
+    ),
+    (
+        "it reads a record that is complete even if nodes hang",
+        &[
+            "the journal says {string}",
+            "for {duration}, no node logs {string}",
+        ],
+    ),
+];
+
+/// The missing twins, and the exceptions that are not needed.
+pub(crate) fn problems(twins: &[Twin]) -> Vec<String> {
+    let exceptions = SILENCE_CANNOT_MATTER.iter();
+    let mut exceptions: Vec<&str> = exceptions.flat_map(|(_, it)| *it).copied().collect();
+    let (mut problems, mut phrases) = (Vec::new(), 0);
+    for step in inventory::iter::<<TrellisWorld as WorldInventory>::Then> {
+        let (location, regex, _) = step.inner();
+        if !CATALOGUE.iter().any(|it| location.path.starts_with(it)) {
+            continue;
+        }
+        phrases += 1;
+        let (expression, regex) = (expression_at(location.path, location.line), regex());
+        let has = |kind| {
+            let mut of_kind = twins.iter().filter(|twin| twin.has_tag(kind));
+            of_kind.any(|twin| regex.is_match(&twin.phrase))
+        };
+        if !has("@false") {
+            problems.push(format!("`{expression}` has no @false twin"));
+        }
+        if has("@silent") {
+            continue;
+        }
+        match exceptions.iter().position(|it| *it == expression) {
+            Some(index) => _ = exceptions.swap_remove(index),
+            None => problems.push(format!("`{expression}` has no @silent twin")),
+        }
+    }
+    assert!(phrases > 40, "too few asserting phrases");
+    problems.sort();
+    let unused = exceptions.iter();
+    problems.extend(unused.map(|it| format!("`{it}` needs no exception; remove it")));
+    problems
+}
+
+/// The expression of the step attribute that begins at `line`. The compiled step has only its regex.
+fn expression_at(file: &str, line: u32) -> String {
+    let source = fs::read_to_string(root().join(file)).expect("a source file can be read");
+    let mut lines = source.lines().skip(line as usize - 1);
+    let expression = lines.find_map(|line| line.split_once("expr = \"")?.1.rsplit_once('"'));
+    let (expression, _) = expression.expect("a step has a literal expression");
+    expression.replace("\\\"", "\"")
+}

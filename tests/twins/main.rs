@@ -1,0 +1,182 @@
+//! The red twins: runs the scenarios of this folder, and fails unless each one fails at the phrase that it tests.
+//!
+//! Arguments select scenarios, as for the harness. `docs/src/how-to/write-a-step.md` describes the format.
+
+mod coverage;
+mod outcome;
+mod puppet;
+mod twin;
+
+use std::{
+    env,
+    os::unix::fs::symlink,
+    path::{Path, PathBuf},
+    process::{Command, ExitCode},
+    sync::Arc,
+    thread,
+};
+
+use openraft_kv::OpenRaftKv;
+use projection_cluster::{
+    ProjectionApp,
+    steps::{ProjectionPort, SERVER_VARIABLE, server},
+};
+use test_support::{
+    machine::has,
+    prometheus::Prometheus,
+    signals::Signals,
+    steps::foreign,
+    trellis_command::{Printed, TrellisCommand},
+};
+use trellis::{
+    Program, SuiteApp,
+    systems::{
+        bitcoin::{BitcoinApp, BitcoinPort},
+        devchain,
+        logos::LogosPort,
+        openraft::OpenRaftPort,
+    },
+};
+
+use outcome::Outcomes;
+use twin::Twin;
+
+/// Is set for the child process that is the harness.
+const HARNESS: &str = "TRELLIS_TEST_TWINS_HARNESS";
+/// Twins mostly wait for deadlines, so more of them can run at once than the cores suggest.
+const LIMITS: [&str; 4] = ["--concurrency", "20", "--nodes", "40"];
+
+fn root() -> PathBuf {
+    let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
+    tests.parent().expect("it is in a workspace").to_owned()
+}
+
+fn main() -> ExitCode {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    match arguments[..] {
+        ["--serve", address, name] => puppet::serve(address, name),
+        ["--ask", address, path] => puppet::ask(address, path),
+        ["--tell", address, path] => puppet::tell(address, path),
+        ["run", "--settings", _] => projection_node(),
+        _ if env::var_os(HARNESS).is_some() => harness(),
+        _ if arguments.iter().any(|it| runs_nothing(it)) => harness(),
+        _ => test(&arguments),
+    }
+}
+
+fn runs_nothing(argument: &str) -> bool {
+    ["--list", "--dry-run", "--ignored", "--help", "-h"].contains(&argument)
+}
+
+#[tokio::main]
+async fn projection_node() -> ExitCode {
+    projection::command::main().await
+}
+
+fn harness() -> ExitCode {
+    let kv = OpenRaftKv::new(env!("CARGO_BIN_EXE_openraft-kv-node"));
+    let [devchain, rehearsal] = ["devchain", "logos-rehearsal"]
+        .map(|name| devchain::application(name, env!("CARGO_BIN_EXE_devchain-node")));
+    let litecoin = BitcoinApp::litecoin(foreign::secret());
+    let (named, path) = (env::var_os(SERVER_VARIABLE), env::var_os("PATH"));
+    let (nats, nats_program) = server(named.as_deref(), path.as_deref());
+    let projection = ProjectionApp::new(this_program(), nats);
+    trellis::harness(root().join("tests/twins"))
+        .app(SuiteApp::new(kv.clone()).with_kv(OpenRaftPort::new(kv)))
+        .app(SuiteApp::new(devchain.clone()).with_chain(LogosPort::devchain(devchain)))
+        .app(SuiteApp::new(rehearsal.clone()).with_chain(LogosPort::new(rehearsal)))
+        .app(
+            SuiteApp::new(litecoin.clone())
+                .with_chain(BitcoinPort::new(litecoin))
+                .needs(Program::named("litecoind", "apt-get install litecoind")),
+        )
+        .app(
+            SuiteApp::new(projection.clone())
+                .with(ProjectionPort(projection))
+                .needs(nats_program),
+        )
+        .app_files(root().join("tests/twins/apps"))
+        .attach_providers(|_| vec![Arc::new(Signals)])
+        .command("cargo test --features twins --test twins --")
+        .main()
+}
+
+fn this_program() -> PathBuf {
+    env::current_exe().expect("the program knows its path")
+}
+
+fn test(arguments: &[&str]) -> ExitCode {
+    let twins = Twin::all();
+    // Separate runs, so that Prometheus scrapes only the nodes of its own twins.
+    let (mut outcomes, monitored) = thread::scope(|scope| {
+        let monitored = scope.spawn(|| run_monitored(arguments));
+        let folder = TrellisCommand::new(this_program());
+        let outcomes = run(&folder, &[arguments, &["-t", "not @prometheus"]].concat());
+        (outcomes, monitored.join().expect("the run does not panic"))
+    });
+    let is_monitored = monitored.is_some();
+    outcomes.extend(monitored.unwrap_or_default());
+
+    let mut problems = coverage::problems(&twins);
+    let (mut red, mut skipped) = (0, 0);
+    for twin in &twins {
+        match outcomes.get(&twin.id) {
+            Some(outcome) if outcome.is_skipped() => skipped += 1,
+            Some(outcome) => match outcome.check(twin) {
+                Ok(()) => red += 1,
+                Err(problem) => problems.push(format!("{twin}: {problem}")),
+            },
+            None if !arguments.is_empty() => {}
+            None if twin.has_tag("@prometheus") && !is_monitored => skipped += 1,
+            None => problems.push(format!("{twin}: it did not run")),
+        }
+    }
+    for problem in &problems {
+        println!("{problem}");
+    }
+    let wrong = problems.len();
+    println!("twins: {red} red as they must be, {skipped} skipped, {wrong} problems");
+    ExitCode::from(u8::from(wrong > 0))
+}
+
+/// Runs the twins that need Prometheus; `None` if it is not installed.
+fn run_monitored(arguments: &[&str]) -> Option<Outcomes> {
+    has(&["prometheus", "--version"], "apt-get install prometheus").then(|| {
+        let folder = TrellisCommand::new(this_program());
+        let (_server, url) = Prometheus::start(&folder);
+        let targets = folder.path("targets").display().to_string();
+        let options = ["--metrics-query-url", &url, "--scrape-targets", &targets];
+        run(
+            &folder,
+            &[arguments, &options, &["-t", "@prometheus"]].concat(),
+        )
+    })
+}
+
+/// Runs the harness as a child process, because its output is all failures.
+fn run(folder: &TrellisCommand, arguments: &[&str]) -> Outcomes {
+    symlink(this_program(), folder.path("puppet")).expect("a link can be created");
+    let path = env::var_os("PATH").unwrap_or_default();
+    let path = [folder.path("")].into_iter().chain(env::split_paths(&path));
+    let mut harness: Command = folder.command(&LIMITS);
+    harness
+        .args(arguments)
+        .args(["--allow-empty", "--on", "local"])
+        .current_dir(root())
+        .env(HARNESS, "1")
+        .env("TRELLIS_OUT", folder.path("runs"))
+        .env_remove("TRELLIS_APP")
+        .env("PATH", env::join_paths(path).expect("these are paths"));
+    let printed = Printed::from(harness.output().expect("the harness can be started"));
+    let text = format!("{}{}", printed.out, printed.err);
+    for line in text.lines().filter(|line| line.starts_with("skipped: ")) {
+        println!("{line}");
+    }
+    let run = folder.path("runs/latest");
+    if !run.exists() {
+        assert_eq!(printed.code, Some(0), "the twins were refused:\n{text}");
+        return Outcomes::new();
+    }
+    outcome::read(&run)
+}
