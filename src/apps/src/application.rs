@@ -28,6 +28,7 @@ use crate::{
     AppFile,
     client::NodeClient,
     file::Content,
+    json::json_text,
     template::{self, Variables, rendered},
     value::ValueRef,
 };
@@ -171,7 +172,7 @@ impl FileApp {
             .await?;
         match value.find(&answer.value) {
             Some(serde_json::Value::String(text)) => Ok(text),
-            Some(other) => Ok(other.to_string()),
+            Some(other) => Ok(json_text(&other)),
             None => Err(format!("{} returned no {value}: {answer}", request.text()).into()),
         }
     }

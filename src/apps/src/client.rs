@@ -1,46 +1,32 @@
 //! Sends HTTP requests to one node, and runs local commands against it.
 
+mod command;
+#[cfg(test)]
+mod tests;
+
 use std::{
-    fmt,
-    path::Path,
-    process::Stdio,
     sync::{Arc, LazyLock},
     time::Duration,
 };
 
-use reqwest::{Client, header::CONTENT_TYPE};
-use serde_json::Value;
+use reqwest::{
+    Client, Method, RequestBuilder,
+    header::{CONTENT_LENGTH, CONTENT_TYPE},
+};
 use thiserror::Error;
-use tokio::{io::AsyncReadExt as _, process::Command, time::timeout};
+use tokio::time::{Instant, timeout};
 use trellis_domain::{Credential, NodeHandle};
 use url::Url;
 
+pub(crate) use crate::answer::{Answer, shortened};
 use crate::{
     AppFile,
-    escape::{self, Escape},
-    file::program_path,
-    request::{Request, RequestKind},
+    answer::{BYTES_MAX, Received},
+    data,
+    escape::Escape,
+    request::{HTTP, METRICS, Request, RequestKind},
     template::{self, Variables},
-    value::parse_output,
 };
-
-/// The size limit of an answer.
-const BYTES_MAX: usize = 16 << 20;
-/// The number of characters of an answer in a message.
-const SHOWN_CHARS_MAX: usize = 4_000;
-
-/// The response of a node, or the output of a command.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Answer {
-    /// The status of the response, or the exit code.
-    pub status: i32,
-    /// Whether that is a success.
-    pub is_success: bool,
-    /// The answer as JSON; a string if it is something else.
-    pub value: Value,
-    /// The raw body, or stdout followed by stderr.
-    pub text: String,
-}
 
 /// A request or command that produced no answer.
 #[derive(Debug, Error)]
@@ -71,6 +57,25 @@ pub enum RequestError {
     /// The answer cannot be used.
     #[error("no usable answer")]
     Body(#[from] node_http::BodyError),
+    /// The answer exceeds a limit, or cannot be decoded.
+    #[error("cannot read the answer with status {status}: {problem}")]
+    Unreadable {
+        /// The status of the response, or the exit code.
+        status: i32,
+        /// The reason.
+        problem: String,
+    },
+    /// The command wrote too much, and was ended.
+    #[error("the output of {program:?} is larger than the limit of {bytes_max} bytes")]
+    OutputTooLarge {
+        /// The program.
+        program: String,
+        /// The limit.
+        bytes_max: usize,
+    },
+    /// The command has no words.
+    #[error("{0:?} is empty or has an unclosed quote")]
+    InvalidCommand(String),
     /// The command cannot be run.
     #[error("cannot run {program:?} on this machine")]
     Program {
@@ -122,24 +127,36 @@ impl NodeClient {
         variables: &Variables,
         within: Duration,
     ) -> Result<Answer, RequestError> {
-        let (mut answer, _) = self.send_unfiltered(request, variables, within).await?;
-        if let Some(filter) = &request.filter {
-            let filtered = filter.apply(&answer.value);
-            answer.value = filtered.map_err(|problem| RequestError::Filter {
-                request: request.text().to_owned(),
-                problem,
-            })?;
-        }
+        let (answer, _) = self
+            .send_noting_redirect(request, variables, within)
+            .await?;
         Ok(answer)
     }
 
-    /// The answer without the filter of `request`, and the length of its text without stderr.
+    /// Like [`NodeClient::send`]; also returns whether the answer is that to a followed redirect.
+    ///
+    /// # Errors
+    /// No answer in time, or one that cannot be read.
+    pub async fn send_noting_redirect(
+        &self,
+        request: &Request,
+        variables: &Variables,
+        within: Duration,
+    ) -> Result<(Answer, bool), RequestError> {
+        let start = Instant::now();
+        let received = self.send_unfiltered(request, variables, within).await?;
+        let left = within.saturating_sub(start.elapsed());
+        let was_redirected = received.was_redirected;
+        Ok((received.read(request, left).await?, was_redirected))
+    }
+
+    /// The answer, before it is parsed or filtered.
     pub(crate) async fn send_unfiltered(
         &self,
         request: &Request,
         variables: &Variables,
         within: Duration,
-    ) -> Result<(Answer, usize), RequestError> {
+    ) -> Result<Received, RequestError> {
         let answer = timeout(within, self.send_without_deadline(request, variables));
         answer.await.map_err(|_| RequestError::TimedOut(within))?
     }
@@ -148,7 +165,7 @@ impl NodeClient {
         &self,
         request: &Request,
         variables: &Variables,
-    ) -> Result<(Answer, usize), RequestError> {
+    ) -> Result<Received, RequestError> {
         // Most requests have no template, and a workload sends thousands a second.
         let variables = LazyLock::new(|| self.variables(variables));
         let render = |text: &str, escape: Escape| {
@@ -169,7 +186,7 @@ impl NodeClient {
         };
         match &request.kind {
             RequestKind::Command(command) => {
-                run(&render(command, Escape::Argument)?, &self.file.folder).await
+                command::run(&render(command, Escape::Argument)?, &self.file.folder).await
             }
             RequestKind::Http {
                 method,
@@ -178,11 +195,17 @@ impl NodeClient {
                 headers,
                 body,
             } => {
-                let mut builder = self
-                    .http
-                    .request(method.clone(), self.url(port, &render(path, Escape::Url)?)?);
+                let port = if request.finds_metrics_port {
+                    self.metrics_port()
+                } else {
+                    port
+                };
+                let path = data::fill_path(&render(path, Escape::Url)?);
+                let url = self.url(port, &path.map_err(RequestError::InvalidPath)?)?;
+                let mut builder = self.http.request(method.clone(), url);
                 for (name, value) in headers {
-                    builder = builder.header(name, render(value, Escape::Nothing)?);
+                    builder =
+                        builder.header(name, data::fill_text(&render(value, Escape::Nothing)?));
                 }
                 builder = match &self.node.credential {
                     None => builder,
@@ -191,19 +214,33 @@ impl NodeClient {
                     }
                     Some(Credential::Bearer(token)) => builder.bearer_auth(token.expose()),
                 };
+                let has = |header: &str| headers.keys().any(|it| it.eq_ignore_ascii_case(header));
+                let body = body
+                    .as_ref()
+                    .map(|it| render(it, Escape::of_body(it, headers)));
+                let body = body.transpose()?.map(|it| data::fill_body(it, headers));
+                // Strict servers refuse these methods without a length (RFC 9110, 8.6).
+                let expects_body = matches!(*method, Method::POST | Method::PUT | Method::PATCH);
+                let is_empty = body.as_ref().is_none_or(String::is_empty);
+                if expects_body && is_empty && !has("content-length") {
+                    builder = builder.header(CONTENT_LENGTH, 0);
+                }
                 if let Some(body) = body {
-                    let has_type = headers
-                        .keys()
-                        .any(|name| name.eq_ignore_ascii_case("content-type"));
-                    if !has_type {
+                    if !has("content-type") {
                         builder = builder.header(CONTENT_TYPE, "application/json");
                     }
-                    builder = builder.body(render(body, Escape::of_body(body, headers))?);
+                    builder = builder.body(body);
                 }
-                let answer = fetch(builder).await?;
-                let length = answer.text.len();
-                Ok((answer, length))
+                fetch(builder, request.follows_redirects).await
             }
+        }
+    }
+
+    /// An external node may be known by its port `http` alone.
+    fn metrics_port(&self) -> &'static str {
+        match self.node.endpoint(METRICS) {
+            Some(port) if port.url().expose().scheme() != "udp" => METRICS,
+            _ => HTTP,
         }
     }
 
@@ -235,72 +272,25 @@ impl NodeClient {
     }
 }
 
-async fn fetch(builder: reqwest::RequestBuilder) -> Result<Answer, RequestError> {
-    let response = builder.send().await;
-    let response = response.map_err(|error| RequestError::Http(error.into()))?;
-    let status = response.status();
+async fn fetch(builder: RequestBuilder, follows_redirects: bool) -> Result<Received, RequestError> {
+    let failed = |error: reqwest::Error| RequestError::Http(error.into());
+    let (client, request) = builder.build_split();
+    let request = request.map_err(failed)?;
+    let url = request.url().clone();
+    let response = if follows_redirects {
+        client.execute(request).await
+    } else {
+        node_http::without_redirects(client.execute(request)).await
+    };
+    let response = response.map_err(failed)?;
+    let (status, was_redirected) = (response.status(), *response.url() != url);
+    let content_type = response.headers().get(CONTENT_TYPE).cloned();
+    let content_type = content_type.as_ref().and_then(|it| it.to_str().ok());
     let body = node_http::body(response, BYTES_MAX).await?;
-    let text = String::from_utf8_lossy(&body).into_owned();
-    Ok(Answer {
-        status: status.as_u16().into(),
-        is_success: status.is_success(),
-        value: serde_json::from_str(&text).unwrap_or_else(|_| text.as_str().into()),
-        text,
-    })
-}
-
-/// Runs a command; returns its answer and the length of its stdout. Program paths are relative to `folder`.
-async fn run(command: &str, folder: &Path) -> Result<(Answer, usize), RequestError> {
-    let mut words = escape::words(command).into_iter();
-    let program = words.next().unwrap_or_default();
-    let failed = |source| RequestError::Program {
-        program: program.clone(),
-        source,
-    };
-    let mut child = Command::new(program_path(folder, &program))
-        .args(words)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .kill_on_drop(true)
-        .spawn()
-        .map_err(failed)?;
-    let (mut output, mut errors) = (Vec::new(), Vec::new());
-    let limit = BYTES_MAX as u64;
-    let out = child.stdout.take().expect("it is piped");
-    let err = child.stderr.take().expect("it is piped");
-    let (mut out, mut err) = (out.take(limit), err.take(limit));
-    let (out, err) = tokio::join!(out.read_to_end(&mut output), err.read_to_end(&mut errors));
-    out.and(err).map_err(failed)?;
-    let status = child.wait().await.map_err(failed)?;
-    let output = String::from_utf8_lossy(&output);
-    let errors = String::from_utf8_lossy(&errors);
-    let answer = Answer {
-        // Ended by a signal.
-        status: status.code().unwrap_or(-1),
-        is_success: status.success(),
-        value: parse_output(&output),
-        text: format!("{output}{errors}"),
-    };
-    Ok((answer, output.len()))
-}
-
-/// The status and the shortened body.
-impl fmt::Display for Answer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = match &self.value {
-            Value::String(_) => self.text.trim().to_owned(),
-            json => json.to_string(),
-        };
-        let text = shortened(&text, SHOWN_CHARS_MAX);
-        write!(f, "{}: {}", self.status, readable::text(&text))
-    }
-}
-
-/// The first `chars_max` characters of `text`, with a mark if there are more.
-pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
-    match text.char_indices().nth(chars_max) {
-        Some((end, _)) => format!("{} ..", &text[..end]),
-        None => text.to_owned(),
-    }
+    Ok(Received::of_response(
+        status,
+        content_type.unwrap_or_default(),
+        &body,
+        was_redirected,
+    ))
 }

@@ -2,19 +2,12 @@
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
-use minijinja::{Environment, Error, Value};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use minijinja::{Environment, Error};
 
-use crate::template::{self, Variables};
-
-/// All but the unreserved characters of RFC 3986.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
-    .remove(b'-')
-    .remove(b'.')
-    .remove(b'_')
-    .remove(b'~');
-/// Encloses a value, in hex, while a command is split into words. No argument can contain it.
-const MARK: char = '\0';
+use crate::{
+    data::{self, inside_json_string, percent_encoded},
+    template::{self, Variables},
+};
 
 /// The escaping of inserted values. The filter `safe` turns it off for one value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,33 +38,24 @@ impl Escape {
     }
 
     pub(crate) fn render(self, text: &str, variables: &Variables) -> Result<String, Error> {
-        static URL: LazyLock<Environment<'static>> =
-            LazyLock::new(|| engine(|text| utf8_percent_encode(text, RESERVED).to_string()));
+        static URL: LazyLock<Environment<'static>> = LazyLock::new(|| engine(percent_encoded));
         static JSON: LazyLock<Environment<'static>> = LazyLock::new(|| engine(inside_json_string));
         static ARGUMENT: LazyLock<Environment<'static>> =
-            LazyLock::new(|| engine(|text| format!("{MARK}{}{MARK}", hex::encode(text))));
+            LazyLock::new(|| engine(|text| data::placeholder(&text.into())));
         let engine = match self {
             Self::Nothing => return template::render(text, variables),
             Self::Url => &URL,
             Self::Json => &JSON,
             Self::Argument => &ARGUMENT,
         };
-        engine.render_str(text, Value::from(variables.clone()))
+        template::render_with(engine, text, variables)
     }
 }
 
-/// The words of a rendered command; none if its quotes are unbalanced.
+/// The words of a rendered command, with their values; none if its quotes are unbalanced.
 pub(crate) fn words(command: &str) -> Vec<String> {
-    let decoded = |word: String| {
-        let parts = word.split(MARK).enumerate();
-        let parts = parts.map(|(index, part)| match hex::decode(part) {
-            Ok(value) if index % 2 == 1 => String::from_utf8_lossy(&value).into_owned(),
-            _ => part.to_owned(),
-        });
-        parts.collect()
-    };
     let words = shlex::split(command).unwrap_or_default();
-    words.into_iter().map(decoded).collect()
+    words.iter().map(|word| data::fill_text(word)).collect()
 }
 
 fn engine(escape: fn(&str) -> String) -> Environment<'static> {
@@ -81,11 +65,6 @@ fn engine(escape: fn(&str) -> String) -> Environment<'static> {
         _ => minijinja::escape_formatter(output, state, value),
     });
     engine
-}
-
-fn inside_json_string(text: &str) -> String {
-    let quoted = serde_json::Value::from(text).to_string();
-    quoted[1..quoted.len() - 1].to_owned()
 }
 
 #[cfg(test)]

@@ -13,15 +13,16 @@ use std::{
 };
 
 use minijinja::Value;
-use trellis_bootstrap::{LogAlarms, PortSpec};
+use trellis_bootstrap::{LogAlarms, PortSpec, Transport};
 use trellis_domain::{AppName, NodeName};
 use trellis_settings::{TomlError, parse_toml, process_variable, read_text, suggest};
 
 use crate::{
+    data,
     keys::KeyRequests,
     ready::Ready,
     replica::ReplicaField,
-    request::Request,
+    request::{METRICS, Request},
     template::{self, Variables},
     value::ValueRef,
 };
@@ -173,10 +174,15 @@ impl AppFile {
         let named = |name: &str| self.watch.iter().find(|(known, _)| known == name);
         let name = match value {
             ValueRef::Metric { .. } => {
-                return Ok(match named("metrics") {
-                    Some((_, request)) => request.clone(),
-                    None => Request::parse("GET /metrics").expect("it is a request"),
+                let has_port = self.ports.iter().any(|port| {
+                    port.endpoint.as_str() == METRICS && port.transport == Transport::Tcp
                 });
+                let mut request = match named(METRICS) {
+                    Some((_, request)) => request.clone(),
+                    None => Request::metrics(has_port),
+                };
+                request.is_for_metrics = true;
+                return Ok(request);
             }
             ValueRef::Watched { watch, .. } => watch.as_deref(),
         };
@@ -232,7 +238,8 @@ impl AppFile {
     /// # Errors
     /// The first unknown one, with the nearest known one.
     pub fn check_command(&self, text: &str) -> Result<(), String> {
-        let names = template::variables_in(text).map_err(|error| template::explain(&error))?;
+        let names = template::variables_in(&data::without_comments(text));
+        let names = names.map_err(|error| template::explain(&error))?;
         // Variables without a dot are recorded values. A file without ports leaves them to the application.
         let names = names.iter().filter(|name| name.contains('.'));
         let mut unknown = names.filter_map(|name| self.known.unknown(name, Scope::Step));

@@ -1,95 +1,161 @@
-//! jq filters, which transform answers.
+//! jq filters, which transform answers. They run in a worker process.
 
-use std::fmt;
+mod interpreter;
 
-use jaq_core::{
-    Compiler, Ctx, Vars,
-    data::JustLut,
-    load::{Arena, File, Loader},
-    unwrap_valr,
-};
-use jaq_json::{Val, read};
+use std::{sync::Arc, time::Duration};
+
 use serde_json::Value;
+use tokio::{
+    sync::Semaphore,
+    task::spawn_blocking,
+    time::{Instant, timeout},
+};
 
-/// A compiled filter.
-pub(crate) struct Filter(jaq_core::Filter<JustLut<Val>>);
+pub(crate) use interpreter::Interpreter;
 
-impl Filter {
-    /// Compiles a filter.
-    ///
-    /// # Errors
-    /// A jq syntax error.
-    pub(crate) fn new(code: &str) -> Result<Self, String> {
-        let definitions = jaq_core::defs()
-            .chain(jaq_std::defs())
-            .chain(jaq_json::defs());
-        let functions = jaq_core::funs()
-            .chain(jaq_std::funs())
-            .chain(jaq_json::funs());
-        let arena = Arena::default();
-        let invalid = || format!("{code:?} is not a jq filter");
-        let modules = Loader::new(definitions)
-            .load(&arena, File { path: (), code })
-            .map_err(|_| invalid())?;
-        let compiler = Compiler::default().with_funs(functions);
-        let filter = compiler.compile(modules).map_err(|errors| {
-            let names = errors.into_iter().flat_map(|(_, errors)| errors);
-            let names: Vec<&str> = names.map(|(name, _)| name).collect();
-            format!("{}: unknown {}", invalid(), names.join(", "))
-        })?;
-        Ok(Self(filter))
-    }
+use crate::{
+    answer::TextForm,
+    json,
+    worker::{self, Job, LARGE_STACK_TEXT_BYTES_MAX},
+};
 
-    /// The first result for `value`; `null` if there is none.
-    ///
-    /// # Errors
-    /// A runtime error of the filter.
-    pub(crate) fn apply(&self, value: &Value) -> Result<Value, String> {
-        let input = read::parse_single(value.to_string().as_bytes());
-        let input = input.map_err(|error| format!("{error}"))?;
-        let context = Ctx::<JustLut<Val>>::new(&self.0.lut, Vars::new([]));
-        let mut results = self.0.id.run((context, input)).map(unwrap_valr);
-        match results.next() {
-            Some(Ok(result)) => {
-                serde_json::from_str(&result.to_string()).map_err(|error| error.to_string())
-            }
-            Some(Err(error)) => Err(error.to_string()),
-            None => Ok(Value::Null),
-        }
-    }
+/// The number of workers that one filter uses at a time. An endless filter delays no other.
+const WORKERS_MAX: usize = 4;
+
+/// A valid filter.
+#[derive(Debug)]
+pub(crate) struct Filter {
+    code: String,
+    workers: Arc<Semaphore>,
 }
 
-impl fmt::Debug for Filter {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Filter").finish_non_exhaustive()
+impl Filter {
+    /// Checks a filter.
+    ///
+    /// # Errors
+    /// A jq syntax error, or a filter that is too long.
+    pub(crate) fn new(code: &str) -> Result<Self, String> {
+        if code.len() > LARGE_STACK_TEXT_BYTES_MAX {
+            return Err(format!(
+                "the jq filter is longer than the limit of {LARGE_STACK_TEXT_BYTES_MAX} bytes"
+            ));
+        }
+        let compiled = worker::on_large_stack(|| interpreter::compile(code).map(drop));
+        compiled.map_err(|problem| format!("cannot check the jq filter: {problem}"))??;
+        Ok(Self {
+            code: code.to_owned(),
+            workers: Arc::new(Semaphore::new(WORKERS_MAX)),
+        })
+    }
+
+    /// The result for the answer `text`. No result is [`json::missing`], and so is each `null` that the answer does not have.
+    ///
+    /// # Errors
+    /// A runtime error of the filter, several results, or an exceeded limit.
+    pub(crate) async fn apply(
+        &self,
+        text: &str,
+        text_form: TextForm,
+        within: Duration,
+    ) -> Result<Value, String> {
+        let start = Instant::now();
+        let permit = timeout(within, Arc::clone(&self.workers).acquire_owned()).await;
+        let permit = permit.map_err(|_| {
+            format!("it was busy with other answers for {within:.1?}; look for an endless loop")
+        })?;
+        let (code, text) = (self.code.clone(), text.to_owned());
+        let result = spawn_blocking(move || {
+            let _permit = permit;
+            let left = within.saturating_sub(start.elapsed());
+            worker::run(&Job::Filter { code, text_form }, &text, left)
+        });
+        let result = result.await.map_err(|error| error.to_string())??;
+        json::parse_json(&result).map_err(|problem| format!("cannot read its result: {problem}"))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
+    use crate::worker::DONE_WITHIN;
 
-    #[test]
-    fn a_filter_transforms_an_answer() {
-        let peers = json!([{"id": "a", "up": true}, {"id": "b", "up": false}]);
+    const ANSWER: &str = r#"{"peers": [{"id": "a", "up": true}, {"id": "b", "up": false}], "leader": null, "wei": 18446744073709551617}"#;
+
+    async fn result(code: &str, within: Duration) -> Result<String, String> {
+        let filter = Filter::new(code)?;
+        let value = filter.apply(ANSWER, TextForm::String, within).await?;
+        Ok(json::shown(&value))
+    }
+
+    #[tokio::test]
+    async fn a_filter_transforms_an_answer() {
         for (code, expected) in [
-            ("length", json!(2)),
-            ("{up: map(select(.up)) | length}", json!({"up": 1})),
-            ("map({(.id): .up}) | add", json!({"a": true, "b": false})),
-            (".[0].id | test(\"^a\")", json!(true)),
-            ("empty", json!(null)),
+            (".peers | length", "2"),
+            (".peers | {up: map(select(.up)) | length}", r#"{"up":1}"#),
+            (
+                ".peers | map({(.id): .up}) | add",
+                r#"{"a":true,"b":false}"#,
+            ),
+            (".peers[0].id | test(\"^a\")", "true"),
+            (".wei + 1", "18446744073709551618"),
+            ("[1 / 0, 0 / 0]", "[+Inf,NaN]"),
         ] {
             assert_eq!(
-                Filter::new(code).unwrap().apply(&peers),
+                result(code, DONE_WITHIN).await.as_deref(),
                 Ok(expected),
                 "{code}"
             );
         }
-        assert!(Filter::new(".a").unwrap().apply(&peers).is_err());
-        assert!(Filter::new("length(").is_err());
-        let error = Filter::new("lenth").unwrap_err();
-        assert!(error.contains("unknown lenth"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn only_a_null_of_the_answer_is_a_value() {
+        for (code, expected) in [
+            (".leader", "null"),
+            (".leeder", "missing"),
+            ("empty", "missing"),
+            ("[.leader, .leeder]", "[null,missing]"),
+            ("{a: .leeder, b: .leader}", r#"{"a":missing,"b":null}"#),
+        ] {
+            assert_eq!(
+                result(code, DONE_WITHIN).await.as_deref(),
+                Ok(expected),
+                "{code}"
+            );
+        }
+    }
+
+    #[tokio::test]
+    async fn a_filter_that_fails_or_exceeds_a_limit_is_an_error() {
+        for (code, expected) in [
+            ("length(", "not a jq filter"),
+            ("lenth", "unknown lenth"),
+            (&"[".repeat(LARGE_STACK_TEXT_BYTES_MAX), "not a jq filter"),
+            (
+                &("-".repeat(LARGE_STACK_TEXT_BYTES_MAX - 1) + "x"),
+                "unknown x",
+            ),
+            (&".|".repeat(5_000), "8000 bytes"),
+            (".peers.id", "cannot index"),
+            ("error(\"\")", "\"\""),
+            (".peers[].up", "several results"),
+            ("repeat(1)", "several results"),
+            ("halt", "halt"),
+            ("\"stop\" | halt_error", "halt"),
+            ("def deeper: [deeper]; deeper", "too deeply"),
+            ("reduce range(200) as $_ (0; [.])", "128 levels"),
+            ("\"x\" * 4000000000", "1024 MiB"),
+            ("\"x\" * 17000000", "16777216 bytes"),
+        ] {
+            let error = result(code, DONE_WITHIN).await.unwrap_err();
+            assert!(error.contains(expected), "{expected}: {error}");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_endless_filter_ends_at_the_deadline() {
+        let error = result("last(repeat(1))", Duration::from_millis(200)).await;
+        assert!(error.unwrap_err().contains("did not finish"));
+        assert_eq!(result("length", DONE_WITHIN).await.as_deref(), Ok("3"));
     }
 }

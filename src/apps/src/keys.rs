@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 use thiserror::Error;
 
-use crate::{Answer, NodeClient, Request, Variables};
+use crate::{Answer, NodeClient, Request, Variables, answer::Received, json};
 
 /// Longer than stores usually try to commit a write, so that their own error arrives.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
@@ -46,10 +46,12 @@ impl NodeClient {
     /// The write was not acknowledged.
     pub async fn write_key(&self, key: &str, value: &str) -> Result<(), KeyError> {
         let keys = self.key_requests()?;
-        let (answer, _) = self.send_key(&keys.write, key, value).await?;
-        let failure = keys.failure(&keys.write, &answer);
-        let is_done = match filtered(&keys.write, &answer) {
-            Some(result) => !matches!(result, Err(_) | Ok(Value::Null | Value::Bool(false))),
+        let received = self.send_key(&keys.write, key, value).await?;
+        let answer = &received.answer;
+        let failure = keys.failure(&keys.write, answer);
+        let is_done = match filtered(&keys.write, &received).await {
+            Some(Ok(Value::Null | Value::Bool(false)) | Err(_)) => false,
+            Some(Ok(result)) => !json::is_missing(&result),
             // Some clients print a refusal and exit with 0.
             None => matches!(failure, KeyError::Other(_)),
         };
@@ -68,15 +70,16 @@ impl NodeClient {
         let keys = self.key_requests()?;
         let local = keys.local_read.as_ref().filter(|_| is_local);
         let request = local.unwrap_or(&keys.read);
-        let (answer, length) = self.send_key(request, key, "").await?;
+        let received = self.send_key(request, key, "").await?;
+        let answer = &received.answer;
         if answer.status == NOT_FOUND {
             return Ok(None);
         }
         if !answer.is_success {
-            return Err(keys.failure(request, &answer));
+            return Err(keys.failure(request, answer));
         }
-        match filtered(request, &answer) {
-            None => Ok(plain_value(&answer.text[..length])),
+        match filtered(request, &received).await {
+            None => Ok(plain_value(received.body())),
             Some(Ok(value)) => Ok(as_text(value)),
             Some(Err(problem)) => Err(KeyError::Other(format!(
                 "the filter of {:?} failed: {problem}",
@@ -95,7 +98,7 @@ impl NodeClient {
         request: &Request,
         key: &str,
         value: &str,
-    ) -> Result<(Answer, usize), KeyError> {
+    ) -> Result<Received, KeyError> {
         let variables = Variables::from([
             ("key".to_owned(), key.into()),
             ("value".to_owned(), value.into()),
@@ -126,12 +129,18 @@ pub(crate) fn as_text(value: Value) -> Option<String> {
     match value {
         Value::Null => None,
         Value::String(text) => Some(text),
-        other => Some(other.to_string()),
+        other if json::is_missing(&other) => None,
+        other => Some(json::json_text(&other)),
     }
 }
 
-fn filtered(request: &Request, answer: &Answer) -> Option<Result<Value, String>> {
-    Some(request.filter.as_ref()?.apply(&answer.value))
+async fn filtered(request: &Request, received: &Received) -> Option<Result<Value, String>> {
+    let filter = request.filter.as_ref()?;
+    Some(
+        filter
+            .apply(received.body(), received.text_form, ANSWER_WITHIN)
+            .await,
+    )
 }
 
 /// The value in a body or output. Clients print an empty line for a missing key.

@@ -6,13 +6,16 @@
 //! Suggested order of reading: [`AppFile`], [`FileApp`], [`Request`], [`Claim`], [`Watcher`].
 //! The phrases are in `trellis-steps`. This crate does not manage clusters.
 
+mod answer;
 mod application;
 mod claim;
 mod client;
 mod condition;
+pub mod data;
 mod escape;
 mod file;
 mod filter;
+mod json;
 mod keys;
 mod logs;
 mod metrics;
@@ -25,12 +28,15 @@ mod template;
 mod value;
 mod view;
 mod watcher;
+mod worker;
 
+pub use answer::Answer;
 pub use application::{FileApp, nodes_variable};
 pub use claim::{Claim, Comparison};
-pub use client::{Answer, NodeClient, RequestError};
+pub use client::{NodeClient, RequestError};
 pub use condition::Condition;
 pub use file::{AppFile, BindingKey};
+pub use json::{json_text, parse_json, shown};
 pub use keys::KeyError;
 pub use logs::{LogMarks, LogSearch};
 pub use observer::ValuesObserver;

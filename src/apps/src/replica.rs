@@ -9,7 +9,9 @@ use futures::future::try_join_all;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{AppFile, NodeClient, ValueRef, Variables, claim::leader_condition, keys::as_text};
+use crate::{
+    AppFile, NodeClient, ValueRef, Variables, claim::leader_condition, json, keys::as_text,
+};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
@@ -93,7 +95,7 @@ impl NodeClient {
             let found = find(value).unwrap_or_default();
             let invalid = |expected: &str| match &found {
                 Value::Null => format!("{value} is missing"),
-                found => format!("{value} is {found}, not {expected}"),
+                found => format!("{value} is {}, not {expected}", json::shown(found)),
             };
             let text = as_text(found.clone()).ok_or_else(|| invalid("a value"));
             let number = || text.clone()?.parse().map_err(|_| invalid("a whole number"));
@@ -141,6 +143,7 @@ impl NodeClient {
 
 fn has_null(value: &Value) -> bool {
     match value {
+        _ if json::is_missing(value) => true,
         Value::Array(values) => values.iter().any(has_null),
         Value::Object(fields) => fields.values().any(has_null),
         other => other.is_null(),

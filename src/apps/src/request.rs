@@ -4,10 +4,12 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use crate::filter::Filter;
+use crate::{data, filter::Filter};
 
 /// The default port.
-const HTTP: &str = "http";
+pub(crate) const HTTP: &str = "http";
+/// The port with the metrics, if a node has it.
+pub(crate) const METRICS: &str = "metrics";
 /// The methods of requests.
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
@@ -18,6 +20,11 @@ pub struct Request {
     pub(crate) filter: Option<Arc<Filter>>,
     /// Whether the values that its templates insert are escaped.
     pub(crate) escapes: bool,
+    pub(crate) follows_redirects: bool,
+    /// Whether the answer is the text of metrics, which may look like a table.
+    pub(crate) is_for_metrics: bool,
+    /// Whether it goes to the port `metrics`, or else to `http`, whichever the node has.
+    pub(crate) finds_metrics_port: bool,
     text: String,
 }
 
@@ -64,7 +71,7 @@ impl Request {
             };
             RequestKind::Http {
                 method: first.parse().map_err(|_| invalid())?,
-                port: port.to_owned(),
+                port: data::fill_text(port),
                 path: path.to_owned(),
                 headers: BTreeMap::new(),
                 body: None,
@@ -80,8 +87,27 @@ impl Request {
             kind,
             filter,
             escapes: false,
-            text: text.to_owned(),
+            follows_redirects: true,
+            is_for_metrics: false,
+            finds_metrics_port: false,
+            text: data::fill_text(text),
         }
+    }
+
+    /// The request for the metrics of an application without a watch called `metrics`.
+    pub(crate) fn metrics(has_own_port: bool) -> Self {
+        let port = if has_own_port { "metrics:" } else { "" };
+        Self {
+            finds_metrics_port: true,
+            ..Self::parse(&format!("GET {port}/metrics")).expect("it is a request")
+        }
+    }
+
+    /// The same request for a caller that expects `status`. An expected redirect is not followed.
+    #[must_use]
+    pub fn expecting(mut self, status: i32) -> Self {
+        self.follows_redirects = !(300..400).contains(&status);
+        self
     }
 
     /// A command, with its arguments.
@@ -151,9 +177,10 @@ impl Request {
         &self.text
     }
 
-    /// Its identity: text, headers and body.
+    /// Its identity: text, headers, body, and how the answer is read.
     pub(crate) fn key(&self) -> String {
-        format!("{} {:?}", self.text, self.kind)
+        let reading = (self.follows_redirects, self.is_for_metrics);
+        format!("{} {:?} {reading:?}", self.text, self.kind)
     }
 }
 

@@ -2,10 +2,14 @@
 //!
 //! Unknown names are errors. Nothing is escaped here; see `escape`.
 
+pub(crate) mod limits;
+
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use minijinja::{AutoEscape, Environment, UndefinedBehavior, Value, syntax::SyntaxConfig};
+use minijinja::{
+    AutoEscape, Environment, ErrorKind, UndefinedBehavior, Value, syntax::SyntaxConfig,
+};
 use trellis_bootstrap::{Address, DynError, NodePlan, PeerPlan};
 use trellis_domain::NodeHandle;
 
@@ -22,6 +26,7 @@ pub(crate) fn engine() -> Environment<'static> {
     syntax.keep_trailing_newline(true);
     engine.set_syntax(syntax.build().expect("only the newline is changed"));
     engine.set_debug(true);
+    engine.set_fuel(Some(limits::STEPS_MAX));
     engine.add_filter("base64", |text: String| BASE64_STANDARD.encode(text));
     engine
 }
@@ -38,7 +43,18 @@ pub(crate) fn render(text: &str, variables: &Variables) -> Result<String, miniji
     if !text.contains('{') {
         return Ok(text.to_owned());
     }
-    ENGINE.render_str(text, Value::from(variables.clone()))
+    render_with(&ENGINE, text, variables)
+}
+
+/// Renders within the limits of templates.
+pub(crate) fn render_with(
+    engine: &Environment<'_>,
+    text: &str,
+    variables: &Variables,
+) -> Result<String, minijinja::Error> {
+    limits::guarded(text, variables, || {
+        engine.render_str(text, Value::from(variables.clone()))
+    })
 }
 
 /// Like [`render`], with the expression and the reason as the error.
@@ -48,10 +64,12 @@ pub(crate) fn rendered(text: &str, variables: &Variables) -> Result<String, DynE
 
 /// The free variables of `text`, with their attributes: `node.http.listen`.
 pub(crate) fn variables_in(text: &str) -> Result<Vec<String>, minijinja::Error> {
-    let template = ENGINE.template_from_str(text)?;
+    let names = limits::guarded(text, &Variables::new(), || {
+        Ok(ENGINE.template_from_str(text)?.undeclared_variables(true))
+    })?;
     let globals: Vec<&str> = ENGINE.globals().map(|(name, _)| name).collect();
-    let names = template.undeclared_variables(true).into_iter();
     let mut names: Vec<String> = names
+        .into_iter()
         .filter(|name| !globals.contains(&name.as_str()))
         .collect();
     names.sort();
@@ -63,6 +81,10 @@ pub(crate) fn explain(error: &minijinja::Error) -> String {
     let source = error.template_source().zip(error.range());
     let expression = source.and_then(|(text, range)| text.get(range));
     let problem = match error.detail() {
+        _ if error.kind() == ErrorKind::OutOfFuel => format!(
+            "the template needs more than {} steps; shorten its loops or its output",
+            limits::STEPS_MAX
+        ),
         Some(detail) => detail.to_owned(),
         None => error.kind().to_string(),
     };

@@ -5,7 +5,14 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 use bigdecimal::BigDecimal;
 use serde_json::Value;
 
-use crate::metrics;
+use crate::{
+    data::decode_reference,
+    json::{self, JsonError},
+    metrics,
+};
+
+/// Characters that suggest quotes, a placeholder, a list or a pattern.
+const NOT_IN_WORDS: &str = "\"'`‘’“”<>[]{}()|&,;*\\";
 
 /// A value of a node, as features write it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,14 +37,12 @@ impl ValueRef {
     /// Finds the value in an answer: JSON, or the text of metrics.
     pub fn find(&self, answer: &Value) -> Option<Value> {
         match self {
-            Self::Watched { pointer, .. } => answer.pointer(pointer).cloned(),
-            Self::Metric { name, labels } => {
-                let sum = metrics::sum(answer.as_str()?, name, labels)?;
-                let text = sum.to_string();
-                // Whole numbers are shown without a fraction.
-                let whole = text.parse::<i64>().map(Value::from);
-                whole.ok().or_else(|| Some(Value::from(sum)))
+            Self::Watched { pointer, .. } => {
+                let whole = (pointer == "/").then_some(answer);
+                let found = answer.pointer(pointer).or(whole)?;
+                (!json::is_missing(found)).then(|| found.clone())
             }
+            Self::Metric { name, labels } => metrics::sum(answer.as_str()?, name, labels),
         }
     }
 }
@@ -52,7 +57,10 @@ impl FromStr for ValueRef {
             return match labels {
                 Some((labels, "")) if !name.is_empty() => Ok(Self::Metric {
                     name: name.to_owned(),
-                    labels,
+                    labels: labels
+                        .into_iter()
+                        .map(|(name, value)| (name, decode_reference(&value)))
+                        .collect(),
                 }),
                 _ => Err(format!(
                     "{metric:?} is not a metric such as requests_total{{method=\"GET\"}}"
@@ -66,7 +74,7 @@ impl FromStr for ValueRef {
         }
         Ok(Self::Watched {
             watch: (!watch.is_empty()).then(|| watch.to_owned()),
-            pointer: pointer.to_owned(),
+            pointer: decode_reference(pointer),
         })
     }
 }
@@ -92,7 +100,24 @@ impl fmt::Display for ValueRef {
     }
 }
 
-/// A number, or a string of digits, as an exact decimal: some systems write large numbers as text.
+/// A number that can be ordered.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Number {
+    NegativeInfinity,
+    Finite(BigDecimal),
+    Infinity,
+}
+
+/// What [`decimal`] accepts, or an infinity; `None` for NaN.
+pub(crate) fn number(value: &Value) -> Option<Number> {
+    match json::number_text(value) {
+        Some(json::INFINITY) => Some(Number::Infinity),
+        Some(json::NEGATIVE_INFINITY) => Some(Number::NegativeInfinity),
+        _ => decimal(value).map(Number::Finite),
+    }
+}
+
+/// A finite number, or a string of digits, as an exact decimal: some systems write large numbers as text.
 pub(crate) fn decimal(value: &Value) -> Option<BigDecimal> {
     match value {
         Value::Number(number) => number.to_string().parse().ok(),
@@ -101,16 +126,40 @@ pub(crate) fn decimal(value: &Value) -> Option<BigDecimal> {
             let is_number = digits.starts_with(|c: char| c.is_ascii_digit())
                 && digits.ends_with(|c: char| c.is_ascii_digit())
                 && digits.chars().all(|c| c.is_ascii_digit() || c == '.');
-            is_number.then(|| text.parse().ok())?
+            is_number.then(|| json::decimal(text))?
         }
-        _ => None,
+        other => json::decimal(json::number_text(other)?),
     }
 }
 
+/// The type of a value, for messages. "NaN" and "an incomplete value" cannot be compared, not even with themselves.
+pub(crate) fn kind(value: &Value) -> &'static str {
+    match (value, json::number_text(value)) {
+        (_, Some(json::NAN)) => "NaN",
+        (Value::Number(_), _) | (_, Some(_)) => "a number",
+        (Value::Null, _) => "null",
+        (Value::Bool(_), _) => "a boolean",
+        (Value::String(_), _) => "a string",
+        _ if json::has_missing(value) => "an incomplete value",
+        (Value::Array(_), _) => "a list",
+        (Value::Object(_), _) => "a table",
+    }
+}
+
+fn is_number(value: &Value) -> bool {
+    value.is_number() || json::number_text(value).is_some()
+}
+
 /// Whether two JSON values are the same; `1` and `1.0` are, `1` and `"1"` are not.
+///
+/// NaN is the same as nothing, and so is a part of a filter's result that the node did not report.
 pub fn is_same(one: &Value, other: &Value) -> bool {
     match (one, other) {
-        (Value::Number(_), Value::Number(_)) => decimal(one) == decimal(other),
+        (Value::Number(one), Value::Number(other)) if one == other => true,
+        _ if is_number(one) && is_number(other) => {
+            number(one).is_some_and(|one| Some(one) == number(other))
+        }
+        _ if json::is_missing(one) => false,
         (Value::Array(one), Value::Array(other)) => {
             one.len() == other.len()
                 && one
@@ -129,6 +178,7 @@ pub fn is_same(one: &Value, other: &Value) -> bool {
 /// The same, for lists in any order.
 pub fn is_same_in_any_order(one: &Value, other: &Value) -> bool {
     match (one, other) {
+        _ if is_number(one) || json::is_missing(one) => is_same(one, other),
         (Value::Array(one), Value::Array(other)) => {
             let mut left: Vec<&Value> = other.iter().collect();
             let mut take = |value| {
@@ -150,37 +200,23 @@ pub fn is_same_in_any_order(one: &Value, other: &Value) -> bool {
     }
 }
 
-/// A literal in a feature: JSON, or a bare word, which is a string.
+/// A literal in a feature: JSON, or one plain word, which is a string.
 ///
 /// # Errors
-/// Invalid JSON.
+/// Anything else. Taken as a string, a mistake such as `a or b` would differ from every value.
 pub fn literal(text: &str) -> Result<Value, String> {
-    match serde_json::from_str(text) {
+    let is_syntax = |c: char| c.is_whitespace() || NOT_IN_WORDS.contains(c);
+    match json::read(text) {
         Ok(value) => Ok(value),
-        Err(error) if text.starts_with(['"', '[', '{']) => {
+        Err(JsonError::Unreadable(problem)) => Err(problem),
+        Err(JsonError::Syntax(error)) if text.starts_with(['"', '[', '{']) => {
             Err(format!("{text} is not valid JSON: {error}"))
         }
+        Err(_) if text.is_empty() || text.contains(is_syntax) => Err(format!(
+            "{text} is neither JSON nor one plain word; to compare with this text, write {}",
+            Value::from(text)
+        )),
         Err(_) => Ok(Value::from(text)),
-    }
-}
-
-/// Parses a text as JSON, else as lines such as `role:master`, else as a string.
-pub(crate) fn parse_output(text: &str) -> Value {
-    let text = text.trim();
-    if let Ok(value) = serde_json::from_str(text) {
-        return value;
-    }
-    let lines = text.lines().map(str::trim);
-    let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let pairs = lines.map(|line| {
-        let (key, value) = line.split_once([':', '=', '\t'])?;
-        let is_key = |c: char| c.is_alphanumeric() || "_.- ".contains(c);
-        let value = literal(value.trim()).unwrap_or_else(|_| Value::from(value.trim()));
-        (!key.is_empty() && key.chars().all(is_key)).then(|| (key.trim().to_owned(), value))
-    });
-    match pairs.collect::<Option<serde_json::Map<_, _>>>() {
-        Some(table) if !table.is_empty() => Value::Object(table),
-        _ => Value::from(text),
     }
 }
 
@@ -223,13 +259,81 @@ mod tests {
     }
 
     #[test]
-    fn output_is_parsed_as_json_or_pairs_or_text() {
-        assert_eq!(parse_output("{\"a\": 1}\n"), json!({"a": 1}));
-        let info = "# Replication\r\nrole:master\r\nconnected_slaves:2\r\nid:00ff\r\n";
-        let expected = json!({"role": "master", "connected_slaves": 2, "id": "00ff"});
-        assert_eq!(parse_output(info), expected);
-        assert_eq!(parse_output("PONG\n"), json!("PONG"));
-        assert_eq!(parse_output("a: 1\nand so on"), json!("a: 1\nand so on"));
+    fn a_bare_literal_is_one_plain_word() {
+        for word in [
+            "leader",
+            "v1.2+3",
+            "127.0.0.1:80",
+            "a/b",
+            "YQ==",
+            "Zürich",
+            "007",
+        ] {
+            assert_eq!(literal(word), Ok(json!(word)));
+        }
+        for mistake in [
+            "up or down",
+            "'up'",
+            "“up”",
+            "<state>",
+            "up|down",
+            "up,down",
+            "up*",
+            "",
+        ] {
+            let error = literal(mistake).unwrap_err();
+            assert!(error.contains("one plain word"), "{error}");
+        }
+        assert_eq!(literal("\"up or down\""), Ok(json!("up or down")));
+    }
+
+    #[test]
+    fn numbers_are_compared_with_all_their_digits() {
+        let value = |text: &str| literal(text).unwrap();
+        for (low, high) in [
+            ("18446744073709551616", "18446744073709551617"),
+            ("-9223372036854775810", "-9223372036854775809"),
+            ("0.1", "0.10000000000000000001"),
+            ("1e400", "1e401"),
+        ] {
+            assert!(number(&value(low)).unwrap() < number(&value(high)).unwrap());
+            assert!(!is_same(&value(low), &value(high)), "{low}");
+            assert!(is_same(&value(low), &value(low)), "{low}");
+            assert_eq!(kind(&value(high)), "a number");
+        }
+        assert!(is_same(&value("1e20"), &value("100000000000000000000")));
+        let digits = "18446744073709551617";
+        assert!(!is_same(&value(digits), &json!(digits)));
+    }
+
+    #[test]
+    fn infinity_is_a_number_and_nan_is_not() {
+        let metric = |value: &str| {
+            let name: ValueRef = "metric m".parse().unwrap();
+            name.find(&json!(format!("m {value}"))).unwrap()
+        };
+        let ordered = ["-Inf", "-1e300", "1e300", "+Inf"].map(|it| number(&metric(it)).unwrap());
+        assert!(ordered.is_sorted_by(|low, high| low < high));
+        assert_eq!(kind(&metric("+Inf")), "a number");
+        let nan = metric("NaN");
+        assert_eq!((number(&nan), kind(&nan)), (None, "NaN"));
+        assert!(!is_same(&nan, &nan) && !is_same_in_any_order(&nan, &nan));
+    }
+
+    #[test]
+    fn a_missing_part_of_a_filter_result_is_not_a_value() {
+        let result = json!({"a": 1, "b": json::missing()});
+        let find = |text: &str| text.parse::<ValueRef>().unwrap().find(&result);
+        assert_eq!((find("w/a"), find("w/b")), (Some(json!(1)), None));
+        assert_eq!(kind(&find("w").unwrap()), "an incomplete value");
+        assert!(!is_same(&result, &result));
+    }
+
+    #[test]
+    fn a_slash_is_the_whole_answer() {
+        let whole: ValueRef = "/".parse().unwrap();
+        assert_eq!(whole.find(&json!("PONG")), Some(json!("PONG")));
+        assert_eq!(whole.find(&json!({"": 1})), Some(json!(1)));
     }
 
     #[test]

@@ -14,6 +14,11 @@ const CONNECTED_WITHIN: Duration = Duration::from_secs(5);
 /// The maximum number of redirects for one request.
 const REDIRECTS_MAX: usize = 5;
 
+tokio::task_local! {
+    /// Set while a request is sent whose caller wants to see a redirect.
+    static SEES_REDIRECTS: ();
+}
+
 /// A client without a deadline for responses.
 pub fn client() -> Client {
     builder().build().expect("the TLS configuration is valid")
@@ -44,6 +49,11 @@ pub fn builder() -> ClientBuilder {
         .fold(builder, ClientBuilder::proxy)
 }
 
+/// Awaits `request`, for which the clients of this crate follow no redirect.
+pub async fn without_redirects<T>(request: impl Future<Output = T>) -> T {
+    SEES_REDIRECTS.scope((), request).await
+}
+
 /// Follows only redirects that keep the method, the body and the host. The caller sees the status of others.
 fn redirect(attempt: Attempt<'_>) -> Action {
     let keeps_request = matches!(
@@ -54,7 +64,8 @@ fn redirect(attempt: Attempt<'_>) -> Action {
     let keeps_origin = previous
         .last()
         .is_some_and(|from| from.origin() == attempt.url().origin());
-    if keeps_request && keeps_origin && previous.len() <= REDIRECTS_MAX {
+    let is_wanted = SEES_REDIRECTS.try_with(|()| ()).is_err();
+    if is_wanted && keeps_request && keeps_origin && previous.len() <= REDIRECTS_MAX {
         attempt.follow()
     } else {
         attempt.stop()

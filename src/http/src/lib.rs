@@ -4,7 +4,7 @@
 //!
 //! - Loopback and private addresses are requested directly, all others through the proxies in `HTTP_PROXY`, `HTTPS_PROXY`, `ALL_PROXY` and `NO_PROXY`.
 //! - Responses may be compressed with gzip; other compression is an error ([`body`]).
-//! - A redirect is followed only if it keeps the method, the body and the host.
+//! - A redirect is followed only if it keeps the method, the body and the host, and not within [`without_redirects`].
 //! - The system's certificates are read at the first `https` request.
 //! - [`RateLimit`] respects `Retry-After`; [`HttpError`] shows no address.
 //!
@@ -18,6 +18,6 @@ mod rate_limit;
 mod tls;
 
 pub use body::{BodyError, body};
-pub use client::{builder, client, unix_client};
+pub use client::{builder, client, unix_client, without_redirects};
 pub use error::HttpError;
 pub use rate_limit::RateLimit;

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use cucumber::{then, when};
-use trellis_apps::{Claim, Request};
+use trellis_apps::{Claim, Request, data};
 
 use super::{
     ValueState,
@@ -52,8 +52,9 @@ async fn run_command(
     let name = world.resolve(node).await?;
     let values = world.values()?;
     let (client, names) = (values.client(&name)?, values.names());
-    let command = world.extension_mut::<ValueState>().fill_command(command)?;
+    let command = world.extension_mut::<ValueState>().template(command)?;
     let request = Request::command(&command);
+    let command = data::fill_text(&command);
     let answer = client.send(&request, &names, DONE_WITHIN);
     let answer = world.interruptible(answer).await?;
     let failed = |error| StepError::from(error).within(format!("{command:?} on {name}"));
@@ -64,7 +65,7 @@ async fn run_command(
     let note = world.masked(&format!("{ended} {}", answer.status));
     world.journal().note(note);
     let shown = format!("{ended} {answer}\nexpected exit code {code}");
-    world.extension_mut::<ValueState>().answer = Some(answer);
+    world.keep_answer(name, answer);
     if is_expected {
         return Ok(());
     }
@@ -81,7 +82,7 @@ async fn succeeds(
 ) -> StepResult {
     let nodes = nodes.resolve(world).await?;
     let values = world.values()?;
-    let command = world.extension_mut::<ValueState>().fill_command(&command)?;
+    let command = world.extension_mut::<ValueState>().template(&command)?;
     let request = Request::command(&command);
     let claim = Claim::answers(nodes, request, values.names(), None, values.size());
     world.await_claim(&values, claim, *within).await?;

@@ -3,17 +3,24 @@
 use std::sync::LazyLock;
 
 use regex::{Captures, Regex};
-use serde_json::Value;
+use trellis_apps::data;
 
 use super::ValueState;
 use crate::{StepError, StepResult};
 
-static NAME: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"\{\{\s*([^{}]*?)\s*\}\}").expect("the expression is valid"));
+/// A raw block, whose content is the group `raw`, or an expression in double braces.
+static NAME: LazyLock<Regex> = LazyLock::new(|| {
+    let raw = r"\{%-?\s*raw\s*-?%\}(?<raw>(?s:.*?))\{%-?\s*endraw\s*-?%\}";
+    Regex::new(&[raw, r"\{\{\s*(?<name>[^{}]*?)\s*\}\}"].join("|"))
+        .expect("the expression is valid")
+});
 
 /// The names in `text`, except node variables such as `node.name`.
 pub(super) fn in_text(text: &str) -> Vec<String> {
-    let names = NAME.captures_iter(text).map(|found| found[1].to_owned());
+    let names = NAME
+        .captures_iter(text)
+        .filter_map(|found| found.name("name"));
+    let names = names.map(|name| name.as_str().to_owned());
     names.filter(|name| is_name(name)).collect()
 }
 
@@ -25,39 +32,37 @@ pub(super) fn is_name(text: &str) -> bool {
 
 /// The text with a sample in place of each name, for the check before a run.
 pub(super) fn sampled(text: &str) -> String {
-    NAME.replace_all(text, "0").into_owned()
+    let sample =
+        |found: &Captures<'_>| found.name("raw").map_or("0", |raw| raw.as_str()).to_owned();
+    NAME.replace_all(text, sample).into_owned()
 }
 
 impl ValueState {
-    /// Fills in recorded values as text.
+    /// Fills recorded values into a plain text.
     ///
     /// # Errors
     /// An unknown name.
     pub(super) fn fill(&self, text: &str) -> StepResult<String> {
-        self.substitute(text, |_, value, _| value.to_owned())
+        Ok(data::fill_text(&self.with_placeholders(text, false)?))
     }
 
-    /// The same for a condition. A value that is its whole literal keeps its type.
+    /// The same for a condition or a reference to a value. A value that is its whole literal keeps its type.
     pub(super) fn fill_condition(&self, text: &str) -> StepResult<String> {
-        self.substitute(text, |before, value, after| {
-            if before.ends_with(' ') && after.is_empty() {
-                Value::from(value).to_string()
-            } else {
-                value.to_owned()
-            }
-        })
+        Ok(data::fill_condition(&self.with_placeholders(text, false)?))
     }
 
-    /// The same for a command. Outside of quotes, a value stays within one argument.
-    pub(super) fn fill_command(&self, text: &str) -> StepResult<String> {
-        self.substitute(text, |before, value, _| match shlex::try_quote(value) {
-            Ok(quoted) if shlex::split(before).is_some() => quoted.into_owned(),
-            _ => value.to_owned(),
-        })
+    /// The same for JSON.
+    pub(super) fn fill_json(&self, text: &str) -> StepResult<String> {
+        Ok(data::fill_json(&self.with_placeholders(text, false)?))
     }
 
-    /// `format` gets each string value between the text before and after it.
-    fn substitute(&self, text: &str, format: fn(&str, &str, &str) -> String) -> StepResult<String> {
+    /// The template for a request, a header, a body or a command. The values are inserted when it is sent.
+    pub(super) fn template(&self, text: &str) -> StepResult<String> {
+        Ok(data::without_comments(&self.with_placeholders(text, true)?))
+    }
+
+    /// In a template, raw blocks are left to the engine.
+    fn with_placeholders(&self, text: &str, is_template: bool) -> StepResult<String> {
         for name in in_text(text) {
             if !self.recorded.contains_key(&name) {
                 let known: Vec<&str> = self.recorded.keys().map(String::as_str).collect();
@@ -68,13 +73,13 @@ impl ValueState {
             }
         }
         let filled = NAME.replace_all(text, |found: &Captures<'_>| {
-            let Some(value) = self.recorded.get(&found[1]) else {
-                return found[0].to_owned();
-            };
-            let whole = found.get(0).expect("group 0 always exists");
-            match value {
-                Value::String(value) => format(&text[..whole.start()], value, &text[whole.end()..]),
-                value => value.to_string(),
+            let value = found
+                .name("name")
+                .and_then(|it| self.recorded.get(it.as_str()));
+            match (value, found.name("raw")) {
+                (Some(value), _) => data::placeholder(value),
+                (_, Some(raw)) if !is_template => raw.as_str().to_owned(),
+                _ => found[0].to_owned(),
             }
         });
         Ok(filled.into_owned())
@@ -95,14 +100,11 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_one_argument_of_a_command() {
-        let mut state = ValueState::default();
-        state.recorded.insert("v".to_owned(), json!("a \"b\""));
-        let command = state.fill_command("put '{{ v }}' {{ v }}").unwrap();
-        assert_eq!(
-            shlex::split(&command).unwrap(),
-            ["put", "a \"b\"", "a \"b\""]
-        );
+    fn a_raw_block_names_no_value() {
+        let (state, text) = (ValueState::default(), "{% raw %}{{ a }}{% endraw %}");
+        assert_eq!(in_text(&format!("{text} {{{{ b }}}}")), ["b"]);
+        assert_eq!(state.fill(text).unwrap(), "{{ a }}");
+        assert_eq!(state.template(text).unwrap(), text);
     }
 
     #[test]
@@ -118,7 +120,7 @@ mod tests {
         for (text, expected) in [
             ("/a = {{ id }}", "/a = \"3\""),
             ("/a = {{count}}", "/a = 3"),
-            ("/a = v{{ id }}", "/a = v3"),
+            ("/a = v{{ id }}", "/a = \"v3\""),
             ("/{{ id }}/b = 1", "/3/b = 1"),
             ("{{ node.name }}", "{{ node.name }}"),
         ] {

@@ -19,7 +19,7 @@ parameter!(NodesRef, ValueText, ConditionText, RequestText);
 )]
 pub(crate) struct NodesRef(String);
 
-/// A value of a node: `status/leader` is a JSON Pointer into the result of the application's watch `status`, `/leader` one into the first watch, and `metric name{label="x"}` the sum of the matching series of `GET /metrics`.
+/// A value of a node: `status/leader` is a JSON Pointer into the result of the application's watch `status`, `/leader` one into the first watch, and `metric name{label="x"}` the sum of the matching series of `GET /metrics`, at the port `metrics` or else `http`.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "value",
@@ -27,7 +27,7 @@ pub(crate) struct NodesRef(String);
 )]
 pub(crate) struct ValueText(String);
 
-/// A condition on a value: the value alone (it exists), or with `=`, `!=`, `<`, `<=`, `>`, `>=`, `containing` or `matching` and a literal. Literals are JSON, and bare words are strings: `3` is not `"3"`. Ordering operators also accept strings of digits. A missing value meets no condition, not even `!=`.
+/// A condition on a value: the value alone (it exists), or with `=`, `!=`, `<`, `<=`, `>`, `>=`, `containing` or `matching` and a literal. A literal is JSON or one plain word, which is a string: `3` is not `"3"`. Ordering operators also accept strings of digits. A missing value meets no condition, not even `!=`.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "condition",
@@ -35,7 +35,7 @@ pub(crate) struct ValueText(String);
 )]
 pub(crate) struct ConditionText(String);
 
-/// A request: `GET /path` goes to the port `http`, `GET admin:/path` to another one, and a single word is a request that the file of the application names. `{{ name }}` stands for a recorded value.
+/// A request: `GET /path` goes to the port `http`, `GET admin:/path` to another one, and a single word is a request that the file of the application names. `{{ name }}` stands for a recorded value, which is percent-encoded.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "request",

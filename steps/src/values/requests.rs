@@ -5,20 +5,26 @@ use std::time::Duration;
 use cucumber::{gherkin::Step, given, then, when};
 use serde_json::Value;
 use trellis_apps::{
-    Answer, Claim, Condition, Request, ValueRef, Variables, is_same, is_same_in_any_order,
+    Answer, Claim, Condition, Request, RequestError, ValueRef, Variables, data, is_same,
+    is_same_in_any_order, json_text, parse_json, shown,
 };
+use trellis_domain::{Evidence, NodeName};
 use trellis_settings::Cell;
 
 use super::{
     ValueState,
     effects::{answers, doc_string, of_answer, records, rows, sends, sends_body},
-    masked,
     parameters::{ConditionText, NodesRef, RequestText, ValueText},
 };
-use crate::{NodeRef, StepError, StepResult, TrellisWorld, Within, effects, table::rows_of};
+use crate::{
+    Extension, NodeRef, StepError, StepResult, TrellisWorld, Verdict, Within, effects,
+    table::rows_of,
+};
 
 /// How long a node may take to answer a request.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// The number of characters of a condition in a message.
+const SHOWN_CHARS_MAX: usize = 1_000;
 
 effects! {
     "I send {request} to {node}" => sends,
@@ -52,7 +58,7 @@ async fn send_body(
     send_request(world, &request, &node, None, step.docstring.as_deref()).await
 }
 
-/// Sends a request to the node, once, and fails unless it is answered with this status. For example `I send GET /missing to NODE_1, expecting 404`.
+/// Sends a request to the node, once, and fails unless it is answered with this status. An expected redirect is not followed. For example `I send GET /missing to NODE_1, expecting 404`.
 #[when(expr = "I send {request} to {node}, expecting {int}")]
 async fn send_expecting(
     world: &mut TrellisWorld,
@@ -92,25 +98,38 @@ async fn send_request(
     let name = world.resolve(node).await?;
     let values = world.values()?;
     let state = world.extension_mut::<ValueState>();
-    let request = state.request(values.file(), &request.to_string(), body)?;
+    let request = state.request(values.file(), &request.to_string(), body, status)?;
     let client = values.client(&name)?;
     let names = Variables::new();
-    let answer = client.send(&request, &names, ANSWER_WITHIN);
+    let answer = client.send_noting_redirect(&request, &names, ANSWER_WITHIN);
     let answer = world.interruptible(answer).await?;
     let text = request.text();
-    let failed = |error| StepError::from(error).within(format!("{name} did not answer {text}"));
-    let answer = world.mask_error(answer.map_err(failed))?;
+    let failed = |error| {
+        let context = match error {
+            RequestError::Http(_) | RequestError::TimedOut(_) => {
+                format!("{name} did not answer {text}")
+            }
+            _ => format!("{text} to {name}"),
+        };
+        StepError::from(error).within(context)
+    };
+    let (answer, was_redirected) = world.mask_error(answer.map_err(failed))?;
+    let redirect = if was_redirected {
+        ", after a redirect,"
+    } else {
+        ""
+    };
     let is_expected = status.map_or(answer.is_success, |status| answer.status == status);
     // The next step may record a secret of the answer, so the record of the run does not have it.
-    let note = format!("{name} answered {text} with {}", answer.status);
+    let note = format!("{name} answered {text}{redirect} with {}", answer.status);
     world.journal().note(world.masked(&note));
-    let shown = format!("{name} answered {text} with {answer}");
-    world.extension_mut::<ValueState>().answer = Some(answer);
+    let seen = format!("{name} answered {text}{redirect} with {answer}");
+    world.keep_answer(name, answer);
     if is_expected {
         return Ok(());
     }
     let expected = status.map_or("a success".to_owned(), |status| status.to_string());
-    world.mask_error(Err(StepError::new(format!("{shown}\nexpected {expected}"))))
+    world.mask_error(Err(StepError::new(format!("{seen}\nexpected {expected}"))))
 }
 
 impl ValueState {
@@ -120,62 +139,103 @@ impl ValueState {
         file: &trellis_apps::AppFile,
         request: &str,
         body: Option<&str>,
+        status: Option<i32>,
     ) -> StepResult<Request> {
-        let request = file.request(&self.fill(request)?).map_err(StepError::new)?;
-        let request = request.with_headers(self.headers.clone());
-        Ok(match body {
-            Some(body) => request.with_body(self.fill(body)?),
+        let text = self.template(request)?;
+        let request = file
+            .request(&text)
+            .map_err(|error| StepError::new(data::fill_text(&error)))?;
+        let mut request = request.with_headers(self.headers.clone());
+        if let Some(body) = body {
+            request = request.with_body(self.template(body)?);
+        }
+        Ok(match status {
+            Some(status) => request.expecting(status),
             None => request,
         })
     }
+}
 
-    /// An error with `text` without secrets.
-    fn error(&self, text: &str) -> StepError {
-        StepError::new(masked(text, &self.secrets))
+/// The last response or output of a command, and the node that gave it.
+#[derive(Default)]
+struct LastAnswer(Option<(NodeName, Answer)>);
+
+impl Extension for LastAnswer {}
+
+impl TrellisWorld {
+    /// Keeps an answer for the phrases about `the answer`.
+    pub(super) fn keep_answer(&mut self, node: NodeName, answer: Answer) {
+        self.extension_mut::<LastAnswer>().0 = Some((node, answer));
     }
 
-    fn answer(&self) -> StepResult<&Answer> {
+    fn last_answer(&self) -> StepResult<&(NodeName, Answer)> {
         let missing = "there is no answer yet; send a request or run a command before";
-        self.answer.as_ref().ok_or_else(|| StepError::new(missing))
+        let last = self.extension::<LastAnswer>().and_then(|it| it.0.as_ref());
+        last.ok_or_else(|| StepError::new(missing))
     }
 
     /// A value of the last answer.
-    fn value_in_answer(&self, value: &str) -> StepResult<Value> {
-        let answer = self.answer()?;
-        let value: ValueRef = self.fill(value)?.parse().map_err(StepError::new)?;
-        let found = value.find(&answer.value);
-        found.ok_or_else(|| self.error(&format!("the answer has no {value}\n{answer}")))
+    fn value_in_answer(&mut self, value: &str) -> StepResult<Value> {
+        let value = self.extension_mut::<ValueState>().fill_condition(value)?;
+        let value: ValueRef = value.parse().map_err(StepError::new)?;
+        let (_, answer) = self.last_answer()?;
+        let missing = || StepError::new(format!("the answer has no {value}\n{answer}"));
+        self.mask_error(find(&value, answer).ok_or_else(missing))
     }
 
-    /// Fails unless the last answer meets all conditions.
-    fn check_answer(&self, conditions: &[String]) -> StepResult {
-        let answer = self.answer()?;
+    /// Passes if the last answer meets all conditions.
+    fn check_answer(&mut self, conditions: &[String]) -> Verdict {
         let mut unmet = Vec::new();
         for text in conditions {
-            let condition: Condition =
-                self.fill_condition(text)?.parse().map_err(StepError::new)?;
-            let found = condition.value.find(&answer.value);
+            let text = self.extension_mut::<ValueState>().fill_condition(text)?;
+            let condition: Condition = self.mask_error(text.parse().map_err(StepError::new))?;
+            let found = find(&condition.value, &self.last_answer()?.1);
             if !condition.holds(found.as_ref()) {
-                let found = found.map_or("missing".to_owned(), |found| found.to_string());
-                unmet.push(format!("expected {condition}; it is {found}"));
+                let found = found.as_ref().map_or("missing".to_owned(), shown);
+                unmet.push(format!("expected {}; it is {found}", abridged(&text)));
             }
         }
-        if unmet.is_empty() {
-            return Ok(());
-        }
-        Err(self.error(&format!("{}\nthe answer was {answer}", unmet.join("\n"))))
+        self.judge_answer(&unmet)
     }
 
-    fn compare_answer(&self, step: &Step, is_same: fn(&Value, &Value) -> bool) -> StepResult {
-        let expected = self.fill(step.docstring.as_deref().unwrap_or_default())?;
-        let expected: Value = serde_json::from_str(expected.trim()).map_err(|error| {
-            StepError::from(error).within("the text below the step is not JSON")
+    fn compare_answer(&mut self, step: &Step, is_same: fn(&Value, &Value) -> bool) -> Verdict {
+        let text = step.docstring.as_deref().unwrap_or_default();
+        let text = self.extension_mut::<ValueState>().fill_json(text)?;
+        let expected = parse_json(&text).map_err(|problem| {
+            StepError::new(problem).within("the text below the step is not JSON")
         })?;
-        let answer = self.answer()?;
-        if is_same(&answer.value, &expected) {
-            return Ok(());
+        let differs = !is_same(&self.last_answer()?.1.value, &expected);
+        let unmet = differs.then(|| format!("expected {}", shown(&expected)));
+        self.judge_answer(unmet.as_slice())
+    }
+
+    fn judge_answer(&self, unmet: &[String]) -> Verdict {
+        let (node, answer) = self.last_answer()?;
+        if unmet.is_empty() {
+            return self.passed(Evidence::of(node));
         }
-        Err(self.error(&format!("expected {expected}\nthe answer was {answer}")))
+        let unmet = unmet.join("\n");
+        self.mask_error(Err(StepError::new(format!(
+            "{unmet}\nthe answer was {answer}"
+        ))))
+    }
+}
+
+fn find(value: &ValueRef, answer: &Answer) -> Option<Value> {
+    match value {
+        // Metrics such as `job:rate 5` look like a table.
+        ValueRef::Metric { .. } if answer.value.is_object() => {
+            value.find(&answer.text.as_str().into())
+        }
+        _ => value.find(&answer.value),
+    }
+}
+
+/// A condition for a message; it may contain a large recorded value.
+fn abridged(condition: &str) -> String {
+    match condition.char_indices().nth(SHOWN_CHARS_MAX) {
+        Some((end, _)) => format!("{} ..", &condition[..end]),
+        None => condition.to_owned(),
     }
 }
 
@@ -188,11 +248,13 @@ fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
         let (before, rest) = value.split_at(secret);
         let rest = world.suite.settings.cell(rest)?;
         let state = world.extension_mut::<ValueState>();
-        if matches!(rest, Cell::Variable { .. }) {
+        let value = if matches!(rest, Cell::Variable { .. }) {
             readable::conceal(rest.text());
             state.secrets.push(rest.text().to_owned());
-        }
-        let value = state.fill(&format!("{before}{}", rest.text()))?;
+            state.template(before)? + &data::placeholder(&rest.text().into())
+        } else {
+            state.template(&format!("{before}{}", rest.text()))?
+        };
         state.headers.insert(name, value);
     }
     Ok(())
@@ -210,7 +272,7 @@ async fn answer_within(
     let nodes = nodes.resolve(world).await?;
     let values = world.values()?;
     let state = world.extension_mut::<ValueState>();
-    let request = state.request(values.file(), &request.to_string(), None)?;
+    let request = state.request(values.file(), &request.to_string(), None, Some(status))?;
     let claim = Claim::answers(
         nodes,
         request,
@@ -222,44 +284,37 @@ async fn answer_within(
     Ok(())
 }
 
-/// Fails unless the last answer, or the output of the last command, meets the condition. For example `the answer has /count = 3`.
+/// Fails unless the last answer, or the output of the last command, meets the condition. `/` is the whole answer, such as a plain text. For example `the answer has /count = 3`.
 #[then(expr = "the answer has {condition}")]
-fn answer_has(world: &mut TrellisWorld, condition: ConditionText) -> StepResult {
+fn answer_has(world: &mut TrellisWorld, condition: ConditionText) -> Verdict {
     let conditions = [condition.to_string()];
-    world
-        .extension_mut::<ValueState>()
-        .check_answer(&conditions)
+    world.check_answer(&conditions)
 }
 
 /// The same for all conditions in the table, one in each row. All that are not met are shown.
 #[then(expr = "the answer has:")]
-fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> StepResult {
+fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> Verdict {
     let conditions = rows(step).map_err(StepError::new)?;
-    world
-        .extension_mut::<ValueState>()
-        .check_answer(&conditions)
+    world.check_answer(&conditions)
 }
 
 /// Fails unless the last answer is the JSON below the step. The order of keys does not matter.
 #[then(expr = "the answer is:")]
-fn answer_is(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    world
-        .extension_mut::<ValueState>()
-        .compare_answer(step, is_same)
+fn answer_is(world: &mut TrellisWorld, step: &Step) -> Verdict {
+    world.compare_answer(step, is_same)
 }
 
 /// The same, with lists in any order.
 #[then(expr = "the answer is, in any order:")]
-fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let state = world.extension_mut::<ValueState>();
-    state.compare_answer(step, is_same_in_any_order)
+fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> Verdict {
+    world.compare_answer(step, is_same_in_any_order)
 }
 
 /// Records a value of the last answer. Later steps, tables and bodies refer to it as `{{ name }}`. For example `I record /id of the answer as "order"`.
 #[when(expr = "I record {value} of the answer as {string}")]
 fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
+    let value = world.value_in_answer(&value.to_string())?;
     let state = world.extension_mut::<ValueState>();
-    let value = state.value_in_answer(&value.to_string())?;
     state.recorded.insert(name, value);
     Ok(())
 }
@@ -267,11 +322,11 @@ fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String) -> St
 /// The same for a secret, such as a token. No message of these phrases shows it.
 #[when(expr = "I record {value} of the answer as secret {string}")]
 fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
+    let value = world.value_in_answer(&value.to_string())?;
     let state = world.extension_mut::<ValueState>();
-    let value = state.value_in_answer(&value.to_string())?;
     let text = value
         .as_str()
-        .map_or_else(|| value.to_string(), str::to_owned);
+        .map_or_else(|| json_text(&value), str::to_owned);
     readable::conceal(&text);
     state.secrets.push(text);
     state.recorded.insert(name, value);

@@ -1,5 +1,6 @@
 //! Validates an application file: renders every template for a sample cluster, resolves every name, and reports errors with their location.
 
+mod environment;
 mod replication;
 
 use std::{
@@ -66,6 +67,7 @@ impl<'a> Checker<'a> {
     }
 
     pub(super) fn check(mut self, raw: &RawFile) -> Checked<AppFile> {
+        self.refuse_env_calls(raw)?;
         let ports = self.ports(raw)?;
         let needs = self.needs(raw)?;
         let needed = needs.iter();

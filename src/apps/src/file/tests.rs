@@ -64,6 +64,18 @@ fn errors_have_a_location_and_a_suggestion() {
             ":5:",
             "known: a",
         ),
+        ("env = { A = 'env(ZONE)' }", ":4:", "secrets.zone"),
+        ("values = { a = 'env(ZONE)' }", ":4:", "only in `secrets`"),
+        (
+            "watch.a = { request = 'GET /', headers.b = 'Bearer env(KEY)' }",
+            ":4:",
+            "secrets.key",
+        ),
+        (
+            "env.A = '{% for a in range(9999) %}{% for b in range(9999) %}{% endfor %}{% endfor %}'",
+            ":4:",
+            "the template needs more than",
+        ),
         ("secrets = { token = \"hunter2\" }", ":4:", "env(VARIABLE)"),
         (
             "needs = { db = \"db.toml\" }",

@@ -1,0 +1,297 @@
+//! Answers: how the bytes of a response or of a command's output become a value.
+
+use std::{
+    fmt::{self, Write as _},
+    process::ExitStatus,
+    time::Duration,
+};
+
+use encoding_rs::{Encoding, UTF_8};
+use reqwest::StatusCode;
+use serde::{Deserialize, Serialize, de::IgnoredAny};
+use serde_json::Value;
+
+use crate::{
+    Request, RequestError,
+    json::{self, JsonError},
+};
+
+/// The size limit of an answer.
+pub(crate) const BYTES_MAX: usize = 16 << 20;
+/// The number of characters of an answer in a message.
+const SHOWN_CHARS_MAX: usize = 4_000;
+
+/// The response of a node, or the output of a command.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Answer {
+    /// The status of the response, or the exit code.
+    pub status: i32,
+    /// Whether that is a success.
+    pub is_success: bool,
+    /// The answer as JSON; a table for lines such as `role:master`, a string for other text.
+    ///
+    /// A number that 64 bits would round is a table with a reserved key, and so is a `null` of a filter that the node did not report.
+    /// [`ValueRef::find`](crate::ValueRef::find), [`is_same`](crate::is_same) and [`json_text`](crate::json_text) understand both.
+    pub value: Value,
+    /// The decoded body, or stdout followed by stderr.
+    pub text: String,
+}
+
+/// The value of a text that is not JSON.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) enum TextForm {
+    /// The text as it is.
+    String,
+    /// A table if its lines are like `role:master`, else the trimmed text.
+    Table,
+}
+
+/// An answer before it is parsed or filtered.
+pub(crate) struct Received {
+    /// Its value is not set yet.
+    pub(crate) answer: Answer,
+    /// The input of a filter, if the text is not JSON.
+    pub(crate) text_form: TextForm,
+    pub(crate) was_redirected: bool,
+    /// The length of the text without stderr.
+    length: usize,
+    /// Why the text is not what the node meant.
+    problem: Option<String>,
+    is_declared_json: bool,
+}
+
+impl Received {
+    pub(crate) fn of_response(
+        status: StatusCode,
+        content_type: &str,
+        body: &[u8],
+        was_redirected: bool,
+    ) -> Self {
+        let content_type = content_type.to_ascii_lowercase();
+        let mut parts = content_type.split(';').map(str::trim);
+        let is_declared_json = parts
+            .next()
+            .is_some_and(|it| it.ends_with("/json") || it.ends_with("+json"));
+        let charset = parts.find_map(|part| part.strip_prefix("charset="));
+        let charset = charset.and_then(|it| Encoding::for_label(it.trim_matches('"').as_bytes()));
+        let (text, problem) = decode(body, charset.unwrap_or(UTF_8));
+        Self {
+            length: text.len(),
+            answer: Answer::unread(status.as_u16().into(), status.is_success(), text),
+            text_form: TextForm::String,
+            was_redirected,
+            problem,
+            is_declared_json,
+        }
+    }
+
+    pub(crate) fn of_command(status: ExitStatus, output: &[u8], errors: &[u8]) -> Self {
+        let (output, problem) = decode(output, UTF_8);
+        // There is no code after a signal.
+        let code = status.code().unwrap_or(-1);
+        Self {
+            length: output.len(),
+            answer: Answer::unread(code, status.success(), output + &escaped_utf8(errors)),
+            text_form: TextForm::Table,
+            was_redirected: false,
+            problem,
+            is_declared_json: false,
+        }
+    }
+
+    /// The body, or stdout.
+    pub(crate) fn body(&self) -> &str {
+        &self.answer.text[..self.length]
+    }
+
+    /// Parses or filters the text. An error status is an answer even if that fails.
+    pub(crate) async fn read(
+        self,
+        request: &Request,
+        within: Duration,
+    ) -> Result<Answer, RequestError> {
+        match self.value(request, within).await {
+            Ok(value) => Ok(Answer {
+                value,
+                ..self.answer
+            }),
+            Err(error) if self.answer.is_success => Err(error),
+            Err(_) => Ok(Answer {
+                value: parse_output(self.body()).unwrap_or_else(|_| self.body().into()),
+                ..self.answer
+            }),
+        }
+    }
+
+    async fn value(&self, request: &Request, within: Duration) -> Result<Value, RequestError> {
+        let unreadable = |problem| RequestError::Unreadable {
+            status: self.answer.status,
+            problem,
+        };
+        if let Some(problem) = &self.problem {
+            return Err(unreadable(problem.clone()));
+        }
+        if let Some(filter) = &request.filter {
+            let filtered = filter.apply(self.body(), self.text_form, within).await;
+            return filtered.map_err(|problem| RequestError::Filter {
+                request: request.text().to_owned(),
+                problem,
+            });
+        }
+        let text = self.body();
+        match json::read(text) {
+            Ok(value) => Ok(value),
+            Err(JsonError::Unreadable(problem)) => Err(unreadable(problem)),
+            Err(JsonError::Syntax(error)) if self.is_declared_json && is_broken_json(text) => {
+                Err(unreadable(format!("it is not valid JSON: {error}")))
+            }
+            Err(_) if request.is_for_metrics => Ok(text.into()),
+            Err(_) => parse_text(text).map_err(unreadable),
+        }
+    }
+}
+
+impl Answer {
+    fn unread(status: i32, is_success: bool, text: String) -> Self {
+        Self {
+            status,
+            is_success,
+            value: Value::Null,
+            text,
+        }
+    }
+}
+
+/// The status and the shortened body.
+impl fmt::Display for Answer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let value = &self.value;
+        // A filter may have dropped the text of an error.
+        if !self.is_success || value.is_null() || value.is_string() || json::has_missing(value) {
+            let text = shortened(self.text.trim(), SHOWN_CHARS_MAX);
+            return write!(f, "{}: {}", self.status, readable::text(&text));
+        }
+        write!(
+            f,
+            "{}: {}",
+            self.status,
+            json::shown_up_to(value, SHOWN_CHARS_MAX)
+        )
+    }
+}
+
+/// The first `chars_max` characters of `text`, with a mark if there are more.
+pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
+    match text.char_indices().nth(chars_max) {
+        Some((end, _)) => format!("{} ..", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// Parses a text as JSON, else as lines such as `role:master`, else as a string.
+pub(crate) fn parse_output(text: &str) -> Result<Value, String> {
+    match json::read(text) {
+        Ok(value) => Ok(value),
+        Err(JsonError::Unreadable(problem)) => Err(problem),
+        Err(JsonError::Syntax(_)) => parse_text(text),
+    }
+}
+
+fn parse_text(text: &str) -> Result<Value, String> {
+    let text = text.trim();
+    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+    let mut pairs = Vec::new();
+    for line in lines {
+        let is_metrics = line.starts_with("# TYPE ") || line.starts_with("# HELP ");
+        if line.starts_with('#') && !is_metrics {
+            continue;
+        }
+        match pair(line) {
+            None => return Ok(text.into()),
+            Some(_) if pairs.len() == json::VALUES_MAX => return Err(json::too_many_values()),
+            Some(pair) => pairs.push(pair),
+        }
+    }
+    match pairs[..] {
+        [] => Ok(text.into()),
+        // An address, a time or a URL.
+        [(key, value)] if !key.contains(char::is_alphabetic) || value.starts_with("//") => {
+            Ok(text.into())
+        }
+        _ => {
+            // The limits apply to the values of all lines together.
+            let values = pairs.iter().map(|(key, value)| match json::read(value) {
+                Err(JsonError::Syntax(_)) => {
+                    format!("{}:{}", Value::from(*key), Value::from(*value))
+                }
+                Err(JsonError::Unreadable(_)) if !value.starts_with(['[', '{']) => {
+                    format!("{}:{}", Value::from(*key), Value::from(*value))
+                }
+                _ => format!("{}:{value}", Value::from(*key)),
+            });
+            json::parse_json(&format!("{{{}}}", values.collect::<Vec<_>>().join(",")))
+        }
+    }
+}
+
+fn pair(line: &str) -> Option<(&str, &str)> {
+    let (key, value) = line.split_once([':', '=', '\t'])?;
+    let is_key = |c: char| c.is_alphanumeric() || "_.- ".contains(c);
+    (!key.is_empty() && key.chars().all(is_key)).then(|| (key.trim(), value.trim()))
+}
+
+/// Whether it begins a list or table that is invalid. Lines of JSON and words such as `OK` are text.
+fn is_broken_json(text: &str) -> bool {
+    let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
+    text.trim_start().starts_with(['{', '[']) && values.next().is_some_and(|it| it.is_err())
+}
+
+/// The text of `bytes`, and why it cannot be used. A byte order mark overrides the `declared` encoding.
+fn decode(bytes: &[u8], declared: &'static Encoding) -> (String, Option<String>) {
+    let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or((declared, 0));
+    let bytes = &bytes[mark..];
+    let (text, is_invalid) = encoding.decode_without_bom_handling(bytes);
+    if !is_invalid {
+        return (text.into_owned(), None);
+    }
+    // Binary data is a text that no value is read from; damaged JSON would lose its values.
+    let is_json = json::check_syntax(&text).is_ok();
+    let problem = is_json.then(|| format!("it is not valid {}", encoding.name()));
+    (escaped_utf8(bytes), problem)
+}
+
+/// Writes invalid bytes as `\xff`, so that different bytes give different texts.
+fn escaped_utf8(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(chunk.valid());
+        for byte in chunk.invalid() {
+            let _ = write!(text, "\\x{byte:02x}");
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn output_is_parsed_as_json_or_pairs_or_text() {
+        assert_eq!(parse_output("{\"a\": 1}\n"), Ok(json!({"a": 1})));
+        let info = "# Replication\r\nrole:master\r\nconnected_slaves:2\r\nid:00ff\r\nos:A 'B'\r\nrev:12e4567\r\n";
+        let expected = json!({"role": "master", "connected_slaves": 2, "id": "00ff", "os": "A 'B'", "rev": "12e4567"});
+        assert_eq!(parse_output(info), Ok(expected));
+        for text in [
+            "PONG",
+            "a: 1\nand so on",
+            "10.0.0.1:8300",
+            "http://node/",
+            "# TYPE job:rate gauge\njob:rate 5",
+        ] {
+            assert_eq!(parse_output(&format!("{text}\n")), Ok(json!(text)));
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Runs a local command, and collects its output.
+
+use std::{path::Path, process::Stdio};
+
+use tokio::{
+    io::{AsyncRead, AsyncReadExt as _},
+    process::Command,
+};
+
+use super::RequestError;
+use crate::{
+    answer::{BYTES_MAX, Received},
+    data, escape,
+    file::program_path,
+};
+
+/// Runs a rendered command. Program paths are relative to `folder`.
+pub(super) async fn run(command: &str, folder: &Path) -> Result<Received, RequestError> {
+    let words = escape::words(command);
+    let Some((program, arguments)) = words.split_first() else {
+        return Err(RequestError::InvalidCommand(data::fill_text(command)));
+    };
+    let mut child = Command::new(program_path(folder, program))
+        .args(arguments)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .kill_on_drop(true)
+        .spawn()
+        .map_err(failed(program))?;
+    let output = read(child.stdout.take().expect("it is piped"), program);
+    let errors = read(child.stderr.take().expect("it is piped"), program);
+    let (output, errors) = tokio::try_join!(output, errors)?;
+    let status = child.wait().await.map_err(failed(program))?;
+    Ok(Received::of_command(status, &output, &errors))
+}
+
+async fn read(pipe: impl AsyncRead + Unpin, program: &str) -> Result<Vec<u8>, RequestError> {
+    let mut bytes = Vec::new();
+    let mut pipe = pipe.take(BYTES_MAX as u64 + 1);
+    pipe.read_to_end(&mut bytes)
+        .await
+        .map_err(failed(program))?;
+    if bytes.len() > BYTES_MAX {
+        return Err(RequestError::OutputTooLarge {
+            program: program.to_owned(),
+            bytes_max: BYTES_MAX,
+        });
+    }
+    Ok(bytes)
+}
+
+fn failed(program: &str) -> impl FnOnce(std::io::Error) -> RequestError {
+    move |source| RequestError::Program {
+        program: program.to_owned(),
+        source,
+    }
+}

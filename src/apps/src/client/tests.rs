@@ -1,0 +1,182 @@
+//! Requests to a real server, and real commands.
+
+use std::path::Path;
+
+use axum::{
+    Json, Router,
+    http::{HeaderMap, StatusCode, Uri, header::LOCATION},
+    routing::any,
+};
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use trellis_domain::{Endpoint, NodeInventory, NodeSighting, Origin};
+
+use super::*;
+use crate::{FileApp, ValueRef};
+
+const WITHIN: Duration = Duration::from_secs(30);
+const FILE: &str = "image = 'i'\nports = { http = 80, metrics = 81 }";
+
+/// The client of a node with a server on each of these ports.
+async fn node(ports: impl IntoIterator<Item = (&str, Router)>) -> NodeClient {
+    let listed_in = "test".to_owned();
+    let mut sighting = NodeSighting::new("A".parse().unwrap(), Origin::External { listed_in });
+    for (port, router) in ports {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        tokio::spawn(async move { axum::serve(listener, router).await });
+        sighting
+            .endpoints
+            .insert(Endpoint::new(port.parse().unwrap(), &url).unwrap());
+    }
+    let mut inventory = NodeInventory::default();
+    inventory.merge([sighting]).unwrap();
+    let app = FileApp::new(AppFile::parse(Path::new("app.toml"), FILE).unwrap());
+    app.client(inventory.nodes().next().unwrap())
+}
+
+fn answering(status: u16, content_type: &'static str, body: impl Into<Vec<u8>>) -> Router {
+    let status = StatusCode::from_u16(status).unwrap();
+    Router::new().fallback((status, [(CONTENT_TYPE, content_type)], body.into()))
+}
+
+fn echo() -> Router {
+    Router::new().fallback(async |uri: Uri, headers: HeaderMap, body: String| {
+        let header = |name| headers.get(name).map(|it| it.to_str().unwrap().to_owned());
+        let (note, length) = (header("note"), header("content-length"));
+        Json(json!({"uri": uri.to_string(), "note": note, "length": length, "body": body}))
+    })
+}
+
+async fn send(node: &NodeClient, request: &Request) -> Result<Answer, String> {
+    let answer = node.send(request, &Variables::new(), WITHIN).await;
+    answer.map_err(|error| readable::in_one_line(&error))
+}
+
+async fn get(router: Router, request: &str) -> Result<Answer, String> {
+    let node = node([("http", router)]).await;
+    send(&node, &Request::parse(request).unwrap()).await
+}
+
+#[tokio::test]
+async fn an_inserted_value_arrives_unchanged_in_every_place() {
+    let text = "it's \"{{ node.name }}\" | a+b&c/";
+    let value = data::placeholder(&json!(text));
+    let node = node([("http", echo())]).await;
+    let body = data::without_comments(&format!(r#"["{{{{ node.name }}}} {{#1}}", "{value}"]"#));
+    let request = Request::parse(&format!("PUT /{value}?v={value}")).unwrap();
+    let request = request
+        .with_body(body)
+        .with_headers([("note".to_owned(), value.clone())].into());
+    let seen = send(&node, &request).await.unwrap().value;
+    let encoded = "it%27s%20%22%7B%7B%20node.name%20%7D%7D%22%20%7C%20a%2Bb%26c%2F";
+    assert_eq!(seen["uri"], format!("/{encoded}?v={encoded}"));
+    assert_eq!(seen["note"], text);
+    let body: Value = serde_json::from_str(seen["body"].as_str().unwrap()).unwrap();
+    assert_eq!(body, json!(["A {#1}", text]));
+    assert_eq!(request.text(), format!("PUT /{text}?v={text}"));
+
+    let command = Request::command(&format!("printf <%s> {value} '{value}' \"{value}\""));
+    let output = send(&node, &command).await.unwrap().text;
+    assert_eq!(output, format!("<{text}>").repeat(3));
+}
+
+#[tokio::test]
+async fn a_method_that_expects_a_body_has_a_length() {
+    for (method, length) in [
+        ("POST", json!("0")),
+        ("PUT", json!("0")),
+        ("PATCH", json!("0")),
+        ("GET", json!(null)),
+    ] {
+        let answer = get(echo(), &format!("{method} /")).await.unwrap();
+        assert_eq!(answer.value["length"], length, "{method}");
+    }
+}
+
+#[tokio::test]
+async fn a_redirect_is_followed_unless_it_is_expected() {
+    let moved = any(async || (StatusCode::PERMANENT_REDIRECT, [(LOCATION, "/b")]));
+    let node = node([("http", echo().route("/a", moved))]).await;
+    for (expected, was_redirected) in [(308, false), (200, true)] {
+        let request = Request::parse("GET /a").unwrap().expecting(expected);
+        let sent = node
+            .send_noting_redirect(&request, &Variables::new(), WITHIN)
+            .await
+            .unwrap();
+        assert_eq!((sent.0.status, sent.1), (expected, was_redirected));
+    }
+}
+
+#[tokio::test]
+async fn a_body_is_decoded_and_parsed() {
+    let bodies: [(_, &[u8], _); 7] = [
+        ("application/json", b"\xef\xbb\xbf[1]", json!([1])),
+        ("text/plain", b"\xff\xfe[\x001\x00]\x00", json!([1])),
+        (
+            "text/plain; Charset=\"latin1\"",
+            b"Z\xfcrich",
+            json!("Zürich"),
+        ),
+        ("application/json", b"ready\r\n", json!("ready")),
+        (
+            "text/plain",
+            b"state=up\npeers=2\n",
+            json!({"state": "up", "peers": 2}),
+        ),
+        ("application/json", b"[1]\n[2]\n", json!("[1]\n[2]")),
+        ("image/png", b"\x89PNG", json!("\\x89PNG")),
+    ];
+    for (content_type, body, expected) in bodies {
+        let answer = get(answering(200, content_type, body), "GET /").await;
+        assert_eq!(answer.unwrap().value, expected);
+    }
+}
+
+#[tokio::test]
+async fn unreadable_json_is_an_error_and_not_a_text() {
+    let deep = "[".repeat(200) + &"]".repeat(200);
+    for (body, expected) in [
+        (deep.as_bytes(), "128 levels"),
+        (b"{\"a\": ", "not valid JSON"),
+        (b"[\"Z\xfcrich\"]", "not valid UTF-8"),
+    ] {
+        let error = get(answering(200, "application/json", body), "GET /")
+            .await
+            .unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn an_error_status_is_an_answer_whatever_the_filter_makes_of_it() {
+    for body in ["starting", r#"{"error":"starting"}"#] {
+        let answer = get(answering(503, "text/plain", body), "GET / | .peers").await;
+        assert_eq!(answer.unwrap().to_string(), format!("503: {body}"));
+    }
+}
+
+#[tokio::test]
+async fn metrics_come_from_their_own_port_if_the_node_has_one() {
+    let value: ValueRef = "metric job:up".parse().unwrap();
+    let port = |name, text| (name, answering(200, "text/plain", text));
+    for (ports, expected) in [
+        (
+            vec![port("http", "job:up 1"), port("metrics", "job:up 2")],
+            2,
+        ),
+        (vec![port("http", "job:up 1")], 1),
+    ] {
+        let node = node(ports).await;
+        let answer = send(&node, &node.file.request_for(&value).unwrap()).await;
+        assert_eq!(value.find(&answer.unwrap().value), Some(json!(expected)));
+    }
+}
+
+#[tokio::test]
+async fn endless_output_ends_the_command() {
+    for command in ["run yes", "run sh -c 'exec yes >&2'"] {
+        let error = get(echo(), command).await.unwrap_err();
+        assert!(error.contains("larger than the limit"), "{error}");
+    }
+}

@@ -1,0 +1,49 @@
+//! Refuses `env(NAME)` outside of `secrets`, where it would be sent as that text.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+use super::{Checked, Checker};
+use crate::file::raw::{RawFile, RawRequest};
+
+/// As in the tables of features: the whole value, or its end, as in `Bearer env(TOKEN)`.
+static CALL: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"(?:^|[ =])(env\(([A-Za-z_][A-Za-z0-9_]*)\))$").expect("the expression is valid")
+});
+
+impl Checker<'_> {
+    pub(super) fn refuse_env_calls(&self, raw: &RawFile) -> Checked {
+        let texts = raw.args.iter().chain(raw.env.values());
+        let texts = texts.map(|text| (text.get_ref().as_str(), text.span()));
+        let client = raw.client.iter();
+        let client = client.flat_map(|it| [&it.write, &it.read].into_iter().chain(&it.local_read));
+        let requests = raw
+            .watch
+            .values()
+            .chain(raw.requests.values())
+            .chain(client);
+        let headers = requests.flat_map(|request| {
+            let headers = match request.get_ref() {
+                RawRequest::Long { headers, .. } => Some(headers),
+                RawRequest::Short(_) => None,
+            };
+            let values = headers.into_iter().flat_map(|headers| headers.values());
+            values.map(|value| (value.as_str(), request.span()))
+        });
+        let of_nodes = raw.nodes.values().flat_map(|node| node.values.values());
+        let values = raw.values.values().chain(of_nodes);
+        let values = values.filter_map(|value| Some((value.as_str()?, 0..self.text.len())));
+        for (text, span) in texts.chain(headers).chain(values) {
+            if let Some(found) = CALL.captures(text) {
+                let (call, name) = (&found[1], found[2].to_lowercase());
+                let message = format!("{call} reads a variable only in `secrets`");
+                let help = format!(
+                    "add secrets.{name} = \"{call}\", and write {{{{ secrets.{name} }}}} into env, a file or a header"
+                );
+                return Err(self.at(self.span_of(&span, call), message).with_help(help));
+            }
+        }
+        Ok(())
+    }
+}
