@@ -52,3 +52,28 @@ Feature: Phrases that fit any system
     And every node has logged "running"
     And no node has logged "Traceback"
     And for 1 second, no node logs "terminating"
+
+  Scenario: A recorded value is data, and a number keeps its digits
+    Given the application is "etcd"
+    And a cluster of 1 node
+    When I run "printf 'name=%s\047s \042x\042 | a&b' {% raw %}'{{ 2 + 2 }}'{% endraw %}" on NODE_1
+    And I record /name of the answer as "role"
+    And I send POST /v3/auth/role/add to NODE_1:
+      """
+      {"name": "{#1} {{ role }}"}
+      """
+    And I send POST /v3/auth/role/list to NODE_1
+    Then the answer has:
+      | /roles/0 = "{#1} {{ role }}"                             |
+      | /roles/0 containing "{% raw %}{{ 2 + 2 }}{% endraw %}'s" |
+    When I run "printf %s '{{ role }}'" on NODE_1
+    Then the answer has / = {{ role }}
+    When I run "echo 340282366920938463463374607431768211455" on NODE_1
+    And I record / of the answer as "amount"
+    And I run "echo [{{ amount }}]" on NODE_1
+    Then the answer has /0 > 340282366920938463463374607431768211454
+    And the answer has /0 != 340282366920938463463374607431768211454
+    And the answer is:
+      """
+      [{{ amount }}]
+      """

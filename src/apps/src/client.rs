@@ -14,7 +14,7 @@ use reqwest::{
     header::{CONTENT_LENGTH, CONTENT_TYPE},
 };
 use thiserror::Error;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 use trellis_domain::{Credential, NodeHandle};
 use url::Url;
 
@@ -119,8 +119,10 @@ impl NodeClient {
 
     /// Sends `request`. Its templates can use `variables` in addition to those of the node.
     ///
+    /// The node has the time `within` to answer. A filter then has that time again, more for a large answer, and 10 seconds at most.
+    ///
     /// # Errors
-    /// No answer in time. An error status counts as an answer.
+    /// No answer in time, or one that cannot be read. An error status counts as an answer.
     pub async fn send(
         &self,
         request: &Request,
@@ -143,11 +145,9 @@ impl NodeClient {
         variables: &Variables,
         within: Duration,
     ) -> Result<(Answer, bool), RequestError> {
-        let start = Instant::now();
         let received = self.send_unfiltered(request, variables, within).await?;
-        let left = within.saturating_sub(start.elapsed());
         let was_redirected = received.was_redirected;
-        Ok((received.read(request, left).await?, was_redirected))
+        Ok((received.read(request, within).await?, was_redirected))
     }
 
     /// The answer, before it is parsed or filtered.

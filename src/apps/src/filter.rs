@@ -16,11 +16,13 @@ pub(crate) use interpreter::Interpreter;
 use crate::{
     answer::TextForm,
     json,
-    worker::{self, Job, LARGE_STACK_TEXT_BYTES_MAX},
+    worker::{self, DONE_WITHIN, Job, LARGE_STACK_TEXT_BYTES_MAX},
 };
 
 /// The number of workers that one filter uses at a time. An endless filter delays no other.
 const WORKERS_MAX: usize = 4;
+/// For each so many bytes of an answer, a filter has one more second.
+const BYTES_PER_SECOND: usize = 1 << 20;
 
 /// A valid filter.
 #[derive(Debug)]
@@ -59,6 +61,8 @@ impl Filter {
         within: Duration,
     ) -> Result<Value, String> {
         let start = Instant::now();
+        let for_size = Duration::from_secs((text.len() / BYTES_PER_SECOND) as u64);
+        let within = within.saturating_add(for_size).min(DONE_WITHIN);
         let permit = timeout(within, Arc::clone(&self.workers).acquire_owned()).await;
         let permit = permit.map_err(|_| {
             format!("it was busy with other answers for {within:.1?}; look for an endless loop")
@@ -77,7 +81,6 @@ impl Filter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::worker::DONE_WITHIN;
 
     const ANSWER: &str = r#"{"peers": [{"id": "a", "up": true}, {"id": "b", "up": false}], "leader": null, "wei": 18446744073709551617}"#;
 

@@ -68,9 +68,11 @@ pub(crate) fn run(job: &Job, input: &str, within: Duration) -> Result<String, St
             }
             result
         }
-        Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => Err(
-            format!("it did not finish within {within:.1?}; look for an endless loop"),
-        ),
+        Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
+            Err(format!(
+                "it did not finish within {within:.1?}; look for an endless loop, or a very large input"
+            ))
+        }
         Err(_) => Err(worker.cause_of_end()),
     }
 }
