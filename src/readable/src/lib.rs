@@ -1,8 +1,9 @@
 //! Safe output: errors with their causes, text without control characters, and addresses without keys.
 //!
 //! - [`in_one_line`] and [`with_causes`] print an error with its causes.
-//! - [`text`] and [`json`] escape control characters, so that the output of a node cannot control a terminal.
+//! - [`text`], [`line()`] and [`json`] escape control characters, so that the output of a node cannot control a terminal.
 //! - [`NodeUrl`] is an address whose keys are not shown.
+//! - [`conceal`] registers a secret, and [`masked`] removes it where output leaves the process.
 
 mod error;
 mod node_url;
@@ -11,5 +12,5 @@ mod text;
 
 pub use error::{in_one_line, with_causes};
 pub use node_url::NodeUrl;
-pub use secrets::{conceal, masked};
-pub use text::{json, text};
+pub use secrets::{conceal, mask, mask_json, masked};
+pub use text::{json, line, text};

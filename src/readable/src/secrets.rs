@@ -1,20 +1,192 @@
 //! The secrets of this process, which its output must not show.
+//!
+//! Messages quote a secret in many ways, one inside another. Instead of predicting those, [`masked`] removes the escapes of a text layer by layer, and searches each layer.
 
-use std::sync::{PoisonError, RwLock};
+mod unquote;
 
-static SECRETS: RwLock<Vec<String>> = RwLock::new(Vec::new());
+use std::{
+    borrow::Cow,
+    iter,
+    ops::Range,
+    sync::{
+        PoisonError, RwLock,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use serde_json::Value;
+
+use unquote::{Rewritten, unescaped, without_quotes};
+
+const STARS: &str = "***";
+/// How many layers of escapes are removed.
+const LAYERS_MAX: usize = 6;
+/// The shortest form that is derived from a secret; shorter ones would match unrelated text.
+const PART_BYTES_MIN: usize = 4;
+/// The shortest line of a secret that is masked by itself.
+const LINE_BYTES_MIN: usize = 8;
+/// The shortest beginning of a secret that is masked at the end of a word, although no `..` follows it.
+const UNMARKED_CUT_BYTES_MIN: usize = 16;
+/// The longest escape, `\u{10ffff}`.
+const ESCAPE_BYTES_MAX: usize = 10;
+
+static SECRETS: RwLock<Secrets> = RwLock::new(Secrets::new());
+/// Spares a process without secrets the lock and the search.
+static HAS_SECRETS: AtomicBool = AtomicBool::new(false);
 
 /// Keeps `secret` out of all later output of this process.
 pub fn conceal(secret: &str) {
     let mut secrets = SECRETS.write().unwrap_or_else(PoisonError::into_inner);
-    if !secret.is_empty() && !secrets.iter().any(|known| known == secret) {
-        secrets.push(secret.to_owned());
+    secrets.add(secret);
+    HAS_SECRETS.store(true, Ordering::Release);
+}
+
+/// `text` with stars for each concealed secret: plain, quoted for a shell, JSON, Rust, a URL or XML, or cut off.
+///
+/// Call it where output leaves the process. Use [`mask_json`] for JSON, whose syntax a secret such as `1` would destroy.
+pub fn masked(text: &str) -> Cow<'_, str> {
+    if !HAS_SECRETS.load(Ordering::Acquire) {
+        return text.into();
+    }
+    let secrets = SECRETS.read().unwrap_or_else(PoisonError::into_inner);
+    secrets.masked(text)
+}
+
+/// The same as [`masked`], in place.
+pub fn mask(text: &mut String) {
+    if let Cow::Owned(shown) = masked(text) {
+        *text = shown;
     }
 }
 
-/// `text` with stars for each concealed secret.
-pub fn masked(text: &str) -> String {
-    let secrets = SECRETS.read().unwrap_or_else(PoisonError::into_inner);
-    let secrets = secrets.iter();
-    secrets.fold(text.to_owned(), |text, secret| text.replace(secret, "***"))
+/// Masks the strings in `value`. Its keys and numbers stay, so that programs can still read it.
+pub fn mask_json(value: &mut Value) {
+    match value {
+        Value::String(text) => mask(text),
+        Value::Array(items) => items.iter_mut().for_each(mask_json),
+        Value::Object(fields) => fields.values_mut().for_each(mask_json),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
 }
+
+/// The forms of secrets, by their first byte.
+struct Secrets([Vec<String>; 256]);
+
+impl Secrets {
+    const fn new() -> Self {
+        Self([const { Vec::new() }; 256])
+    }
+
+    fn add(&mut self, secret: &str) {
+        self.insert(secret);
+        // Messages indent the lines of a text, and show single lines of logs.
+        let lines = secret.lines().map(str::trim);
+        let lines = lines.filter(|line| line.len() >= LINE_BYTES_MIN);
+        for part in iter::once(secret.trim()).chain(lines) {
+            // A secret may contain what looks like an escape, which the search removes, too.
+            let layers = iter::successors(Some(part.to_owned()), |it| Some(unescaped(it)?.text));
+            for layer in layers.take(LAYERS_MAX + 1) {
+                let bare = without_quotes(&layer).map(|bare| bare.text);
+                for form in iter::once(layer).chain(bare) {
+                    if form.len() >= PART_BYTES_MIN {
+                        self.insert(&form);
+                    }
+                }
+            }
+        }
+    }
+
+    fn insert(&mut self, form: &str) {
+        let Some(first) = form.bytes().next() else {
+            return;
+        };
+        let forms = &mut self.0[usize::from(first)];
+        if !forms.iter().any(|known| known == form) {
+            forms.push(form.to_owned());
+        }
+    }
+
+    fn masked<'a>(&self, text: &'a str) -> Cow<'a, str> {
+        let mut found = self.find(text, LAYERS_MAX);
+        if found.is_empty() {
+            return text.into();
+        }
+        found.sort_by_key(|range| range.start);
+        let (mut shown, mut done) = (String::new(), 0);
+        for range in found {
+            if range.start >= done {
+                shown.push_str(&text[done..range.start]);
+                shown.push_str(STARS);
+            }
+            done = done.max(range.end);
+        }
+        shown.push_str(&text[done..]);
+        shown.into()
+    }
+
+    /// The secrets in `text` and in the `layers` below it.
+    fn find(&self, text: &str, layers: usize) -> Vec<Range<usize>> {
+        let mut found = self.occurrences(text);
+        let mut add = |view: &Rewritten, ranges: Vec<Range<usize>>| {
+            found.extend(ranges.into_iter().map(|range| view.source(range)));
+        };
+        if let Some(bare) = without_quotes(text) {
+            add(&bare, self.occurrences(&bare.text));
+        }
+        if layers > 0
+            && let Some(inner) = unescaped(text)
+        {
+            add(&inner, self.find(&inner.text, layers - 1));
+        }
+        found
+    }
+
+    fn occurrences(&self, text: &str) -> Vec<Range<usize>> {
+        let mut found: Vec<Range<usize>> = Vec::new();
+        for (start, first) in text.bytes().enumerate() {
+            for form in &self.0[usize::from(first)] {
+                let Some(length) = matched(form, &text[start..]) else {
+                    continue;
+                };
+                match found.last_mut() {
+                    Some(last) if start < last.end => last.end = last.end.max(start + length),
+                    _ => found.push(start..start + length),
+                }
+            }
+        }
+        found
+    }
+}
+
+/// The length of `form` at the beginning of `text`, or of the part of it that a cut has left.
+fn matched(form: &str, text: &str) -> Option<usize> {
+    let pairs = iter::zip(form.bytes(), text.bytes());
+    let common = text.floor_char_boundary(pairs.take_while(|(a, b)| a == b).count());
+    let rest = &text[common..];
+    // An address that continues differently only shares its beginning with the secret.
+    let ends_word = || {
+        rest.chars()
+            .next()
+            .is_none_or(|next| next.is_whitespace() || "\"'`)]".contains(next))
+    };
+    let is_secret = common == form.len()
+        || common >= UNMARKED_CUT_BYTES_MIN && ends_word()
+        || common >= PART_BYTES_MIN && is_cut(rest);
+    is_secret.then_some(common)
+}
+
+/// Whether `rest` is the mark of a shortened text, possibly after the beginning of an escape.
+fn is_cut(rest: &str) -> bool {
+    let escape = if rest.starts_with(['\\', '%', '&']) {
+        let bytes = rest.bytes().take(ESCAPE_BYTES_MAX);
+        bytes.take_while(u8::is_ascii_graphic).count()
+    } else {
+        0
+    };
+    let rest = &rest[escape..];
+    let mark = rest.strip_prefix(' ').unwrap_or(rest);
+    mark.starts_with("..") || mark.starts_with('…')
+}
+
+#[cfg(test)]
+mod tests;

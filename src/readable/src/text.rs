@@ -20,6 +20,11 @@ pub fn text(untrusted: &str) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
+/// Like [`text`], and also escapes line feeds, so that no part of `untrusted` can pass for a line of our own.
+pub fn line(untrusted: &str) -> String {
+    text(untrusted).replace('\n', "\\n")
+}
+
 /// Escapes control characters in serialised `json`. Serialisers escape only those in ASCII.
 pub fn json(json: &str) -> Cow<'_, str> {
     if !json.chars().any(is_control) {
