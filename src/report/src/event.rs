@@ -8,6 +8,8 @@
 //! - **Cut-off lines**: a line is written whole. Only a kill can leave a last line without a line break; readers ignore that line.
 //! - **Versions**: readers ignore fields that they do not know, and read an unknown `type` as [`Event::Unknown`]. A change that they could not ignore raises [`EVENTS_VERSION`].
 
+mod masking;
+
 use std::{fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
@@ -130,7 +132,7 @@ pub struct SelectedScenario {
     /// The name of the rule that it belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rule: Option<String>,
-    /// Its own tags, without `@` and without those of its feature and rule.
+    /// Its tags and those of its feature and rule, without `@`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tags: Vec<String>,
 }

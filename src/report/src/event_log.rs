@@ -67,8 +67,9 @@ impl EventLog {
         }))))
     }
 
-    /// Writes an event of `attempt`, or of the whole run, and returns it.
-    pub fn record(&self, attempt: Option<&Attempt>, event: Event) -> RecordedEvent {
+    /// Writes an event of `attempt`, or of the whole run, and returns it. Secrets are masked in both, and so in all reports.
+    pub fn record(&self, attempt: Option<&Attempt>, mut event: Event) -> RecordedEvent {
+        event.mask();
         self.state().record(attempt.cloned(), event)
     }
 
@@ -229,6 +230,24 @@ mod tests {
         assert!(events.iter().map(|event| event.seq).eq(0..800));
         assert!(events.is_sorted_by_key(|event| event.at_us));
         log.check().unwrap();
+    }
+
+    #[test]
+    fn secrets_are_masked_in_notes_facts_and_evidence() {
+        readable::conceal("hunter\"2");
+        let folder = tempfile::tempdir().unwrap();
+        let log = EventLog::create(folder.path()).unwrap();
+        let text = "token=hunter%222";
+        let passed = ClusterEvent::Passed {
+            assertion: text.into(),
+            evidence: trellis_domain::Evidence::of(text).leaving_out("B", text),
+        };
+        let fact = crate::Fact::new("chain", None, serde_json::json!({ "error": [text] }));
+        let returned = [note(text), Event::Cluster(passed), Event::Observed(fact)]
+            .map(|event| log.record(None, event));
+        assert_eq!(events(folder.path()), returned);
+        let written = fs::read_to_string(folder.path().join(FILE)).unwrap();
+        assert_eq!(written.matches("\"token=***\"").count(), 5, "{written}");
     }
 
     #[test]

@@ -61,7 +61,8 @@ impl FailureReport {
     /// A folder that cannot be written.
     pub fn write(&self) -> io::Result<()> {
         fs::create_dir_all(&self.bundle)?;
-        fs::write(self.bundle.join(FILE), format!("{self:#}\n"))
+        let text = format!("{self:#}\n");
+        fs::write(self.bundle.join(FILE), readable::masked(&text).as_bytes())
     }
 }
 

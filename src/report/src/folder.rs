@@ -105,7 +105,7 @@ impl RunFolder {
         // One write, so that concurrent scenarios do not mix their lines.
         let mut options = OpenOptions::new();
         let file = options.append(true).create(true).open(&path);
-        let written = file.and_then(|mut file| file.write_all(lines.as_bytes()));
+        let written = file.and_then(|mut file| file.write_all(readable::masked(&lines).as_bytes()));
         written.map_err(|source| RunFolderError {
             operation: "record missing nodes in",
             path,

@@ -97,6 +97,8 @@ struct Mark {
     node: Option<String>,
     text: String,
     is_failure: bool,
+    /// Passed assertions have a row of their own, so that they hide no operation.
+    is_pass: bool,
 }
 
 /// The steps and operations of an attempt.
@@ -144,6 +146,7 @@ impl Mark {
             | ClusterEvent::Alarm { node, .. } => Some(node.to_string()),
             _ => None,
         };
+        let is_pass = matches!(event, ClusterEvent::Passed { .. });
         let is_harmless = matches!(
             event,
             ClusterEvent::Operation { .. } | ClusterEvent::Note { .. } | ClusterEvent::Unknown
@@ -152,7 +155,8 @@ impl Mark {
             at_us,
             node,
             text: event.to_string(),
-            is_failure: !is_harmless,
+            is_failure: !is_harmless && !is_pass,
+            is_pass,
         }
     }
 }
@@ -259,6 +263,15 @@ mod tests {
         let page = page(&format!("{BEGIN}{fact}\n"));
         let span = &page["attempts"][0]["states"]["Leader"][""][0];
         assert!(span["from_us"] == 20 && span["value"].is_null(), "{span}");
+    }
+
+    #[test]
+    fn a_passed_assertion_is_drawn_with_its_evidence_and_not_as_a_failure() {
+        let passed = r#"{"seq":3,"at_us":20,"scenario":"a.feature:3","attempt":1,"type":"cluster","what":"passed","assertion":"Then x","evidence":{"sources":["A"],"samples":2,"duration_us":0}}"#;
+        let page = page(&format!("{BEGIN}{passed}\n"));
+        let mark = &page["attempts"][0]["events"][0];
+        assert_eq!(mark["text"], "passed: Then x: 2 samples of A over 0.0 s");
+        assert!(mark["is_pass"] == true && mark["is_failure"] == false);
     }
 
     #[test]

@@ -99,6 +99,15 @@ REORG AT                  NODE  DEPTH  FROM  TO    COMMON ANCESTOR
 }
 
 #[test]
+fn passed_assertions_do_not_change_the_tables() {
+    let up = observed(1, "node", "A", r#"{"state":"running","starts":1}"#);
+    let passed = r#"{"seq":4,"at_us":2000000,"scenario":"a.feature:3","attempt":1,"type":"cluster","what":"passed","assertion":"Then x","evidence":{"sources":["A"],"samples":2,"duration_us":0}}"#;
+    let with = history(&[BEGIN, &up, passed, "\n", END]).to_string();
+    assert!(with.contains("A     running  29.0s"), "{with}");
+    assert_eq!(with, history(&[BEGIN, &up, END]).to_string());
+}
+
+#[test]
 fn a_killed_run_has_a_history_up_to_its_last_complete_event() {
     let up = r#"{"state":"running","starts":1,"instance":null}"#;
     let (first, last) = (observed(1, "node", "A", up), observed(9, "node", "B", up));

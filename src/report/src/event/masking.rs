@@ -1,0 +1,114 @@
+//! Masks the secrets in an event.
+//!
+//! Only free text changes. Names of fields, statuses, files and nodes stay, so that any secret leaves the event readable.
+//! The patterns list every field, so that a new one cannot be forgotten.
+
+use std::borrow::Cow;
+
+use readable::{mask, mask_json, masked};
+use trellis_domain::Evidence;
+
+use super::{ClusterEvent, Event, FinishedStep, Reason};
+
+impl Event {
+    pub(crate) fn mask(&mut self) {
+        match self {
+            Self::FeatureSelected(feature) => {
+                mask(&mut feature.name);
+                mask(&mut feature.description);
+            }
+            Self::ScenarioSelected(scenario) => {
+                mask(&mut scenario.name);
+                scenario.rule.iter_mut().for_each(mask);
+            }
+            Self::StepFinished(step) => step.mask(),
+            Self::HookFailed { hook: _, error } => mask(error),
+            Self::Cluster(event) => event.mask(),
+            Self::Observed(fact) => mask_json(&mut fact.value),
+            Self::AttemptFinished {
+                status: _,
+                duration_us: _,
+                reason,
+            } => {
+                if let Some(Reason { message, details }) = reason {
+                    mask(message);
+                    mask(details);
+                }
+            }
+            Self::RunStarted { .. }
+            | Self::AttemptStarted
+            | Self::RunFinished { interrupted: _ }
+            | Self::Unknown => {}
+        }
+    }
+}
+
+impl FinishedStep {
+    fn mask(&mut self) {
+        let Self {
+            keyword: _,
+            text,
+            line: _,
+            background: _,
+            doc_string,
+            table,
+            status: _,
+            duration_us: _,
+            error,
+        } = self;
+        mask(text);
+        let cells = table.iter_mut().flatten();
+        cells.chain(doc_string).chain(error).for_each(mask);
+    }
+}
+
+impl ClusterEvent {
+    fn mask(&mut self) {
+        match self {
+            Self::Note { text }
+            | Self::Operation {
+                operation: _,
+                node: _,
+                duration_us: _,
+                result: text,
+            }
+            | Self::StopCrashed {
+                node: _,
+                status: text,
+            } => mask(text),
+            Self::Passed {
+                assertion,
+                evidence,
+            } => {
+                mask(assertion);
+                mask_evidence(evidence);
+            }
+            Self::Violated { text, step } => [text, step].into_iter().for_each(mask),
+            Self::NodeEnded {
+                node: _,
+                instance: _,
+                attempt_us: _,
+                status,
+                log_lines,
+            } => log_lines.iter_mut().chain([status]).for_each(mask),
+            Self::Alarm { node: _, lines } => lines.iter_mut().for_each(mask),
+            Self::NotKept { subject, error } => [subject, error].into_iter().for_each(mask),
+            Self::Unknown => {}
+        }
+    }
+}
+
+/// A source may be a request, and a reason the answer of a node.
+fn mask_evidence(evidence: &mut Evidence) {
+    let reasons = evidence.left_out().map(|(_, reason)| reason);
+    let has_secret = |text| matches!(masked(text), Cow::Owned(_));
+    if !evidence.sources().chain(reasons).any(has_secret) {
+        return;
+    }
+    let sources = evidence.sources().map(masked);
+    let shown = Evidence::new(sources, evidence.samples(), evidence.duration());
+    let shown = shown.expect("evidence has a source and a sample");
+    *evidence = evidence.left_out().fold(shown, |shown, (node, reason)| {
+        shown.leaving_out(node, masked(reason))
+    });
+}
