@@ -203,7 +203,8 @@ impl AppRegistry {
 }
 
 fn is_toml(file: &Path) -> bool {
-    file.extension().is_some_and(|end| end == "toml")
+    file.extension()
+        .is_some_and(|end| end.eq_ignore_ascii_case("toml"))
 }
 
 fn stem(file: &Path) -> String {
@@ -238,7 +239,7 @@ mod tests {
     #[test]
     fn a_file_selects_its_binding_and_an_invalid_file_affects_no_other() {
         let folder = tempfile::tempdir().unwrap();
-        for (file, binding) in [("good.toml", "chain"), ("bad.toml", "chian")] {
+        for (file, binding) in [("good.TOML", "chain"), ("bad.toml", "chian")] {
             fs::write(
                 folder.path().join(file),
                 format!("image = 'i'\nbinding = '{binding}'"),
