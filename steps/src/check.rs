@@ -3,15 +3,18 @@
 //! It reads features, looks up their steps, and simulates the effects of each scenario (see `effect`).
 //! Preflight (`trellis-bootstrap`) checks the same operations again against the actual nodes.
 
+mod companions;
 mod convert;
 mod definitions;
 mod described;
+mod descriptions;
 mod files;
 mod lines;
 mod load;
 mod names;
 mod nodes;
 mod overrides;
+mod placeholders;
 mod plan;
 mod problem;
 mod selection;
@@ -30,6 +33,7 @@ use trellis_bootstrap::ClusterFiles;
 use trellis_domain::{AppName, CapabilitySet};
 use trellis_settings::Settings;
 
+pub(crate) use companions::{Companions, Position};
 pub(crate) use convert::converted;
 pub(crate) use definitions::collection_of;
 pub use problem::Problem;

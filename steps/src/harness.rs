@@ -3,6 +3,8 @@
 //! The phases are: options, check, preparation, run, summary.
 
 mod empty;
+mod evidence;
+mod execute;
 mod hooks;
 mod missing;
 mod options;
@@ -14,42 +16,26 @@ mod signals;
 mod summary;
 mod tracker;
 
-use std::{
-    env,
-    ffi::OsString,
-    io,
-    path::{self, PathBuf},
-    process::ExitCode,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{env, ffi::OsString, io, path::PathBuf, process::ExitCode, sync::Arc};
 
 use futures::future::BoxFuture;
 use thiserror::Error;
 use trellis_apps::AppFile;
 use trellis_bootstrap::{AttachProvider, ClusterFiles, Deployer};
 use trellis_runtime::RunError;
-use trellis_scenario::Publishing;
 use trellis_sessions::{AppRegistry, AppSource, FindError};
 use trellis_settings::{RunSettings, Settings, TomlError};
 
-use options::HarnessOptions;
-use prepare::Backend;
-use recording::Recording;
-use screen::Screen;
-use signals::Signals;
-use tracker::Outcome;
+pub(crate) use evidence::PendingEvidence;
 
-use crate::{
-    StepError, StepResult, SuiteApp,
-    check::{SelectionError, SuiteCheck},
-};
+use options::HarnessOptions;
+use screen::Screen;
+
+use crate::{StepError, StepResult, SuiteApp, check::SelectionError};
 
 const EXIT_RED: u8 = 1;
 const EXIT_REFUSED: u8 = 2;
 const EXIT_INTERRUPTED: u8 = 130;
-/// How long background threads may take to end after the run.
-const THREADS_END_WITHIN: Duration = Duration::from_secs(5);
 /// The default command that runs the features of a crate.
 const COMMAND: &str = "cargo test --test cucumber --";
 
@@ -85,6 +71,7 @@ pub struct Harness {
     publisher: Option<Publisher>,
     target: PathBuf,
     command: &'static str,
+    is_standalone: bool,
 }
 
 /// Why a run did not begin, or was aborted.
@@ -101,6 +88,8 @@ enum HarnessError {
     Run(#[from] RunError),
     #[error("there are no features in {}", .0.display())]
     NoFeatures(PathBuf),
+    #[error("cannot read the folder of applications {}; correct --apps, or `apps` in the settings", .0.display())]
+    NoApplications(PathBuf, #[source] io::Error),
     #[error("{0}\nnothing was started; use --allow-empty to allow an empty selection")]
     Empty(String),
     #[error(transparent)]
@@ -130,6 +119,7 @@ impl Harness {
             publisher: None,
             target: PathBuf::from("target/trellis"),
             command: COMMAND,
+            is_standalone: false,
         }
     }
 
@@ -213,6 +203,12 @@ impl Harness {
         self
     }
 
+    /// Declares that this program is a command of its own, and not one of several that `cargo test` passes a filter to. A filter that matches nothing is then an error.
+    pub fn standalone(mut self) -> Self {
+        self.is_standalone = true;
+        self
+    }
+
     /// Runs the features that the command line selects. Exit codes: 0 all passed, 1 some failed, 2 an error before anything was started, 130 interrupted.
     pub fn main(self) -> ExitCode {
         self.run_with(env::args_os())
@@ -230,6 +226,7 @@ impl Harness {
                     .into();
             }
         };
+        options.is_standalone = self.is_standalone;
         let screen = Screen::of_process();
         let refuse = |error: TomlError, kind: &str, run: &RunSettings| {
             screen.error_line(error.render(run.is_colored()));
@@ -241,11 +238,10 @@ impl Harness {
             Err(error) => return refuse(error, "settings", &options.run),
         };
         let loaded = self.load_apps(&options);
-        if let Err(FindError::File(error)) = loaded {
+        if let Err(HarnessError::Application(FindError::File(error))) = loaded {
             return refuse(error, "application", &options.run);
         }
         loaded
-            .map_err(HarnessError::from)
             .and_then(|()| self.execute(&options, settings, &screen))
             .unwrap_or_else(|error| {
                 let code = match error {
@@ -255,143 +251,5 @@ impl Harness {
                 screen.error_line(format_args!("error: {}", StepError::from(error)));
                 code.into()
             })
-    }
-
-    fn execute(
-        mut self,
-        options: &HarnessOptions,
-        settings: Settings,
-        screen: &Screen,
-    ) -> Result<ExitCode, HarnessError> {
-        self.features = match self.features.canonicalize() {
-            Ok(features) => features,
-            // Features that the command line names can be anywhere.
-            Err(_) if !options.selection(&self.features).inputs.is_empty() => {
-                path::absolute(&self.features).unwrap_or(self.features)
-            }
-            Err(_) => return Err(HarnessError::NoFeatures(self.features)),
-        };
-        if options.run.publishes() && self.publisher.is_none() {
-            return Err(HarnessError::NoPublisher);
-        }
-        let backend = self.choose_backend(options)?;
-        let begun = Instant::now();
-        let settings = Arc::new(settings);
-        let selection = options.selection(&self.features);
-        let checked = self.check(options, &selection, &settings, &backend)?;
-        let is_empty = checked.scenarios() == 0 && checked.problems.is_empty();
-        if is_empty && !options.allows_empty(&selection) {
-            return Err(self.empty(options, selection, &settings, &backend)?);
-        }
-        if options.list {
-            let is_complete = summary::list(&checked, options, screen);
-            let code = if is_complete { 0 } else { EXIT_REFUSED };
-            return Ok(code.into());
-        }
-        if !checked.problems.is_empty() {
-            summary::problems(&checked, options, screen);
-            return Ok(EXIT_REFUSED.into());
-        }
-        if is_empty || options.only_ignored() {
-            screen.line("no scenario was selected\n0 passed, 0 failed, 0 skipped");
-            return Ok(ExitCode::SUCCESS);
-        }
-        if options.dry_run {
-            screen.line(format_args!(
-                "checked {} ({}) in {} ms; nothing was started",
-                summary::counted(checked.scenarios(), "scenario"),
-                summary::counted(checked.steps, "step"),
-                begun.elapsed().as_millis()
-            ));
-            summary::missing(&checked.plans, screen);
-            return Ok(ExitCode::SUCCESS);
-        }
-        if options.inside {
-            let launch = self.launcher.ok_or(HarnessError::NoLauncher)?;
-            let is_named = |app: &SuiteApp| {
-                checked
-                    .plans
-                    .values()
-                    .any(|plan| plan.app.as_ref() == Some(app.name()))
-            };
-            let apps = self
-                .apps
-                .iter()
-                .filter(|app| !app.must_be_named || is_named(app));
-            let apps = apps.filter(|app| app.inner.missing(&*backend.deployer).is_empty());
-            return Ok(launch(RemoteRun {
-                settings: &settings,
-                features: checked
-                    .features
-                    .into_iter()
-                    .filter_map(|it| it.path)
-                    .collect(),
-                apps: apps.map(SuiteApp::file).collect(),
-                print: options.print,
-            }));
-        }
-        self.run(options, settings, screen, checked, backend)
-    }
-
-    /// Runs the checked features and prints the summary.
-    fn run(
-        mut self,
-        options: &HarnessOptions,
-        settings: Arc<Settings>,
-        screen: &Screen,
-        mut checked: SuiteCheck,
-        backend: Backend,
-    ) -> Result<ExitCode, HarnessError> {
-        let publisher = self.publisher.take();
-        let plans = std::mem::take(&mut checked.plans);
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .enable_all()
-            .build()
-            .map_err(HarnessError::Runtime)?;
-        let context = runtime.block_on(self.prepare(options, settings, screen, backend, plans))?;
-        let run = &context.suite.run;
-        let mut recording = Recording::begin(Arc::clone(run), &checked.features, screen.clone());
-        let plans = &context.suite.plans;
-        for (scenario, plan) in plans.iter().filter(|(_, plan)| !plan.missing.is_empty()) {
-            recording.skip(scenario, &plan.missing);
-        }
-        let features = missing::runnable(checked.features, plans);
-        let cancel = context.suite.cancel.clone();
-        let (outcome, ended) = {
-            let _inside = runtime.enter();
-            let signals = Signals::install().map_err(HarnessError::Runtime)?;
-            runtime.spawn(signals.handle(cancel.clone(), screen.clone()));
-            let publishing = publisher.filter(|_| options.run.publishes());
-            let publishing = publishing.map(|publisher| {
-                let folder = run.folder().path().to_owned();
-                let screen = screen.clone();
-                Publishing::begin(publisher(options.run.clone(), folder), move |error| {
-                    screen.error_line(format_args!("error: {error}"));
-                })
-            });
-            let run = run::run(&context, recording, features, options, screen);
-            let (outcome, ended) = runtime.block_on(run);
-            let published = publishing.map(|publishing| runtime.block_on(publishing.end()));
-            (outcome, ended.and(published.unwrap_or(Ok(()))))
-        };
-        // A thread that hangs ends with the process.
-        runtime.shutdown_timeout(THREADS_END_WITHIN);
-        if let Err(error) = summary::left(run.ledger(), screen) {
-            screen.error_line(StepError::from(error));
-        }
-        summary::missing(&context.suite.plans, screen);
-        summary::outcome(&outcome, run.folder().path(), screen);
-        ended.map_err(HarnessError::Broken)?;
-        Ok(exit_code(&outcome, cancel.is_cancelled()))
-    }
-}
-
-fn exit_code(outcome: &Outcome, interrupted: bool) -> ExitCode {
-    if interrupted {
-        EXIT_INTERRUPTED.into()
-    } else if outcome.totals.is_green() {
-        ExitCode::SUCCESS
-    } else {
-        EXIT_RED.into()
     }
 }

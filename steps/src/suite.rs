@@ -16,7 +16,9 @@ use trellis_runtime::Run;
 use trellis_sessions::FindError;
 use trellis_settings::Settings;
 
-use crate::{Program, ScenarioKey, StepError, SuiteApp, serial::SerialLock};
+use crate::{
+    Program, ScenarioKey, StepError, SuiteApp, harness::PendingEvidence, serial::SerialLock,
+};
 
 /// The requirements of a scenario, found by the check before the run.
 #[derive(Debug, Clone, Default)]
@@ -53,8 +55,10 @@ pub(crate) struct Suite {
     pub(crate) cancel: CancellationToken,
     /// Shows the progress of waits.
     pub(crate) progress: Arc<dyn Progress>,
-    /// Whether the evidence of each assertion is shown.
+    /// Whether the evidence of each assertion is shown at once.
     pub(crate) shows_evidence: bool,
+    /// The evidence that waits for the line of its step; `None` without `-v`.
+    pub(crate) pending_evidence: Option<PendingEvidence>,
     /// The plan of each scenario.
     pub(crate) plans: HashMap<ScenarioKey, ScenarioPlan>,
     /// The settings of the run, with named clusters and external nodes.

@@ -33,6 +33,9 @@ fn main() -> ExitCode {
     }
     let tests = tests![
         a_selection_that_matches_nothing_is_refused,
+        evidence_follows_its_step_although_scenarios_run_concurrently,
+        passed_assertions_leave_room_for_other_events_in_a_failure,
+        the_log_of_the_harness_has_no_secret,
         reports_are_readable_with_any_text,
         a_wall_clock_that_is_set_back_loses_no_result,
         a_scenario_that_passed_at_its_second_attempt_is_flaky,
@@ -57,12 +60,13 @@ fn main() -> ExitCode {
 
 fn a_selection_that_matches_nothing_is_refused() {
     let run = Run::of("Feature: F\n  @smoke\n  Scenario: one\n    Given it passes\n");
-    let refused: [&[&str]; 5] = [
+    let refused: [&[&str]; 6] = [
         &["-t", "@smok"],
         &["-n", "two"],
         &["-t", "@smok", "--list"],
         &["-t", "@smoke", "two"],
         &["a.feature", "two"],
+        &["--exact", "features/two"],
     ];
     for arguments in refused {
         let ended = run.run(arguments);
@@ -77,6 +81,47 @@ fn a_selection_that_matches_nothing_is_refused() {
     run.run(&["--exact", "two"]).assert(0, &["0 passed"]);
     run.run(&["-t", "@smoke"])
         .assert(0, &["1 passed, 0 failed, 0 skipped"]);
+}
+
+fn evidence_follows_its_step_although_scenarios_run_concurrently() {
+    // The first scenario ends after the second one has passed its assertions.
+    let run = Run::of(
+        r#"Feature: F
+          Scenario: first
+            Given it waits for the file "second.awaited"
+            Then it has seen "A"
+          Rule: R
+            Scenario: second
+              Then it has seen "B"
+              And it has seen "C"
+              And it waits for the file "second"
+        "#,
+    );
+    fs::write(run.path("features/second"), "").expect("a file can be written");
+    let expected = [
+        "seen \"A\"\n        evidence: 1 sample of A over 0.0 s\n",
+        "seen \"B\"\n          evidence: 1 sample of B over 0.0 s\n     ✔",
+        "seen \"C\"\n          evidence: 1 sample of C over 0.0 s\n     ✔",
+    ];
+    run.run(&["-v", "-c", "2"]).assert(0, &expected);
+    run.run(&["-c", "2"]).assert(0, &["seen \"B\"\n     ✔"]);
+}
+
+fn passed_assertions_leave_room_for_other_events_in_a_failure() {
+    let passes = "And it has seen \"A\"\n".repeat(10);
+    let run = Run::of(&format!(
+        "Feature: F\nScenario: S\nGiven it notes \"the cause\"\n{passes}And it fails with:\n```\nno\n```\n"
+    ));
+    run.run(&[]).assert(1, &["s  the cause\n  bundle:"]);
+    let events = run.read_result("events.ndjson");
+    assert_eq!(events.matches(r#""what":"passed""#).count(), 10);
+}
+
+fn the_log_of_the_harness_has_no_secret() {
+    let run = Run::of("Feature: F\nScenario: S\nGiven it logs a secret\n");
+    run.run(&["--log", "info"]).assert(0, &["1 passed"]);
+    let log = run.read_result("harness.log");
+    assert!(log.contains("token=\"***\""), "{log}");
 }
 
 fn reports_are_readable_with_any_text() {

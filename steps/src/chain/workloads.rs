@@ -2,15 +2,21 @@
 
 use std::{sync::Arc, time::Duration};
 
-use cucumber::{given, then, when};
-use trellis_domain::NodeName;
+use cucumber::{codegen::submit, given, then, when};
+use trellis_domain::{Evidence, NodeName};
+use trellis_report::ClusterEvent;
 use trellis_scenario::{Context, Convergence, Liveness, Load, Plan, Transfers, chain::WalletView};
 
 use super::{
     transactions::{pay, split_coins},
     wallets::Wallets,
 };
-use crate::{Draft, Extension, StepError, StepResult, TrellisWorld, effect::Effect, effects};
+use crate::{
+    Draft, Extension, StepError, StepResult, TrellisWorld, Verdict,
+    check::{Companions, Position},
+    effect::Effect,
+    effects,
+};
 
 /// The deadline of phrases without a timeout.
 pub(super) const DONE_WITHIN: Duration = Duration::from_mins(10);
@@ -37,6 +43,32 @@ effects! {
     },
 }
 
+const RUN: &str = "run scenario";
+const VERDICT: &str = "scenario should succeed";
+const TOPOLOGY: &str = "topology has";
+const FUNDS: &str = "wallets total funds is";
+const RATE: &str = "transactions rate is";
+const LIVENESS: &str = "expect consensus liveness";
+const ALLOWANCE: &str = "consensus liveness lag allowance is";
+
+submit!(Companions {
+    file: file!(),
+    needs: &[
+        ("deployer is", Position::Later, RUN),
+        ("run duration is", Position::Later, RUN),
+        (TOPOLOGY, Position::Later, RUN),
+        (RATE, Position::Later, RUN),
+        (FUNDS, Position::Later, RUN),
+        (FUNDS, Position::Anywhere, RATE),
+        (LIVENESS, Position::Later, RUN),
+        (LIVENESS, Position::Later, VERDICT),
+        (ALLOWANCE, Position::Later, RUN),
+        (ALLOWANCE, Position::Anywhere, LIVENESS),
+        (RUN, Position::Earlier, TOPOLOGY),
+        (VERDICT, Position::Earlier, RUN),
+    ],
+});
+
 /// A scenario that is declared by phrases, and its result.
 #[derive(Clone, Default)]
 struct Declared {
@@ -47,7 +79,8 @@ struct Declared {
     per_block: u32,
     expects_liveness: bool,
     lag: Option<u64>,
-    has_succeeded: bool,
+    /// The observations on which it succeeded.
+    evidence: Option<Evidence>,
 }
 
 impl Extension for Declared {}
@@ -208,7 +241,7 @@ fn rate_of_users(world: &mut TrellisWorld, per_block: u32, users: u64) {
     declared.users = Some(users);
 }
 
-/// Makes a declared scenario fail if there is no new block for 30 seconds, or if a node is more than 5 blocks behind in the end.
+/// Makes a declared scenario fail if there is no new block for 30 seconds, or if a node is more than 5 blocks behind in the end. Needs `run scenario` and `scenario should succeed` after it.
 #[given(expr = "expect consensus liveness")]
 fn expect_liveness(world: &mut TrellisWorld) {
     world.extension_mut::<Declared>().expects_liveness = true;
@@ -247,24 +280,45 @@ async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
     world.boot(names).await?;
     let chain = world.chain()?.clone();
     let context = Context::new(chain.cluster().clone(), None, Some(chain), SEED);
+    let began = world.journal.entries().last().map(|entry| entry.at);
     let failures = world.interruptible(load.run(&Arc::new(context))).await?;
     if !failures.is_empty() {
         let failures: Vec<String> = failures.iter().map(ToString::to_string).collect();
         return Err(StepError::new(failures.join("\n")));
     }
-    world.extension_mut::<Declared>().has_succeeded = true;
+    let evidence = evidence_since(world, began).await?;
+    world.extension_mut::<Declared>().evidence = Some(evidence);
     Ok(())
 }
 
-/// Fails unless the declared scenario was run.
-#[then(expr = "scenario should succeed")]
-fn succeeded(world: &mut TrellisWorld) -> StepResult {
-    if world.extension_mut::<Declared>().has_succeeded {
-        return Ok(());
+/// The evidence of the expectations that passed after `began`. Without any, the scenario only claims that its nodes still answer.
+async fn evidence_since(world: &TrellisWorld, began: Option<Duration>) -> StepResult<Evidence> {
+    let entries = world.journal.entries().into_iter();
+    let entries = entries.filter(|entry| Some(entry.at) > began);
+    let passed = entries.filter_map(|entry| match entry.event {
+        ClusterEvent::Passed { evidence, .. } => Some(evidence),
+        _ => None,
+    });
+    if let Some(evidence) = passed.reduce(Evidence::and) {
+        return Ok(evidence);
     }
-    Err(StepError::new(
-        "no scenario was run; add the step `run scenario` first",
-    ))
+    let view = world.interruptible(world.chain()?.now()).await??;
+    let nodes = view.nodes.values();
+    let answered = nodes.filter(|node| node.observed && node.failing.is_none());
+    let names: Vec<&str> = answered.map(|node| &*node.name).collect();
+    let evidence = Evidence::new(&names, names.len() as u64, Duration::ZERO)?;
+    Ok(world.cluster()?.with_left_out(evidence))
+}
+
+/// Passes with the evidence of the declared scenario, which `run scenario` must have run.
+#[then(expr = "scenario should succeed")]
+fn succeeded(world: &mut TrellisWorld) -> Verdict {
+    let evidence = world.extension_mut::<Declared>().evidence.clone();
+    world.passed(
+        evidence.ok_or_else(|| {
+            StepError::new("no scenario was run; add the step `run scenario` first")
+        })?,
+    )
 }
 
 impl Declared {

@@ -261,6 +261,12 @@ fn phrase(text: &str) -> String {
 }
 
 impl Definition {
+    /// Whether this crate defines it.
+    pub(crate) fn is_shipped(&self) -> bool {
+        let sources = file!().trim_end_matches("check/definitions.rs");
+        self.location.path.starts_with(sources)
+    }
+
     /// Its effects with these arguments.
     ///
     /// # Errors
@@ -268,8 +274,7 @@ impl Definition {
     pub(crate) fn effects_of(&self, step: &StepArguments) -> Result<Vec<Effect>, String> {
         let has_data = step.table.is_some() || step.docstring.is_some();
         // Phrases of other crates need not follow the convention of the colon.
-        let sources = file!().trim_end_matches("check/definitions.rs");
-        if has_data && !self.expression.ends_with(':') && self.location.path.starts_with(sources) {
+        if has_data && !self.expression.ends_with(':') && self.is_shipped() {
             return Err("the step takes no table or doc string".to_owned());
         }
         if let Some(effects) = self.effects {

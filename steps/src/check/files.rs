@@ -10,9 +10,6 @@ use globwalk::{GlobWalkerBuilder, WalkError};
 
 use super::{Selection, SelectionError, problem::Problem};
 
-/// The extension of a feature file.
-const EXTENSION: &str = ".feature";
-
 /// One feature file to be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FeatureFile {
@@ -48,7 +45,7 @@ impl Selection {
     /// Whether the argument `text` is a path or glob rather than a name filter.
     pub fn is_input(text: &str, root: &Path) -> bool {
         let (path, _) = split_line(text);
-        path.ends_with(EXTENSION) || path.contains('*') || resolve(path, root).is_some()
+        is_feature(path) || path.contains('*') || resolve(path, root).is_some()
     }
 
     /// The feature files below `root`, or those of the inputs, sorted and without duplicates; and the unreadable paths.
@@ -100,10 +97,15 @@ impl Selection {
     }
 }
 
+fn is_feature(path: &str) -> bool {
+    let extension = path.rsplit_once('.').map(|(_, extension)| extension);
+    extension.is_some_and(|extension| extension.eq_ignore_ascii_case("feature"))
+}
+
 /// `a.feature:12` as path and line.
 fn split_line(input: &str) -> (&str, Option<usize>) {
     match input.rsplit_once(':') {
-        Some((path, line)) if path.ends_with(EXTENSION) => match line.parse() {
+        Some((path, line)) if is_feature(path) => match line.parse() {
             Ok(line) => (path, Some(line)),
             Err(_) => (input, None),
         },
@@ -137,7 +139,7 @@ fn find(path: &str, root: &Path) -> Result<Found, SelectionError> {
         }
     }
     match resolve(path, root) {
-        Some(found) if found.is_dir() => walk(&found, "*.feature"),
+        Some(found) if found.is_dir() => walk(&found, "*.[fF][eE][aA][tT][uU][rR][eE]"),
         Some(found) => Ok(Found {
             files: vec![found],
             unreadable: Vec::new(),
@@ -173,8 +175,9 @@ fn walk(folder: &Path, pattern: &str) -> Result<Found, SelectionError> {
             Err(error) => found.unreadable.extend(unreadable_path(&error)),
         }
     }
-    let is_feature = |path: &PathBuf| path.to_string_lossy().ends_with(EXTENSION);
-    found.files.retain(is_feature);
+    found
+        .files
+        .retain(|path| is_feature(&path.to_string_lossy()));
     found.files.sort();
     Ok(found)
 }

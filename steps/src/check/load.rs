@@ -1,6 +1,6 @@
 //! Loading: from feature files to the selected scenarios, outlines expanded.
 
-use std::{fs, path::PathBuf};
+use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use cucumber::gherkin::Feature;
 use trellis_gherkin::{Document, Pickle};
@@ -8,8 +8,10 @@ use trellis_gherkin::{Document, Pickle};
 use super::{
     Selection,
     convert::converted,
+    descriptions::refuse_steps_in_descriptions,
     files::FeatureFile,
     lines::Block,
+    placeholders::refuse_unknown_placeholders,
     problem::{FeatureText, Problem, Problems},
 };
 
@@ -19,6 +21,8 @@ pub(crate) struct LoadedFeature {
     pub(crate) text: FeatureText,
     /// Its canonical path.
     pub(crate) file: PathBuf,
+    /// The lines of the steps that were refused for a placeholder.
+    pub(crate) unfilled: BTreeSet<usize>,
 }
 
 /// Reads a feature and keeps the selected scenarios; `None` if it is unreadable or none is selected.
@@ -57,11 +61,14 @@ pub(crate) fn load(
     refuse_outlines_without_rows(&document, is_selected, &text, problems);
     let selected: Vec<Pickle<'_>> = document.pickles().filter(is_selected).collect();
     refuse_dropped_text(&selected, &text, problems);
+    refuse_steps_in_descriptions(document.feature.as_ref()?, &selected, &text, problems);
+    let unfilled = refuse_unknown_placeholders(&selected, &text, problems);
     let feature = converted(&file.name, &selected)?;
     Some(LoadedFeature {
         feature,
         text,
         file: file.file.clone(),
+        unfilled,
     })
 }
 

@@ -91,23 +91,34 @@ pub(crate) fn plan(
         uncertain: false,
         plan: ScenarioPlan::default(),
     };
+    let mut defined = Vec::new();
     for (_, step) in target.steps() {
-        planner.step(step, lookup);
+        defined.extend(planner.step(step, lookup).map(|found| (found, step)));
     }
+    planner.check_companions(&defined);
     planner.check_overrides(&mut lookup.samples);
     planner.finish()
 }
 
 impl Planner<'_> {
-    fn step(&mut self, step: &Step, lookup: &mut Lookup) {
+    /// Applies the effects of `step`, and returns its definition if it has one.
+    fn step(&mut self, step: &Step, lookup: &mut Lookup) -> Option<&'static Definition> {
+        if self.loaded.unfilled.contains(&step.position.line) {
+            self.uncertain = true;
+            return None;
+        }
         let (definition, values) = match lookup.find(step) {
             Found::One(definition, values) => (definition, values),
             Found::Undefined(phrase) => {
                 self.uncertain = true;
                 let text = &self.loaded.text;
-                return self.problems.undefined.add(phrase, step, text);
+                self.problems.undefined.add(phrase, step, text);
+                return None;
             }
-            Found::Ambiguous(matching) => return self.ambiguous(step, &matching),
+            Found::Ambiguous(matching) => {
+                self.ambiguous(step, &matching);
+                return None;
+            }
         };
         self.check_subjects(definition, step);
         let values = &values;
@@ -121,6 +132,7 @@ impl Planner<'_> {
                 self.problem(step, format!("malformed step: {message}"), Some(help));
             }
         }
+        Some(definition)
     }
 
     fn require_prometheus(&mut self, step: &Step) {

@@ -82,18 +82,21 @@ impl Selection {
             })
     }
 
+    /// Whether a filter or skip matches the full name `title`.
+    pub(crate) fn is_named(&self, title: &str, filter: &str) -> bool {
+        if self.exact {
+            title == filter
+        } else {
+            title.contains(filter)
+        }
+    }
+
     fn matches_full_name(&self, title: impl Fn() -> String) -> bool {
         if self.filters.is_empty() && self.skips.is_empty() {
             return true;
         }
         let title = title();
-        let named = |part: &String| {
-            if self.exact {
-                title == *part
-            } else {
-                title.contains(part.as_str())
-            }
-        };
+        let named = |part: &String| self.is_named(&title, part);
         (self.filters.is_empty() || self.filters.iter().any(named)) && !self.skips.iter().any(named)
     }
 }

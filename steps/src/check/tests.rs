@@ -13,6 +13,7 @@ mod names;
 mod nodes;
 mod reading;
 mod selection;
+mod unconsumed;
 mod undefined;
 
 /// A folder of features.
@@ -211,7 +212,7 @@ fn empty_scenarios_and_outlines_are_refused() {
         "Feature: F\n  Scenario Outline: S\n    Given a cluster of <m> nodes\n    Examples:\n      | n |\n      | 1 |\n",
     );
     assert!(
-        text.contains("<m> is replaced only if the examples have a column m"),
+        text.contains("unknown placeholder <m>") && !text.contains("undefined step"),
         "{text}"
     );
 }

@@ -1,4 +1,4 @@
-//! Explains an empty selection, and suggests tags for misspelt ones.
+//! Explains a selection that matches nothing, in whole or in part, and suggests tags for misspelt ones.
 
 use std::collections::BTreeSet;
 
@@ -24,20 +24,37 @@ pub(crate) fn explain(selection: &Selection, features: &[Feature]) -> String {
     filters.extend(tags.map(|tags| format!("--tags '{}'", shown(tags))));
     let name = selection.name.as_ref();
     filters.extend(name.map(|name| format!("--name '{name}'")));
+    let text = format!("no scenario matches {}", filters.join(" with "));
+    let unknown = unknown_tags(&tags.map(tags_of).unwrap_or_default(), features);
+    [vec![text], unknown].concat().join("; ")
+}
+
+/// The message for filters and tags that would add scenarios to a selection, and match none of `features`.
+///
+/// Those that exclude scenarios may match none: more runs then, not less.
+pub(crate) fn unmatched(selection: &Selection, features: &[Feature]) -> Option<String> {
+    let matches = |filter: &str| {
+        let mut scenarios = features.iter().flat_map(ScenarioRef::all);
+        scenarios.any(|scenario| selection.is_named(&scenario.full_name(), filter))
+    };
+    let filters = selection.filters.iter().filter(|filter| !matches(filter));
+    let filters = filters.map(|filter| format!("no scenario matches {filter:?}"));
+    let tags = selection.tags.iter();
+    let wanted: Vec<&str> = tags.flat_map(|tags| wanted_tags(tags, true)).collect();
+    let parts: Vec<String> = filters.chain(unknown_tags(&wanted, features)).collect();
+    (!parts.is_empty()).then(|| parts.join("; "))
+}
+
+/// A message for each of `tags` that no scenario has.
+fn unknown_tags(tags: &[&str], features: &[Feature]) -> Vec<String> {
     let scenarios = features.iter().flat_map(ScenarioRef::all);
     let known: BTreeSet<&str> = scenarios.flat_map(ScenarioRef::tags).collect();
-    let unknown = tags.map(tags_of).unwrap_or_default().into_iter();
-    let unknown = unknown.filter(|tag| !known.contains(tag));
-    let unknown = unknown.map(|tag| match nearest(tag, &known) {
+    let unknown = tags.iter().filter(|tag| !known.contains(*tag));
+    let messages = unknown.map(|tag| match nearest(tag, &known) {
         Some(nearest) => format!("no scenario has the tag @{tag}, did you mean @{nearest}?"),
         None => format!("no scenario has the tag @{tag}"),
     });
-    let text = format!("no scenario matches {}", filters.join(" with "));
-    [text]
-        .into_iter()
-        .chain(unknown)
-        .collect::<Vec<_>>()
-        .join("; ")
+    messages.collect()
 }
 
 fn nearest<'a>(tag: &str, known: &BTreeSet<&'a str>) -> Option<&'a str> {
@@ -51,12 +68,18 @@ fn nearest<'a>(tag: &str, known: &BTreeSet<&'a str>) -> Option<&'a str> {
 }
 
 fn tags_of(expression: &TagOperation) -> Vec<&str> {
+    [true, false].map(|it| wanted_tags(expression, it)).concat()
+}
+
+/// The tags whose presence helps `expression` to have the value `result`.
+fn wanted_tags(expression: &TagOperation, result: bool) -> Vec<&str> {
     match expression {
         TagOperation::And(left, right) | TagOperation::Or(left, right) => {
-            [tags_of(left), tags_of(right)].concat()
+            [wanted_tags(left, result), wanted_tags(right, result)].concat()
         }
-        TagOperation::Not(inner) => tags_of(inner),
-        TagOperation::Tag(tag) => vec![tag],
+        TagOperation::Not(inner) => wanted_tags(inner, !result),
+        TagOperation::Tag(tag) if result => vec![tag],
+        TagOperation::Tag(_) => Vec::new(),
     }
 }
 

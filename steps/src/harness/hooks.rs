@@ -7,7 +7,7 @@ use std::{
 };
 
 use cucumber::event::ScenarioFinished;
-use trellis_report::{Attempt, FailedStep, FailureReport, LogLine};
+use trellis_report::{Attempt, ClusterEvent, FailedStep, FailureReport, LogLine};
 use trellis_runtime::{Cluster, Journal};
 
 use crate::{ScenarioKey, ScenarioRef, Suite, TrellisWorld, serial::SERIAL, world::describe_nodes};
@@ -88,12 +88,7 @@ impl Context {
     }
 
     fn again(&self, scenario: &ScenarioKey) -> String {
-        let place = scenario.to_string();
-        if place.contains(char::is_whitespace) {
-            format!("{} '{place}'", self.command)
-        } else {
-            format!("{} {place}", self.command)
-        }
+        format!("{} {}", self.command, quoted(&scenario.to_string()))
     }
 
     /// Counts a new attempt of the scenario and returns its number.
@@ -159,7 +154,10 @@ impl Context {
             collect(world).await;
         }
         self.note_missing(world);
-        let entries = world.journal.entries();
+        super::evidence::collect(world, None);
+        // A failure report has room for few events, and passed assertions do not explain a failure.
+        let mut entries = world.journal.entries();
+        entries.retain(|entry| !matches!(entry.event, ClusterEvent::Passed { .. }));
         let evidence = Evidence {
             nodes,
             journal: entries.iter().map(ToString::to_string).collect(),
@@ -200,6 +198,12 @@ impl Context {
             tracing::warn!(%error, "cannot record the missing nodes");
         }
     }
+}
+
+/// `word` as a shell reads it back.
+pub(super) fn quoted(word: &str) -> String {
+    // Only a NUL cannot be quoted, and neither paths nor arguments have one.
+    shlex::try_quote(word).map_or_else(|_| format!("{word:?}"), Into::into)
 }
 
 /// Copies the configurations of the nodes below the scenario's folder, next to their logs.

@@ -31,7 +31,7 @@ const SCENARIOS_MAX: usize = 16;
 /// All selected scenarios are checked before anything is started: an undefined step, an unknown node or a refused operation stops the whole run.
 /// Then scenarios run in parallel, each on a cluster of its own. The folder of the run gets its reports, and the logs and configurations of the nodes of every scenario that failed.
 ///
-/// Exit code: 0 all passed, 1 some failed, 2 the check found problems or the arguments are invalid, 130 interrupted.
+/// Exit code: 0 all passed, 1 some failed, 2 the check found problems, the arguments are invalid or no scenario ran, 130 interrupted.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "cucumber", disable_version_flag = true, verbatim_doc_comment)]
 #[command(next_help_heading = "Selection", args_override_self = true)]
@@ -56,9 +56,12 @@ pub(crate) struct HarnessOptions {
     /// Compares FILTER and --skip with full names, as --list prints them
     #[arg(long)]
     exact: bool,
-    /// Succeeds if no scenario matches; by default that is an error, except with only FILTER and --skip, which `cargo test` passes to all test programs
+    /// Succeeds if no scenario matches, or all are skipped; by default that is an error, except for the FILTER that `cargo test` passes to all test programs
     #[arg(long)]
     allow_empty: bool,
+    /// Whether all arguments are meant for this program.
+    #[arg(skip)]
+    pub(crate) is_standalone: bool,
     /// Lists the scenarios and runs none
     #[arg(long)]
     pub(crate) list: bool,
@@ -167,14 +170,21 @@ impl HarnessOptions {
         }
     }
 
-    /// Whether `selection` may match nothing.
+    /// Whether a run of `selection` may pass without running a scenario.
     ///
     /// `cargo test --workspace FILTER` passes the filter to all test programs, and it matches a test of another one. All other options are meant for this program.
     pub(crate) fn allows_empty(&self, selection: &Selection) -> bool {
         let has_filters = !selection.filters.is_empty() || !selection.skips.is_empty();
         let has_others =
             self.tags_are_from_command_line || self.name.is_some() || !selection.inputs.is_empty();
-        self.allow_empty || self.only_ignored() || (has_filters && !has_others)
+        let is_for_all = self.only_ignored() || (has_filters && !has_others);
+        self.allow_empty || (is_for_all && !self.is_standalone)
+    }
+
+    /// Whether `selection`, or a part of it, may match nothing. A filter with a slash is a misspelt path rather than the name of another test.
+    pub(crate) fn allows_unmatched(&self, selection: &Selection) -> bool {
+        let has_path = selection.filters.iter().any(|filter| filter.contains('/'));
+        self.allow_empty || (self.allows_empty(selection) && !has_path)
     }
 
     /// Whether only ignored scenarios are selected, of which there are none.

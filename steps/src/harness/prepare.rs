@@ -2,7 +2,7 @@
 
 use std::{
     collections::HashMap,
-    fs,
+    fs, io,
     path::Path,
     sync::{Arc, atomic::AtomicU64},
 };
@@ -14,8 +14,8 @@ use trellis_sessions::{AppSource, FindError, ScenarioApp};
 use trellis_settings::Settings;
 
 use super::{
-    Harness, HarnessError, empty,
-    hooks::Context,
+    Harness, HarnessError, PendingEvidence, empty,
+    hooks::{Context, quoted},
     options::{HarnessOptions, Missing},
     screen::{Console, Screen},
     summary,
@@ -36,7 +36,12 @@ pub(super) struct Backend {
 
 impl Harness {
     /// Loads all applications of the registry, with the chosen one as the default.
-    pub(super) fn load_apps(&mut self, options: &HarnessOptions) -> Result<(), FindError> {
+    pub(super) fn load_apps(&mut self, options: &HarnessOptions) -> Result<(), HarnessError> {
+        if let Some(folder) = &options.run.apps {
+            // Otherwise a shipped application could take the place of the project's own.
+            fs::read_dir(folder)
+                .map_err(|error| HarnessError::NoApplications(folder.clone(), error))?;
+        }
         if let Some(folder) = options.run.apps.as_ref().or(self.app_files.as_ref()) {
             self.registry.add_folder(folder);
         }
@@ -49,7 +54,7 @@ impl Harness {
         if let Some(chosen) = &options.run.app {
             self.apps.push(self.registry.find(chosen)?.into());
         }
-        for (source, inner) in self.registry.all()? {
+        for (source, inner) in self.registry.all().map_err(FindError::from)? {
             if self
                 .apps
                 .first()
@@ -89,26 +94,43 @@ impl Harness {
         }
     }
 
-    /// Explains why nothing was selected. Reads the features again, without filters.
-    pub(super) fn empty(
+    /// Refuses a selection that matches nothing, or that has an alternative which does. Reads the features again, without filters, if it needs them.
+    pub(super) fn require_matches(
         &self,
         options: &HarnessOptions,
-        selection: Selection,
+        selection: &Selection,
+        selected: &SuiteCheck,
         settings: &Arc<Settings>,
         backend: &Backend,
-    ) -> Result<HarnessError, HarnessError> {
-        let unfiltered = Selection {
-            inputs: selection.inputs.clone(),
-            ..Selection::default()
+    ) -> Result<(), HarnessError> {
+        let unfiltered = |inputs: &[String]| {
+            let selection = Selection {
+                inputs: inputs.to_vec(),
+                ..Selection::default()
+            };
+            self.check(options, &selection, settings, backend)
         };
-        let all = self.check(options, &unfiltered, settings, backend)?;
-        if all.scenarios() == 0 {
-            return Ok(HarnessError::NoFeatures(self.features.clone()));
+        if options.only_ignored() {
+            let text = "no scenario matches --ignored, because none is ignored";
+            return Err(HarnessError::Empty(text.to_owned()));
         }
-        Ok(HarnessError::Empty(empty::explain(
-            &selection,
-            &all.features,
-        )))
+        if selected.scenarios() == 0 {
+            let all = unfiltered(&selection.inputs)?;
+            if all.scenarios() == 0 {
+                return Err(HarnessError::NoFeatures(self.features.clone()));
+            }
+            let text = empty::explain(selection, &all.features);
+            return Err(HarnessError::Empty(text));
+        }
+        if empty::unmatched(selection, &selected.features).is_none() {
+            return Ok(());
+        }
+        // An alternative is not misspelt if only the other options exclude its scenarios.
+        let mut features = unfiltered(&selection.inputs)?.features;
+        if !selection.inputs.is_empty() && self.features.is_dir() {
+            features.extend(unfiltered(&[])?.features);
+        }
+        empty::unmatched(selection, &features).map_or(Ok(()), |text| Err(HarnessError::Empty(text)))
     }
 
     pub(super) fn check(
@@ -183,7 +205,8 @@ impl Harness {
             serial: SerialLock::default(),
             cancel,
             progress,
-            shows_evidence: options.verbose > 0,
+            shows_evidence: false,
+            pending_evidence: (options.verbose > 0).then(PendingEvidence::default),
             plans,
             settings,
             clusters: AtomicU64::new(0),
@@ -202,9 +225,13 @@ impl Harness {
 fn rerun_command(command: &str, options: &HarnessOptions) -> String {
     let (run, config) = (&options.run, options.config.as_ref());
     let mut command = command.to_owned();
-    command.extend(config.map(|file| format!(" --config '{}'", file.display())));
-    command.extend(run.app.iter().map(|name| format!(" --app {name}")));
-    command.extend(run.on.iter().map(|name| format!(" --on {name}")));
+    command.extend(config.map(|file| format!(" --config {}", quoted(&file.to_string_lossy()))));
+    command.extend(
+        run.app
+            .iter()
+            .map(|name| format!(" --app {}", quoted(name))),
+    );
+    command.extend(run.on.iter().map(|name| format!(" --on {}", quoted(name))));
     if run.build_images == Some(true) {
         command.push_str(" --build-images");
     }
@@ -222,8 +249,23 @@ fn log_to(folder: &Path, filter: &str) {
         .log_internal_errors(false)
         .with_env_filter(filter)
         .with_ansi(false)
-        .with_writer(std::sync::Mutex::new(file))
+        .with_writer(std::sync::Mutex::new(MaskedLog(file)))
         .finish();
     // It fails if the program has set another subscriber.
     let _ = tracing::subscriber::set_global_default(subscriber);
+}
+
+/// A log file without secrets. The subscriber writes each event in one call.
+struct MaskedLog(fs::File);
+
+impl io::Write for MaskedLog {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let text = String::from_utf8_lossy(bytes);
+        self.0.write_all(readable::masked(&text).as_bytes())?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
 }

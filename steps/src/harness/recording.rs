@@ -1,6 +1,6 @@
 //! The recording of a run: its events, and the reports that are made from them.
 
-use std::{sync::Arc, time::Instant};
+use std::{collections::HashSet, sync::Arc, time::Instant};
 
 use cucumber::gherkin::Feature;
 use trellis_report::{Event, Reason, SelectedFeature, SelectedScenario, Status, Totals};
@@ -107,14 +107,17 @@ fn selected(features: &[Feature]) -> Vec<Event> {
             description: feature.description.clone().unwrap_or_default(),
             tags: feature.tags.clone(),
         }));
-        for ScenarioRef { rule, scenario, .. } in ScenarioRef::all(feature) {
+        for target in ScenarioRef::all(feature) {
+            let ScenarioRef { rule, scenario, .. } = target;
+            let mut seen = HashSet::new();
+            let tags = target.tags().filter(|tag| seen.insert(*tag));
             events.push(Event::ScenarioSelected(SelectedScenario {
                 file: file.clone(),
                 line: scenario.position.line,
                 keyword: scenario.keyword.clone(),
                 name: scenario.name.clone(),
                 rule: rule.map(|rule| rule.name.clone()),
-                tags: scenario.tags.clone(),
+                tags: tags.map(str::to_owned).collect(),
             }));
         }
     }

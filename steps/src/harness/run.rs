@@ -13,6 +13,7 @@ use tokio::time::timeout_at;
 use trellis_settings::ColorChoice;
 
 use super::{
+    evidence::{WithEvidence, run_and_collect},
     hooks::Context,
     options::HarnessOptions,
     recording::Recording,
@@ -22,7 +23,6 @@ use super::{
 use crate::{
     ScenarioRef, StepError, StepResult, TrellisWorld,
     check::{TagFilter, collection_of},
-    dispatch::run_step,
 };
 
 type Events = <runner::Basic<TrellisWorld> as Runner<TrellisWorld>>::EventStream;
@@ -39,7 +39,7 @@ pub(crate) async fn run(
 ) -> (Outcome, StepResult) {
     let mut tracker = Tracker::new(Arc::clone(context), recording);
     let events = events(context, features, options);
-    let listen = listen(events, &mut tracker, options, screen);
+    let listen = listen(context, events, &mut tracker, options, screen);
     // Cucumber removes the panic hook during the run, so a panic in the harness would be silent.
     let listened = std::panic::AssertUnwindSafe(listen).catch_unwind().await;
     let outcome = tracker.finish();
@@ -55,6 +55,7 @@ pub(crate) async fn run(
 
 /// Follows a run to its end. The reports are saved after each scenario, or a moment later where scenarios end faster than reports can be saved.
 async fn listen(
+    context: &Context,
     mut events: Events,
     tracker: &mut Tracker,
     options: &HarnessOptions,
@@ -65,10 +66,15 @@ async fn listen(
         ColorChoice::Always => Coloring::Always,
         ColorChoice::Never => Coloring::Never,
     };
-    let verbose = options.verbose;
+    // Cucumber shows doc strings from its third level on.
+    let verbose = if options.verbose > 1 { 3 } else { 0 };
     let cli = basic::Cli { verbose, color };
-    let writer = Basic::new::<TrellisWorld>(screen.clone(), color, Verbosity::Default);
-    let mut writer = writer.fail_on_skipped();
+    let writer = WithEvidence {
+        writer: Basic::raw(screen.clone(), color, Verbosity::Default),
+        suite: Arc::clone(&context.suite),
+        screen: screen.clone(),
+    };
+    let mut writer = writer.normalized::<TrellisWorld>().fail_on_skipped();
     loop {
         let due = tracker.recording().due();
         if due.is_some_and(|due| due <= Instant::now()) {
@@ -107,7 +113,7 @@ fn events(context: &Arc<Context>, features: Vec<Feature>, options: &HarnessOptio
     };
     let (before, after) = (Arc::clone(context), Arc::clone(context));
     runner::Basic::<TrellisWorld>::default()
-        .steps(collection_of(|_| run_step))
+        .steps(collection_of(|_| run_and_collect))
         .before(move |feature, rule, scenario, world| {
             let target = ScenarioRef::new(feature, rule, scenario);
             Arc::clone(&before).before(target, world).boxed_local()

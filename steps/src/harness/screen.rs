@@ -1,4 +1,4 @@
-//! Output of the harness to a terminal or a log. All of it goes through one lock, so that results, notes and the status line do not overwrite each other.
+//! Output of the harness to a terminal or a log. All of it goes through one lock, so that results, notes and the status line do not overwrite each other. Secrets are masked here.
 
 use std::{
     collections::HashMap,
@@ -57,6 +57,11 @@ impl Screen {
 
     /// Prints lines to standard output, between results.
     pub(crate) fn line(&self, text: impl fmt::Display) {
+        self.totals(masked(&text.to_string()));
+    }
+
+    /// The same without masking, for the last line, which programs read.
+    pub(crate) fn totals(&self, text: impl fmt::Display) {
         let mut state = self.state();
         state.erase_status();
         state.interleaved = true;
@@ -66,6 +71,7 @@ impl Screen {
 
     /// Prints lines to standard error.
     pub(crate) fn error_line(&self, text: impl fmt::Display) {
+        let text = masked(&text.to_string());
         let mut state = self.state();
         state.erase_status();
         state.interleaved = true;
@@ -79,7 +85,7 @@ impl Screen {
             return;
         }
         state.erase_status();
-        let line: String = text
+        let line: String = masked(text)
             .chars()
             .map(|c| if c.is_control() { ' ' } else { c })
             .collect();
@@ -117,7 +123,9 @@ impl Write for Screen {
                 let _ = state.out.write_all(bytes);
             }
         } else if !bytes.is_empty() {
-            let _ = state.out.write_all(bytes);
+            // Cucumber writes each message in one call.
+            let text = masked(&String::from_utf8_lossy(bytes));
+            let _ = state.out.write_all(text.as_bytes());
             state.interleaved = false;
         }
         Ok(bytes.len())
@@ -127,6 +135,21 @@ impl Write for Screen {
         let _ = self.state().out.flush();
         Ok(())
     }
+}
+
+/// `text` without secrets. Its colors stay, although a secret such as `1` occurs in their codes.
+fn masked(text: &str) -> String {
+    let mut shown = String::with_capacity(text.len());
+    for (index, part) in text.split("\x1b[").enumerate() {
+        let is_code = |code: &str| code.bytes().all(|it| it.is_ascii_digit() || it == b';');
+        let color = part
+            .find('m')
+            .filter(|end| index > 0 && is_code(&part[..*end]));
+        let (color, rest) = part.split_at(color.map_or(0, |end| end + 1));
+        let introducer = if index > 0 { "\x1b[" } else { "" };
+        shown.extend([introducer, color, &readable::masked(rest)]);
+    }
+    shown
 }
 
 /// Whether cucumber moves up or erases a line with these bytes.
@@ -246,6 +269,16 @@ mod tests {
         screen.write_all(ERASE_LINE).unwrap();
         screen.write_all(b"next\n").unwrap();
         assert_eq!(text(), "step\n\x1b[1A\r\x1b[2Kstep passed\na note\nnext\n");
+    }
+
+    #[test]
+    fn a_secret_is_masked_before_the_status_line_is_cut_and_not_in_colors() {
+        readable::conceal("38;5;208");
+        let (mut screen, text) = screen(true);
+        screen.write_all(b"\x1b[38;5;208m38;5;208\x1b[0m").unwrap();
+        let start = "x".repeat(STATUS_CHARS_MAX - 3);
+        screen.status(&format!("{start}38;5;208"));
+        assert_eq!(text(), format!("\x1b[38;5;208m***\x1b[0m{start}***"));
     }
 
     #[test]

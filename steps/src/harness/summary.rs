@@ -117,7 +117,7 @@ pub(crate) fn outcome(outcome: &Outcome, folder: &Path, screen: &Screen) {
         0 => String::new(),
         flaky => format!(" ({flaky} flaky)"),
     };
-    screen.line(format_args!(
+    screen.totals(format_args!(
         "{} passed{flaky}, {} failed, {} skipped",
         totals.passed + totals.flaky,
         totals.failed,

@@ -15,7 +15,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use cucumber::{gherkin::Step, given};
+use cucumber::{gherkin::Step, given, then};
 use trellis_bootstrap::{
     AbandonedRun, Application, ArtifactFile, ClusterRequest, Deployer, DynError, NodeCommand,
     NodeControl, NodePlan, PeerPlan, PortSpec, Probe, ProviderError, ReapError, ReapReport,
@@ -24,7 +24,7 @@ use trellis_bootstrap::{
 use trellis_domain::{AppName, CapabilitySet, NodeHandle};
 use trellis_report::{Event, EventReader};
 use trellis_settings::RunSettings;
-use trellis_steps::{Harness, StepError, StepResult, SuiteApp, TrellisWorld};
+use trellis_steps::{Evidence, Harness, StepError, StepResult, SuiteApp, TrellisWorld, Verdict};
 
 use crate::{CLOCK_IS_LATE, FEATURES};
 
@@ -116,6 +116,23 @@ impl Deployer for NoNodes {
 
 #[given("it passes")]
 fn passes(_: &mut TrellisWorld) {}
+
+#[then(expr = "it has seen {string}")]
+fn has_seen(world: &mut TrellisWorld, source: String) -> Verdict {
+    world.passed(Evidence::of(source))
+}
+
+#[given(expr = "it notes {string}")]
+fn notes(world: &mut TrellisWorld, text: String) {
+    world.journal().note(text);
+}
+
+#[given("it logs a secret")]
+fn logs_secret(_: &mut TrellisWorld) {
+    let token = "open \"sesame\" now";
+    readable::conceal(token);
+    tracing::info!(?token);
+}
 
 #[given("it fails at its first attempt")]
 fn fails_once(_: &mut TrellisWorld) -> StepResult {

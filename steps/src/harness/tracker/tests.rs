@@ -77,6 +77,7 @@ impl Run {
             cancel: cancel.clone(),
             progress: Arc::new(Silent),
             shows_evidence: false,
+            pending_evidence: None,
             plans: HashMap::new(),
             settings: Arc::new(Settings::empty(|_| None)),
             clusters: AtomicU64::new(0),
