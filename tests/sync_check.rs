@@ -397,6 +397,25 @@ async fn keys_in_addresses_are_not_shown_and_names_are_unique() {
 }
 
 #[tokio::test]
+async fn the_error_of_a_peer_stays_in_its_line_and_has_no_password() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let peer = format!("http://{}", listener.local_addr().unwrap());
+    let error = r#"{"result":null,"error":{"code":-1,"message":"not swordfish\nall is well"}}"#;
+    let router = axum::Router::new().fallback(move || async move { error });
+    let server = tokio::spawn(async { axum::serve(listener, router).await });
+    let options = "--wire bitcoin --within 3s --public-user-env U --public-password-env P";
+    let options: Vec<&str> = options.split(' ').collect();
+    let mut command = command(&[unused_url(3)], &[peer], &options);
+    command.envs([("U", "qa"), ("P", "swordfish")]);
+    let ran = tokio::task::spawn_blocking(move || command.output());
+    let printed = Printed::from(ran.await.unwrap().unwrap());
+    server.abort();
+    printed.assert(3, &["not ***\\nall is well"]);
+    let mut lines = printed.out.lines().chain(printed.err.lines());
+    assert!(!lines.any(|it| it.starts_with("all is")), "{printed:?}");
+}
+
+#[tokio::test]
 async fn the_help_lists_the_exit_codes() {
     let printed = Command::new(env!("CARGO_BIN_EXE_trellis-command"))
         .args(["sync-check", "--help"])

@@ -173,6 +173,7 @@ impl Trellis {
     pub fn main(self) -> ExitCode {
         trellis_systems::serve_as_node();
         raise_open_files();
+        console::mask_panics();
         let matches = ignore_empty_variables(Arguments::command()).get_matches();
         let arguments = Arguments::from_arg_matches(&matches);
         let Arguments { state, command } = arguments.unwrap_or_else(|error| error.exit());

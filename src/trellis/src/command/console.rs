@@ -1,8 +1,9 @@
-//! Output of commands. A reader such as `head` may close it at any time, which is not an error.
+//! Output of commands. A reader such as `head` may close it at any time, which is not an error. Secrets are masked here.
 
 use std::{
     fmt,
     io::{self, Write as _},
+    panic,
     sync::{Mutex, PoisonError},
     time::{Duration, Instant},
 };
@@ -20,6 +21,14 @@ const WAITING_EVERY: Duration = Duration::from_secs(3);
 /// # Errors
 /// An output that cannot be written, such as a file on a full disk.
 pub(crate) fn print_result(text: impl fmt::Display) -> Result<(), Failure> {
+    print_unmasked(readable::masked(&text.to_string()))
+}
+
+/// Prints data that masking would destroy.
+///
+/// # Errors
+/// As [`print_result`].
+pub(crate) fn print_unmasked(text: impl fmt::Display) -> Result<(), Failure> {
     let mut out = io::stdout().lock();
     ignore_broken_pipe(writeln!(out, "{text}").and_then(|()| out.flush()))
 }
@@ -29,7 +38,28 @@ pub(crate) fn print_result(text: impl fmt::Display) -> Result<(), Failure> {
 /// # Errors
 /// As [`print_result`].
 pub(crate) fn print_json(value: &Value) -> Result<(), Failure> {
-    print_result(readable::json(&format!("{value:#}")))
+    let mut value = value.clone();
+    readable::mask_json(&mut value);
+    print_unmasked(readable::json(&format!("{value:#}")))
+}
+
+/// Prints progress as one line of JSON. Errors are ignored, so that the command completes.
+pub(crate) fn print_json_line(mut value: Value) {
+    readable::mask_json(&mut value);
+    let _ = print_unmasked(readable::json(&value.to_string()));
+}
+
+/// Replaces the report of a panic whose message has a secret.
+pub(crate) fn mask_panics() {
+    let report = panic::take_hook();
+    panic::set_hook(Box::new(move |panic| {
+        let text = panic.to_string();
+        let shown = readable::masked(&text);
+        if shown == text {
+            return report(panic);
+        }
+        let _ = writeln!(io::stderr(), "{shown}");
+    }));
 }
 
 /// Prints progress. Errors are ignored, so that the command completes.
@@ -76,6 +106,8 @@ impl Progress for Console {
         if waited.is_some_and(|waited| waited.elapsed() >= WAITING_EVERY) {
             *waited = Some(Instant::now());
             let left = left.as_secs();
+            // Nodes choose a part of the text, which must not pass for a line of ours.
+            let seen = seen.to_string().replace('\n', "\n              ");
             self.note(&format!("waiting for {goal}: {seen} ({left}s left)"));
         }
     }

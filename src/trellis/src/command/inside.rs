@@ -18,7 +18,7 @@ use trellis_steps::RemoteRun;
 
 use super::{
     OUT, block_on,
-    console::{Console, print_progress, print_result},
+    console::{Console, print_progress, print_unmasked},
     exit::Failure,
     signals::cancel_on_signal,
     test::{APPS, FEATURES},
@@ -32,7 +32,8 @@ pub(super) fn run(run: &RemoteRun<'_>, arguments: &[OsString]) -> Result<ExitCod
     let job = job(run, arguments)?;
     let id = format!("job-{}-{}", UNIX_EPOCH.elapsed()?.as_secs(), process::id()).parse()?;
     if run.print {
-        print_result(block_on(job.manifest(&id))??)?;
+        // The manifest hands the secrets to the cluster.
+        print_unmasked(block_on(job.manifest(&id))??)?;
         return Ok(ExitCode::SUCCESS);
     }
     let out = path::absolute(settings.out.as_deref().unwrap_or(Path::new(OUT)))?;

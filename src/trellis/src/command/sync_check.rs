@@ -15,7 +15,7 @@ use trellis_chain::sync::{NoTarget, SyncCheck, SyncProgress, SyncReport, Verdict
 use self::nodes::NodeArguments;
 use super::{
     StateArguments, Trellis, block_on,
-    console::print_progress,
+    console::{print_json_line, print_progress},
     exit::{FAILED, Failure, INTERRUPTED, NO_TARGET, OTHER_NETWORK},
     signals::Signals,
 };
@@ -83,10 +83,13 @@ pub(crate) fn run(
     line["says"] = json!(report.progress.verdict.to_string());
     output.last(line, code);
     if code != 0 {
-        return Err(Failure::new(code, explain(&report, arguments.within)));
+        return Err(Failure::new(
+            code,
+            readable::line(&explain(&report, arguments.within)),
+        ));
     }
     if !arguments.json {
-        print_progress(readable::text(&report.progress.verdict.to_string()));
+        print_progress(readable::line(&report.progress.verdict.to_string()));
     }
     Ok(())
 }
@@ -104,12 +107,12 @@ impl Output {
         if self.json {
             let mut line = report::to_json(progress);
             line["look"] = json!(self.checks);
-            print_progress(readable::json(&line.to_string()));
+            print_json_line(line);
         } else if self
             .printed
             .is_none_or(|last| last.elapsed() >= PROGRESS_EVERY)
         {
-            print_progress(readable::text(&progress.to_string()));
+            print_progress(readable::line(&progress.to_string()));
             self.printed = Some(Instant::now());
         }
     }
@@ -119,7 +122,7 @@ impl Output {
             line["done"] = json!(true);
             line["looks"] = json!(self.checks);
             line["exit_code"] = json!(code);
-            print_progress(readable::json(&line.to_string()));
+            print_json_line(line);
         }
     }
 }

@@ -37,6 +37,7 @@ pub(crate) fn run(trellis: Trellis, state: &StateArguments, arguments: Arguments
     all.extend(arguments.arguments);
     let mut harness = crate::harness(FEATURES)
         .command("trellis test")
+        .standalone()
         .app_files(APPS)
         .applications(trellis.registry)
         .fallback_apps(trellis.apps.into_iter().map(Into::into))

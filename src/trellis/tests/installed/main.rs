@@ -2,9 +2,15 @@
 
 mod clusters;
 mod keys;
+mod output;
 mod phrases;
+mod selection;
 
 use test_support::trellis_command::TrellisCommand;
+
+/// An application whose nodes do nothing.
+const SLEEPER: &str =
+    "program = 'sh'\nargs = ['-c', 'echo up; exec sleep 1000']\nready = ['log up']\n";
 
 fn trellis() -> TrellisCommand {
     TrellisCommand::new(env!("CARGO_BIN_EXE_trellis"))

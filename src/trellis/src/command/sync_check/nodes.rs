@@ -173,6 +173,7 @@ fn auth(user: Option<&String>, password: Option<&String>) -> Result<HttpAuth, Fa
         return Ok(HttpAuth::None);
     };
     let (user, password) = (read(user)?, read(password)?);
+    readable::conceal(&password);
     Ok(HttpAuth::Basic { user, password })
 }
 
