@@ -85,9 +85,22 @@ impl NodeView {
         (self.head?.id == tip).then_some(tip)
     }
 
-    /// Whether this transaction is in its mempool.
+    /// The head that it reported in the last cycle; `None` if it did not answer, or the graph lacks that block.
+    pub fn current_head(&self) -> Option<BlockRef> {
+        self.current_tip()
+            .and(self.head)
+            .filter(|_| self.is_running())
+    }
+
+    /// The final block that it reported in the last cycle; `None` if it did not answer, or the graph lacks that block.
+    pub fn current_final(&self) -> Option<BlockRef> {
+        let reported = self.reported.as_ref().filter(|_| self.is_running())?;
+        self.finalised.filter(|last| last.id == reported.finalised)
+    }
+
+    /// Whether it reported this transaction in its mempool in the last cycle.
     pub fn has_pending(&self, transaction: &TxId) -> bool {
-        let mempool = self.mempool.as_ref();
+        let mempool = self.mempool.as_ref().filter(|_| self.is_running());
         mempool.is_some_and(|mempool| mempool.contains(transaction))
     }
 }
@@ -96,7 +109,7 @@ impl NodeView {
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum WalletUnknown {
-    /// The nodes share no block.
+    /// The nodes share no block, or it depends on nodes whose heads are unknown.
     #[error("no block is shared by a majority of the nodes")]
     NoBlock,
     /// The observer has no [`LedgerConfig`](crate::LedgerConfig).
@@ -137,19 +150,35 @@ impl ChainView {
         })
     }
 
-    /// The last final block of all running nodes; `None` if they differ.
+    /// The last final block of all running nodes; `None` if they differ, or one is unknown.
     pub fn shared_final(&self) -> Option<BlockRef> {
-        let mut finals = self.running().map(|node| node.finalised);
+        let mut finals = self.running().map(NodeView::current_final);
         let first = finals.next()??;
         finals.all(|other| other == Some(first)).then_some(first)
     }
 
-    /// The highest block that a majority of these nodes has. Nodes that are not running have none.
+    /// Whether the head of `node` is known, and the transactions of all blocks above the first one of the graph. Otherwise a transaction that is not found may still be on its chain.
+    pub fn has_all_transactions(&self, node: &NodeView) -> bool {
+        let lowest = self.graph.lowest().map(|entry| entry.height);
+        node.current_head().is_some_and(|head| {
+            let mut chain = self.graph.chain(&head.id);
+            chain.all(|entry| entry.block.transactions.is_some() || Some(entry.height) == lowest)
+        })
+    }
+
+    /// The highest block that a majority of these nodes has. Stopped nodes have none.
+    ///
+    /// `None` if observed nodes whose heads are unknown could complete a majority for a higher block.
     fn majority_head(&self, nodes: &[&str]) -> Option<BlockRef> {
-        let running = nodes.iter().filter_map(|name| self.node(name));
-        let running = running.filter(|node| node.is_running());
-        let heads: Vec<_> = running.filter_map(|node| Some(node.head?.id)).collect();
-        agreed(&self.graph, &heads, majority_of(nodes.len()))
+        let known = nodes.iter().filter_map(|name| self.node(name));
+        let observed = known.filter(|node| node.observed);
+        let heads = observed.clone().filter_map(NodeView::current_head);
+        let heads: Vec<_> = heads.map(|head| head.id).collect();
+        let (quorum, unknown) = (majority_of(nodes.len()), observed.count() - heads.len());
+        let certain = agreed(&self.graph, &heads, quorum)?;
+        let is_highest = unknown == 0
+            || agreed(&self.graph, &heads, quorum.saturating_sub(unknown)) == Some(certain);
+        is_highest.then_some(certain)
     }
 
     /// The state of a transaction on the chain of a majority of these nodes; `None` without such a
