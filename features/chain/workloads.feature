@@ -75,7 +75,7 @@ Feature: Transactions under load settle
           When I perform manual control of transactions for all wallets no time-out
       """
     Then it prints "value 20200, time_out 30: done"
-    And it prints "commands:4: SNED, transactions 1: skipped: unknown command"
+    And it prints "commands:4: SNED, transactions 1: invalid: unknown command"
     And it prints "value 0, time_out 30: done"
     And it prints "time_out 1: failed"
     And it prints "BOB: 20200 LGO in 4 outputs"
@@ -110,4 +110,4 @@ Feature: Transactions under load settle
           When I perform manual control of transactions for all wallets no time-out
       """
     Then the exit code is 0
-    And it does not print ": skipped: "
+    And it does not print ": invalid: "

@@ -81,3 +81,5 @@ Feature: A step fails if it cannot show its claim
       """
     Then the exit code is 1
     And it prints "NODE_2 did not come up"
+    # A start that the end of the scenario cancels does not come up either, but misses no deadline.
+    And it prints "not ready within 5s"

@@ -15,8 +15,8 @@ use std::{
 use cucumber::World;
 use tokio::{sync::OwnedSemaphorePermit, task::JoinHandle};
 use trellis_bootstrap::RunLedger;
-use trellis_domain::{NodeHandle, NodeName};
-use trellis_runtime::{Cluster, Journal, OperationError, OwnedCluster};
+use trellis_domain::NodeName;
+use trellis_runtime::{Cluster, Journal, OwnedCluster};
 use trellis_sessions::{
     Waiter,
     chain::{ChainSession, WalletRegistry},
@@ -51,7 +51,7 @@ pub struct TrellisWorld {
     /// The stand-in for a public chain. It outlives the clusters of the scenario.
     pub(crate) public_chain: Option<Box<Self>>,
     /// Starts that no step awaited so far.
-    pub(crate) starting: Vec<(NodeName, JoinHandle<Result<NodeHandle, OperationError>>)>,
+    pub(crate) starting: Vec<(NodeName, JoinHandle<StepResult>)>,
     /// State of steps for as long as the cluster runs.
     sessions: Extensions,
     /// State of steps for the whole scenario.

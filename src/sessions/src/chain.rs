@@ -2,8 +2,10 @@
 //!
 //! How a chain is observed is in `trellis-chain`.
 
+mod assertions;
 mod describe;
 mod facts;
+mod invariants;
 mod options;
 mod peers;
 mod port;
@@ -13,6 +15,7 @@ mod stalls;
 mod transactions;
 mod waits;
 mod wallets;
+mod witnesses;
 
 pub use describe::{describe_chain, describe_reorg};
 pub use options::{ChainOptions, FeeSponsor, WalletResource};
@@ -22,5 +25,5 @@ pub use session::ChainSession;
 pub use signing::{AccountRef, BuiltTransaction, ChainWallets, Defect};
 pub use stalls::{BlockStall, PaymentStall};
 pub use transactions::{Payload, SentTransaction};
-pub use waits::all_answer;
 pub use wallets::{NamedWallet, WalletRegistry, WalletView, funding_wallet};
+pub use witnesses::{Witnesses, all_answer};

@@ -1,14 +1,14 @@
 //! Branches: phrases about the blocks on each node's chain, and about reorgs.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use cucumber::{then, when};
-use trellis_chain::{BlockRef, ChainView, NodeView};
-use trellis_domain::NodeName;
-use trellis_sessions::chain::{describe_chain, describe_reorg};
+use trellis_chain::{BlockRef, ChainView, NodeView, Reorg};
+use trellis_domain::{Evidence, NodeName};
+use trellis_sessions::chain::{Witnesses, describe_reorg};
 
 use crate::{
-    Needs, NodeRef, StepError, StepResult, TrellisWorld, Within,
+    Needs, NodeRef, StepResult, TrellisWorld, Verdict, Within,
     effect::{Effect, Recorded, StepArguments},
     effects,
 };
@@ -43,16 +43,13 @@ effects! {
 /// Records the head of the node under this name, for later steps. Waits for at most 30 seconds while the head is the genesis block, which every node has.
 #[when(expr = "I record the tip of {node} as {string}")]
 async fn record_tip(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
-    record(world, &node, label, |node| {
-        node.current_tip().and(node.head)
-    })
-    .await
+    record(world, &node, label, NodeView::current_head).await
 }
 
 /// Records the last irreversible block (LIB) of the node under this name, for later steps. Waits for at most 30 seconds while that is the genesis block, which every node has.
 #[when(expr = "I record the LIB of {node} as {string}")]
 async fn record_lib(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
-    record(world, &node, label, |node| node.finalised).await
+    record(world, &node, label, NodeView::current_final).await
 }
 
 async fn record(
@@ -66,7 +63,7 @@ async fn record(
     let mut found = None;
     let chain = world.chain()?;
     let wait = chain.wait_for(Needs::node(name), &goal, RECORDED_WITHIN, |view| {
-        let node = view.node(name.as_str()).filter(|node| node.is_running());
+        let node = view.node(name.as_str());
         found = node.and_then(block).filter(|block| block.height > 0);
         found.is_some()
     });
@@ -86,50 +83,61 @@ async fn has_recorded(
     node: NodeRef,
     label: String,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let name = world.resolve(&node).await?;
     let block = world.recorded_block(&label)?;
     let goal = format!("{name} to have {label:?}, block {block}, on its chain");
     let has_block = |view: &ChainView| is_on_chain(view, &name, &block) == Some(true);
     let chain = world.chain()?;
-    chain
-        .wait_for(Needs::node(&name), &goal, *within, has_block)
-        .await
+    let found = chain.confirm(Witnesses::node(&name), &goal, *within, has_block);
+    world.passed(found.await?)
 }
 
 /// Fails if the recorded block is on the current chain of the node, or if that is unknown.
 #[then(expr = "{node} has not the recorded block {string} on its chain")]
-async fn has_not_recorded(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
+async fn has_not_recorded(world: &mut TrellisWorld, node: NodeRef, label: String) -> Verdict {
     let name = world.resolve(&node).await?;
     let block = world.recorded_block(&label)?;
-    let view = world.chain()?.now().await?;
-    let problem = match is_on_chain(&view, &name, &block) {
-        Some(false) => return Ok(()),
-        Some(true) => format!("{label:?}, block {block}, is on the chain of {name}"),
-        None => {
-            format!("it is unknown whether {label:?}, block {block}, is on the chain of {name}")
-        }
+    let problem = |view: &ChainView| match is_on_chain(view, &name, &block) {
+        Some(false) => None,
+        Some(true) => Some(format!(
+            "{label:?}, block {block}, is on the chain of {name}"
+        )),
+        None => Some(format!(
+            "it is unknown whether {label:?}, block {block}, is on the chain of {name}"
+        )),
     };
-    let seen = describe_chain(&view);
-    Err(StepError::new(format!("{problem}\n{seen}")))
+    let checked = world.chain()?.confirm_now(Witnesses::node(&name), problem);
+    world.passed(checked.await?)
 }
 
 /// Whether `block` is on the chain of the node; `None` while its chain is unknown.
 fn is_on_chain(view: &ChainView, name: &NodeName, block: &BlockRef) -> Option<bool> {
-    let node = view.node(name.as_str()).filter(|node| node.is_running())?;
-    view.graph.is_on_chain_of(&block.id, &node.current_tip()?)
+    let head = view.node(name.as_str())?.current_head()?;
+    view.graph.is_on_chain_of(&block.id, &head.id)
 }
 
 /// Waits until a node has left this many blocks or more for another branch. Earlier reorgs of the cluster count; a node that was behind and caught up has left none.
 #[then(expr = "a reorg of at least {int} blocks was seen in {duration}")]
-async fn reorg_seen(world: &mut TrellisWorld, blocks: u64, within: Within) -> StepResult {
+async fn reorg_seen(world: &mut TrellisWorld, blocks: u64, within: Within) -> Verdict {
     let goal = format!("a reorg of {blocks} blocks or more");
-    let deep = world
+    await_reorg(world, &goal, within, &|reorg| reorg.depth() >= blocks).await
+}
+
+async fn await_reorg(
+    world: &TrellisWorld,
+    goal: &str,
+    within: Within,
+    predicate: &(dyn Fn(&Reorg) -> bool + Sync),
+) -> Verdict {
+    let begun = Instant::now();
+    let reorg = world
         .chain()?
-        .wait_for_reorg(&goal, *within, |reorg| reorg.depth() >= blocks);
-    let reorg = deep.await?;
+        .wait_for_reorg(goal, *within, predicate)
+        .await?;
     world.journal.note(describe_reorg(&reorg));
-    Ok(())
+    // A reorg is two answers of its node: the heads before and after.
+    world.passed(Evidence::new([reorg.node], 2, begun.elapsed())?)
 }
 
 /// Waits until the node has left the recorded block for another branch, and at least this many blocks with it. Earlier reorgs count.
@@ -142,19 +150,17 @@ async fn leaves_recorded(
     label: String,
     blocks: u64,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let name = world.resolve(&node).await?;
     let block = world.recorded_block(&label)?;
     let goal =
         format!("{name} to leave {label:?}, block {block}, in a reorg of {blocks} blocks or more");
-    let left = world.chain()?.wait_for_reorg(&goal, *within, |reorg| {
+    let has_left = |reorg: &Reorg| {
         *reorg.node == *name.as_str()
             && reorg.depth() >= blocks
             && reorg.blocks_out.contains(&block.id)
-    });
-    let reorg = left.await?;
-    world.journal.note(describe_reorg(&reorg));
-    Ok(())
+    };
+    await_reorg(world, &goal, within, &has_left).await
 }
 
 /// Waits until the two nodes are on different branches: neither head is on the chain of the other node, and the fork is at least this many blocks below the higher head.
@@ -165,12 +171,12 @@ async fn on_branches(
     other: NodeRef,
     blocks: u64,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let (one, other) = (world.resolve(&one).await?, world.resolve(&other).await?);
     let goal = format!("{one} and {other} to be on branches of {blocks} blocks");
-    let needs = Needs::All(vec![one.clone(), other.clone()]);
+    let both = Witnesses::Each(vec![one.clone(), other.clone()]);
     let forked = |view: &ChainView| {
-        let head = |name: &NodeName| view.node(name.as_str())?.head;
+        let head = |name: &NodeName| view.node(name.as_str())?.current_head();
         let Some((left, right)) = head(&one).zip(head(&other)) else {
             return false;
         };
@@ -180,5 +186,5 @@ async fn on_branches(
             depths.into_iter().min() > Some(0) && depths.into_iter().max() >= Some(blocks)
         })
     };
-    world.chain()?.wait_for(needs, &goal, *within, forked).await
+    world.passed(world.chain()?.confirm(both, &goal, *within, forked).await?)
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cucumber::{gherkin::Step, given, then, when};
+use cucumber::{gherkin::Step, given, when};
 use trellis_domain::NodeName;
 use trellis_sessions::chain::{ChainApp, FeeSponsor, WalletResource};
 
@@ -141,8 +141,8 @@ fn initial_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
-/// Makes each later start of a node wait until it is online, within this time. Without this phrase a node counts as started when it answers.
-#[then(expr = "all peers must be mode online after startup in {duration}")]
+/// Makes each later start of a node wait until it is online, within this time. A start in the background does not wait, but fails the scenario at its end. Without this phrase a node counts as started when it answers.
+#[given(expr = "all peers must be mode online after startup in {duration}")]
 fn must_be_online(world: &mut TrellisWorld, within: Within) {
     world.draft.online_within = Some(*within);
 }

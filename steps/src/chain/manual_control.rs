@@ -13,7 +13,7 @@ use super::{
     wallets::{await_wallet, log_wallets},
     workloads::{DONE_WITHIN, perform},
 };
-use crate::{Effect, Program, StepError, StepResult, TrellisWorld, Within, effects};
+use crate::{Effect, Extension, Program, StepError, StepResult, TrellisWorld, Within, effects};
 
 use command::Command;
 
@@ -24,6 +24,12 @@ effects! {
     "I perform manual control of transactions for all wallets for {duration}" => |_| Ok(needs_file()),
     "I perform manual control of transactions for all wallets no time-out" => |_| Ok(needs_file()),
 }
+
+/// The command file of earlier steps, whose commands must not run again.
+#[derive(Default)]
+struct Continued(Option<CommandFile>);
+
+impl Extension for Continued {}
 
 fn path() -> Option<PathBuf> {
     env::var_os(VARIABLE)
@@ -36,7 +42,7 @@ fn needs_file() -> Vec<Effect> {
     path().is_none().then(lacks).into_iter().collect()
 }
 
-/// Runs the [commands](../how-to/chains.md#control-a-scenario-by-hand) in the file that `CUCUMBER_MANUAL_COMMAND_FILE` names, until `STOP` or the end of the time. An invalid line is reported and skipped. A command that fails is reported, and fails the step at its end.
+/// Runs the [commands](../how-to/chains.md#control-a-scenario-by-hand) in the file that `CUCUMBER_MANUAL_COMMAND_FILE` names, until `STOP` or the end of the time. A command that fails is reported, and fails the step at its end; so does a line that has not run by then, such as an invalid one that was not corrected. A later step continues after the commands that ran.
 #[when(expr = "I perform manual control of transactions for all wallets for {duration}")]
 async fn control_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
     control(world, *duration).await
@@ -50,19 +56,32 @@ async fn control_until_stopped(world: &mut TrellisWorld) -> StepResult {
 
 async fn control(world: &mut TrellisWorld, duration: Duration) -> StepResult {
     let path = path().ok_or_else(|| StepError::new(format!("set {VARIABLE}")))?;
-    let (mut file, path) = (CommandFile::new(path.clone()), path.display());
+    let earlier = world.extension_mut::<Continued>().0.take();
+    let mut file = earlier.unwrap_or_else(|| CommandFile::new(path.clone()));
+    let path = path.display();
     world.report(&format!("waiting for commands in {path}"));
-    let (begun, mut failures) = (Instant::now(), Vec::new());
+    let (begun, mut failures, mut stopped_at) = (Instant::now(), Vec::new(), usize::MAX);
     while let Some(left) = duration.checked_sub(begun.elapsed())
         && let Ok(next) = world.interruptible(timeout(left, file.next())).await?
     {
-        let (number, line) =
-            next.map_err(|error| StepError::from(error).within(format!("cannot read {path}")))?;
+        let (number, line) = match next {
+            Ok(next) => next,
+            Err(error) => {
+                failures.push(format!("cannot continue with {path}: {error}"));
+                break;
+            }
+        };
         let command_line = format!("{path}:{number}: {line}");
         let result = match line.parse() {
-            Ok(Command::Stop) => break,
+            Ok(Command::Stop) => {
+                stopped_at = number;
+                break;
+            }
             Ok(command) => run(world, command).await.map(|()| "done".to_owned()),
-            Err(problem) => Ok(format!("skipped: {problem}")),
+            Err(problem) => {
+                file.reject(&line);
+                Ok(format!("invalid: {problem}; correct or remove this line"))
+            }
         };
         let text = result.unwrap_or_else(|error| {
             failures.push(format!("{command_line}: {error}"));
@@ -70,6 +89,18 @@ async fn control(world: &mut TrellisWorld, duration: Duration) -> StepResult {
         });
         world.report(&format!("{command_line}: {text}"));
     }
+    let remaining = file.remaining().await;
+    let remaining =
+        remaining.map_err(|error| StepError::from(error).within(format!("cannot read {path}")))?;
+    for (number, line) in remaining.iter().filter(|(number, _)| *number < stopped_at) {
+        let why = match line.parse() {
+            Ok(Command::Stop) => break,
+            Ok(_) => "the step ended before it".to_owned(),
+            Err(problem) => problem,
+        };
+        failures.push(format!("{path}:{number}: {line}: not run: {why}"));
+    }
+    world.extension_mut::<Continued>().0 = Some(file);
     if failures.is_empty() {
         return Ok(());
     }
@@ -99,7 +130,9 @@ async fn run(world: &mut TrellisWorld, command: Command) -> StepResult {
                 let (count, sum) = state.of(wallet);
                 outputs.holds(count) && value.holds(sum)
             };
-            await_wallet(world, &wallet, &goal, within, &holds).await
+            await_wallet(world, &wallet, &goal, within, &holds)
+                .await
+                .map(drop)
         }
         Command::Continuous(wallets, cycle, cycles) => {
             perform(world, wallets, cycle, cycles, DONE_WITHIN).await

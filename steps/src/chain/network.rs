@@ -1,14 +1,19 @@
 //! Network: phrases about heights, convergence, finality and peers.
 
-use std::{fmt::Write as _, time::Duration};
+use std::{
+    fmt::Write as _,
+    time::{Duration, Instant},
+};
 
 use cucumber::{then, when};
 use trellis_chain::{ChainView, Mode, NodeView};
-use trellis_domain::NodeName;
-use trellis_sessions::chain::{BlockStall, all_answer, describe_chain, describe_peers};
+use trellis_domain::{Evidence, NodeName};
+use trellis_sessions::chain::{
+    BlockStall, ChainSession, Witnesses, describe_chain, describe_peers,
+};
 
 use crate::{
-    Needs, NodeRef, StepError, StepResult, TrellisWorld, Within,
+    Needs, NodeRef, StepError, StepResult, TrellisWorld, Verdict, Within,
     effect::{Effect, Recorded},
     effects,
 };
@@ -31,13 +36,15 @@ async fn has_peers(
     node: NodeRef,
     least: usize,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let name = world.resolve(&node).await?;
     let goal = format!("{name} to have {least} peers");
     let peers = world.chain()?.peers();
+    let (begun, mut answers) = (Instant::now(), 0);
     let wait = peers.wait_from_now(goal.clone(), *within, |view| {
-        let answer = view.get(name.as_str());
-        answer.is_some_and(|answer| answer.as_ref().is_ok_and(|found| found.count >= least))
+        let answer = view.get(name.as_str()).and_then(|it| it.as_ref().ok());
+        answers += u64::from(answer.is_some());
+        answer.is_some_and(|found| found.count >= least)
     });
     let seen = || {
         let latest = peers.latest();
@@ -47,19 +54,18 @@ async fn has_peers(
         .watched(Needs::node(&name), &goal, *within, seen, wait)
         .await?;
     waited.map_err(|error| StepError::new(error.describe_with(describe_peers)))?;
-    Ok(())
+    world.passed(Evidence::new([name], answers, begun.elapsed())?)
 }
 
 /// Waits until all running nodes answer one poll. Nodes that start in the background must come up within the same time.
-#[when(expr = "I wait for all nodes to be responsive in {duration}")]
-async fn all_responsive(world: &mut TrellisWorld, within: Within) -> StepResult {
-    let begun = std::time::Instant::now();
+#[then(expr = "I wait for all nodes to be responsive in {duration}")]
+async fn all_responsive(world: &mut TrellisWorld, within: Within) -> Verdict {
+    let begun = Instant::now();
     super::starting::await_starting(world, *within).await?;
     let left = within.saturating_sub(begun.elapsed());
     let chain = world.chain()?;
-    chain
-        .wait_for_all("all nodes to answer", left, |_| true)
-        .await
+    let answered = chain.confirm(Witnesses::All, "all nodes to answer", left, |_| true);
+    world.passed(answered.await?)
 }
 
 /// Waits until the chain of the node has at least this height.
@@ -69,7 +75,7 @@ async fn at_height(
     node: NodeRef,
     height: u64,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let name = world.resolve(&node).await?;
     await_height(world, &name, height, within).await
 }
@@ -79,15 +85,14 @@ async fn await_height(
     name: &NodeName,
     height: u64,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let goal = format!("{name} to be at height {height} or more");
     let chain = world.chain()?;
     let mut stall = BlockStall::detect(chain).await;
     let stall = |view: &ChainView| stall.as_mut()?.reason(height, view);
     let reached = |view: &ChainView| height_of(view, name).is_some_and(|found| found >= height);
-    chain
-        .wait_unless(stall, Needs::node(name), &goal, *within, reached)
-        .await
+    let reached = chain.confirm_unless(stall, Witnesses::node(name), &goal, *within, reached);
+    world.passed(reached.await?)
 }
 
 fn height_of(view: &ChainView, name: &NodeName) -> Option<u64> {
@@ -106,44 +111,42 @@ async fn height_now(world: &TrellisWorld, name: &NodeName) -> StepResult<u64> {
 
 /// Fails unless the chain of the node has exactly this height now; it does not wait.
 #[then(expr = "{node} is exactly at height {int}")]
-async fn exactly_at_height(world: &mut TrellisWorld, node: NodeRef, height: u64) -> StepResult {
+async fn exactly_at_height(world: &mut TrellisWorld, node: NodeRef, height: u64) -> Verdict {
     let name = world.resolve(&node).await?;
-    let found = height_now(world, &name).await?;
-    if found == height {
-        return Ok(());
-    }
-    let text = format!("{name} is at height {found}, not {height}");
-    Err(StepError::new(text))
+    let problem = |view: &ChainView| match height_of(view, &name) {
+        Some(found) if found == height => None,
+        Some(found) => Some(format!("{name} is at height {found}, not {height}")),
+        None => Some(format!("the height of {name} is unknown")),
+    };
+    let checked = world.chain()?.confirm_now(Witnesses::node(&name), problem);
+    world.passed(checked.await?)
 }
 
 /// Waits until the node takes part in the chain: it has downloaded the chain, and makes and finalises blocks.
 #[then(expr = "{node} is online in {duration}")]
-async fn is_online(world: &mut TrellisWorld, node: NodeRef, within: Within) -> StepResult {
+async fn is_online(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
-    await_mode(world, &name, &Mode::Online, *within).await
+    world.passed(await_mode(world.chain()?, &name, &Mode::Online, *within).await?)
 }
 
 /// Waits until the node reports that it does not take part in the chain yet: it downloads the chain, or waits after the download.
 #[then(expr = "{node} is bootstrapping in {duration}")]
-async fn is_bootstrapping(world: &mut TrellisWorld, node: NodeRef, within: Within) -> StepResult {
+async fn is_bootstrapping(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
-    await_mode(world, &name, &Mode::Bootstrapping, *within).await
+    world.passed(await_mode(world.chain()?, &name, &Mode::Bootstrapping, *within).await?)
 }
 
 pub(super) async fn await_mode(
-    world: &TrellisWorld,
+    chain: &ChainSession,
     name: &NodeName,
     mode: &Mode,
     within: Duration,
-) -> StepResult {
+) -> StepResult<Evidence> {
     let goal = format!("{name} to be {mode}");
-    let has_mode = |view: &ChainView| {
-        let node = view.node(name.as_str()).filter(|node| node.is_running());
-        node.and_then(|node| node.mode()) == Some(mode)
-    };
-    let chain = world.chain()?;
+    let has_mode =
+        |view: &ChainView| view.node(name.as_str()).and_then(NodeView::mode) == Some(mode);
     chain
-        .wait_for(Needs::node(name), &goal, within, has_mode)
+        .confirm(Witnesses::node(name), &goal, within, has_mode)
         .await
 }
 
@@ -164,7 +167,7 @@ async fn beyond_recorded(
     blocks: u64,
     label: String,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let name = world.resolve(&node).await?;
     let height = world.recorded_height(&label)?;
     await_height(world, &name, height.saturating_add(blocks), within).await
@@ -172,12 +175,13 @@ async fn beyond_recorded(
 
 /// Waits until the heads of all running nodes are on one chain, by ancestry, and none is more than this many blocks behind the highest. All running nodes must answer.
 #[then(expr = "all nodes converged to within {int} blocks in {duration}")]
-async fn converged(world: &mut TrellisWorld, blocks: u64, within: Within) -> StepResult {
+async fn converged(world: &mut TrellisWorld, blocks: u64, within: Within) -> Verdict {
     let goal = format!("all nodes to be on one chain within {blocks} blocks");
     let chain = world.chain()?;
-    chain
-        .wait_for_all(&goal, *within, |view| view.converged(blocks))
-        .await
+    let converged = chain.confirm(Witnesses::All, &goal, *within, |view| {
+        view.converged(blocks)
+    });
+    world.passed(converged.await?)
 }
 
 /// Waits until both hold at the same time: the chain of every running node has at least this many blocks above genesis, and all are on one chain, as in `all nodes converged to within {int} blocks in {duration}`.
@@ -189,42 +193,44 @@ async fn high_and_converged(
     height: u64,
     blocks: u64,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let goal =
         format!("all nodes to have {height} blocks and to be on one chain within {blocks} blocks");
     let chain = world.chain()?;
-    chain.check_all_observed()?;
     let mut stall = BlockStall::detect(chain).await;
     let stall = |view: &ChainView| stall.as_mut()?.reason(height, view);
     let reached = |view: &ChainView| {
         let is_high = |node: &NodeView| node.height().is_some_and(|found| found >= height);
-        all_answer(view) && view.running().all(is_high) && view.converged(blocks)
+        view.running().all(is_high) && view.converged(blocks)
     };
-    chain
-        .wait_unless(stall, Needs::AnyNode, &goal, *within, reached)
-        .await
+    let reached = chain.confirm_unless(stall, Witnesses::All, &goal, *within, reached);
+    world.passed(reached.await?)
 }
 
 /// Waits until all running nodes have the same last irreversible block (LIB), and it is not the genesis block.
 #[then(expr = "all nodes agree on LIB in {duration}")]
-async fn agree_on_lib(world: &mut TrellisWorld, within: Within) -> StepResult {
+async fn agree_on_lib(world: &mut TrellisWorld, within: Within) -> Verdict {
     await_lib(world, 1, within).await
 }
 
 /// Waits until all running nodes have the same last irreversible block (LIB), and it has at least this height.
 #[then(expr = "all nodes share the same LIB at or above height {int} in {duration}")]
-async fn share_lib(world: &mut TrellisWorld, height: u64, within: Within) -> StepResult {
+async fn share_lib(world: &mut TrellisWorld, height: u64, within: Within) -> Verdict {
     await_lib(world, height, within).await
 }
 
-async fn await_lib(world: &TrellisWorld, height: u64, within: Within) -> StepResult {
+async fn await_lib(world: &TrellisWorld, height: u64, within: Within) -> Verdict {
     let goal = format!("all nodes to have the same LIB at height {height} or more");
     let shared = |view: &ChainView| {
         let shared = view.shared_final();
         shared.is_some_and(|shared| shared.height >= height)
     };
     let chain = world.chain()?;
-    chain.wait_for_all(&goal, *within, shared).await
+    world.passed(
+        chain
+            .confirm(Witnesses::All, &goal, *within, shared)
+            .await?,
+    )
 }
 
 /// Prints and records the chain of every running node, as it is observed and as the nodes report it.
@@ -245,7 +251,7 @@ async fn query_info(world: &mut TrellisWorld) -> StepResult {
 
 /// Checks for this many seconds that the genesis time has not passed and no node makes a block.
 #[then(expr = "the configured genesis time has not passed for {int} seconds")]
-async fn genesis_not_passed(world: &mut TrellisWorld, seconds: u64) -> StepResult {
+async fn genesis_not_passed(world: &mut TrellisWorld, seconds: u64) -> Verdict {
     let within = Duration::from_secs(seconds);
     let begun = |view: &ChainView| {
         let mut nodes = view.running();
@@ -253,23 +259,21 @@ async fn genesis_not_passed(world: &mut TrellisWorld, seconds: u64) -> StepResul
     };
     let what = format!("{seconds} seconds before the genesis time");
     let chain = world.chain()?;
-    chain.must_not_happen(&what, within, |_| true, begun).await
+    world.passed(chain.confirm_never(&what, within, |_| true, begun).await?)
 }
 
 /// Fails unless the last irreversible block of the node has at least this height; it does not wait.
 #[then(expr = "{node} has its LIB at or above height {int}")]
-async fn lib_of(world: &mut TrellisWorld, node: NodeRef, height: u64) -> StepResult {
+async fn lib_of(world: &mut TrellisWorld, node: NodeRef, height: u64) -> Verdict {
     let name = world.resolve(&node).await?;
-    let view = world.chain()?.now().await?;
-    let last = view.node(name.as_str()).and_then(|node| node.finalised);
-    match last {
-        Some(last) if last.height >= height => Ok(()),
-        Some(last) => Err(StepError::new(format!(
+    let last = |view: &ChainView| view.node(name.as_str())?.current_final();
+    let problem = |view: &ChainView| match last(view) {
+        Some(last) if last.height >= height => None,
+        Some(last) => Some(format!(
             "the LIB of {name} is {last}, below height {height}"
-        ))),
-        None => Err(StepError::new(format!(
-            "the LIB of {name} is unknown\n{}",
-            describe_chain(&view)
-        ))),
-    }
+        )),
+        None => Some(format!("the LIB of {name} is unknown")),
+    };
+    let checked = world.chain()?.confirm_now(Witnesses::node(&name), problem);
+    world.passed(checked.await?)
 }

@@ -1,9 +1,13 @@
 //! Nodes: phrases that start nodes of a chain with wallets and peers, and connect or separate them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Instant,
+};
 
-use cucumber::{gherkin::Step, given, when};
+use cucumber::{gherkin::Step, given, then, when};
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, Operation};
+use trellis_report::ClusterEvent;
 use trellis_sessions::chain::{AccountRef, NamedWallet};
 
 use super::{
@@ -11,7 +15,7 @@ use super::{
     transactions::node_names,
 };
 use crate::{
-    NodeRef, StepError, StepResult, TrellisWorld,
+    NodeRef, StepError, StepResult, TrellisWorld, Verdict,
     effect::{Effect, StepArguments},
     effects,
     lifecycle::start_nodes,
@@ -123,20 +127,15 @@ fn wallet_nodes(step: &Step) -> Result<Vec<WalletNode>, String> {
     rows_of(step, WALLETS)?.iter().map(row).collect()
 }
 
-/// Starts a node in the background. The first node of a cluster is awaited until it answers. A node that does not come up fails the next step that waits for all nodes, and the scenario.
+/// Starts a node in the background. The first node of a cluster is awaited until it answers. A node that does not come up fails the next step that waits for all nodes, and the scenario. The scenario also fails if the node misses the deadline of `all peers must be mode online after startup in {duration}`.
 #[when(expr = "I immediate start {node}")]
 async fn start_at_once(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     start_in_background(world, &node, &[]).await
 }
 
 /// Starts a node and waits until it is ready. Fails when that takes less than the first number of seconds or more than the second.
-#[when(expr = "I start {node} to be ready between {int} and {int} seconds")]
-async fn start_between(
-    world: &mut TrellisWorld,
-    node: NodeRef,
-    least: u64,
-    most: u64,
-) -> StepResult {
+#[then(expr = "I start {node} to be ready between {int} and {int} seconds")]
+async fn start_between(world: &mut TrellisWorld, node: NodeRef, least: u64, most: u64) -> Verdict {
     start_timed(world, &node, &[], least, most).await
 }
 
@@ -175,7 +174,7 @@ async fn start_peer_of_two_at_once(
 }
 
 /// Starts a node with one peer, and waits until it is ready. Fails if that takes less or more than these seconds.
-#[when(
+#[then(
     expr = "I start peer {node} connected to {node} to be ready between {int} and {int} seconds"
 )]
 async fn start_peer_between(
@@ -184,12 +183,12 @@ async fn start_peer_between(
     peer: NodeRef,
     least: u64,
     most: u64,
-) -> StepResult {
+) -> Verdict {
     start_timed(world, &node, &[peer], least, most).await
 }
 
 /// Starts a node with two peers, and waits until it is ready. Fails if that takes less or more than these seconds.
-#[when(
+#[then(
     expr = "I start peer {node} connected to {node} and {node} to be ready between {int} and {int} seconds"
 )]
 async fn start_peer_of_two_between(
@@ -199,7 +198,7 @@ async fn start_peer_of_two_between(
     other: NodeRef,
     least: u64,
     most: u64,
-) -> StepResult {
+) -> Verdict {
     start_timed(world, &node, &[one, other], least, most).await
 }
 
@@ -240,9 +239,11 @@ async fn split(world: &mut TrellisWorld, step: &Step) -> StepResult {
         return Err(StepError::new("one of the two groups has no running node"));
     }
     for (side, opposite) in [(&ones, &others), (&others, &ones)] {
+        let refused: Vec<&str> = opposite.iter().map(|node| node.name().as_str()).collect();
+        let result = format!("refuses {} as peers", refused.join(", "));
         for node in side {
             let refusal = chain.deployment().refuse_peers(node, opposite);
-            world.interruptible(refusal).await??;
+            change_peers(world, "split", node.name(), &result, refusal).await?;
         }
     }
     Ok(())
@@ -254,7 +255,14 @@ async fn join_again(world: &mut TrellisWorld) -> StepResult {
     let chain = world.chain()?;
     for node in chain.cluster().running() {
         let acceptance = chain.deployment().refuse_peers(&node, &[]);
-        world.interruptible(acceptance).await??;
+        change_peers(
+            world,
+            "rejoin",
+            node.name(),
+            "accepts all peers",
+            acceptance,
+        )
+        .await?;
     }
     Ok(())
 }
@@ -267,8 +275,27 @@ async fn connect(world: &mut TrellisWorld, node: NodeRef, to: NodeRef) -> StepRe
     let cluster = chain.cluster();
     let address = chain.deployment().peer_address(&cluster.node(&to)?)?;
     let source = chain.source(&cluster.node(&node)?)?;
-    let connect = source.connect(&address);
-    world.interruptible(connect).await?.map_err(StepError::from)
+    let connect = async { Ok(source.connect(&address).await?) };
+    change_peers(world, "connect", &node, &format!("to {to}"), connect).await
+}
+
+/// Awaits a `change` of the peers of `node`, and records it as an operation.
+async fn change_peers(
+    world: &TrellisWorld,
+    operation: &str,
+    node: &NodeName,
+    result: &str,
+    change: impl Future<Output = StepResult>,
+) -> StepResult {
+    let begun = Instant::now();
+    world.interruptible(change).await??;
+    world.journal.record(ClusterEvent::Operation {
+        operation: operation.to_owned(),
+        node: node.clone(),
+        duration_us: u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX),
+        result: result.to_owned(),
+    });
+    Ok(())
 }
 
 /// Saves the data folders of all managed nodes under one label. Running nodes are stopped before and started again afterwards, all at the same time.

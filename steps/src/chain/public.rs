@@ -2,13 +2,17 @@
 
 use std::{sync::Arc, time::Duration};
 
-use cucumber::{gherkin::Step, given, when};
+use cucumber::{gherkin::Step, given, then};
 use tokio::sync::watch;
-use trellis_chain::{ChainSource, sync::SyncCheck};
-use trellis_domain::{Credential, Endpoint, ExternalNode, NodeName};
+use trellis_chain::{
+    ChainSource,
+    sync::{PeerState, SyncCheck, SyncProgress},
+};
+use trellis_domain::{Credential, Endpoint, Evidence, ExternalNode, NodeName, NodeState};
 
 use crate::{
-    Count, Extension, Needs, StepError, StepResult, TrellisWorld, Within, effects, table::rows_of,
+    Count, Extension, Needs, StepError, StepResult, TrellisWorld, Verdict, Within, effects,
+    table::rows_of,
 };
 
 const PEERS: [&str; 3] = ["public_cryptarchia_endpoint", "username", "password"];
@@ -161,14 +165,14 @@ fn reject_duplicate(listed: &[ExternalNode], peer: &ExternalNode) -> StepResult 
 }
 
 /// Waits up to 5 minutes until one poll shows all running nodes on the chain of a majority of the public peers, at most two blocks behind. Fails at once if a node is on another network. Never passes while too few peers are reachable.
-#[when(expr = "I wait for all nodes to be synced to the chain")]
-async fn synced(world: &mut TrellisWorld) -> StepResult {
+#[then(expr = "I wait for all nodes to be synced to the chain")]
+async fn synced(world: &mut TrellisWorld) -> Verdict {
     await_synced(world, SYNCED_WITHIN).await
 }
 
 /// The same with this deadline.
-#[when(expr = "I wait for all nodes to be synced to the chain in {duration}")]
-async fn synced_in(world: &mut TrellisWorld, within: Within) -> StepResult {
+#[then(expr = "I wait for all nodes to be synced to the chain in {duration}")]
+async fn synced_in(world: &mut TrellisWorld, within: Within) -> Verdict {
     await_synced(world, *within).await
 }
 
@@ -193,12 +197,14 @@ fn public_sources(world: &TrellisWorld) -> StepResult<Vec<Arc<dyn ChainSource>>>
         .collect()
 }
 
-async fn await_synced(world: &TrellisWorld, within: Duration) -> StepResult {
+async fn await_synced(world: &TrellisWorld, within: Duration) -> Verdict {
     let publics = public_sources(world)?;
     let chain = world.chain()?;
-    let running = chain.cluster().running();
+    let nodes = chain.cluster().inventory().snapshot();
+    let running = nodes
+        .nodes()
+        .filter(|node| node.state.is_running() || node.state == NodeState::Unreachable);
     let locals: Vec<Arc<dyn ChainSource>> = running
-        .iter()
         .map(|node| chain.source(node))
         .collect::<StepResult<_>>()?;
     let (sender, latest) = watch::channel(String::from("no node was queried yet"));
@@ -219,7 +225,7 @@ async fn await_synced(world: &TrellisWorld, within: Duration) -> StepResult {
         .await?;
     let verdict = &report.progress.verdict;
     if verdict.is_synced() {
-        return Ok(());
+        return world.passed(chain.cluster().with_left_out(evidence(&report.progress)?));
     }
     let waited = if report.timed_out {
         format!("waited {within:?} for {goal}; last seen:\n")
@@ -227,4 +233,23 @@ async fn await_synced(world: &TrellisWorld, within: Duration) -> StepResult {
         String::new()
     };
     Err(StepError::new(format!("{waited}{verdict}")))
+}
+
+/// The answers of the round in which all nodes were synced.
+fn evidence(round: &SyncProgress) -> StepResult<Evidence> {
+    let locals = round.verdict.locals.iter();
+    let mut answered: Vec<&str> = locals.map(|local| &*local.name).collect();
+    let mut left_out = Vec::new();
+    for peer in &round.verdict.peers {
+        match peer.state {
+            PeerState::Unreachable { .. } => left_out.push((&peer.name, "no answer")),
+            PeerState::Lying { .. } => left_out.push((&peer.name, "false answers")),
+            _ => answered.push(&peer.name),
+        }
+    }
+    let mut evidence = Evidence::new(&answered, answered.len() as u64, round.elapsed)?;
+    for (peer, reason) in left_out {
+        evidence = evidence.leaving_out(peer, reason);
+    }
+    Ok(evidence)
 }

@@ -1,8 +1,10 @@
-//! Records: the heights, blocks and transactions to which steps gave a name.
+//! Records: the heights, blocks and transactions to which steps gave a name, and the starts that they began.
 
 use std::collections::BTreeMap;
 
+use tokio::sync::oneshot;
 use trellis_chain::BlockRef;
+use trellis_domain::NodeName;
 use trellis_sessions::chain::BuiltTransaction;
 
 use super::SUBJECT;
@@ -14,6 +16,8 @@ pub(super) struct ChainRecords {
     pub(super) heights: BTreeMap<String, u64>,
     pub(super) blocks: BTreeMap<String, BlockRef>,
     pub(super) transactions: BTreeMap<String, NamedTransaction>,
+    /// The starts in the background that no step has waited for. A channel closes without a message if its start fails.
+    pub(super) starts: Vec<(NodeName, oneshot::Receiver<()>)>,
 }
 
 impl Extension for ChainRecords {}

@@ -1,6 +1,10 @@
 //! Wallets: phrases about balances and outputs, on the chain that a majority of the nodes has.
 
-use std::{fmt, str::FromStr, time::Duration};
+use std::{
+    fmt, slice,
+    str::FromStr,
+    time::{Duration, Instant},
+};
 
 use cucumber::{Parameter, then, when};
 use trellis_chain::{ChainView, Inclusion, Submitted, Wallet};
@@ -8,10 +12,13 @@ use trellis_sessions::chain::{PaymentStall, WalletView};
 
 use super::{faucet::FaucetEndpoint, transactions::PAID_WITHIN};
 use crate::{
-    Needs, StepError, StepResult, TrellisWorld, Within,
+    StepError, StepResult, TrellisWorld, Verdict, Within,
     effect::{Effect, StepArguments},
     effects,
 };
+
+/// How long the balance of the sponsor may be unknown; the phrase has no deadline that a user could shorten.
+const SPONSOR_UNKNOWN_MAX: Duration = Duration::from_secs(10);
 
 crate::parameter!(Amount);
 
@@ -133,7 +140,7 @@ async fn has_outputs(
     name: String,
     outputs: Amount,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let goal = format!("{outputs} outputs");
     let holds = |wallet: &Wallet| outputs.holds(wallet.outputs_count() as u128);
     await_wallet(world, &name, &goal, *within, &holds).await
@@ -146,7 +153,7 @@ async fn has_value(
     name: String,
     value: Amount,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let goal = format!("{value} LGO");
     let holds = |wallet: &Wallet| value.holds(wallet.balance());
     await_wallet(world, &name, &goal, *within, &holds).await
@@ -160,7 +167,7 @@ async fn has_both(
     outputs: Amount,
     value: Amount,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let goal = format!("{outputs} outputs and {value} LGO");
     let holds = |wallet: &Wallet| {
         outputs.holds(wallet.outputs_count() as u128) && value.holds(wallet.balance())
@@ -176,7 +183,7 @@ async fn has_exactly(
     outputs: u128,
     value: u128,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let (outputs, value) = (Amount::Exactly(outputs), Amount::Exactly(value));
     has_both(world, name, outputs, value, within).await
 }
@@ -188,7 +195,7 @@ async fn has_encumbered(
     name: String,
     outputs: Amount,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let goal = format!("{outputs} encumbered outputs");
     let holds = |wallet: &Wallet| outputs.holds(wallet.encumbered.len() as u128);
     await_wallet(world, &name, &goal, *within, &holds).await
@@ -196,7 +203,7 @@ async fn has_encumbered(
 
 /// Waits until every submitted transaction of the wallet is in a block that is final for all running nodes.
 #[then(expr = "wallet {string} has all submitted transactions settled in {duration}")]
-async fn all_settled(world: &mut TrellisWorld, name: String, within: Within) -> StepResult {
+async fn all_settled(world: &mut TrellisWorld, name: String, within: Within) -> Verdict {
     await_transactions(world, &name, "settled", within, |inclusion| {
         matches!(inclusion, Inclusion::Finalised { .. })
     })
@@ -205,7 +212,7 @@ async fn all_settled(world: &mut TrellisWorld, name: String, within: Within) -> 
 
 /// Waits until every submitted transaction of the wallet is in a block of the chain that a majority of its node's group has.
 #[then(expr = "wallet {string} has all submitted transactions included in {duration}")]
-async fn all_included(world: &mut TrellisWorld, name: String, within: Within) -> StepResult {
+async fn all_included(world: &mut TrellisWorld, name: String, within: Within) -> Verdict {
     await_transactions(world, &name, "included", within, Inclusion::is_included).await
 }
 
@@ -215,22 +222,21 @@ async fn await_transactions(
     state: &str,
     within: Within,
     predicate: fn(&Inclusion) -> bool,
-) -> StepResult {
+) -> Verdict {
     let chain = world.chain()?;
     let wallet = wallet(world, name).await?;
-    chain
-        .wait_for_transactions(Some(&wallet), state, *within, predicate)
-        .await
+    let reached = chain.confirm_transactions(Some(&wallet), state, *within, predicate);
+    world.passed(reached.await?)
 }
 
 /// Waits until every named wallet has at least this many outputs, all at the same time: `on-chain`, `encumbered` (spent by a pending transaction) or `available` (not spent).
-#[when(expr = "I verify each wallet has minimum {int} outputs {string} in {duration}")]
+#[then(expr = "I verify each wallet has minimum {int} outputs {string} in {duration}")]
 async fn each_has(
     world: &mut TrellisWorld,
     least: usize,
     state: OutputState,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let wallets = Wallets::User.open(world).await?;
     let goal = format!("each wallet to have {least} {state} outputs or more");
     let holds = |wallet: &Wallet| state.of(wallet).0 >= least as u128;
@@ -251,9 +257,9 @@ pub(super) async fn log_wallets(world: &TrellisWorld, wallets: &[WalletView]) ->
     Ok(())
 }
 
-/// Fails unless the account that pays fees has spent exactly the fees of all submitted transactions. Waits for at most 60 seconds until they are included.
+/// Fails unless the account that pays fees has spent exactly the fees of all submitted transactions. Waits for at most 60 seconds until they are included, and for 10 seconds while its balance is unknown.
 #[then(expr = "tracked wallet fees equal sponsored fee account spent fees")]
-async fn fees_equal(world: &mut TrellisWorld) -> StepResult {
+async fn fees_equal(world: &mut TrellisWorld) -> Verdict {
     let chain = world.chain()?;
     let Some(sponsor) = chain.options().sponsor else {
         return Err(StepError::new(
@@ -262,19 +268,30 @@ async fn fees_equal(world: &mut TrellisWorld) -> StepResult {
     };
     let wallets = Wallets::All.open(world).await?;
     let account = world.interruptible(chain.sponsor(&wallets[0])).await??;
-    let fees: u128 = chain.sent().iter().map(|sent| u128::from(sent.fee)).sum();
+    let sent = chain.sent();
+    let fees: u128 = sent.iter().map(|sent| u128::from(sent.fee)).sum();
     let had = u128::from(sponsor.tokens) * u128::from(sponsor.value);
-    let none = Submitted::default();
     let goal = format!("the sponsor to have spent {fees} LGO of {had}");
-    let spent = |view: &ChainView| {
-        let wallet = account.read(view, &none);
-        wallet.is_ok_and(|wallet| had.checked_sub(wallet.balance()) == Some(fees))
+    let mut known_at = Instant::now();
+    let stall = |view: &ChainView| {
+        if let Err(error) = account.read(view, &Submitted::default()) {
+            return (known_at.elapsed() > SPONSOR_UNKNOWN_MAX)
+                .then(|| format!("its balance was unknown for {SPONSOR_UNKNOWN_MAX:?}: {error}"));
+        }
+        known_at = Instant::now();
+        let mut states = sent.iter().map(|sent| account.inclusion(view, &sent.id));
+        let all_included = states.all(|state| state.is_some_and(|it| it.is_included()));
+        all_included.then(|| "all submitted transactions are in blocks".to_owned())
     };
-    let waited = chain.wait_for(Needs::AnyNode, &goal, PAID_WITHIN, spent);
-    waited.await.map_err(|error| {
-        let held = chain.describe_wallet(&account);
-        StepError::new(format!("{error}\n{held}"))
-    })
+    let has_paid = |wallet: &Wallet| had.checked_sub(wallet.balance()) == Some(fees);
+    let paid = chain.confirm_wallets(
+        stall,
+        &goal,
+        PAID_WITHIN,
+        slice::from_ref(&account),
+        has_paid,
+    );
+    world.passed(paid.await?)
 }
 
 /// A selection of the scenario's wallets.
@@ -316,7 +333,7 @@ pub(super) async fn await_wallet(
     what: &str,
     within: Duration,
     predicate: &(dyn Fn(&Wallet) -> bool + Sync),
-) -> StepResult {
+) -> Verdict {
     let wallet = wallet(world, name).await?;
     let goal = format!("wallet {name} to have {what}");
     await_wallets(world, &goal, within, &[wallet], predicate).await
@@ -328,7 +345,7 @@ async fn await_wallets(
     within: Duration,
     wallets: &[WalletView],
     predicate: &(dyn Fn(&Wallet) -> bool + Sync),
-) -> StepResult {
+) -> Verdict {
     let chain = world.chain()?;
     // A faucet may still pay.
     let mut stall = match world.extension::<FaucetEndpoint>() {
@@ -336,9 +353,8 @@ async fn await_wallets(
         None => PaymentStall::detect(chain),
     };
     let stall = |view: &ChainView| stall.as_mut()?.reason(wallets, view);
-    chain
-        .wait_for_wallets(stall, goal, within, wallets, predicate)
-        .await
+    let reached = chain.confirm_wallets(stall, goal, within, wallets, predicate);
+    world.passed(reached.await?)
 }
 
 #[cfg(test)]

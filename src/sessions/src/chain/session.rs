@@ -6,8 +6,10 @@ use std::{
     time::Duration,
 };
 
-use trellis_chain::{ChainEvent, ChainObserver, ChainSource, ChainView, Owner, Reorg, Submitted};
-use trellis_domain::{NodeHandle, NodeName};
+use trellis_chain::{
+    ChainEvent, ChainObserver, ChainSource, ChainView, NodeView, Owner, Reorg, Submitted,
+};
+use trellis_domain::{NodeHandle, NodeName, NodeState};
 use trellis_observation::{Cursor, ObservationConfig, ObservationHandle};
 use trellis_runtime::{Cluster, NodeSources};
 
@@ -149,9 +151,34 @@ impl ChainSession {
     /// The poll timed out.
     pub async fn now(&self) -> StepResult<ChainView> {
         match self.0.chain.refresh().await {
-            Ok(seen) => Ok(seen.snapshot.clone()),
+            Ok(seen) => Ok(self.with_unpolled(&seen.snapshot)),
             Err(error) => Err(StepError::new(error.describe_with(describe_chain))),
         }
+    }
+
+    /// `view` with the nodes that should answer but were not polled, as failing ones. Without them a claim about all nodes would skip them.
+    pub(super) fn with_unpolled(&self, view: &ChainView) -> ChainView {
+        let mut view = view.clone();
+        for node in self.0.cluster.inventory().snapshot().nodes() {
+            let name = node.name().as_str();
+            let why = match &node.state {
+                _ if view.node(name).is_some_and(|node| node.observed) => continue,
+                NodeState::Unreachable => "unreachable since the cluster started",
+                state if state.is_running() => "not polled",
+                _ => continue,
+            };
+            let unknown = NodeView {
+                name: name.into(),
+                observed: true,
+                failing: Some(why.into()),
+                reported: None,
+                head: None,
+                finalised: None,
+                mempool: None,
+            };
+            Arc::make_mut(&mut view.nodes).insert(name.into(), unknown);
+        }
+        view
     }
 
     /// The last view of the chain, as text.
@@ -159,7 +186,7 @@ impl ChainSession {
         let latest = self.0.chain.latest();
         latest.map_or_else(
             || "the chain was not observed yet".to_owned(),
-            |seen| describe_chain(&seen.snapshot),
+            |seen| describe_chain(&self.with_unpolled(&seen.snapshot)),
         )
     }
 

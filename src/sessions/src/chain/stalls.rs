@@ -51,7 +51,7 @@ impl BlockStall {
     /// Why no running node will be at `height`.
     pub fn reason(&mut self, height: u64, view: &ChainView) -> Option<String> {
         let best = view.running().filter_map(NodeView::height).max();
-        if best.is_some_and(|best| best >= height) {
+        if !all_answer(view) || best.is_some_and(|best| best >= height) {
             self.since = None;
             return None;
         }

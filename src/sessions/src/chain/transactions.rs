@@ -258,7 +258,7 @@ impl ChainSession {
     /// The balance of a wallet in the last view, as text.
     pub fn describe_wallet(&self, wallet: &WalletView) -> String {
         match self.chain().latest() {
-            Some(seen) => wallet.describe(&seen.snapshot, &self.spent()),
+            Some(seen) => wallet.describe(&self.with_unpolled(&seen.snapshot), &self.spent()),
             None => "the chain was not observed yet".to_owned(),
         }
     }

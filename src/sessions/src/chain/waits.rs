@@ -1,15 +1,20 @@
-//! Waits and invariants on the observed chain.
+//! Waits on the observed chain that return no evidence. Assertions use the `confirm` methods.
 
-use std::{fmt::Write as _, time::Duration};
+use std::time::Duration;
 
-use trellis_chain::{ChainView, Inclusion, NodeView, Reorg, TxId, Wallet};
-use trellis_observation::WaitReason;
+use trellis_chain::{ChainView, Inclusion, Reorg, Wallet};
+use trellis_observation::{WaitError, WaitReason};
 
-use super::{ChainSession, WalletView, describe_chain, describe_reorg, wallets::observed_nodes};
+use super::{ChainSession, WalletView, Witnesses, describe_chain, describe_reorg};
 use crate::{Needs, StepError, StepResult};
 
+/// A condition on a view. Not generic, so that each wait is compiled once instead of for each step.
+pub(super) type Condition<'a> = &'a mut (dyn FnMut(&ChainView) -> bool + Send);
+/// Gives the reason why a goal cannot be reached.
+pub(super) type Stall<'a> = &'a mut (dyn FnMut(&ChainView) -> Option<String> + Send);
+
 impl ChainSession {
-    /// Waits until a view from after this call satisfies `predicate`.
+    /// Waits until a view from after this call satisfies `predicate`, which also gets views without answers.
     ///
     /// # Errors
     /// The goal, the time, and the last view; a node that it `needs` and that is down; or an interruption.
@@ -18,25 +23,10 @@ impl ChainSession {
         needs: Needs,
         goal: &str,
         within: Duration,
-        mut predicate: impl FnMut(&ChainView) -> bool + Send,
+        predicate: impl FnMut(&ChainView) -> bool + Send,
     ) -> StepResult {
-        self.wait_for_dyn(needs, goal, within, &mut predicate).await
-    }
-
-    /// Not generic, so that it is compiled once instead of for each step.
-    async fn wait_for_dyn(
-        &self,
-        needs: Needs,
-        goal: &str,
-        within: Duration,
-        predicate: &mut (dyn FnMut(&ChainView) -> bool + Send),
-    ) -> StepResult {
-        let wait = self.chain().wait_from_now(goal, within, predicate);
-        let seen = || self.last_seen();
-        let waiter = self.waiter();
-        let waited = waiter.watched(needs, goal, within, seen, wait).await?;
-        waited.map_err(|error| StepError::new(error.describe_with(describe_chain)))?;
-        Ok(())
+        self.wait_unless(|_| None, needs, goal, within, predicate)
+            .await
     }
 
     /// Waits as [`ChainSession::wait_for`], and fails as soon as `stall` gives a reason why the goal cannot be reached.
@@ -51,76 +41,37 @@ impl ChainSession {
         within: Duration,
         mut predicate: impl FnMut(&ChainView) -> bool + Send,
     ) -> StepResult {
-        let mut reason = None;
-        self.wait_for(needs, goal, within, |view| {
-            if predicate(view) {
-                return true;
-            }
-            reason = stall(view);
-            reason.is_some()
-        })
-        .await?;
-        match reason {
-            None => Ok(()),
-            Some(reason) => Err(StepError::new(format!(
-                "cannot wait for {goal}: {reason}\n{}",
-                self.last_seen()
-            ))),
-        }
+        let reached = self.reach(&mut stall, needs, goal, within, &mut predicate);
+        reached.await.map(drop)
     }
 
-    /// Waits until all running nodes answer one poll whose view satisfies `predicate`.
+    /// [`ChainSession::confirm`] with [`Witnesses::All`], without the evidence.
     ///
     /// # Errors
-    /// As for [`ChainSession::wait_for`], and a running node that cannot be observed.
+    /// As for that method.
     pub async fn wait_for_all(
         &self,
         goal: &str,
         within: Duration,
-        mut predicate: impl FnMut(&ChainView) -> bool + Send,
+        predicate: impl FnMut(&ChainView) -> bool + Send,
     ) -> StepResult {
-        self.check_all_observed()?;
-        let all = |view: &ChainView| all_answer(view) && predicate(view);
-        self.wait_for(Needs::AnyNode, goal, within, all).await
+        let confirmed = self.confirm(Witnesses::All, goal, within, predicate);
+        confirmed.await.map(drop)
     }
 
-    /// Checks `within` the time that `breach` never holds. Views can be incomplete, so there is a last one, which all nodes must answer and for which `is_known` must hold.
+    /// [`ChainSession::confirm_never`] without the evidence.
     ///
     /// # Errors
-    /// A breach, or a last view that is incomplete.
+    /// As for that method.
     pub async fn must_not_happen(
         &self,
         invariant: &str,
         within: Duration,
         is_known: impl Fn(&ChainView) -> bool + Sync,
-        mut breach: impl FnMut(&ChainView) -> bool + Send,
+        breach: impl FnMut(&ChainView) -> bool + Send,
     ) -> StepResult {
-        self.check_all_observed()?;
-        let wait = self.chain().wait_from_now(invariant, within, &mut breach);
-        let seen = || self.last_seen();
-        let waiter = self.waiter();
-        let waited = waiter.watched(Needs::Nothing, invariant, within, seen, wait);
-        let broken = match waited.await? {
-            Ok(seen) => Some(seen.snapshot.clone()),
-            Err(error) if error.reason == WaitReason::Timeout => {
-                let last = waiter.interruptible(self.now()).await??;
-                if !all_answer(&last) || !is_known(&last) {
-                    return Err(StepError::new(format!(
-                        "cannot check {invariant}: not all nodes answered\n{}",
-                        self.last_seen()
-                    )));
-                }
-                breach(&last).then_some(last)
-            }
-            Err(error) => return Err(StepError::new(error.describe_with(describe_chain))),
-        };
-        match broken {
-            None => Ok(()),
-            Some(view) => Err(StepError::new(format!(
-                "{invariant} did not last\n{}",
-                describe_chain(&view)
-            ))),
-        }
+        let confirmed = self.confirm_never(invariant, within, is_known, breach);
+        confirmed.await.map(drop)
     }
 
     /// Waits for a reorg that satisfies `predicate`; earlier ones count.
@@ -150,10 +101,10 @@ impl ChainSession {
         )))
     }
 
-    /// Waits until `predicate` holds for all `wallets` in one view. `stall` is as for [`ChainSession::wait_unless`].
+    /// [`ChainSession::confirm_wallets`] without the evidence.
     ///
     /// # Errors
-    /// As for [`ChainSession::wait_unless`], with the last balances.
+    /// As for that method.
     pub async fn wait_for_wallets(
         &self,
         stall: impl FnMut(&ChainView) -> Option<String> + Send,
@@ -162,24 +113,14 @@ impl ChainSession {
         wallets: &[WalletView],
         predicate: impl Fn(&Wallet) -> bool + Sync,
     ) -> StepResult {
-        let spent = self.spent();
-        let all = |view: &ChainView| {
-            let holds = |wallet: &WalletView| {
-                let held = wallet.read(view, &spent);
-                held.is_ok_and(|held| predicate(&held))
-            };
-            wallets.iter().all(holds)
-        };
-        let waited = self.wait_unless(stall, Needs::AnyNode, goal, within, all);
-        waited
-            .await
-            .map_err(|error| StepError::new(format!("{error}\n{}", self.describe_wallets(wallets))))
+        let confirmed = self.confirm_wallets(stall, goal, within, wallets, predicate);
+        confirmed.await.map(drop)
     }
 
-    /// Waits until `predicate` holds for every transaction that was submitted so far, by `wallet` or by all. `state` is the end of "all transactions to be ..".
+    /// [`ChainSession::confirm_transactions`] without the evidence.
     ///
     /// # Errors
-    /// No transaction at all, or those for which it did not hold in time.
+    /// As for that method.
     pub async fn wait_for_transactions(
         &self,
         wallet: Option<&WalletView>,
@@ -187,44 +128,67 @@ impl ChainSession {
         within: Duration,
         predicate: impl Fn(&Inclusion) -> bool + Sync,
     ) -> StepResult {
-        let name = wallet.map(|wallet| &wallet.wallet.name);
-        let owner = name.map_or_else(
-            || "the scenario".to_owned(),
-            |name| format!("wallet {name}"),
-        );
-        let sent = self.sent().into_iter();
-        let sent = sent.filter(|sent| name.is_none_or(|name| sent.wallet == *name));
-        let ids: Vec<TxId> = sent.map(|sent| sent.id).collect();
-        if ids.is_empty() {
-            return Err(StepError::new(format!(
-                "{owner} has submitted no transaction that could be {state}"
-            )));
-        }
-        let inclusion = |view: &ChainView, id: &TxId| match wallet {
-            Some(wallet) => wallet.inclusion(view, id),
-            None => view.inclusion(id, &observed_nodes(view)),
-        };
-        let holds =
-            |view: &ChainView, id: &TxId| inclusion(view, id).is_some_and(|it| predicate(&it));
-        let goal = format!("all {} transactions of {owner} to be {state}", ids.len());
-        let all = |view: &ChainView| ids.iter().all(|id| holds(view, id));
-        let Err(error) = self.wait_for(Needs::AnyNode, &goal, within, all).await else {
-            return Ok(());
-        };
-        let mut text = format!("{error}\nnot {state}:");
-        if let Some(seen) = self.chain().latest() {
-            for id in ids.iter().filter(|id| !holds(&seen.snapshot, id)) {
-                let inclusion = inclusion(&seen.snapshot, id);
-                let inclusion = inclusion.map_or_else(|| "unknown".to_owned(), |it| it.to_string());
-                write!(text, "\n  {id}: {inclusion}")?;
+        let confirmed = self.confirm_transactions(wallet, state, within, predicate);
+        confirmed.await.map(drop)
+    }
+
+    /// The first view from after this call in which the goal `is_reached`.
+    pub(super) async fn reach(
+        &self,
+        stall: Stall<'_>,
+        needs: Needs,
+        goal: &str,
+        within: Duration,
+        is_reached: Condition<'_>,
+    ) -> StepResult<ChainView> {
+        let (mut reason, mut was_polled) = (None, false);
+        let mut is_over = |view: &ChainView| {
+            was_polled = true;
+            if is_reached(view) {
+                return true;
             }
-        }
+            reason = stall(view);
+            reason.is_some()
+        };
+        let ended = self.follow(needs, goal, within, &mut is_over).await?;
+        let text = match (ended, reason) {
+            (Ok(view), None) => return Ok(view),
+            (Ok(view), Some(reason)) => {
+                let seen = describe_chain(&view);
+                format!("cannot wait for {goal}: {reason}\n{seen}")
+            }
+            // A silent node delays the poll, and the view from before would show it as healthy.
+            (Err(error), _) if error.reason == WaitReason::Timeout && !was_polled => {
+                let next = self.waiter().interruptible(self.now()).await?;
+                let seen = next.map_or_else(|error| error.to_string(), |it| describe_chain(&it));
+                format!(
+                    "waited {within:?} for {goal}; no poll ended in that time; the next one: {seen}"
+                )
+            }
+            (Err(error), _) => self.describe_failure(&error),
+        };
         Err(StepError::new(text))
     }
-}
 
-/// Whether there are nodes, and all of them answered in this view.
-pub fn all_answer(view: &ChainView) -> bool {
-    let mut observed = view.nodes.values().filter(|node| node.observed);
-    observed.clone().next().is_some() && observed.all(NodeView::is_running)
+    /// Passes each view from after this call to `is_over`, and returns the one that ends the wait. The inner error is that of the observation.
+    pub(super) async fn follow(
+        &self,
+        needs: Needs,
+        goal: &str,
+        within: Duration,
+        is_over: Condition<'_>,
+    ) -> StepResult<Result<ChainView, WaitError<ChainView>>> {
+        let mut last = None;
+        let wait = self.chain().wait_from_now(goal, within, |view| {
+            is_over(last.insert(self.with_unpolled(view)))
+        });
+        let seen = || self.last_seen();
+        let waiter = self.waiter();
+        let waited = waiter.watched(needs, goal, within, seen, wait).await?;
+        Ok(waited.map(|_| last.expect("a view has ended the wait")))
+    }
+
+    pub(super) fn describe_failure(&self, error: &WaitError<ChainView>) -> String {
+        error.describe_with(|view| describe_chain(&self.with_unpolled(view)))
+    }
 }

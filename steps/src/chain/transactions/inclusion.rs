@@ -2,11 +2,11 @@
 
 use cucumber::{gherkin::Step, then};
 use trellis_chain::{ChainView, TxId};
-use trellis_domain::NodeName;
-use trellis_sessions::chain::{all_answer, describe_chain};
+use trellis_domain::{Evidence, NodeName};
+use trellis_sessions::chain::Witnesses;
 
 use super::node_names;
-use crate::{Needs, NodeRef, StepError, StepResult, TrellisWorld, Within};
+use crate::{NodeRef, StepError, StepResult, TrellisWorld, Verdict, Within};
 
 /// Waits until the transaction is in a block on the chain of the node. A mempool, or a block of another branch, does not count.
 #[then(expr = "transaction {string} is included on {node} in {duration}")]
@@ -15,24 +15,24 @@ async fn included(
     alias: String,
     node: NodeRef,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let name = world.resolve(&node).await?;
     let id = id_of(world, &alias)?;
     let goal = format!("{alias:?} to be in a block on the chain of {name}");
     let is_included = |view: &ChainView| is_included(view, &id, name.as_str());
     let chain = world.chain()?;
-    let waited = chain.wait_for(Needs::node(&name), &goal, *within, is_included);
+    let waited = chain.confirm(Witnesses::node(&name), &goal, *within, is_included);
     with_inclusion(world, &alias, &id, waited.await)
 }
 
-/// Checks for this long that the transaction is in no block on the chain of any running node. After that time all of them must answer.
+/// Checks for this long that the transaction is in no block on the chain of any running node. After that time all of them must answer, and 10 seconds without the answers of all fail the step.
 #[then(expr = "transaction {string} is not included in {duration}")]
-async fn not_included(world: &mut TrellisWorld, alias: String, within: Within) -> StepResult {
+async fn not_included(world: &mut TrellisWorld, alias: String, within: Within) -> Verdict {
     let id = id_of(world, &alias)?;
     let what = format!("{alias:?} staying out of all chains");
     let breach = |view: &ChainView| included_anywhere(view, &id);
     let chain = world.chain()?;
-    let checked = chain.must_not_happen(&what, *within, all_heads_known, breach);
+    let checked = chain.confirm_never(&what, *within, all_blocks_known, breach);
     with_inclusion(world, &alias, &id, checked.await)
 }
 
@@ -43,23 +43,18 @@ async fn not_included_for(
     alias: String,
     blocks: u64,
     within: Within,
-) -> StepResult {
-    let breach = Breach {
-        text: "is in a block",
-        is_known: all_heads_known,
-        found: included_anywhere,
-    };
-    for_blocks(world, &alias, blocks, within, breach).await
+) -> Verdict {
+    let id = id_of(world, &alias)?;
+    let what = format!("{alias:?} staying out of all chains");
+    let breach = |view: &ChainView| included_anywhere(view, &id);
+    let chain = world.chain()?;
+    let checked = chain.confirm_never_for_blocks(&what, blocks, *within, all_blocks_known, breach);
+    with_inclusion(world, &alias, &id, checked.await)
 }
 
 /// Waits until the transaction is in the mempools of all nodes in a table with the column `node_name`, at the same time.
 #[then(expr = "transaction {string} is pending in mempool of nodes in {duration}:")]
-async fn pending(
-    world: &mut TrellisWorld,
-    alias: String,
-    within: Within,
-    step: &Step,
-) -> StepResult {
+async fn pending(world: &mut TrellisWorld, alias: String, within: Within, step: &Step) -> Verdict {
     let nodes = node_names(step).map_err(StepError::new)?;
     let id = id_of(world, &alias)?;
     let goal = format!("{alias:?} to be in the mempools");
@@ -70,20 +65,20 @@ async fn pending(
         };
         nodes.iter().all(has)
     };
-    let needs = Needs::All(nodes.clone());
+    let each = Witnesses::Each(nodes.clone());
     let chain = world.chain()?;
-    let waited = chain.wait_for(needs, &goal, *within, is_pending).await;
+    let waited = chain.confirm(each, &goal, *within, is_pending).await;
     with_inclusion(world, &alias, &id, waited)
 }
 
 /// Waits until the transaction is in the mempool of no running node.
 #[then(expr = "transaction {string} is not pending in mempool of all nodes in {duration}")]
-async fn not_pending(world: &mut TrellisWorld, alias: String, within: Within) -> StepResult {
+async fn not_pending(world: &mut TrellisWorld, alias: String, within: Within) -> Verdict {
     let id = id_of(world, &alias)?;
     let goal = format!("{alias:?} to be in no mempool");
     let is_gone = |view: &ChainView| all_mempools_known(view) && !pending_anywhere(view, &id);
     let chain = world.chain()?;
-    let waited = chain.wait_for_all(&goal, *within, is_gone).await;
+    let waited = chain.confirm(Witnesses::All, &goal, *within, is_gone).await;
     with_inclusion(world, &alias, &id, waited)
 }
 
@@ -96,59 +91,14 @@ async fn remains_not_pending(
     alias: String,
     blocks: u64,
     within: Within,
-) -> StepResult {
-    let breach = Breach {
-        text: "is in a mempool",
-        is_known: all_mempools_known,
-        found: pending_anywhere,
-    };
-    for_blocks(world, &alias, blocks, within, breach).await
-}
-
-/// A state that a transaction must not have.
-struct Breach {
-    /// The state, after the name of the transaction.
-    text: &'static str,
-    /// Whether a view is complete enough to show it.
-    is_known: fn(&ChainView) -> bool,
-    /// Whether a view shows it.
-    found: fn(&ChainView, &TxId) -> bool,
-}
-
-/// Checks until the best chain is this many blocks higher.
-async fn for_blocks(
-    world: &TrellisWorld,
-    alias: &str,
-    blocks: u64,
-    within: Within,
-    breach: Breach,
-) -> StepResult {
-    let id = id_of(world, alias)?;
+) -> Verdict {
+    let id = id_of(world, &alias)?;
+    let what = format!("{alias:?} staying out of all mempools");
+    let breach = |view: &ChainView| pending_anywhere(view, &id);
     let chain = world.chain()?;
-    chain.check_all_observed()?;
-    let height = |view: &ChainView| view.best_head().map_or(0, |best| best.height);
-    let wanted = height(&chain.now().await?).saturating_add(blocks);
-    let goal = format!(
-        "height {wanted}, to check that {alias:?} never {}",
-        breach.text
-    );
-    let mut broken = None;
-    // A view that lacks nodes proves nothing, so the last one must be complete.
-    let is_over = |view: &ChainView| {
-        if (breach.found)(view, &id) {
-            broken = Some(describe_chain(view));
-        }
-        let is_complete = all_answer(view) && (breach.is_known)(view);
-        broken.is_some() || (is_complete && height(view) >= wanted)
-    };
-    let waited = chain
-        .wait_for(Needs::AnyNode, &goal, *within, is_over)
-        .await;
-    let checked = waited.and_then(|()| match broken {
-        None => Ok(()),
-        Some(seen) => Err(StepError::new(format!("{alias:?} {}\n{seen}", breach.text))),
-    });
-    with_inclusion(world, alias, &id, checked)
+    let checked =
+        chain.confirm_never_for_blocks(&what, blocks, *within, all_mempools_known, breach);
+    with_inclusion(world, &alias, &id, checked.await)
 }
 
 fn id_of(world: &TrellisWorld, alias: &str) -> StepResult<TxId> {
@@ -165,10 +115,9 @@ fn included_anywhere(view: &ChainView, id: &TxId) -> bool {
     running.any(|node| is_included(view, id, &node.name))
 }
 
-/// Whether the current head of every running node is in the graph.
-fn all_heads_known(view: &ChainView) -> bool {
+fn all_blocks_known(view: &ChainView) -> bool {
     let mut running = view.running();
-    running.all(|node| node.current_tip().is_some())
+    running.all(|node| view.has_all_transactions(node))
 }
 
 fn pending_anywhere(view: &ChainView, id: &TxId) -> bool {
@@ -181,9 +130,14 @@ fn all_mempools_known(view: &ChainView) -> bool {
     running.all(|node| node.mempool.is_some())
 }
 
-/// Adds the state of the transaction on each node to an error.
-fn with_inclusion(world: &TrellisWorld, alias: &str, id: &TxId, result: StepResult) -> StepResult {
-    result.map_err(|error| {
+/// The verdict for `result`; an error gets the state of the transaction on each node.
+fn with_inclusion(
+    world: &TrellisWorld,
+    alias: &str,
+    id: &TxId,
+    result: StepResult<Evidence>,
+) -> Verdict {
+    let evidence = result.map_err(|error| {
         let seen = world.chain().ok().and_then(|chain| chain.chain().latest());
         let Some(seen) = seen else { return error };
         let view = &seen.snapshot;
@@ -194,5 +148,6 @@ fn with_inclusion(world: &TrellisWorld, alias: &str, id: &TxId, result: StepResu
         });
         let lines: String = lines.collect();
         StepError::new(format!("{error}\n{alias:?} ({id}):{lines}"))
-    })
+    })?;
+    world.passed(evidence)
 }

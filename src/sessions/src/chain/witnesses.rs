@@ -1,0 +1,109 @@
+//! Witnesses: the nodes whose answers a claim about the chain needs, and the count of these answers.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use tokio::time::Instant;
+use trellis_chain::{ChainView, NodeView};
+use trellis_domain::{Evidence, NodeName};
+use trellis_runtime::Cluster;
+
+use crate::{Needs, StepResult};
+
+/// The nodes that must answer a poll before a claim is checked on its view.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Witnesses {
+    /// All nodes that no step has stopped or paused.
+    All,
+    /// At least one node; the claim decides whether the answers suffice.
+    Any,
+    /// Each of these.
+    Each(Vec<NodeName>),
+    /// At least one of these; the claim decides whether the answers suffice.
+    AnyOf(Vec<NodeName>),
+}
+
+impl Witnesses {
+    /// Only this node.
+    pub fn node(name: &NodeName) -> Self {
+        Self::Each(vec![name.clone()])
+    }
+
+    pub(super) fn needs(&self) -> Needs {
+        match self {
+            Self::Each(names) => Needs::All(names.clone()),
+            Self::All | Self::Any | Self::AnyOf(_) => Needs::AnyNode,
+        }
+    }
+
+    pub(super) fn have_answered(&self, view: &ChainView) -> bool {
+        let answers = |name: &NodeName| view.node(name.as_str()).is_some_and(NodeView::is_running);
+        match self {
+            Self::All => all_answer(view),
+            Self::Any => view.running().next().is_some(),
+            Self::Each(names) => names.iter().all(answers),
+            Self::AnyOf(names) => names.iter().any(answers),
+        }
+    }
+
+    fn include(&self, node: &str) -> bool {
+        match self {
+            Self::All | Self::Any => true,
+            Self::Each(names) | Self::AnyOf(names) => names.iter().any(|it| it.as_str() == node),
+        }
+    }
+}
+
+/// Whether there are nodes, and all of them answered in this view.
+pub fn all_answer(view: &ChainView) -> bool {
+    let mut observed = view.nodes.values().filter(|node| node.observed);
+    observed.clone().next().is_some() && observed.all(NodeView::is_running)
+}
+
+/// The answers on which a claim was checked.
+pub(super) struct Tally {
+    began: Instant,
+    answers: BTreeMap<Arc<str>, u64>,
+}
+
+impl Tally {
+    pub(super) fn begin() -> Self {
+        Self {
+            began: Instant::now(),
+            answers: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn count(&mut self, view: &ChainView) {
+        for node in view.running() {
+            *self.answers.entry(Arc::clone(&node.name)).or_default() += 1;
+        }
+    }
+
+    /// The evidence of the witnesses that answered in `last`, the view that decided the claim.
+    pub(super) fn evidence(
+        &self,
+        witnesses: &Witnesses,
+        last: &ChainView,
+        cluster: &Cluster,
+    ) -> StepResult<Evidence> {
+        let asked = last.nodes.values();
+        let asked = asked.filter(|node| node.observed && witnesses.include(&node.name));
+        let (answered, silent): (Vec<&NodeView>, Vec<&NodeView>) =
+            asked.partition(|node| node.is_running());
+        let names = answered.iter().map(|node| &node.name);
+        let samples = names.clone().filter_map(|name| self.answers.get(name));
+        let mut evidence = Evidence::new(names, samples.sum(), self.began.elapsed())?;
+        for node in silent {
+            evidence = evidence.leaving_out(&node.name, "no answer");
+        }
+        for node in cluster.inventory().snapshot().nodes() {
+            let name = node.name().as_str();
+            let was_asked = last.node(name).is_some_and(|node| node.observed);
+            if !was_asked && witnesses.include(name) {
+                evidence = evidence.leaving_out(name, &node.state);
+            }
+        }
+        Ok(evidence)
+    }
+}
