@@ -134,19 +134,22 @@ impl StreamClient {
 ///
 /// They follow `$JS.ACK.STREAM.CONSUMER`, or `$JS.ACK.DOMAIN.ACCOUNT.STREAM.CONSUMER` (NATS ADR-15). `Message::info` is slower.
 fn numbers(reply: &str) -> Option<[u64; 5]> {
-    // One pass over all tokens. The values of names are meaningless and not used.
-    let (mut values, mut last, mut value) = ([0; 16], 0, 0_u64);
+    // One pass over all tokens. A name, an empty token and a number that is too large have no value.
+    let (mut values, mut last, mut value, mut is_empty) = ([None; 16], 0, Some(0_u64), true);
     for byte in reply.strip_prefix("$JS.ACK.")?.bytes() {
         if byte == b'.' {
-            *values.get_mut(last)? = value;
-            (last, value) = (last + 1, 0);
+            *values.get_mut(last)? = value.filter(|_| !is_empty);
+            (last, value, is_empty) = (last + 1, Some(0), true);
         } else {
-            value = value.wrapping_mul(10).wrapping_add((byte & 0xf).into());
+            let digit = char::from(byte).to_digit(10);
+            value = value.and_then(|value| value.checked_mul(10)?.checked_add(digit?.into()));
+            is_empty = false;
         }
     }
-    *values.get_mut(last)? = value;
+    *values.get_mut(last)? = value.filter(|_| !is_empty);
     let names = if last == 6 { 2 } else { 4 };
-    values.get(names..=last)?.first_chunk().copied()
+    let [deliveries, stream, consumer, time, pending] = *values.get(names..=last)?.first_chunk()?;
+    Some([deliveries?, stream?, consumer?, time?, pending?])
 }
 
 /// How many messages of average size are about [`PULL_BYTES`].
@@ -316,5 +319,19 @@ mod tests {
         }
         assert_eq!(numbers("_INBOX.1"), None);
         assert_eq!(numbers("$JS.ACK.7.8.1.20.3.4"), None);
+    }
+
+    #[test]
+    fn a_reply_subject_with_an_invalid_number_is_rejected() {
+        for invalid in ["2x", "-1", "+1", "", " 2", "18446744073709551616"] {
+            for position in 0..5 {
+                let mut tokens = ["1"; 5];
+                tokens[position] = invalid;
+                let reply = format!("$JS.ACK.orders.fold.{}", tokens.join("."));
+                assert_eq!(numbers(&reply), None, "{reply}");
+            }
+        }
+        let largest = format!("$JS.ACK.orders.fold.1.{}.3.4.0", u64::MAX);
+        assert_eq!(numbers(&largest), Some([1, u64::MAX, 3, 4, 0]));
     }
 }
