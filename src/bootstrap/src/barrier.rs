@@ -98,7 +98,7 @@ impl ReadinessBarrier<'_> {
     /// `missing` expected nodes count as not ready. The time limit begins at `since`, which consecutive waits may share.
     ///
     /// # Errors
-    /// [`BootstrapError::Exited`] as soon as a managed node ends, [`BootstrapError::NotReady`] at the deadline, [`BootstrapError::NeverReady`] if waiting cannot help, or a failed preflight.
+    /// [`BootstrapError::Exited`] as soon as a managed node ends, [`BootstrapError::PortTaken`] if another process answers in its place, [`BootstrapError::NotReady`] at the deadline, [`BootstrapError::NeverReady`] if waiting cannot help, or a failed preflight.
     pub async fn admit(
         &self,
         nodes: &[NodeHandle],
@@ -163,7 +163,7 @@ impl ReadinessBarrier<'_> {
         }
     }
 
-    /// Probes a node until it is ready. Fails if it is managed and has ended.
+    /// Probes a node until it is ready. Fails if it is managed and has ended, or has lost a port.
     async fn watch(
         &self,
         node: &NodeHandle,
@@ -171,19 +171,22 @@ impl ReadinessBarrier<'_> {
     ) -> Result<(), BootstrapError> {
         let ready = self.probe_until_ready(node, states);
         let Some(control) = self.control.filter(|_| node.is_managed()) else {
-            ready.await;
-            return Ok(());
+            return ready.await;
         };
         let report = tokio::select! {
             biased;
             report = control.exited(node.name()) => Box::new(report),
-            () = ready => return Ok(()),
+            result = ready => return result,
         };
         let node = node.name().clone();
         Err(BootstrapError::Exited { node, report })
     }
 
-    async fn probe_until_ready(&self, node: &NodeHandle, states: &watch::Sender<ProbeStates>) {
+    async fn probe_until_ready(
+        &self,
+        node: &NodeHandle,
+        states: &watch::Sender<ProbeStates>,
+    ) -> Result<(), BootstrapError> {
         let begun = Instant::now();
         loop {
             let (stage, seen) = match timeout(PROBE_TIMEOUT, self.app.probe(node)).await {
@@ -195,6 +198,14 @@ impl ReadinessBarrier<'_> {
                     format!("no answer to a probe within {PROBE_TIMEOUT:?}"),
                 ),
             };
+            // Before the state changes, because that may end the wait.
+            if stage == Stage::Ready
+                && let Some(control) = self.control.filter(|_| node.is_managed())
+                && let Some(listener) = control.foreign_listener(node.name()).await
+            {
+                let node = node.name().clone();
+                return Err(BootstrapError::PortTaken { node, listener });
+            }
             states.send_if_modified(|states| {
                 let state = states.get_mut(node.name()).expect("each node has a state");
                 let has_advanced = stage > state.stage;
@@ -203,7 +214,7 @@ impl ReadinessBarrier<'_> {
                 has_advanced
             });
             if stage == Stage::Ready {
-                return;
+                return Ok(());
             }
             sleep((begun.elapsed() / PAUSE_DIVISOR).clamp(PAUSE_MIN, PAUSE_MAX)).await;
         }

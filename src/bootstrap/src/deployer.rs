@@ -176,6 +176,11 @@ pub trait NodeControl: NodeOperations {
     /// Cancel-safe.
     async fn exited(&self, node: &NodeName) -> ExitReport;
 
+    /// Another process that listens on a port of the started node, and so answers in its place. Only backends whose nodes share an address with other processes have this problem.
+    async fn foreign_listener(&self, _node: &NodeName) -> Option<ForeignListener> {
+        None
+    }
+
     /// Stops all nodes and keeps their files; nothing can be started afterwards. When it returns, the logs are complete, and [`NodeControl::exited`] returns at once for nodes that had ended by themselves.
     ///
     /// # Errors
@@ -249,6 +254,23 @@ impl fmt::Display for ExitReport {
             write!(f, "; another process listens on its port {port}")?;
         }
         write!(f, "\n{}", self.log)
+    }
+}
+
+/// A process that listens on a port of a node and does not belong to the node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ForeignListener {
+    /// The port.
+    pub port: u16,
+    /// The process, for display.
+    pub process: String,
+}
+
+impl ForeignListener {
+    /// `process` listens on `port`.
+    pub fn new(port: u16, process: String) -> Self {
+        Self { port, process }
     }
 }
 

@@ -9,8 +9,8 @@ use trellis_domain::{
 };
 
 use crate::{
-    AttachError, DynError, ExitReport, Missing, NodeReadiness, PatchError, ProviderError,
-    ValidationError,
+    AttachError, DynError, ExitReport, ForeignListener, Missing, NodeReadiness, PatchError,
+    ProviderError, ValidationError,
 };
 
 /// A failed start of a cluster. All started resources have been removed.
@@ -116,6 +116,19 @@ pub enum BootstrapError {
         node: NodeName,
         /// Its exit status and the end of its log.
         report: Box<ExitReport>,
+    },
+    /// Another process answers in the place of a node.
+    #[error(
+        "port {} of {node} is taken by {}, which does not belong to the node; end that process, or choose other ports with --ports",
+        listener.port,
+        listener.process
+    )]
+    #[non_exhaustive]
+    PortTaken {
+        /// The node.
+        node: NodeName,
+        /// The port and the process.
+        listener: ForeignListener,
     },
     /// Too few nodes became ready.
     #[error("not ready within {within:?} ({policy}):{}", Lines(nodes))]

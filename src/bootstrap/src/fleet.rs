@@ -17,8 +17,8 @@ use trellis_domain::{
 };
 
 use crate::{
-    Address, Application, BootstrapError, ClusterRequest, Deployer, Instance, NodeCommand,
-    NodeControl, NodePlan, PeerPlan, Placement,
+    Address, Application, BootstrapError, ClusterRequest, Deployer, Instance, NodeAction,
+    NodeCommand, NodeControl, NodePlan, PeerPlan, Placement,
     node_files::{NodeFiles, NodeRecord},
 };
 
@@ -162,23 +162,23 @@ impl Fleet {
     /// # Errors
     /// The application or the backend failed.
     pub(crate) async fn launch(&self, node: &NodeName) -> Result<Instance, BootstrapError> {
+        if !self.configures {
+            return Ok(self.control.launch(node, &NodeCommand::default()).await?);
+        }
         self.configure(node).await?;
-        let command = if self.configures {
-            self.app().command(&self.record(node)?.plan)
-        } else {
-            NodeCommand::default()
-        };
+        let mut command = self.app().command(&self.record(node)?.plan);
+        // Python buffers output that does not go to a terminal, so its lines would be missing in the log.
+        let unbuffered = command.env.entry("PYTHONUNBUFFERED".to_owned());
+        unbuffered.or_insert_with(|| "1".to_owned());
         Ok(self.control.launch(node, &command).await?)
     }
 
     /// Makes and writes the files of a node again, for its next start.
     ///
     /// # Errors
-    /// The application or the backend failed.
+    /// The application or the backend failed, or the backend has its own configuration.
     pub async fn configure(&self, node: &NodeName) -> Result<(), BootstrapError> {
-        if !self.configures {
-            return Ok(());
-        }
+        self.check_configures(node)?;
         let files = self.registry.files(&self.record(node)?)?;
         Ok(self.control.configure(node, &files).await?)
     }
@@ -211,6 +211,7 @@ impl Fleet {
             if record.spec.connected_to == node.connected_to {
                 return Ok(());
             }
+            self.check_configures(&node.name)?;
             record.spec.connected_to.clone_from(&node.connected_to);
             self.register(record);
         }
@@ -226,6 +227,14 @@ impl Fleet {
                 warn!(node = %node.name(), %error, "cannot collect the configuration");
             }
         }
+    }
+
+    fn check_configures(&self, node: &NodeName) -> Result<(), BootstrapError> {
+        if self.configures {
+            return Ok(());
+        }
+        let own = "its backend has its own configuration, such as a Compose file; change its files and peers there";
+        Err(NodeAction::Configure.failed(node, own).into())
     }
 
     fn sighting(&self, plan: &NodePlan) -> Result<NodeSighting, BootstrapError> {

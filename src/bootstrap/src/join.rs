@@ -40,6 +40,14 @@ pub async fn join(request: JoinRequest<'_>) -> Result<NodeHandle, BootstrapError
         let Some((name, port)) = conflict.filter(|_| attempt < PORT_ATTEMPTS) else {
             return started;
         };
+        if matches!(started, Err(BootstrapError::PortTaken { .. })) {
+            let running = inventory.node(name)?;
+            let Ok(permit) = Permit::check(&running, Operation::Kill, request.opt_ins) else {
+                return started;
+            };
+            // It may have ended by itself meanwhile. If it still runs, its ports are not replaced.
+            let _ = fleet.control().kill(&permit).await;
+        }
         request.barrier.progress.note(&format!(
             "another process listens on port {port} of {name}; starting the node with other ports"
         ));

@@ -2,6 +2,7 @@
 //!
 //! Suggested reading order: [`Application`], [`Deployer`] and [`AttachProvider`] (the ports), [`bootstrap`] (the nine steps), [`Fleet`] (managed nodes and their files), [`ReadinessBarrier`], [`RunLedger`].
 
+mod alarm_pattern;
 mod application;
 mod attach;
 pub mod backend;
@@ -28,6 +29,7 @@ mod provider_error;
 mod reap;
 mod shared_inventory;
 
+pub use alarm_pattern::AlarmPatternError;
 pub use application::{
     Address, Application, LogAlarms, NodeCommand, NodePlan, NodePort, PeerPlan, PortSpec, Probe,
     SelfDescription, Transport,
@@ -37,8 +39,8 @@ pub use barrier::{NodeReadiness, ReadinessBarrier};
 pub use cluster_files::{ClusterFileError, ClusterFiles, DescribedCluster};
 pub use compatibility::{Incompatibility, UnknownField};
 pub use deployer::{
-    ClusterRequest, Deployer, ExitReport, Instance, LogTail, NodeControl, Placement, PortAccess,
-    StopReport, is_disk_full, log_file,
+    ClusterRequest, Deployer, ExitReport, ForeignListener, Instance, LogTail, NodeControl,
+    Placement, PortAccess, StopReport, is_disk_full, log_file,
 };
 pub use discovery::Missing;
 pub use error::BootstrapError;

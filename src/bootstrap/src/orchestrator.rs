@@ -128,6 +128,7 @@ pub async fn bootstrap(request: BootstrapRequest) -> Result<Bootstrapped, Bootst
 pub(crate) fn taken_port(error: &BootstrapError) -> Option<(&NodeName, u16)> {
     match error {
         BootstrapError::Exited { node, report } => report.taken_port.map(|port| (node, port)),
+        BootstrapError::PortTaken { node, listener } => Some((node, listener.port)),
         _ => None,
     }
 }

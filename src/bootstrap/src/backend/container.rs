@@ -51,6 +51,11 @@ pub trait ContainerNode: Send + Sync + 'static {
     /// Creates the resources that it needs before its first start.
     async fn place(&self) -> Result<Placement, DynError>;
 
+    /// Refuses `files` if it cannot give them to the node at its next start.
+    fn check_files(&self, _files: &[ArtifactFile]) -> Result<(), DynError> {
+        Ok(())
+    }
+
     /// Starts it; fails if it is running.
     async fn start(
         self: Arc<Self>,

@@ -191,6 +191,7 @@ impl NodeControl for ContainerControl {
             return Err(ProviderError::PathEscape { node, path });
         }
         let store = |node: Arc<Node>, _| async move {
+            node.backend.check_files(files)?;
             node.config().files = files.to_vec();
             Ok(())
         };

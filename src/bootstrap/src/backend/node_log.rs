@@ -1,6 +1,7 @@
 //! The log file of a node, and its last lines.
 
 mod copied;
+mod text;
 
 use std::{
     fs::{File, OpenOptions},
@@ -11,6 +12,7 @@ use std::{
 use crate::LogTail;
 
 pub use copied::CopiedLog;
+pub use text::{LogPart, Marker, parts, without_escapes};
 
 /// The maximum length of a shown line.
 const LINE_CHARS_MAX: usize = 500;
@@ -27,11 +29,26 @@ const TAIL_BYTES_MIN: u64 = 64 << 10;
 /// # Errors
 /// A missing folder, or a full disk.
 pub fn open(path: &Path, start: u32) -> io::Result<File> {
-    let mut file = OpenOptions::new().append(true).create(true).open(path)?;
+    let file = OpenOptions::new().append(true).create(true).open(path)?;
     if start > 1 {
-        writeln!(file, "--- start {start} ---")?;
+        mark(path, Marker::Start(start))?;
     }
     Ok(file)
+}
+
+/// Appends `marker` as a line of its own, even if the output of the node ends within a line.
+///
+/// # Errors
+/// A missing log, or a full disk.
+pub fn mark(path: &Path, marker: Marker) -> io::Result<()> {
+    let mut file = OpenOptions::new().read(true).append(true).open(path)?;
+    let size = file.metadata()?.len();
+    let is_in_line = read_end(&mut file, size, 1)?
+        .first()
+        .is_some_and(|last| *last != b'\n');
+    let line_break = if is_in_line { "\n" } else { "" };
+    // One write, so that no reader sees a part of the marker.
+    file.write_all(format!("{line_break}{marker}\n").as_bytes())
 }
 
 /// Removes the log of a failed start. A missing log is not an error.
@@ -143,6 +160,15 @@ mod tests {
         assert_eq!(lines, ["last"]);
         assert_eq!(tail(&path, 20).unwrap().lines.len(), 2);
         assert!(begun.elapsed().as_secs() < 5);
+    }
+
+    #[test]
+    fn a_marker_does_not_continue_an_unfinished_line() {
+        let home = tempfile::tempdir().unwrap();
+        let path = home.path().join("node.log");
+        write!(open(&path, 1).unwrap(), "cut of").unwrap();
+        open(&path, 2).unwrap();
+        assert_eq!(tail(&path, 3).unwrap().lines, ["cut of", "--- start 2 ---"]);
     }
 
     #[test]

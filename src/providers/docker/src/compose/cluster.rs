@@ -14,8 +14,8 @@ use bollard::{
 use serde_json::Value;
 use tokio::sync::OnceCell;
 use trellis_bootstrap::{
-    ClusterRequest, DynError, Instance, NodeAction, NodePort, Placement, PortSpec, Probe,
-    ProviderError,
+    ArtifactFile, ClusterRequest, DynError, Instance, NodeAction, NodePort, Placement, PortSpec,
+    Probe, ProviderError,
     backend::{ContainerCluster, ContainerNode, LedgerEntry, NodeLock, NodeProcess, StartRequest},
     log_file,
 };
@@ -235,6 +235,16 @@ impl ContainerNode for ServiceNode {
         })
     }
 
+    fn check_files(&self, files: &[ArtifactFile]) -> Result<(), DynError> {
+        let Some(ArtifactFile { path, .. }) = files.first() else {
+            return Ok(());
+        };
+        let own = format!(
+            "a service gets its files from its Compose file only; add {path:?} there, under `configs` or `volumes`"
+        );
+        Err(own.into())
+    }
+
     /// The first launch starts the whole project. The Compose file defines commands and files.
     async fn start(
         self: Arc<Self>,
@@ -253,5 +263,48 @@ impl ContainerNode for ServiceNode {
         })?;
         let instance = instances.get(container.run.node());
         Ok(instance.ok_or("Compose did not start it")?.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use trellis_bootstrap::{NodeControl as _, RunLedger, backend::ContainerControl};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn files_for_a_service_are_refused() {
+        let home = tempfile::tempdir().unwrap();
+        let ledger = RunLedger::open(home.path(), "compose-files".parse().unwrap()).unwrap();
+        let request = ClusterRequest {
+            network: "shop".to_owned(),
+            reaches: Vec::new(),
+            folder: home.path().join("cluster"),
+            logs: home.path().join("logs"),
+            ledger: Arc::new(ledger),
+        };
+        // The client needs an address, and sends no request in this test.
+        let unused = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", unused.local_addr().unwrap());
+        let docker = Docker::connect_with_http(&url, 1, bollard::API_DEFAULT_VERSION).unwrap();
+        let name: NodeName = "web".parse().unwrap();
+        let web = ServiceContainer {
+            name: name.clone(),
+            is_node: true,
+            suffix: "web-1".to_owned(),
+            ports: Vec::new(),
+        };
+        let cluster = ComposeCluster::open(request, docker, "shop".into(), &Value::Null, &[web]);
+        let cluster = cluster.unwrap();
+        cluster.copy.created.set(Ok(())).unwrap();
+        let control = ContainerControl::new(cluster);
+        control.place(&name, &[]).await.unwrap();
+
+        let files = [ArtifactFile::new("web.toml", "workers = 2")];
+        let error = control.configure(&name, &files).await.unwrap_err();
+        let error = error.to_string();
+        assert!(error.starts_with("cannot configure web: "), "{error}");
+        assert!(error.contains(r#"add "web.toml" there"#), "{error}");
+        control.configure(&name, &[]).await.unwrap();
     }
 }

@@ -100,16 +100,22 @@ impl NodeOperations for AttachedContainers {
             .docker
             .kill_container(&container.name, Some(options))
             .await;
-        killed.map_err(failed)?;
+        killed.map_err(&failed)?;
         let options = WaitContainerOptions {
             condition: "not-running".to_owned(),
         };
-        // The exit code of the kill is returned as an error.
+        // The exit code of the kill is returned as an error, like a lost connection, so the state is checked.
         let _ = self
             .docker
             .wait_container(&container.name, Some(options))
             .next()
             .await;
+        let seen = self.docker.inspect_container(&container.name, None).await;
+        let state = seen.map_err(failed)?.state;
+        if state.and_then(|state| state.running) == Some(true) {
+            let running = format!("container {} is still running", container.name);
+            return Err(NodeAction::Operate(permit.operation()).failed(permit.name(), running));
+        }
         Ok(())
     }
 
