@@ -289,3 +289,22 @@ async fn an_invalid_override_leaves_the_node_running() {
     cluster.release().await.unwrap();
     test_folder.assert_clean();
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_process_on_the_port_of_a_stopped_node_does_not_pass_as_the_node() {
+    let test_folder = TestFolder::new("impostor");
+    let cluster = cluster(&test_folder, &Sleeper::default(), &["A"]).await;
+    let a = name("A");
+    cluster.stop(&a).await.unwrap();
+    let stopped = cluster.node(&a).unwrap();
+    let address = stopped.endpoints.first().unwrap().address();
+    let _other = std::net::TcpListener::bind(address.to_string()).unwrap();
+
+    let error = trellis_bootstrap::in_one_line(&cluster.start(&a).await.unwrap_err());
+    let (port, pid) = (address.port(), std::process::id());
+    let expected = format!("port {port} of A is taken by process {pid} (");
+    assert!(error.contains(&expected), "{error}");
+    assert_ne!(state(&cluster, "A"), NodeState::Running);
+    cluster.release().await.unwrap();
+    test_folder.assert_clean();
+}

@@ -6,8 +6,9 @@ use async_trait::async_trait;
 use tokio::{sync::Mutex, task::spawn_blocking};
 use tracing::warn;
 use trellis_bootstrap::{
-    ArtifactFile, ClusterRequest, DynError, ExitReport, Instance, LogTail, NodeAction, NodeCommand,
-    NodeControl, NodeOperations, Placement, PortSpec, ProviderError, StopReport,
+    ArtifactFile, ClusterRequest, DynError, ExitReport, ForeignListener, Instance, LogTail,
+    NodeAction, NodeCommand, NodeControl, NodeOperations, Placement, PortSpec, ProviderError,
+    StopReport,
     backend::{LedgerEntry, NodeLock, PlacedNodes, node_log},
     in_one_line,
 };
@@ -20,9 +21,9 @@ use crate::{
     files::{At as _, copy_public},
     folder::{self, ClusterFolder},
     label::Label,
+    members::Transition,
     node::{KILLED_WITHIN, Node},
     ports::PortPool,
-    process::Process,
     reap::{FOLDER, PROCESSES},
     spawner::Spawner,
     survivors,
@@ -100,10 +101,12 @@ impl LocalControl {
         // All at once, so that no node fails because its peers are gone.
         self.kill_all();
         let mut left = self.nodes.end_all(Node::end).await;
-        for node in self.nodes.all() {
+        let nodes = self.nodes.all();
+        for node in &nodes {
             node.release_ports();
         }
-        let label = self.label.clone();
+        let labels = nodes.iter().map(|node| &node.label);
+        let label = self.label.clone().including(labels);
         match spawn_blocking(move || survivors::end_all(&label, KILLED_WITHIN)).await {
             Ok(sweep) => left.extend(sweep.left),
             Err(error) => left.push(format!("cannot search for remaining processes: {error}")),
@@ -146,13 +149,13 @@ impl NodeOperations for LocalControl {
 
     async fn pause(&self, permit: &Permit) -> Result<(), ProviderError> {
         self.nodes
-            .operate(permit, |node, _| node.pause_or_resume(Process::pause))
+            .operate(permit, |node, _| node.pause_or_resume(Transition::PAUSE))
             .await
     }
 
     async fn resume(&self, permit: &Permit) -> Result<(), ProviderError> {
         self.nodes
-            .operate(permit, |node, _| node.pause_or_resume(Process::resume))
+            .operate(permit, |node, _| node.pause_or_resume(Transition::RESUME))
             .await
     }
 
@@ -240,6 +243,11 @@ impl NodeControl for LocalControl {
             // An unknown node never ends.
             Err(_) => std::future::pending().await,
         }
+    }
+
+    async fn foreign_listener(&self, name: &NodeName) -> Option<ForeignListener> {
+        let node = self.nodes.find(NodeAction::Launch, name).ok()?;
+        node.foreign_listener().await
     }
 
     async fn halt(&self) -> Result<(), ProviderError> {

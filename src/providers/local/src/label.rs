@@ -1,8 +1,22 @@
-//! Environment variables that identify our processes.
+//! The label that identifies our processes: environment variables, and a mark.
 //!
-//! Child processes inherit them. A process that changes its own environment is not found; its process group or its parent-death signal must end it.
+//! Child processes inherit both. Servers overwrite their environment to set their title, and daemons leave their group and their parent, so the variables are not enough.
+//! The mark is the soft limit of file locks (`RLIMIT_LOCKS`). Linux has not enforced that limit since 2.4.25, keeps it across `fork`, `exec` and `setsid`, and shows it to every user.
 
+use std::{
+    collections::BTreeSet,
+    io,
+    sync::atomic::{AtomicU64, Ordering},
+};
+
+use rustix::process::Pid;
 use trellis_domain::{NodeName, RunId};
+
+use crate::procfs;
+
+/// A mark is this bit, then a hash of the run, then the serial number of the node. No real limit is as high.
+const MARK_FLAG: u64 = 1 << 62;
+const SERIAL_BITS: u32 = 26;
 
 const RUN: &str = "TRELLIS_RUN";
 const CLUSTER: &str = "TRELLIS_CLUSTER";
@@ -14,6 +28,8 @@ pub(crate) struct Label {
     run: RunId,
     cluster: Option<String>,
     node: Option<NodeName>,
+    /// The marks of its nodes. The label of a run has none, and matches those of all its nodes.
+    marks: BTreeSet<u64>,
 }
 
 impl Label {
@@ -22,6 +38,7 @@ impl Label {
             run,
             cluster: None,
             node: None,
+            marks: BTreeSet::new(),
         }
     }
 
@@ -32,10 +49,51 @@ impl Label {
         }
     }
 
+    /// The label of a new node, with a mark of its own.
     pub(crate) fn node(self, name: &NodeName) -> Self {
+        static SERIAL: AtomicU64 = AtomicU64::new(0);
+        let serial = SERIAL.fetch_add(1, Ordering::Relaxed) % (1 << SERIAL_BITS);
         Self {
             node: Some(name.clone()),
+            marks: BTreeSet::from([self.run_prefix() << SERIAL_BITS | serial]),
             ..self
+        }
+    }
+
+    /// The label of a cluster that also matches the marks of `nodes`.
+    pub(crate) fn including<'a>(mut self, nodes: impl Iterator<Item = &'a Self>) -> Self {
+        self.marks.extend(nodes.flat_map(|node| &node.marks));
+        self
+    }
+
+    /// The mark to set, for the label of a node.
+    pub(crate) fn mark(&self) -> Option<u64> {
+        self.marks.first().copied()
+    }
+
+    /// The common bits of all marks of the run. FNV-1a, because `trellis clean` may be another build.
+    fn run_prefix(&self) -> u64 {
+        let bytes = self.run.as_str().bytes();
+        let hash = bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
+            (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
+        });
+        let flag = MARK_FLAG >> SERIAL_BITS;
+        flag | ((hash ^ (hash >> 32)) % flag)
+    }
+
+    /// Whether the process has the mark or the variables.
+    ///
+    /// # Errors
+    /// No free file descriptors.
+    pub(crate) fn is_on(&self, pid: Pid) -> io::Result<bool> {
+        let is_marked = procfs::lock_limit(pid)?.is_some_and(|mark| self.has_mark(mark));
+        Ok(is_marked || self.matches(&procfs::environ(pid)?))
+    }
+
+    fn has_mark(&self, mark: u64) -> bool {
+        match self.cluster {
+            Some(_) => self.marks.contains(&mark),
+            None => mark >> SERIAL_BITS == self.run_prefix(),
         }
     }
 
@@ -51,7 +109,7 @@ impl Label {
     }
 
     /// Whether a process with this environment (as in `/proc/<pid>/environ`) has the label.
-    pub(crate) fn matches(&self, environ: &[u8]) -> bool {
+    fn matches(&self, environ: &[u8]) -> bool {
         self.variables().all(|(name, value)| {
             environ.split(|byte| *byte == 0).any(|entry| {
                 entry
@@ -66,6 +124,21 @@ impl Label {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_mark_belongs_to_its_node_cluster_and_run_only() {
+        let run = |id: &str| Label::run(id.parse().unwrap());
+        let cluster = |name| run("run-1").cluster(name);
+        let [node, namesake] = ["a", "b"].map(|it| cluster(it).node(&"N".parse().unwrap()));
+        let mark = node.mark().unwrap();
+        assert!(node.has_mark(mark) && run("run-1").has_mark(mark));
+        assert!(cluster("a").including([&node].into_iter()).has_mark(mark));
+        let other_cluster = cluster("b").including([&namesake].into_iter());
+        for other in [namesake, other_cluster, run("run-2"), run("run-10")] {
+            assert!(!other.has_mark(mark), "{other:?}");
+        }
+        assert!(!run("run-1").has_mark(1024));
+    }
 
     #[test]
     fn labels_are_compared_as_a_whole() {

@@ -2,7 +2,7 @@
 //!
 //! Readiness, peers and permissions are decided in `trellis-bootstrap` and `trellis-runtime`. Network faults are not supported yet.
 //!
-//! Suggested reading order: [`LocalDeployer`], `control` (the cluster), `node` (one node), `process` and `spawner` (the process of a node), `ports`, `survivors` and `reap` (remaining processes).
+//! Suggested reading order: [`LocalDeployer`], `control` (the cluster), `node` (one node), `process` and `spawner` (the process of a node), `label`, `members` and `survivors` (all processes of a node), `ports` and `listeners`, `reap` (killed runs).
 //!
 //! Linux only: it uses the parent-death signal, process descriptors and `/proc`.
 
@@ -17,6 +17,8 @@ mod folder;
 #[cfg(test)]
 mod forks;
 mod label;
+mod listeners;
+mod members;
 mod node;
 mod ports;
 mod process;

@@ -12,11 +12,12 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rustix::process::Signal;
 use tokio::sync::watch;
 use tracing::debug;
 use trellis_bootstrap::{
-    DynError, ExitReport, Instance, LogTail, NodeCommand, NodePort, Placement, PortSpec,
-    ProviderError, StopReport,
+    DynError, ExitReport, ForeignListener, Instance, LogTail, NodeCommand, NodePort, Placement,
+    PortSpec, ProviderError, StopReport,
     backend::{
         exit_status::{crash, describe},
         node_log,
@@ -31,7 +32,9 @@ use crate::{
     files::At as _,
     folder::NodeFolder,
     label::Label,
-    ports::{HeldPort, PortPool},
+    listeners::{self, TcpPort},
+    members::{self, Transition},
+    ports::{HeldPort, PortPool, has_listener},
     process::{Process, Watched},
     spawner::Spawner,
 };
@@ -39,7 +42,7 @@ use crate::{
 /// The deadline for a killed process to end; only a hanging disk delays it.
 pub(crate) const KILLED_WITHIN: Duration = Duration::from_secs(10);
 
-/// The deadline for a process group to pause or resume.
+/// The deadline for the processes of a node to pause or resume.
 const PAUSED_WITHIN: Duration = Duration::from_secs(10);
 
 /// A placed node.
@@ -47,7 +50,7 @@ const PAUSED_WITHIN: Duration = Duration::from_secs(10);
 pub(crate) struct Node {
     pub(crate) name: NodeName,
     pub(crate) folder: NodeFolder,
-    label: Label,
+    pub(crate) label: Label,
     state: Mutex<State>,
     /// How the current process ended, if that was not requested.
     report: watch::Sender<Option<ExitReport>>,
@@ -56,9 +59,23 @@ pub(crate) struct Node {
 #[derive(Debug, Default)]
 struct State {
     ports: BTreeMap<EndpointName, HeldPort>,
+    /// The TCP ports at the last start.
+    tcp_ports: Vec<TcpPort>,
     command: Option<NodeCommand>,
     starts: u32,
     process: Option<Arc<Process>>,
+}
+
+impl State {
+    fn hand_over_ports(&mut self) {
+        self.ports.values_mut().for_each(HeldPort::release_for_node);
+        let addresses = self.ports.values().filter_map(HeldPort::tcp_address);
+        let port = |address| TcpPort {
+            address,
+            was_taken: has_listener(address),
+        };
+        self.tcp_ports = addresses.map(port).collect();
+    }
 }
 
 impl Node {
@@ -181,12 +198,10 @@ impl Node {
         command: NodeCommand,
         number: u32,
     ) -> Result<Watched, DynError> {
-        for port in self.state().ports.values_mut() {
-            port.release_for_node();
-        }
+        self.state().hand_over_ports();
         let (node, assembled) = (self.clone(), command.clone());
         let child = spawner
-            .spawn(move || node.assemble(&assembled, number))
+            .spawn(self.label.mark(), move || node.assemble(&assembled, number))
             .await?
             .map_err(|error| {
                 let program = environment::program(&command);
@@ -210,14 +225,16 @@ impl Node {
 
     /// Requests the end of the node, and kills it after `grace`.
     pub(crate) async fn stop(self: Arc<Self>, grace: Duration) -> Result<StopReport, DynError> {
-        let begun = Instant::now();
         let process = self.launched()?;
-        process.terminate();
-        let forced = tokio::time::timeout(grace, process.wait_for_end())
-            .await
-            .is_err();
+        let members = self.members().await;
+        let begun = Instant::now();
+        process.terminate(grace);
+        // Paused processes could not react.
+        members::signal_all(&members, Signal::CONT);
+        let ended = tokio::time::timeout(grace, process.wait_for_end()).await;
+        let forced = ended.is_err() || begun.elapsed() >= grace;
         if forced {
-            process.kill();
+            self.kill_members(&process).await;
         }
         let status = self.confirm_end(&process).await?;
         Ok(StopReport {
@@ -230,9 +247,22 @@ impl Node {
     /// Kills the node.
     pub(crate) async fn kill(self: Arc<Self>) -> Result<(), DynError> {
         let process = self.launched()?;
-        process.kill();
+        self.kill_members(&process).await;
         self.confirm_end(&process).await?;
         Ok(())
+    }
+
+    /// Kills all processes at once, so that none shuts down in order when it sees the end of another.
+    async fn kill_members(self: &Arc<Self>, process: &Process) {
+        let members = self.members().await;
+        process.kill();
+        members::signal_all(&members, Signal::KILL);
+    }
+
+    /// Its running processes. An error is left to the search that confirms the end.
+    async fn members(self: &Arc<Self>) -> Vec<members::Member> {
+        let members = self.blocking(|node| Ok(members::find(&node.label)?));
+        members.await.unwrap_or_default()
     }
 
     /// Kills the node if it is running.
@@ -257,7 +287,7 @@ impl Node {
         if !process.is_end_requested() {
             return Err(format!("it had already ended by itself ({})", describe(status)).into());
         }
-        let left = self.end_survivors().await;
+        let left = self.end_survivors().await.left;
         self.reclaim_ports();
         if !left.is_empty() {
             return Err(still_running(&left.join(", ")));
@@ -265,23 +295,30 @@ impl Node {
         Ok(status)
     }
 
-    /// Pauses or resumes all processes of the node with `signal`.
+    /// Pauses or resumes all processes of the node, and confirms their state.
     pub(crate) async fn pause_or_resume(
         self: Arc<Self>,
-        signal: fn(&Process, Duration) -> bool,
+        transition: Transition,
     ) -> Result<(), DynError> {
         let process = self.launched()?;
-        self.blocking(move |_| {
-            if signal(&process, PAUSED_WITHIN) {
-                return Ok(());
+        self.blocking(move |node| {
+            let applied = transition.apply(&process, &node.label, PAUSED_WITHIN);
+            if !process.has_ended() {
+                return applied;
             }
-            let detail = match process.end() {
-                Some(status) => format!("{} has ended ({})", process.label(), describe(status)),
-                None => format!("{} does not react, or has just ended", process.label()),
-            };
-            Err(detail.into())
+            let status = process.end().map(|it| format!(" ({})", describe(it)));
+            let status = status.unwrap_or_default();
+            Err(format!("{} has ended{status}", process.label()).into())
         })
         .await
+    }
+
+    /// Another process that listens on one of its ports.
+    pub(crate) async fn foreign_listener(self: Arc<Self>) -> Option<ForeignListener> {
+        let leader = self.running()?.pid();
+        let ports = self.state().tcp_ports.clone();
+        let found = self.blocking(move |node| Ok(listeners::foreign(&ports, leader, &node.label)));
+        found.await.ok()?
     }
 
     /// The last `lines` lines of its log.

@@ -115,6 +115,11 @@ impl HeldPort {
         self.address.port()
     }
 
+    /// Its address, if it is a TCP port.
+    pub(crate) fn tcp_address(&self) -> Option<SocketAddr> {
+        (self.transport == Transport::Tcp).then_some(self.address)
+    }
+
     /// Releases a UDP port for the node.
     pub(crate) fn release_for_node(&mut self) {
         if self.transport == Transport::Udp {
@@ -128,7 +133,7 @@ impl HeldPort {
     pub(crate) fn reclaim(&mut self) -> bool {
         let (host, number) = (self.address.ip(), self.number());
         match (self.transport, &self.holder) {
-            (Transport::Tcp, _) => is_in_use(try_to_bind(self.address)),
+            (Transport::Tcp, _) => has_listener(self.address),
             (Transport::Udp, Some(_)) => false,
             (Transport::Udp, None) => {
                 let held = Self::bind(host, number, Transport::Udp).map(|port| *self = port);
@@ -153,6 +158,11 @@ fn try_to_bind(address: SocketAddr) -> io::Result<()> {
     let socket = socket(address.ip(), Transport::Tcp)?;
     socket.set_reuse_address(true)?;
     socket.bind(&address.into())
+}
+
+/// Whether any process listens on the TCP port.
+pub(crate) fn has_listener(address: SocketAddr) -> bool {
+    is_in_use(try_to_bind(address))
 }
 
 fn is_in_use(attempt: io::Result<()>) -> bool {

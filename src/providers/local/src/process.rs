@@ -40,6 +40,8 @@ struct Leader {
     is_reaped: bool,
     /// The harness requested its end.
     is_end_requested: bool,
+    /// The beginning and the length of the grace period of a stop; a kill ends it.
+    grace: Option<(Instant, Duration)>,
 }
 
 /// A process that was not reaped yet. Dropping it kills the group.
@@ -74,8 +76,8 @@ impl Watched {
         self.process.clone()
     }
 
-    /// Waits for the end of the leader, kills the rest of its group, and reaps it.
-    pub(crate) async fn ended(&mut self) -> std::io::Result<ExitStatus> {
+    /// Waits for the end of the leader.
+    pub(crate) async fn ended(&mut self) -> std::io::Result<()> {
         // Checked first, because it may have ended before the signal handler was installed.
         while !has_ended(self.process.pid)? {
             if self.changes.recv().await.is_none() {
@@ -84,6 +86,11 @@ impl Watched {
                 ));
             }
         }
+        Ok(())
+    }
+
+    /// Kills the rest of the group of the ended leader, and reaps the leader.
+    pub(crate) async fn reap(&mut self) -> std::io::Result<ExitStatus> {
         self.process.signal(&self.process.lock(), Signal::KILL);
         // Killed processes need a moment to release their ports and files. Until the leader is reaped, the id of its group cannot be reused.
         let pid = self.process.pid;
@@ -144,9 +151,10 @@ impl Process {
     }
 
     /// Sends SIGTERM to the leader only, like container runtimes do. Resumes a paused group first, because it could not react.
-    pub(crate) fn terminate(&self) {
+    pub(crate) fn terminate(&self, grace: Duration) {
         let mut leader = self.lock();
         self.mark_end_requested(&mut leader);
+        leader.grace = Some((Instant::now(), grace));
         if !leader.is_reaped {
             let _ = kill_process(self.pid, Signal::TERM);
         }
@@ -157,7 +165,14 @@ impl Process {
     pub(crate) fn kill(&self) {
         let mut leader = self.lock();
         self.mark_end_requested(&mut leader);
+        leader.grace = None;
         self.signal(&leader, Signal::KILL);
+    }
+
+    /// Whether a stop was requested, and its processes may still end by themselves.
+    pub(crate) fn is_in_grace(&self) -> bool {
+        let grace = self.lock().grace;
+        grace.is_some_and(|(begun, length)| begun.elapsed() < length)
     }
 
     /// A request after the end has no effect: the process has ended by itself.
@@ -191,34 +206,24 @@ impl Process {
             .expect("self owns the sender, and the value was just seen")
     }
 
-    /// Pauses all processes of the group. Blocks; returns whether they were paused `within` that time.
-    pub(crate) fn pause(&self, within: Duration) -> bool {
-        self.signal(&self.lock(), Signal::STOP);
-        self.wait_for_group(within, procfs::is_frozen)
-    }
-
-    /// Resumes all processes of the group. Blocks; returns whether they were resumed `within` that time.
-    pub(crate) fn resume(&self, within: Duration) -> bool {
-        self.signal(&self.lock(), Signal::CONT);
-        self.wait_for_group(within, procfs::is_thawed)
-    }
-
-    /// Polls, because the kernel reports stops only to the parent, and the harness is not the parent of grandchildren.
-    fn wait_for_group(&self, within: Duration, condition: fn(Pid) -> bool) -> bool {
-        const INTERVAL: Duration = Duration::from_millis(1);
-        let deadline = Instant::now() + within;
-        loop {
-            let group = procfs::group(self.pid);
-            if group.is_empty() {
-                return false;
-            }
-            if group.into_iter().all(condition) {
-                return true;
-            }
-            if Instant::now() >= deadline {
-                return false;
-            }
-            std::thread::sleep(INTERVAL);
+    /// Sends `signal` to the group, and returns its running processes. Blocks.
+    pub(crate) fn signal_group(&self, signal: Signal) -> Vec<Pid> {
+        let leader = self.lock();
+        if leader.is_reaped {
+            return Vec::new();
         }
+        self.signal(&leader, signal);
+        drop(leader);
+        procfs::group(self.pid)
+    }
+
+    /// Whether the leader has ended, even if that was not published yet.
+    pub(crate) fn has_ended(&self) -> bool {
+        let leader = self.lock();
+        leader.is_reaped || has_ended(self.pid).unwrap_or(true)
+    }
+
+    pub(crate) fn pid(&self) -> Pid {
+        self.pid
     }
 }

@@ -10,6 +10,7 @@ struct Stat {
     state: char,
     parent: i32,
     group: i32,
+    threads: u32,
 }
 
 /// All visible processes.
@@ -25,10 +26,46 @@ pub(crate) fn processes() -> io::Result<impl Iterator<Item = Pid>> {
 /// # Errors
 /// No free file descriptors.
 pub(crate) fn environ(pid: Pid) -> io::Result<Vec<u8>> {
-    match fs::read(format!("/proc/{pid}/environ")) {
+    read(pid, "environ")
+}
+
+/// The soft limit of file locks of a process; `None` without a limit, or for an ended process.
+///
+/// # Errors
+/// No free file descriptors.
+pub(crate) fn lock_limit(pid: Pid) -> io::Result<Option<u64>> {
+    let limits = read(pid, "limits")?;
+    let limits = String::from_utf8_lossy(&limits);
+    let mut lines = limits.lines().rev();
+    let values = lines.find_map(|line| line.strip_prefix("Max file locks"));
+    Ok(values.and_then(|values| values.split_ascii_whitespace().next()?.parse().ok()))
+}
+
+fn read(pid: Pid, file: &str) -> io::Result<Vec<u8>> {
+    match fs::read(format!("/proc/{pid}/{file}")) {
         Err(error) if is_exhausted(&error) => Err(error),
         read => Ok(read.unwrap_or_default()),
     }
+}
+
+/// Whether the process has a thread that has not ended. Its first thread may end before the others.
+///
+/// # Errors
+/// No free file descriptors.
+pub(crate) fn is_alive(pid: Pid) -> io::Result<bool> {
+    let stat = parse(&String::from_utf8_lossy(&read(pid, "stat")?));
+    Ok(stat.is_some_and(|stat| !is_dead(stat.state) || stat.threads > 1))
+}
+
+/// The inode numbers of the sockets of a process; none for a process of another user.
+pub(crate) fn sockets(pid: Pid) -> impl Iterator<Item = u64> {
+    let descriptors = fs::read_dir(format!("/proc/{pid}/fd"));
+    let descriptors = descriptors.into_iter().flatten().flatten();
+    descriptors.filter_map(|descriptor| {
+        let target = fs::read_link(descriptor.path()).ok()?;
+        let inode = target.to_str()?.strip_prefix("socket:[")?;
+        inode.strip_suffix(']')?.parse().ok()
+    })
 }
 
 /// Whether the error concerns this process or machine, not the observed process.
@@ -37,12 +74,13 @@ fn is_exhausted(error: &io::Error) -> bool {
     matches!(number, Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM))
 }
 
-/// The command line, shortened for display.
-pub(crate) fn command_line(pid: Pid) -> String {
+/// The id and the shortened command line, for display.
+pub(crate) fn describe(pid: Pid) -> String {
     const SHOWN_CHARS_MAX: usize = 80;
-    let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+    let line = read(pid, "cmdline").unwrap_or_default();
     let text = String::from_utf8_lossy(&line).replace(['\0', '\n'], " ");
-    text.trim_end().chars().take(SHOWN_CHARS_MAX).collect()
+    let text: String = text.trim_end().chars().take(SHOWN_CHARS_MAX).collect();
+    format!("process {pid} ({text})")
 }
 
 /// This process and its ancestors.
@@ -111,6 +149,7 @@ fn parse(stat: &str) -> Option<Stat> {
         state: fields.next()?.chars().next()?,
         parent: fields.next()?.parse().ok()?,
         group: fields.next()?.parse().ok()?,
+        threads: fields.nth(14)?.parse().ok()?,
     })
 }
 
@@ -120,11 +159,12 @@ mod tests {
 
     #[test]
     fn a_name_with_brackets_and_spaces_is_parsed() {
-        let parsed = parse("7 (a) R 1 (b) S 42 43 44 0 -1");
+        let parsed = parse("7 (a) R 1 (b) S 42 43 44 0 -1 0 0 0 0 0 0 0 0 0 20 0 3 0");
         let expected = Stat {
             state: 'S',
             parent: 42,
             group: 43,
+            threads: 3,
         };
         assert_eq!(parsed, Some(expected));
         assert_eq!(parse("7 (a"), None);

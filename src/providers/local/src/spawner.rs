@@ -6,7 +6,10 @@ use std::{io, os::unix::process::CommandExt as _, process::Command, sync::mpsc, 
 
 use rustix::{
     io::Errno,
-    process::{Resource, Signal, getpid, getppid, set_parent_process_death_signal, setrlimit},
+    process::{
+        Resource, Rlimit, Signal, getpid, getppid, getrlimit, set_parent_process_death_signal,
+        setrlimit,
+    },
 };
 use tokio::{process::Child, runtime::Handle, sync::oneshot};
 use trellis_bootstrap::{DynError, inherited_open_files};
@@ -18,6 +21,7 @@ type Started = Result<io::Result<Child>, DynError>;
 
 struct Request {
     assemble: Assemble,
+    mark: Option<u64>,
     runtime: Handle,
     reply: oneshot::Sender<Started>,
 }
@@ -39,7 +43,7 @@ impl Spawner {
         Ok(Self { requests })
     }
 
-    /// Builds a command and runs it; the process is killed when the harness ends. Both happen on the thread, so `assemble` may block.
+    /// Builds a command and runs it with the `mark` of its label; the process is killed when the harness ends. Both happen on the thread, so `assemble` may block.
     ///
     /// Requires a tokio runtime. If the future is dropped, the process is killed.
     ///
@@ -47,11 +51,13 @@ impl Spawner {
     /// The error of `assemble`, or of running the command.
     pub(crate) async fn spawn(
         &self,
+        mark: Option<u64>,
         assemble: impl FnOnce() -> Result<Command, DynError> + Send + 'static,
     ) -> Started {
         let (reply, answer) = oneshot::channel();
         let request = Request {
             assemble: Box::new(assemble),
+            mark,
             runtime: Handle::current(),
             reply,
         };
@@ -73,19 +79,28 @@ fn serve(requests: &mpsc::Receiver<Request>) {
             continue;
         }
         let _runtime = request.runtime.enter();
-        let started = (request.assemble)().map(start);
+        let started = (request.assemble)().map(|command| start(command, request.mark));
         // If the caller is gone, this drops the child, which kills it.
         let _ = request.reply.send(started);
     }
 }
 
-fn start(mut command: Command) -> io::Result<Child> {
+fn start(mut command: Command, mark: Option<u64>) -> io::Result<Child> {
     let harness = getpid();
     let open_files = inherited_open_files();
+    let maximum = getrlimit(Resource::Locks).maximum;
+    // Under a hard limit, only the variables of the label identify the process.
+    let mark = mark.filter(|_| maximum.is_none()).map(|mark| Rlimit {
+        current: Some(mark),
+        maximum,
+    });
     let die_with_harness = move || {
         set_parent_process_death_signal(Some(Signal::KILL))?;
         if let Some(limit) = open_files {
             setrlimit(Resource::Nofile, limit)?;
+        }
+        if let Some(limit) = mark {
+            setrlimit(Resource::Locks, limit)?;
         }
         if getppid() == Some(harness) {
             Ok(())
@@ -98,7 +113,7 @@ fn start(mut command: Command) -> io::Result<Child> {
         unsafe_code,
         reason = "the only way to run something between fork and exec"
     )]
-    // SAFETY: between fork and exec only async-signal-safe calls are allowed. The closure makes three system calls (prctl, prlimit64, getppid) and compares numbers: it takes no lock, allocates nothing and touches no memory but its own.
+    // SAFETY: between fork and exec only async-signal-safe calls are allowed. The closure makes only system calls (prctl, prlimit64, getppid) and compares numbers: it takes no lock, allocates nothing and touches no memory but its own.
     unsafe {
         command.pre_exec(die_with_harness);
     }

@@ -1,21 +1,18 @@
-//! Finds the processes with a label and ends them, whatever their parent is.
-//!
-//! To avoid killing a process with a reused pid, it reads the label, opens a process descriptor, reads the label again, and sends the signal to the descriptor.
+//! Ends the processes with a label, and confirms their end.
 
 use std::{
     collections::BTreeMap,
     io,
-    os::fd::OwnedFd,
     time::{Duration, Instant},
 };
 
-use rustix::{
-    event::{PollFd, PollFlags, Timespec, poll},
-    io::Errno,
-    process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal},
-};
+use rustix::process::{Pid, Signal};
 
-use crate::{label::Label, procfs};
+use crate::{
+    label::Label,
+    members::{Member, find, signal_all},
+    procfs::describe,
+};
 
 /// The processes with a label, as text.
 #[derive(Debug, Default)]
@@ -23,11 +20,6 @@ pub(crate) struct Sweep {
     pub(crate) ended: Vec<String>,
     /// Still running at the deadline.
     pub(crate) left: Vec<String>,
-}
-
-struct Survivor {
-    pid: Pid,
-    fd: OwnedFd,
 }
 
 /// Kills all processes with `label`, including paused ones and those that start meanwhile, until none is found.
@@ -50,9 +42,9 @@ pub(crate) fn end_all(label: &Label, within: Duration) -> Sweep {
         for survivor in &found {
             seen.entry(survivor.pid.as_raw_pid())
                 .or_insert_with(|| describe(survivor.pid));
-            // An ended process is not an error; one that survives is found again.
-            let _ = pidfd_send_signal(&survivor.fd, Signal::KILL);
         }
+        // A process that survives is found again.
+        signal_all(&found, Signal::KILL);
         if !wait_for_ends(&found, deadline) {
             let left = match find(label) {
                 Ok(left) => left,
@@ -81,39 +73,13 @@ fn unreadable(seen: BTreeMap<i32, String>, error: &io::Error) -> Sweep {
     }
 }
 
-fn find(label: &Label) -> io::Result<Vec<Survivor>> {
-    let spared = procfs::self_and_ancestors();
-    let has_label = |pid: Pid| Ok::<_, io::Error>(label.matches(&procfs::environ(pid)?));
-    let mut found = Vec::new();
-    for pid in procfs::processes()? {
-        if spared.contains(&pid) || !has_label(pid)? {
-            continue;
-        }
-        let fd = match pidfd_open(pid, PidfdFlags::empty()) {
-            Err(Errno::SRCH) => continue,
-            fd => fd?,
-        };
-        // The pid may have been reused before the descriptor was opened.
-        if has_label(pid)? {
-            found.push(Survivor { pid, fd });
-        }
-    }
-    Ok(found)
-}
-
 /// Waits until all have ended; returns `false` at the deadline.
-fn wait_for_ends(survivors: &[Survivor], deadline: Instant) -> bool {
+fn wait_for_ends(survivors: &[Member], deadline: Instant) -> bool {
     survivors.iter().all(|survivor| {
         let left = deadline.saturating_duration_since(Instant::now());
-        let timeout = Timespec::try_from(left).ok();
-        let mut fds = [PollFd::new(&survivor.fd, PollFlags::IN)];
         // After an interrupted wait, the next search finds the rest.
-        poll(&mut fds, timeout.as_ref()).is_ok_and(|ready| ready > 0) || Instant::now() < deadline
+        survivor.ends_within(left) || Instant::now() < deadline
     })
-}
-
-fn describe(pid: Pid) -> String {
-    format!("process {pid} ({})", procfs::command_line(pid))
 }
 
 #[cfg(test)]

@@ -10,8 +10,9 @@ use support::{TestCluster, is_alive, sh, state};
 use trellis_bootstrap::raise_open_files;
 use trellis_domain::Operation;
 
-/// A node with a child in its process group and one outside of it; all write their pids.
-const FAMILY: &str = "sleep 611 & echo $! > data/child; setsid sh -c 'echo $$ > data/stray; exec sleep 612' & \
+/// A node with a child in its process group and a daemon without its group, parent and environment; all write their pids.
+const FAMILY: &str = "sleep 611 & echo $! > data/child; \
+     (setsid env -i /bin/sh -c 'echo $$ > data/stray; exec sleep 612' &); \
      echo $$ > data/leader; wait";
 
 async fn family(cluster: &TestCluster, name: &str) -> [String; 3] {
@@ -130,6 +131,34 @@ async fn a_stop_ends_the_node_and_its_children() {
 }
 
 #[tokio::test]
+async fn a_stop_reaches_the_paused_server_of_a_start_script() {
+    let cluster = TestCluster::new().await;
+    let server = "trap \"echo flushed; exit\" TERM; echo $$ > data/server; sleep 613 & wait";
+    let script = format!("setsid sh -c '{server}' & wait");
+    cluster.sh("NODE_1", &script).await;
+    let server = cluster.file("NODE_1", "server").await;
+    let pause = permit("NODE_1", Operation::Pause);
+    cluster.control.pause(&pause).await.unwrap();
+    let report = cluster.stop("NODE_1", SOON).await;
+    assert!(!report.forced, "{report:?}");
+    assert_eq!(cluster.log("NODE_1").await, ["flushed"]);
+    assert_gone(&[server]);
+    cluster.control.teardown().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_stop_is_forced_if_a_child_ignores_it() {
+    let cluster = TestCluster::new().await;
+    let script = "setsid sh -c 'trap \"\" TERM; echo $$ > data/server; exec sleep 614' & wait";
+    cluster.sh("NODE_1", script).await;
+    let server = cluster.file("NODE_1", "server").await;
+    let report = cluster.stop("NODE_1", Duration::from_millis(200)).await;
+    assert!(report.forced, "{report:?}");
+    assert_gone(&[server]);
+    cluster.control.teardown().await.unwrap();
+}
+
+#[tokio::test]
 async fn a_kill_ends_the_node_and_its_children() {
     let cluster = TestCluster::new().await;
     let pids = family(&cluster, "NODE_1").await;
@@ -145,14 +174,16 @@ async fn a_kill_ends_the_node_and_its_children() {
 #[tokio::test]
 async fn a_pause_includes_the_children_of_the_node() {
     let cluster = TestCluster::new().await;
-    let [leader, child, _] = family(&cluster, "NODE_1").await;
-    let states = || [state(&leader), state(&child)];
+    let [leader, child, stray] = family(&cluster, "NODE_1").await;
+    let neighbour = family(&cluster, "NODE_2").await;
+    let states = || [state(&leader), state(&child), state(&stray)];
     cluster
         .control
         .pause(&permit("NODE_1", Operation::Pause))
         .await
         .unwrap();
-    assert_eq!(states(), [Some('T'); 2]);
+    assert_eq!(states(), [Some('T'); 3]);
+    assert!(neighbour.iter().all(|pid| state(pid) != Some('T')));
     cluster
         .control
         .resume(&permit("NODE_1", Operation::Resume))

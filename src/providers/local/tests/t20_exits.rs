@@ -27,6 +27,59 @@ async fn children_of_a_crashed_node_are_ended_before_the_report() {
 }
 
 #[tokio::test]
+async fn a_program_that_goes_to_the_background_is_ended_and_named() {
+    let cluster = TestCluster::new().await;
+    let script = "setsid env -i /bin/sh -c 'echo $$ > data/daemon; exec sleep 623' & \
+         while [ ! -s data/daemon ]; do sleep 0.01; done";
+    cluster.sh("NODE_1", script).await;
+    let status = cluster.control.exited(&node("NODE_1")).await.status;
+    let daemon = cluster.file("NODE_1", "daemon").await;
+    assert!(!is_alive(&daemon));
+    let named = format!("exit code 0; it left process {daemon} ");
+    assert!(status.starts_with(&named), "{status}");
+    assert!(status.ends_with("must stay in the foreground"), "{status}");
+    cluster.control.teardown().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_server_that_cannot_share_the_reservation_is_told_why() {
+    let cluster = TestCluster::new().await;
+    let name = node("NODE_1");
+    let placement = cluster.control.place(&name, &[http()]).await.unwrap();
+    let address = placement.ports[&http().endpoint].listen.to_string();
+    let bind = command(TESTBED, &["bind-without-reuse", &address]);
+    cluster.control.launch(&name, &bind).await.unwrap();
+    let report = cluster.control.exited(&name).await;
+    assert!(report.status.contains("SO_REUSEADDR"), "{report}");
+    assert_eq!(report.taken_port, None);
+    cluster.control.teardown().await.unwrap();
+}
+
+#[tokio::test]
+async fn only_a_listener_outside_of_the_node_is_foreign() {
+    let cluster = TestCluster::new().await;
+    let [wrapped, idle] = ["NODE_1", "NODE_2"].map(node);
+    let placement = cluster.control.place(&wrapped, &[http()]).await.unwrap();
+    let address = placement.ports[&http().endpoint].listen;
+    let script = format!("setsid env -i '{TESTBED}' serve {address} & wait");
+    let script = support::sh(&script);
+    cluster.control.launch(&wrapped, &script).await.unwrap();
+    let connect = || std::net::TcpStream::connect(address).ok();
+    deployer_contract::until("the node to listen", connect).await;
+    assert_eq!(cluster.control.foreign_listener(&wrapped).await, None);
+
+    let placement = cluster.sh("NODE_2", "exec sleep 624").await;
+    assert_eq!(cluster.control.foreign_listener(&idle).await, None);
+    let address = placement.ports[&http().endpoint].listen;
+    let _other = TcpListener::bind(address).unwrap();
+    let found = cluster.control.foreign_listener(&idle).await.unwrap();
+    assert_eq!(found.port, address.port());
+    let this = format!("process {} (", std::process::id());
+    assert!(found.process.starts_with(&this), "{found:?}");
+    cluster.control.teardown().await.unwrap();
+}
+
+#[tokio::test]
 async fn a_port_conflict_is_detected_and_resolved() {
     let cluster = TestCluster::new().await;
     let name = node("NODE_1");

@@ -1,49 +1,108 @@
 //! Detects, investigates and reports the end of a node's process. `node` requests ends.
 
-use std::{process::ExitStatus, sync::Arc};
+use std::{io, process::ExitStatus, sync::Arc, time::Duration};
 
+use rustix::process::Signal;
 use tracing::{debug, warn};
-use trellis_bootstrap::{ExitReport, LogTail, backend::exit_status::describe, in_one_line};
+use trellis_bootstrap::{
+    ExitReport, LogTail,
+    backend::{exit_status::describe, node_log::Marker},
+    in_one_line,
+};
 
 use super::{KILLED_WITHIN, Node};
-use crate::{process::Watched, survivors};
+use crate::{
+    members,
+    process::{Process, Watched},
+    survivors::{self, Sweep},
+};
 
 /// The number of log lines in an exit report.
 const REPORT_LINES: usize = 20;
+
+/// How soon a kill ends the grace period of a stop.
+const GRACE_CHECK_EVERY: Duration = Duration::from_millis(20);
+
+/// `EADDRINUSE` in the words of common runtimes, in lowercase.
+const ADDRESS_IN_USE: [&str; 3] = ["address already in use", "address in use", "addrinuse"];
 
 impl Node {
     /// Waits for the end of a process. Reports it if it was not requested.
     pub(super) async fn watch(self: Arc<Self>, mut watched: Watched) {
         let process = watched.process();
-        let status = match watched.ended().await {
-            Ok(status) => status,
-            Err(error) => {
-                warn!(node = %self.name, %error, "cannot watch a node process; killing it");
-                ExitStatus::default()
-            }
-        };
+        let (status, orphans) = self.ended(&mut watched).await.unwrap_or_else(|error| {
+            warn!(node = %self.name, %error, "cannot watch a node process; killing it");
+            (ExitStatus::default(), Vec::new())
+        });
         if !process.is_end_requested() {
-            let report = self.exit_report(status).await;
+            let report = self.exit_report(status, &orphans).await;
             debug!(node = %self.name, status = %report.status, "node process ended by itself");
             self.report.send_replace(Some(report));
         }
         process.publish_end(status);
     }
 
-    async fn exit_report(self: &Arc<Self>, status: ExitStatus) -> ExitReport {
-        // First, so that remaining processes of the node do not look like a port conflict.
-        self.end_survivors().await;
+    /// Waits for the end of the leader. Returns its status, and the processes that it left running if it ended by itself.
+    async fn ended(
+        self: &Arc<Self>,
+        watched: &mut Watched,
+    ) -> io::Result<(ExitStatus, Vec<String>)> {
+        watched.ended().await?;
+        let process = watched.process();
+        let mut orphans = Vec::new();
+        if !process.is_end_requested() {
+            // Before the ports are checked, so that these do not look like a port conflict.
+            orphans = self.end_survivors().await.ended;
+        } else if process.is_in_grace() {
+            // The search that confirms the end reports an error.
+            let _ = self
+                .blocking(move |node| Ok(node.stop_others(&process)?))
+                .await;
+        }
+        Ok((watched.reap().await?, orphans))
+    }
+
+    /// Stops the processes that outlive the leader, within the grace period: a start script may end without stopping its server. Blocks.
+    fn stop_others(&self, leader: &Process) -> io::Result<()> {
+        let others = members::find(&self.label)?;
+        members::signal_all(&others, Signal::TERM);
+        for other in &others {
+            while leader.is_in_grace() && !other.ends_within(GRACE_CHECK_EVERY) {}
+        }
+        Ok(())
+    }
+
+    async fn exit_report(self: &Arc<Self>, status: ExitStatus, orphans: &[String]) -> ExitReport {
         let taken_port = self.reclaim_ports();
         let log = self.log_tail(REPORT_LINES).await;
         let log = log.unwrap_or_else(|error| LogTail {
             source: in_one_line(&*error),
             lines: Vec::new(),
         });
+        let advice = match orphans.first() {
+            Some(orphan) if status.success() => format!(
+                "; it left {orphan} running, which was killed: the program must stay in the foreground"
+            ),
+            _ if taken_port.is_none() && self.could_not_bind(&log) => {
+                "; the harness reserves the TCP ports of a node, so the program must set SO_REUSEADDR before it binds them".to_owned()
+            }
+            _ => String::new(),
+        };
         ExitReport {
-            status: describe(status),
+            status: describe(status) + &advice,
             log,
             taken_port,
         }
+    }
+
+    /// Whether it has reserved TCP ports, and its last start logged that an address is in use.
+    fn could_not_bind(&self, log: &LogTail) -> bool {
+        let state = self.state();
+        let start = Marker::Start(state.starts).to_string();
+        let lines = log.lines.iter().rev().take_while(|line| **line != start);
+        let mut lines = lines.map(|line| line.to_lowercase());
+        !state.tcp_ports.is_empty()
+            && lines.any(|line| ADDRESS_IN_USE.iter().any(|words| line.contains(words)))
     }
 
     /// Reserves the ports again; returns the first one that another process uses.
@@ -58,9 +117,9 @@ impl Node {
     }
 
     /// Ends the remaining processes of the node, in any process group.
-    pub(super) async fn end_survivors(self: &Arc<Self>) -> Vec<String> {
+    pub(super) async fn end_survivors(self: &Arc<Self>) -> Sweep {
         let sweep = self.blocking(|node| Ok(survivors::end_all(&node.label, KILLED_WITHIN)));
-        sweep.await.map(|sweep| sweep.left).unwrap_or_default()
+        sweep.await.unwrap_or_default()
     }
 
     /// Waits for the report of an end that was not requested. Cancel-safe.

@@ -21,6 +21,7 @@ fn main() -> ExitCode {
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     match args[..] {
         ["serve", address] => serve(address),
+        ["bind-without-reuse", address] => bind_without_reuse(address),
         ["wake-up-and-serve", address] => {
             wake_up();
             serve(address)
@@ -40,6 +41,16 @@ fn wake_up() {
         std::hint::black_box(state.wrapping_mul(6_364_136_223_846_793_005) ^ round)
     });
     std::hint::black_box(state);
+}
+
+/// Binds like a server that does not set `SO_REUSEADDR`, and ends.
+fn bind_without_reuse(address: &str) -> ExitCode {
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    if let Err(error) = socket.bind(address.parse().unwrap()) {
+        eprintln!("cannot bind {address}: {error}");
+        return ExitCode::from(1);
+    }
+    ExitCode::SUCCESS
 }
 
 /// Answers every HTTP request with 200, or prints an error and ends with 1.

@@ -1,0 +1,92 @@
+//! Finds out whether the process that listens on a port of a node belongs to that node.
+
+use std::{
+    fs::File,
+    io::{BufRead as _, BufReader},
+    net::{IpAddr, SocketAddr},
+};
+
+use rustix::process::Pid;
+use trellis_bootstrap::ForeignListener;
+
+use crate::{label::Label, procfs};
+
+/// The state of a listening socket in `/proc/net/tcp`.
+const LISTENING: &str = "0A";
+
+/// A TCP port of a node.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct TcpPort {
+    pub(crate) address: SocketAddr,
+    /// Whether a process listened on it right before the node started.
+    pub(crate) was_taken: bool,
+}
+
+/// A listener on one of `ports` that is not a process of the node with `leader` and `label`. Blocks.
+///
+/// The sockets of some processes are hidden, such as those of other users. Such a listener is foreign only if it was there before the node.
+pub(crate) fn foreign(ports: &[TcpPort], leader: Pid, label: &Label) -> Option<ForeignListener> {
+    if ports.is_empty() {
+        return None;
+    }
+    let listening = listening();
+    ports.iter().find_map(|port| {
+        let sockets = listening.iter();
+        let sockets = sockets.filter(|(bound, _)| accepts(*bound, port.address));
+        let inodes: Vec<u64> = sockets.map(|(_, inode)| *inode).collect();
+        let listens = |pid: &Pid| procfs::sockets(*pid).any(|inode| inodes.contains(&inode));
+        if inodes.is_empty() || listens(&leader) {
+            return None;
+        }
+        let mut members = procfs::group(leader);
+        let all: Vec<Pid> = procfs::processes().ok()?.collect();
+        members.extend(all.iter().filter(|pid| label.is_on(**pid).unwrap_or(true)));
+        if members.iter().any(listens) {
+            return None;
+        }
+        let mut others = all.into_iter().filter(|pid| !members.contains(pid));
+        let process = match others.find(listens) {
+            Some(pid) => procfs::describe(pid),
+            None if port.was_taken => "a process of another user".to_owned(),
+            None => return None,
+        };
+        Some(ForeignListener::new(port.address.port(), process))
+    })
+}
+
+/// Whether a socket that is bound to `bound` accepts connections to `address`.
+fn accepts(bound: SocketAddr, address: SocketAddr) -> bool {
+    let host = bound.ip().to_canonical();
+    bound.port() == address.port() && (host.is_unspecified() || host == address.ip())
+}
+
+/// The addresses and inode numbers of all listening TCP sockets.
+fn listening() -> Vec<(SocketAddr, u64)> {
+    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(File::open);
+    let tables = tables.into_iter().flatten().flat_map(|table| {
+        let lines = BufReader::new(table).lines().skip(1);
+        // Listening sockets come first, and a machine under load has very many others.
+        lines.map_while(|line| listener(&line.ok()?))
+    });
+    tables.collect()
+}
+
+fn listener(line: &str) -> Option<(SocketAddr, u64)> {
+    let columns: Vec<&str> = line.split_ascii_whitespace().collect();
+    let [_, local, _, LISTENING, _, _, _, _, _, inode, ..] = columns[..] else {
+        return None;
+    };
+    let (host, port) = local.split_once(':')?;
+    // Words of 32 bits, in the byte order of the machine.
+    let mut bytes = Vec::new();
+    for word in host.as_bytes().chunks(8) {
+        let word = u32::from_str_radix(str::from_utf8(word).ok()?, 16).ok()?;
+        bytes.extend(word.to_ne_bytes());
+    }
+    let host = match <[u8; 4]>::try_from(&bytes[..]) {
+        Ok(bytes) => IpAddr::from(bytes),
+        Err(_) => IpAddr::from(<[u8; 16]>::try_from(&bytes[..]).ok()?),
+    };
+    let port = u16::from_str_radix(port, 16).ok()?;
+    Some((SocketAddr::new(host, port), inode.parse().ok()?))
+}

@@ -1,0 +1,139 @@
+//! Finds the processes with a label, whatever their group and parent are, and signals, pauses and resumes them.
+//!
+//! To avoid a process with a reused pid, it reads the label, opens a process descriptor, reads the label again, and sends signals to the descriptor.
+
+use std::{
+    collections::HashSet,
+    io,
+    os::fd::OwnedFd,
+    time::{Duration, Instant},
+};
+
+use rustix::{
+    event::{PollFd, PollFlags, Timespec, poll},
+    io::Errno,
+    process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal},
+};
+use trellis_bootstrap::DynError;
+
+use crate::{label::Label, process::Process, procfs};
+
+/// A process with a label.
+#[derive(Debug)]
+pub(crate) struct Member {
+    pub(crate) pid: Pid,
+    fd: OwnedFd,
+}
+
+impl Member {
+    /// Sends `signal`. An ended process is not an error.
+    pub(crate) fn signal(&self, signal: Signal) -> io::Result<()> {
+        match pidfd_send_signal(&self.fd, signal) {
+            Err(Errno::SRCH) => Ok(()),
+            sent => Ok(sent?),
+        }
+    }
+
+    /// Waits up to `within` for its end. An interrupted wait returns `false` early.
+    pub(crate) fn ends_within(&self, within: Duration) -> bool {
+        let timeout = Timespec::try_from(within).ok();
+        let mut fds = [PollFd::new(&self.fd, PollFlags::IN)];
+        poll(&mut fds, timeout.as_ref()).is_ok_and(|ready| ready > 0)
+    }
+}
+
+/// The running processes with `label`, except this process and its ancestors. Blocks.
+///
+/// # Errors
+/// No free file descriptors.
+pub(crate) fn find(label: &Label) -> io::Result<Vec<Member>> {
+    let spared = procfs::self_and_ancestors();
+    let mut found = Vec::new();
+    for pid in procfs::processes()? {
+        if spared.contains(&pid) || !label.is_on(pid)? {
+            continue;
+        }
+        let fd = match pidfd_open(pid, PidfdFlags::empty()) {
+            // Older kernels return `EINVAL` for a process that is being reaped.
+            Err(Errno::SRCH | Errno::INVAL | Errno::NOENT) => continue,
+            fd => fd?,
+        };
+        // The pid may have been reused before the descriptor was opened.
+        if label.is_on(pid)? && procfs::is_alive(pid)? {
+            found.push(Member { pid, fd });
+        }
+    }
+    Ok(found)
+}
+
+/// Sends `signal` to all `members`. The caller must check the effect.
+pub(crate) fn signal_all(members: &[Member], signal: Signal) {
+    for member in members {
+        let _ = member.signal(signal);
+    }
+}
+
+/// A state into which a signal puts a process.
+#[derive(Clone, Copy)]
+pub(crate) struct Transition {
+    signal: Signal,
+    is_done: fn(Pid) -> bool,
+    /// The state of a process that has not reacted.
+    before: &'static str,
+}
+
+impl Transition {
+    pub(crate) const PAUSE: Self = Self {
+        signal: Signal::STOP,
+        is_done: procfs::is_frozen,
+        before: "running",
+    };
+    pub(crate) const RESUME: Self = Self {
+        signal: Signal::CONT,
+        is_done: procfs::is_thawed,
+        before: "paused",
+    };
+
+    /// Signals the group of `leader` and all processes with `label`, until all are in the new state. Blocks.
+    ///
+    /// Polls, because the kernel reports stops only to the parent.
+    ///
+    /// # Errors
+    /// A process that cannot be signalled, or has not reacted `within` that time.
+    pub(crate) fn apply(
+        self,
+        leader: &Process,
+        label: &Label,
+        within: Duration,
+    ) -> Result<(), DynError> {
+        const INTERVAL: Duration = Duration::from_millis(1);
+        let deadline = Instant::now() + within;
+        let mut done = HashSet::new();
+        loop {
+            let mut pids = leader.signal_group(self.signal);
+            let members = find(label).map_err(|error| format!("cannot list processes: {error}"))?;
+            for member in members {
+                member.signal(self.signal).map_err(|error| {
+                    format!("cannot signal {}: {error}", procfs::describe(member.pid))
+                })?;
+                pids.push(member.pid);
+            }
+            // A process may start a child before it stops, so a search after the last stop must find nothing new.
+            let is_pending = |pid: &&Pid| {
+                !(self.is_done)(**pid) || (self.signal == Signal::STOP && !done.contains(*pid))
+            };
+            let Some(&pending) = pids.iter().find(is_pending) else {
+                return Ok(());
+            };
+            if Instant::now() >= deadline {
+                let (process, before) = (procfs::describe(pending), self.before);
+                return Err(format!("{process} is still {before} after {within:?}").into());
+            }
+            std::thread::sleep(INTERVAL);
+            done = pids
+                .into_iter()
+                .filter(|pid| (self.is_done)(*pid))
+                .collect();
+        }
+    }
+}
