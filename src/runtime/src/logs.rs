@@ -2,6 +2,8 @@
 //!
 //! The backend writes the files (see `ClusterRequest::logs`).
 
+mod reader;
+
 use std::{
     collections::BTreeMap,
     fs::{self, File},
@@ -11,31 +13,16 @@ use std::{
     time::Duration,
 };
 
-use regex::Regex;
 use tokio::time::{MissedTickBehavior, interval};
-use trellis_bootstrap::{LogAlarms, is_disk_full, log_file};
+use trellis_bootstrap::{LogAlarms, backend::node_log::Marker, is_disk_full, log_file};
 use trellis_domain::NodeName;
 use trellis_report::ClusterEvent;
 
-use crate::{
-    Journal,
-    panics::{ERROR, PANIC},
-};
+use self::reader::LogReader;
+use crate::Journal;
 
 /// The interval between reads.
 const READ_EVERY: Duration = Duration::from_millis(250);
-/// The number of bytes per read.
-const CHUNK_BYTES: usize = 1 << 20;
-/// The number of bytes at the beginning of a log that identify it; longer than a line with its time.
-const HEAD_BYTES: u64 = 256;
-/// Longer lines are split.
-const LINE_BYTES_MAX: usize = 64 << 10;
-/// The maximum number of alarms of a node; the first ones are kept.
-const ALARMS_MAX: usize = 5;
-/// The maximum number of lines of an alarm.
-const ALARM_LINES_MAX: usize = 8;
-/// The maximum number of characters of a line.
-const LINE_CHARS_MAX: usize = 300;
 /// After the scenario, a log is cut to this many bytes at its beginning and end.
 const KEPT_BYTES: (u64, u64) = (4 << 20, 12 << 20);
 
@@ -60,23 +47,6 @@ pub struct LogDigest {
     pub last_line: Option<String>,
     /// Why the log could not be read to its end.
     pub unreadable: Option<String>,
-}
-
-/// The read position in a log, and its summary.
-#[derive(Debug, Default)]
-struct LogReader {
-    /// The first bytes, which distinguish a new log from an old one of the same name; inode numbers are reused.
-    head: Vec<u8>,
-    position: u64,
-    /// The beginning of an incomplete line.
-    partial: Vec<u8>,
-    /// Whether the next line may belong to the last alarm.
-    is_open: bool,
-    /// The number of recorded alarms.
-    recorded: usize,
-    /// Alarms with one of these texts do not count towards the maximum.
-    allowed: Vec<String>,
-    digest: LogDigest,
 }
 
 impl NodeLogs {
@@ -209,167 +179,6 @@ pub(crate) fn contains_any(alarm: &[String], texts: &[String]) -> bool {
         .any(|text| alarm.iter().any(|line| line.contains(text)))
 }
 
-impl LogReader {
-    fn update(&mut self, path: &Path, alarms: &LogAlarms, is_last: bool) {
-        let result = self.read_new(path, alarms);
-        self.digest.unreadable = result.err().map(|error| error.to_string());
-        if is_last {
-            let partial = std::mem::take(&mut self.partial);
-            self.scan(&partial, alarms);
-        }
-    }
-
-    /// Reads the log again if only `allowed` alarms fill the digest, because they would hide later ones.
-    fn find_hidden_alarms(&mut self, path: &Path, alarms: &LogAlarms, allowed: &[String]) {
-        let found = &mut self.digest.alarms;
-        if found.len() < ALARMS_MAX || !found.iter().all(|alarm| contains_any(alarm, allowed)) {
-            return;
-        }
-        let mut again = Self {
-            allowed: allowed.to_vec(),
-            ..Self::default()
-        };
-        again.update(path, alarms, true);
-        let hidden = again.digest.alarms.into_iter();
-        found.extend(hidden.filter(|alarm| !contains_any(alarm, allowed)));
-        self.digest.unreadable = again.digest.unreadable;
-    }
-
-    fn read_new(&mut self, path: &Path, alarms: &LogAlarms) -> io::Result<()> {
-        let mut file = match File::open(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-            other => other?,
-        };
-        let length = file.metadata()?.len();
-        if length == self.position {
-            return Ok(());
-        }
-        let mut head = Vec::new();
-        (&mut file).take(HEAD_BYTES).read_to_end(&mut head)?;
-        if length < self.position || !head.starts_with(&self.head) {
-            // A new log: alarms in the old one do not count.
-            *self = Self::default();
-        }
-        self.head = head;
-        file.seek(SeekFrom::Start(self.position))?;
-        let mut chunk = vec![0; CHUNK_BYTES];
-        loop {
-            let read = file.read(&mut chunk)?;
-            if read == 0 {
-                return Ok(());
-            }
-            self.position += read as u64;
-            self.partial.extend_from_slice(&chunk[..read]);
-            let end = self.partial.iter().rposition(|byte| *byte == b'\n');
-            let whole = match end {
-                Some(end) => end + 1,
-                None if self.partial.len() > LINE_BYTES_MAX => self.partial.len(),
-                None => continue,
-            };
-            let rest = self.partial.split_off(whole);
-            let lines = std::mem::replace(&mut self.partial, rest);
-            self.scan(&lines, alarms);
-        }
-    }
-
-    /// Searches complete lines, without their colours.
-    fn scan(&mut self, lines: &[u8], alarms: &LogAlarms) {
-        static COLOUR: std::sync::LazyLock<Regex> = std::sync::LazyLock::new(|| {
-            Regex::new(r"\x1b\[[0-9;]*[A-Za-z]").expect("the expression is valid")
-        });
-        let text = String::from_utf8_lossy(lines);
-        let text = COLOUR.replace_all(&text, "");
-        let mut rest = self.continue_alarm(&text);
-        while let Some((before, line, after)) = next_alarm(rest, alarms) {
-            self.note_error(before);
-            rest = after;
-            if alarms.allows.iter().any(|allowed| allowed.is_match(line)) {
-                continue;
-            }
-            self.digest
-                .alarms
-                .retain(|alarm| !contains_any(alarm, &self.allowed));
-            if self.digest.alarms.len() < ALARMS_MAX {
-                self.digest.alarms.push(vec![shown(line)]);
-                self.is_open = PANIC.find(line).is_some_and(|found| found.start() == 0);
-                rest = self.continue_alarm(rest);
-            }
-        }
-        self.note_error(rest);
-        if let Some(last) = text.lines().rfind(|line| !line.trim().is_empty()) {
-            self.digest.last_line = Some(shown(last));
-        }
-    }
-
-    /// Adds the lines that belong to the last alarm: indented ones and the first other one. Returns the rest.
-    fn continue_alarm<'a>(&mut self, text: &'a str) -> &'a str {
-        let mut rest = text;
-        while self.is_open && !rest.is_empty() {
-            let (line, after) = rest.split_once('\n').unwrap_or((rest, ""));
-            self.is_open = line.starts_with(char::is_whitespace) && !line.trim().is_empty();
-            if line.trim().is_empty() || PANIC.is_match(line) {
-                return rest;
-            }
-            if let Some(alarm) = self.digest.alarms.last_mut() {
-                alarm.push(shown(line));
-                // The last line of a long alarm contains its message.
-                if alarm.len() > ALARM_LINES_MAX {
-                    alarm.remove(1);
-                }
-            }
-            rest = after;
-        }
-        rest
-    }
-
-    fn note_error(&mut self, text: &str) {
-        if self.digest.first_error.is_none()
-            && let Some(found) = ERROR.find(text)
-        {
-            self.digest.first_error = Some(shown(line_at(text, found.start()).1));
-        }
-    }
-}
-
-/// The text before the next alarm, the line of the alarm, and the text after it.
-fn next_alarm<'a>(text: &'a str, alarms: &LogAlarms) -> Option<(&'a str, &'a str, &'a str)> {
-    if alarms.fails.is_empty() {
-        return Some(line_at(text, PANIC.find(text)?.start()));
-    }
-    // Line by line, because the patterns of an application may have anchors.
-    let mut position = 0;
-    for ended in text.split_inclusive('\n') {
-        let line = ended.trim_end_matches(['\r', '\n']);
-        if PANIC.is_match(line) || alarms.fails.iter().any(|pattern| pattern.is_match(line)) {
-            return Some((&text[..position], line, &text[position + ended.len()..]));
-        }
-        position += ended.len();
-    }
-    None
-}
-
-/// The text before the line at `position`, the line, and the text after it.
-fn line_at(text: &str, position: usize) -> (&str, &str, &str) {
-    let begin = text[..position].rfind('\n').map_or(0, |end| end + 1);
-    let (line, after) = text[begin..]
-        .split_once('\n')
-        .unwrap_or((&text[begin..], ""));
-    (&text[..begin], line, after)
-}
-
-/// A line without control characters.
-fn shown(line: &str) -> String {
-    let printable = line
-        .trim_end()
-        .chars()
-        .filter(|c| !c.is_control() || *c == '\t');
-    let mut text: String = printable.clone().take(LINE_CHARS_MAX).collect();
-    if printable.count() > LINE_CHARS_MAX {
-        text.push_str(" ..");
-    }
-    text
-}
-
 /// Cuts the middle out of a file and inserts a line with the number of removed bytes. The file is replaced atomically.
 fn cut_middle(path: &Path, (first, last): (u64, u64)) -> io::Result<()> {
     let mut file = match File::open(path) {
@@ -384,7 +193,7 @@ fn cut_middle(path: &Path, (first, last): (u64, u64)) -> io::Result<()> {
     let mut copy = || -> io::Result<()> {
         let mut short = File::create(&part)?;
         io::copy(&mut (&mut file).take(first), &mut short)?;
-        writeln!(short, "\n--- {left_out} bytes left out ---")?;
+        writeln!(short, "\n{}", Marker::LeftOut(left_out))?;
         file.seek(SeekFrom::Start(length - last))?;
         io::copy(&mut file, &mut short)?;
         fs::rename(&part, path)

@@ -168,14 +168,14 @@ mod tests {
     async fn shutdown_waits_for_cleanup() {
         let tasks = Tasks::default();
         let token = tasks.token().clone();
-        let (done, is_done) = tokio::sync::oneshot::channel();
+        let (done, mut is_done) = tokio::sync::oneshot::channel();
         tasks.spawn_to_end("tidies up", async move {
             token.cancelled().await;
             tokio::task::yield_now().await;
             let _ = done.send(());
         });
         tasks.shutdown(Duration::from_secs(5)).await.unwrap();
-        is_done.await.expect("the task ended");
+        assert_eq!(is_done.try_recv(), Ok(()), "the task is still running");
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

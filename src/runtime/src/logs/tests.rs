@@ -2,7 +2,9 @@
 
 use std::fs::OpenOptions;
 
-use super::*;
+use regex::Regex;
+
+use super::{reader::ALARMS_MAX, *};
 
 struct TestLog {
     home: tempfile::TempDir,
@@ -80,10 +82,14 @@ fn a_panic_includes_the_lines_that_belong_to_it() {
 #[test]
 fn an_earlier_error_does_not_hide_a_panic() {
     let log = TestLog::new(LogAlarms::default());
-    log.write(b"WARN error: retrying\nthread 'x' panicked at a.rs:1:1:\nboom\nERROR late\n");
+    log.write(b"WARN error: retrying\nERROR early\n");
+    log.write(b"ERROR again\nthread 'x' panicked at a.rs:1:1:\nboom\nERROR late\n");
     let digest = log.digest();
-    assert_eq!(digest.alarms.len(), 1);
-    assert_eq!(digest.first_error.as_deref(), Some("ERROR late"));
+    assert_eq!(
+        digest.alarms,
+        [["thread 'x' panicked at a.rs:1:1:", "boom"]]
+    );
+    assert_eq!(digest.first_error.as_deref(), Some("ERROR early"));
     assert_eq!(digest.last_line.as_deref(), Some("ERROR late"));
 }
 
@@ -106,6 +112,34 @@ fn alarms_in_a_replaced_log_do_not_count() {
     fs::remove_file(log.path()).unwrap();
     log.write(b"up on another port, and running well since then\n");
     assert_eq!(log.digest().alarms.len(), 0);
+}
+
+#[test]
+fn a_truncated_log_keeps_its_alarms_and_is_marked() {
+    let log = TestLog::new(LogAlarms::default());
+    log.write(b"panic: first\n\n");
+    File::create(log.path()).unwrap();
+    log.write(b"panic: second, and longer\n\n");
+    log.write(b"up\n");
+    assert_eq!(
+        log.digest().alarms,
+        [["panic: first"], ["panic: second, and longer"]]
+    );
+    assert_eq!(
+        fs::read_to_string(log.path()).unwrap(),
+        "panic: second, and longer\n\n--- 14 bytes left out ---\nup\n"
+    );
+}
+
+#[test]
+fn an_alarm_in_a_removed_log_is_found() {
+    let log = TestLog::new(LogAlarms::default());
+    log.write(b"up\n");
+    let mut output = OpenOptions::new().append(true).open(log.path()).unwrap();
+    fs::remove_file(log.path()).unwrap();
+    output.write_all(b"panic: unseen\n").unwrap();
+    log.logs.read_all(true);
+    assert_eq!(log.digest().alarms, [["panic: unseen"]]);
 }
 
 #[test]
