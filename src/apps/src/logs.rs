@@ -1,30 +1,38 @@
 //! Searches the logs of nodes for a text.
 
+mod scan;
+
 use std::{
     collections::BTreeMap,
-    fs::File,
-    io::{self, Read as _, Seek as _, SeekFrom},
+    io,
     path::{Path, PathBuf},
     time::Duration,
 };
 
-use tokio::time::{Instant, sleep};
+use tokio::{
+    task::yield_now,
+    time::{Instant, sleep},
+};
 use trellis_bootstrap::log_file;
-use trellis_domain::NodeName;
+use trellis_domain::{Evidence, NoEvidence, NodeName};
 
+use self::scan::{Finding, Scan, Scope};
 use crate::quantifier::{Quantifier, Tally};
 
-/// The line that a backend writes before the output of each start but the first: `--- start 2 ---`.
-const START: &str = "--- start ";
 /// The interval between two reads.
 const READ_EVERY: Duration = Duration::from_millis(100);
 
 /// Whether `log` has `text` in it since the last start of its node.
-pub(crate) fn has_since_start(log: &Path, text: &str) -> bool {
-    let all = read_from(log, 0).unwrap_or_default();
-    let all = String::from_utf8_lossy(&all);
-    let start = all.rfind(&format!("\n{START}")).unwrap_or_default();
-    all[start..].contains(text)
+///
+/// # Errors
+/// The log cannot be read, or the text may be in a part that was removed.
+pub(crate) fn has_since_start(log: &Path, text: &str) -> io::Result<bool> {
+    let mut scan = Scan::new(text, 0, Scope::LastStart);
+    scan.read(log).for_each(drop);
+    match scan.finding() {
+        Finding::Unknown(reason) => Err(io::Error::other(reason)),
+        finding => Ok(finding == Finding::Logged),
+    }
 }
 
 /// An offset in the log of each node; 0 for nodes that are not listed.
@@ -42,7 +50,9 @@ impl LogMarks {
     }
 }
 
-/// An incremental search in the logs of nodes.
+/// An incremental search in the output of nodes, without its colour codes and without the markers of the harness.
+///
+/// A log that cannot be read, or of which a part was removed, does not show that a text is absent.
 #[derive(Debug)]
 pub struct LogSearch {
     /// The text.
@@ -53,7 +63,8 @@ pub struct LogSearch {
     pub logs: PathBuf,
     /// Earlier lines are ignored.
     since: LogMarks,
-    found: BTreeMap<NodeName, bool>,
+    scans: BTreeMap<NodeName, Scan>,
+    begun: Instant,
 }
 
 impl LogSearch {
@@ -64,34 +75,60 @@ impl LogSearch {
             nodes,
             logs,
             since,
-            found: BTreeMap::new(),
+            scans: BTreeMap::new(),
+            begun: Instant::now(),
         }
     }
 
     /// Reads new output, and returns whether the claim holds for `nodes`, including stopped ones. False without nodes.
     pub fn check(&mut self, nodes: &[NodeName]) -> bool {
+        for node in nodes {
+            self.read(node).for_each(drop);
+        }
+        self.verdict(nodes) == Some(true)
+    }
+
+    /// Like [`LogSearch::check`], but lets other tasks run during a long read. `None` if the claim depends on an unreadable or incomplete log.
+    pub async fn evaluate(&mut self, nodes: &[NodeName]) -> Option<bool> {
+        for node in nodes {
+            for () in self.read(node) {
+                yield_now().await;
+            }
+        }
+        self.verdict(nodes)
+    }
+
+    /// Reads the new output of `node`, one chunk for each item.
+    fn read(&mut self, node: &NodeName) -> impl Iterator<Item = ()> {
+        let log = log_file(&self.logs, node);
+        let since = self.since.0.get(node).copied().unwrap_or_default();
+        let new = || Scan::new(&self.text, since, Scope::AllStarts);
+        let is_concerned = self.nodes.concerns(node);
+        let scan = is_concerned.then(|| self.scans.entry(node.clone()).or_insert_with(new));
+        scan.map(|scan| scan.read(&log)).into_iter().flatten()
+    }
+
+    fn verdict(&self, nodes: &[NodeName]) -> Option<bool> {
+        if nodes.is_empty() {
+            return None;
+        }
         let mut tally = Tally {
             cluster: nodes.len(),
             ..Tally::default()
         };
-        for node in nodes.iter().filter(|node| self.nodes.concerns(node)) {
-            let found = self.found.entry(node.clone()).or_default();
-            if !*found {
-                let position = self.since.0.entry(node.clone()).or_default();
-                *found = search_from(&log_file(&self.logs, node), position, &self.text);
-            }
-            if *found {
-                tally.yes += 1;
-            } else {
-                tally.no += 1;
+        for scan in nodes.iter().filter_map(|node| self.scans.get(node)) {
+            match scan.finding() {
+                Finding::Logged => tally.yes += 1,
+                Finding::Absent => tally.no += 1,
+                Finding::Unknown(_) => tally.unknown += 1,
             }
         }
-        !nodes.is_empty() && self.nodes.evaluate(tally) == Some(true)
+        self.nodes.evaluate(tally)
     }
 
     /// Waits until the claim is true. The caller sets the deadline.
     pub async fn until_true(&mut self, nodes: impl Fn() -> Vec<NodeName>) {
-        while !self.check(&nodes()) {
+        while self.evaluate(&nodes()).await != Some(true) {
             sleep(READ_EVERY).await;
         }
     }
@@ -102,111 +139,59 @@ impl LogSearch {
         duration: Duration,
         nodes: impl Fn() -> Vec<NodeName>,
     ) -> bool {
-        let end = Instant::now() + duration;
+        let begun = Instant::now();
         loop {
-            let is_last = Instant::now() >= end;
-            if !self.check(&nodes()) {
-                return false;
-            }
-            if is_last {
-                return true;
+            let is_last = begun.elapsed() >= duration;
+            let verdict = self.evaluate(&nodes()).await;
+            // An unknown result may change: a starting node has no log yet, and a later read covers all its output.
+            if is_last || verdict == Some(false) {
+                return verdict == Some(true);
             }
             sleep(READ_EVERY).await;
         }
     }
 
-    /// The nodes that logged the text, for messages.
+    /// The logs that were read, each read as one sample. Nodes with an unknown result are left out.
+    ///
+    /// # Errors
+    /// No log had a result.
+    pub fn evidence(&self) -> Result<Evidence, NoEvidence> {
+        let scans = self.scans.iter();
+        let known = scans.filter(|(_, scan)| !matches!(scan.finding(), Finding::Unknown(_)));
+        let samples = known.clone().map(|(_, scan)| scan.reads()).sum();
+        let evidence = Evidence::new(known.map(|(node, _)| node), samples, self.begun.elapsed())?;
+        let leave_out = |evidence: Evidence, (node, reason)| evidence.leaving_out(node, reason);
+        Ok(self.unknown().fold(evidence, leave_out))
+    }
+
+    fn unknown(&self) -> impl Iterator<Item = (&NodeName, &str)> {
+        let scans = self.scans.iter();
+        scans.filter_map(|(node, scan)| match scan.finding() {
+            Finding::Unknown(reason) => Some((node, reason)),
+            Finding::Logged | Finding::Absent => None,
+        })
+    }
+
+    /// The nodes that logged the text, and those for which that is unknown, for messages.
     pub fn shown(&self) -> String {
-        let found = self.found.iter().filter(|(_, found)| **found);
-        let names: Vec<&str> = found.map(|(node, _)| node.as_str()).collect();
-        match names[..] {
-            [] if self.found.is_empty() => "logs exist only for managed nodes".to_owned(),
-            [] => format!("no node logged {:?}", self.text),
-            _ => format!("{} logged {:?}", names.join(", "), self.text),
+        if self.scans.is_empty() {
+            return "logs exist only for managed nodes".to_owned();
         }
+        let scans = self.scans.iter();
+        let found = scans.filter(|(_, scan)| scan.finding() == Finding::Logged);
+        let names: Vec<&str> = found.map(|(node, _)| node.as_str()).collect();
+        let unknown = self.unknown();
+        let mut parts: Vec<String> = unknown
+            .map(|(node, reason)| format!("unknown for {node}: {reason}"))
+            .collect();
+        if !names.is_empty() {
+            parts.insert(0, format!("{} logged {:?}", names.join(", "), self.text));
+        } else if parts.is_empty() {
+            parts.push(format!("no node logged {:?}", self.text));
+        }
+        parts.join("; ")
     }
-}
-
-/// Searches from `position`, and advances it to the earliest possible start of a later match.
-fn search_from(log: &Path, position: &mut u64, text: &str) -> bool {
-    // The log was truncated.
-    let length = log.metadata().map_or(0, |metadata| metadata.len());
-    if length < *position {
-        *position = 0;
-    }
-    let Ok(new) = read_from(log, *position) else {
-        return false;
-    };
-    if String::from_utf8_lossy(&new).contains(text) {
-        return true;
-    }
-    let overlap = text.len().saturating_sub(1).min(new.len());
-    *position += (new.len() - overlap) as u64;
-    false
-}
-
-fn read_from(log: &Path, position: u64) -> io::Result<Vec<u8>> {
-    let mut file = File::open(log)?;
-    file.seek(SeekFrom::Start(position))?;
-    let mut text = Vec::new();
-    file.read_to_end(&mut text)?;
-    Ok(text)
 }
 
 #[cfg(test)]
-mod tests {
-    use std::fs;
-
-    use super::*;
-
-    fn write(logs: &Path, node: &str, text: &str) -> NodeName {
-        let node: NodeName = node.parse().unwrap();
-        let log = log_file(logs, &node);
-        fs::create_dir_all(log.parent().unwrap()).unwrap();
-        let before = fs::read_to_string(&log).unwrap_or_default();
-        fs::write(&log, before + text).unwrap();
-        node
-    }
-
-    #[test]
-    fn only_the_last_start_counts_for_readiness() {
-        let logs = tempfile::tempdir().unwrap();
-        let node = write(logs.path(), "A", "started\n");
-        let log = log_file(logs.path(), &node);
-        assert!(has_since_start(&log, "started"));
-        write(logs.path(), "A", "--- start 2 ---\nbooting\n");
-        assert!(!has_since_start(&log, "started"));
-        assert!(!has_since_start(Path::new("/nonexistent"), "started"));
-    }
-
-    #[test]
-    fn a_text_after_the_mark_is_found_across_reads() {
-        let logs = tempfile::tempdir().unwrap();
-        let folder = logs.path().to_owned();
-        let nodes = ["A", "B"].map(|name| write(&folder, name, "ready\n"));
-        let since = LogMarks::now(&folder, &nodes);
-        let search = |since, nodes: &str| {
-            LogSearch::new(
-                "ready".to_owned(),
-                nodes.parse().unwrap(),
-                folder.clone(),
-                since,
-            )
-        };
-        assert!(search(LogMarks::default(), "every node").check(&nodes));
-        let mut later = search(since, "exactly 1 node");
-        assert!(!later.check(&nodes));
-        write(&folder, "A", "rea");
-        assert!(!later.check(&nodes));
-        write(&folder, "A", "dy");
-        assert!(later.check(&nodes));
-        assert_eq!(later.shown(), "A logged \"ready\"");
-    }
-
-    #[test]
-    fn no_claim_holds_without_a_log() {
-        let since = LogMarks::default();
-        let mut search = LogSearch::new("panic".to_owned(), Quantifier::No, PathBuf::new(), since);
-        assert!(!search.check(&[]));
-    }
-}
+mod tests;

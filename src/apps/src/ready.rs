@@ -107,8 +107,10 @@ impl Ready {
                 let logs = logs.ok_or("cannot read the log of the node")?;
                 let log = log_file(logs, node.name());
                 (
-                    logs::has_since_start(&log, text),
-                    format!("{text:?} is not logged"),
+                    logs::has_since_start(&log, text)?,
+                    format!(
+                        "{text:?} is not logged; a program that buffers its output must flush it"
+                    ),
                 )
             }
         };

@@ -11,7 +11,7 @@ use super::{
     parameters::NodesRef,
 };
 use crate::{
-    Needs, StepError, StepResult, TrellisWorld, Within, effects, lifecycle::managed_nodes,
+    Needs, StepError, StepResult, TrellisWorld, Verdict, Within, effects, lifecycle::managed_nodes,
     parameters::unescape,
 };
 
@@ -57,6 +57,16 @@ impl TrellisWorld {
     }
 }
 
+fn passed(world: &TrellisWorld, search: &LogSearch) -> Verdict {
+    let evidence = search.evidence()?;
+    match &world.cluster {
+        Some(cluster) if !matches!(search.nodes, Quantifier::Node(_)) => {
+            world.passed(cluster.with_left_out(evidence))
+        }
+        _ => world.passed(evidence),
+    }
+}
+
 fn failure(world: &TrellisWorld, search: &LogSearch, problem: &str) -> StepError {
     StepError::new(world.masked(&format!(
         "{problem} {} to log {:?}; {}\n  the logs are in {}",
@@ -74,7 +84,7 @@ async fn logs_within(
     nodes: NodesRef,
     text: String,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let nodes = nodes.resolve(world).await?;
     let since = world.extension_mut::<ValueState>().last_action.clone();
     let mut search = world.log_search(&text, nodes, since)?;
@@ -85,29 +95,31 @@ async fn logs_within(
         .watched(Needs::Nothing, &goal, *within, String::new, found)
         .await?;
     let waited = format!("since the last `When` step, waited {within} for");
-    found.map_err(|_| failure(world, &search, &waited))
+    found.map_err(|_| failure(world, &search, &waited))?;
+    passed(world, &search)
 }
 
-/// Fails unless this many nodes have logged the text in this scenario. For example `no node has logged "data loss"`.
+/// Fails unless this many nodes have logged the text in this scenario. For example `no node has logged "data loss"`. Colour codes are ignored. A log that is unreadable or incomplete does not show that a text is absent.
 #[then(expr = "{nodes} has/have logged {string}")]
-async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: String) -> StepResult {
+async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: String) -> Verdict {
     let nodes = nodes.resolve(world).await?;
     let mut search = world.log_search(&text, nodes, LogMarks::default())?;
-    if search.check(&world.logging_nodes()) {
-        return Ok(());
+    let logging = world.logging_nodes();
+    if world.interruptible(search.evaluate(&logging)).await? == Some(true) {
+        return passed(world, &search);
     }
     Err(failure(world, &search, "expected"))
 }
 
 /// Reads the logs for this long, and fails when a node logs the text. For example `for 5 seconds, no node logs "election"`.
 #[then(expr = "for {duration}, no node logs {string}")]
-async fn never_logs(world: &mut TrellisWorld, duration: Within, text: String) -> StepResult {
+async fn never_logs(world: &mut TrellisWorld, duration: Within, text: String) -> Verdict {
     let since = world.log_marks();
     let mut search = world.log_search(&text, Quantifier::No, since)?;
     let logging = || world.logging_nodes();
     let held = search.holds_for(*duration, logging);
     if world.interruptible(held).await? {
-        return Ok(());
+        return passed(world, &search);
     }
     Err(failure(world, &search, "expected"))
 }
