@@ -2,18 +2,19 @@
 //!
 //! Querying nodes and evaluating conditions is the job of `trellis-apps`.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use serde_json::Value;
-use trellis_apps::{Answer, Claim, FileApp, LogMarks, ValuesView};
+use trellis_apps::{Claim, FileApp, LogMarks};
 use trellis_runtime::Cluster;
 use trellis_scenario::NodeValues;
 
-use crate::{Extension, Needs, Port, StepError, StepResult, TrellisWorld};
+use crate::{Extension, Needs, Port, StepResult, TrellisWorld, Verdict};
 
 mod commands;
 mod comparisons;
 mod effects;
+mod invariants;
 mod load;
 mod logs;
 mod names;
@@ -35,8 +36,6 @@ impl Port for FilePort {
     }
 
     fn connect(&self, world: &mut TrellisWorld, cluster: &Cluster) {
-        let secrets = self.0.file().secrets();
-        world.extension_mut::<ValueState>().secrets.extend(secrets);
         world.add_session(NodeValues::new(self.0.clone(), cluster));
     }
 }
@@ -46,38 +45,17 @@ impl Extension for NodeValues {}
 /// The state of these phrases for the whole scenario.
 #[derive(Default)]
 pub(crate) struct ValueState {
-    /// The last response, or output of a command.
-    answer: Option<Answer>,
     /// The headers of requests from now on.
     headers: BTreeMap<String, String>,
     /// Recorded values, by name.
     recorded: BTreeMap<String, Value>,
-    /// Texts that no message shows.
-    secrets: Vec<String>,
     /// Where the logs ended when the last `When` step began.
     last_action: LogMarks,
 }
 
 impl Extension for ValueState {}
 
-/// `text` with stars for each of `secrets`.
-fn masked(text: &str, secrets: &[String]) -> String {
-    let secrets = secrets.iter().filter(|secret| !secret.is_empty());
-    secrets.fold(text.to_owned(), |text, secret| text.replace(secret, "***"))
-}
-
 impl TrellisWorld {
-    /// `text` without the secrets of the scenario.
-    fn masked(&self, text: &str) -> String {
-        let state = self.extension::<ValueState>();
-        masked(text, state.map_or(&[], |state| &state.secrets))
-    }
-
-    /// `result`, with no secrets in its error.
-    fn mask_error<T>(&self, result: Result<T, impl Into<StepError>>) -> StepResult<T> {
-        result.map_err(|error| StepError::new(self.masked(&error.into().to_string())))
-    }
-
     /// The clients and watched values of the nodes. An application without a file is queried at its port `http`.
     pub(crate) fn values(&mut self) -> StepResult<NodeValues> {
         if let Ok(values) = self.session::<NodeValues>(SUBJECT) {
@@ -96,18 +74,13 @@ impl TrellisWorld {
         values: &NodeValues,
         mut claim: Claim,
         within: Duration,
-    ) -> StepResult<(Claim, Arc<ValuesView>)> {
-        let goal = self.masked(&claim.to_string());
+    ) -> Verdict {
+        let goal = claim.to_string();
         let readings = claim.readings().to_vec();
-        let is_true_without_nodes = claim.evaluate(&ValuesView::default()) == Some(true);
-        let needs = match claim.node() {
-            Some(node) => Needs::node(node),
-            None if is_true_without_nodes => Needs::Nothing,
-            None => Needs::AnyNode,
-        };
-        let seen = || self.masked(&values.watcher().describe(&readings));
-        let wait = values.watcher().wait_until(&mut claim, within);
-        let view = self.watched(needs, &goal, within, seen, wait).await?;
-        Ok((claim, self.mask_error(view)?))
+        let needs = claim.node().map_or(Needs::AnyNode, Needs::node);
+        let seen = || values.watcher().describe(&readings);
+        let wait = values.watcher().prove_within(&mut claim, within);
+        let proof = self.watched(needs, &goal, within, seen, wait).await??;
+        self.passed(proof.evidence)
     }
 }

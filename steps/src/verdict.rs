@@ -1,5 +1,6 @@
 //! Verdicts: an asserting step passes only by handing in its evidence.
 
+use trellis_apps::Guard;
 use trellis_domain::Evidence;
 
 use crate::{StepResult, TrellisWorld};
@@ -11,13 +12,24 @@ pub type Verdict = StepResult<Passed>;
 #[derive(Debug)]
 pub struct Passed(());
 
+impl Passed {
+    /// For an invariant, whose evidence is recorded when the scenario ends. Without any, the scenario fails.
+    pub(crate) fn pending(_: &Guard) -> Self {
+        Self(())
+    }
+}
+
 impl TrellisWorld {
     /// Passes the current step: writes `evidence` to the event log, and shows it with `-v`.
     pub fn passed(&self, evidence: Evidence) -> Verdict {
+        self.record_evidence(self.journal.step(), evidence);
+        Ok(Passed(()))
+    }
+
+    pub(crate) fn record_evidence(&self, step: String, evidence: Evidence) {
         if self.suite.shows_evidence {
             self.suite.progress.note(&format!("evidence: {evidence}"));
         }
-        self.journal.passed(self.journal.step(), evidence);
-        Ok(Passed(()))
+        self.journal.passed(step, evidence);
     }
 }

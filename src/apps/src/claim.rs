@@ -1,17 +1,22 @@
-//! Claims: statements about the values of several nodes, evaluated on one poll of all of them.
+//! Claims: statements about the values of several nodes.
 //!
-//! The values of a node that did not answer are unknown. A claim is true or false only if they cannot change the result.
+//! A value is unknown if its node is silent, its answer unreadable, or its type wrong. A claim is true or false only if unknown values cannot change the result.
 
 mod evaluate;
+mod reported;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
-use std::{collections::BTreeMap, fmt};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
 use bigdecimal::BigDecimal;
 use serde_json::Value;
 use trellis_domain::NodeName;
 
+pub(crate) use self::{
+    evaluate::{Finding, Reason, Truth},
+    reported::Reported,
+};
 use crate::{
     AppFile,
     condition::Condition,
@@ -29,7 +34,8 @@ pub struct Claim {
     kind: Kind,
     readings: Vec<Reading>,
     /// How many nodes the cluster has, stopped ones included.
-    cluster: usize,
+    pub(crate) cluster: usize,
+    pub(crate) reported: Reported,
     /// The first or highest value of each node, with its incarnation, for comparisons over time.
     baselines: BTreeMap<NodeName, (u32, BigDecimal)>,
 }
@@ -69,11 +75,12 @@ impl Claim {
             kind,
             readings,
             cluster,
+            reported: Reported::default(),
             baselines: BTreeMap::new(),
         }
     }
 
-    /// `nodes` have all `conditions`, in one poll.
+    /// `nodes` have all `conditions` at the same time.
     ///
     /// # Errors
     /// A value that the application does not watch.
@@ -115,11 +122,7 @@ impl Claim {
             Some(status) => format!("{nodes} to answer {} with {status}", request.text()),
             None => format!("{:?} to succeed on {nodes}", request.text()),
         };
-        let reading = Reading {
-            request,
-            variables,
-            value: None,
-        };
+        let reading = Reading::new(request, variables, None);
         Self::new(text, Kind::Answers(nodes, status), vec![reading], cluster)
     }
 
@@ -160,6 +163,23 @@ impl Claim {
         }
     }
 
+    /// Whether it is about `node`.
+    pub(crate) fn concerns(&self, node: &NodeName) -> bool {
+        self.node().is_none_or(|only| only == node)
+    }
+
+    /// Whether it is about the success of commands, which are not repeated for a confirmation.
+    pub(crate) fn runs_commands(&self) -> bool {
+        matches!(self.kind, Kind::Answers(..)) && self.readings[0].request.port().is_none()
+    }
+
+    /// Gives a command that must succeed the whole time of the wait.
+    pub(crate) fn let_commands_take(&mut self, within: Duration) {
+        if self.runs_commands() {
+            self.readings[0].answer_within = within;
+        }
+    }
+
     /// The node that leads in `view`.
     pub fn leader_in(&self, view: &ValuesView) -> Option<NodeName> {
         let Kind::Leads(template) = &self.kind else {
@@ -173,7 +193,7 @@ impl Claim {
     fn is_leader(&self, template: &str, name: &NodeName, node: &NodeAnswers) -> Option<bool> {
         let found = node.read(&self.readings[0]).ok()?;
         let condition = leader_condition(name.as_str(), template)?;
-        Some(condition.holds(found.as_ref()))
+        condition.test(found.as_ref()).ok()
     }
 
     /// The value that `node` has in `view`.
@@ -190,11 +210,8 @@ impl fmt::Display for Claim {
 }
 
 fn reading(file: &AppFile, value: &ValueRef) -> Result<Reading, String> {
-    Ok(Reading {
-        request: file.request_for(value)?,
-        variables: Variables::new(),
-        value: Some(value.clone()),
-    })
+    let (request, value) = (file.request_for(value)?, Some(value.clone()));
+    Ok(Reading::new(request, Variables::new(), value))
 }
 
 /// The condition of a template that can use `node.name`.

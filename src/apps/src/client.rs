@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use trellis_domain::{Credential, NodeHandle};
 use url::Url;
 
-pub(crate) use crate::answer::{Answer, shortened};
+use crate::answer::Answer;
 use crate::{
     AppFile,
     answer::{BYTES_MAX, Received},

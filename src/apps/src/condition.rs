@@ -5,7 +5,10 @@ use std::{cmp::Ordering, fmt, str::FromStr};
 use regex::Regex;
 use serde_json::Value;
 
-use crate::value::{ValueRef, decimal, is_same, literal};
+use crate::{
+    json::{json_text, number_text},
+    value::{ValueRef, decimal, is_comparable, is_same, kind, literal, number},
+};
 
 /// A value and the test that it must pass.
 #[derive(Debug, Clone)]
@@ -30,36 +33,104 @@ enum Test {
 /// The operators, for error messages.
 const OPERATORS: &str = "=, !=, <, <=, >, >=, containing, matching";
 
+/// A value that a condition can neither accept nor reject.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Incomparable {
+    found: &'static str,
+    expected: &'static str,
+}
+
+impl Incomparable {
+    pub(crate) fn new(found: &Value, expected: &'static str) -> Self {
+        let found = kind(found);
+        Self { found, expected }
+    }
+}
+
+impl fmt::Display for Incomparable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { found, expected } = self;
+        write!(
+            f,
+            "the value is {found}, and the comparison needs {expected}"
+        )
+    }
+}
+
 impl Condition {
-    /// Whether `found` passes the test. A missing value fails every test, even `!=`.
+    /// Whether `found` is known to pass the test. A missing value and one of another type fail every test, even `!=`.
     pub fn holds(&self, found: Option<&Value>) -> bool {
+        self.test(found) == Ok(true)
+    }
+
+    /// Why the test says nothing about `found`, if it has the wrong type or is NaN.
+    pub fn mismatch(&self, found: Option<&Value>) -> Option<String> {
+        self.test(found).err().map(|why| why.to_string())
+    }
+
+    /// Whether it compares the value, instead of testing that it exists.
+    pub(crate) fn compares(&self) -> bool {
+        !matches!(self.test, Test::Exists)
+    }
+
+    /// Whether `found` passes the test.
+    ///
+    /// # Errors
+    /// A value of the wrong type, or NaN. `null` stands for no value, and fits every type.
+    pub(crate) fn test(&self, found: Option<&Value>) -> Result<bool, Incomparable> {
         let Some(found) = found else {
-            return false;
+            return Ok(false);
         };
         match &self.test {
-            Test::Exists => true,
-            Test::Equals(value) => is_same(found, value),
-            Test::Differs(value) => !is_same(found, value),
+            Test::Exists => Ok(true),
+            _ if !is_comparable(found) => Err(Incomparable::new(found, "a known value")),
+            Test::Equals(value) => equals(found, value),
+            Test::Differs(value) => equals(found, value).map(|is_equal| !is_equal),
+            Test::Ordered(..) | Test::Contains(_) if found.is_null() => Ok(false),
             Test::Ordered(orders, value) => {
-                let both = decimal(found).zip(decimal(value));
-                both.is_some_and(|(found, value)| orders.contains(&found.cmp(&value)))
+                let both = number(found).zip(number(value));
+                let order = both.map(|(found, value)| orders.contains(&found.cmp(&value)));
+                order.ok_or_else(|| Incomparable::new(found, "a number"))
             }
             Test::Contains(value) => contains(found, value),
-            Test::Matches(regex) => match found {
-                Value::String(text) => regex.is_match(text),
-                other => regex.is_match(&other.to_string()),
-            },
+            Test::Matches(regex) => Ok(regex.is_match(&text_of(found))),
         }
     }
 }
 
-fn contains(found: &Value, part: &Value) -> bool {
-    match (found, part) {
-        (Value::String(text), Value::String(part)) => text.contains(part),
-        (Value::Array(list), part) => list.iter().any(|entry| is_same(entry, part)),
-        (Value::Object(table), Value::String(key)) => table.contains_key(key),
-        _ => false,
+fn equals(found: &Value, value: &Value) -> Result<bool, Incomparable> {
+    if found.is_null() || value.is_null() || kind(found) == kind(value) {
+        return Ok(is_same(found, value));
     }
+    Err(Incomparable::new(found, kind(value)))
+}
+
+fn contains(found: &Value, part: &Value) -> Result<bool, Incomparable> {
+    // A number with many digits is stored as a table.
+    let is_table = |value: &Value| value.is_object() && number_text(value).is_none();
+    let is_scalar = !part.is_array() && !is_table(part);
+    match found {
+        Value::Array(list) => {
+            let results: Vec<_> = list.iter().map(|entry| equals(entry, part)).collect();
+            if results.contains(&Ok(true)) {
+                return Ok(true);
+            }
+            let unknown = results.into_iter().find_map(Result::err);
+            unknown.map_or(Ok(false), Err)
+        }
+        Value::String(text) if is_scalar => Ok(text.contains(&text_of(part))),
+        Value::Object(table) if is_scalar && is_table(found) => {
+            Ok(table.contains_key(&text_of(part)))
+        }
+        _ if is_scalar => Err(Incomparable::new(found, "a string, a list or a table")),
+        _ => Err(Incomparable::new(found, "a list")),
+    }
+}
+
+/// A string without its quotes; any other value as JSON.
+fn text_of(value: &Value) -> String {
+    let text = value.as_str().map(str::to_owned);
+    text.unwrap_or_else(|| json_text(value))
 }
 
 impl FromStr for Condition {
@@ -148,7 +219,8 @@ mod tests {
             ("/a = 3", json!(3), true),
             ("/a = 3", json!("3"), false),
             ("/a = \"3\"", json!("3"), true),
-            ("/a != 3", json!("3"), true),
+            ("/a != 3", json!(4), true),
+            ("/a != 3", json!(null), true),
             ("/a = ok", json!("ok"), true),
             ("/a = \"a b\"", json!("a b"), true),
             ("/a = [1,2]", json!([1, 2]), true),
@@ -159,7 +231,7 @@ mod tests {
             ("/a containing b", json!("abc"), true),
             ("/a containing b", json!(["a", "b"]), true),
             ("/a containing b", json!({"b": 1}), true),
-            ("/a containing 1", json!("1"), false),
+            ("/a containing 1", json!("1"), true),
             ("/a matching ^v[0-9]+", json!("v12"), true),
             ("/a matching [a-c] ", json!("b"), true),
             ("/a matching ^1", json!(12), true),
@@ -170,6 +242,35 @@ mod tests {
                 "{condition} of {found}"
             );
         }
+    }
+
+    #[test]
+    fn a_value_of_another_type_is_unknown() {
+        for (condition, found, expected) in [
+            ("/a = true", json!("true"), None),
+            ("/a != 3", json!("3"), None),
+            ("/a < 3", json!("soon"), None),
+            ("/a containing 1", json!(1), None),
+            ("/a containing 1", json!(["1"]), None),
+            ("/a containing [1]", json!("[1]"), None),
+            ("/a containing {}", json!({"{}": 1}), None),
+            ("/a containing 1", json!(["1", 1]), Some(true)),
+            ("/a containing 1", json!([2, null]), Some(false)),
+            ("/a containing 1", json!({"1": 0}), Some(true)),
+            ("/a containing a", json!(null), Some(false)),
+            ("/a < 3", json!(null), Some(false)),
+            ("/a = 3", json!(null), Some(false)),
+            ("/a = null", json!(3), Some(false)),
+        ] {
+            let parsed: Condition = condition.parse().unwrap();
+            let result = parsed.test(Some(&found)).ok();
+            assert_eq!(result, expected, "{condition} of {found}");
+        }
+        let condition: Condition = "/a = true".parse().unwrap();
+        assert_eq!(
+            condition.mismatch(Some(&json!("true"))).unwrap(),
+            "the value is a string, and the comparison needs a boolean"
+        );
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Applications that a TOML file describes, and the values that features watch on their nodes.
 //!
 //! A file defines how a node runs, when it is ready, and which values are watched; [`FileApp`] is its [`Application`](trellis_bootstrap::Application).
-//! A [`Claim`] combines [`Condition`]s with a [`Quantifier`] of nodes. The [`Watcher`] evaluates it on polls of all running nodes.
+//! A [`Claim`] combines [`Condition`]s with a [`Quantifier`] of nodes. The [`Watcher`] evaluates it on the answers of the running nodes.
 //!
 //! Suggested order of reading: [`AppFile`], [`FileApp`], [`Request`], [`Claim`], [`Watcher`].
 //! The phrases are in `trellis-steps`. This crate does not manage clusters.
@@ -17,9 +17,9 @@ mod file;
 mod filter;
 mod json;
 mod keys;
+mod legacy;
 mod logs;
 mod metrics;
-mod observer;
 mod quantifier;
 mod ready;
 mod replica;
@@ -38,12 +38,13 @@ pub use condition::Condition;
 pub use file::{AppFile, BindingKey};
 pub use json::{json_text, parse_json, shown};
 pub use keys::KeyError;
+#[allow(deprecated)]
+pub use legacy::ValuesObserver;
 pub use logs::{LogMarks, LogSearch};
-pub use observer::ValuesObserver;
 pub use quantifier::Quantifier;
 pub use replica::{ReplicaField, ReplicaState};
 pub use request::Request;
 pub use template::Variables;
 pub use value::{ValueRef, is_same, is_same_in_any_order, literal};
 pub use view::{Reading, ValuesView};
-pub use watcher::{Guard, Unmet, Watcher};
+pub use watcher::{Excuse, Guard, Proof, SILENCE_MAX, Unmet, Watcher};

@@ -132,7 +132,12 @@ pub(crate) fn decimal(value: &Value) -> Option<BigDecimal> {
     }
 }
 
-/// The type of a value, for messages. "NaN" and "an incomplete value" cannot be compared, not even with themselves.
+/// Whether `value` can be compared: NaN and the incomplete result of a filter do not even equal themselves.
+pub(crate) fn is_comparable(value: &Value) -> bool {
+    json::number_text(value) != Some(json::NAN) && !json::has_missing(value)
+}
+
+/// The type of a value, for messages.
 pub(crate) fn kind(value: &Value) -> &'static str {
     match (value, json::number_text(value)) {
         (_, Some(json::NAN)) => "NaN",

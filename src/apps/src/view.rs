@@ -1,17 +1,25 @@
-//! The answers of the running nodes in one poll.
+//! The latest answers of nodes.
 
-use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Instant};
+use std::{
+    collections::BTreeMap,
+    fmt::Write as _,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use serde_json::Value;
 use trellis_domain::NodeName;
 
 use crate::{
-    client::{Answer, shortened},
+    answer::{Answer, shortened},
+    json,
     request::Request,
     template::Variables,
     value::ValueRef,
 };
 
+/// How long a node may take to answer a poll.
+pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// The number of characters of a value in a message.
 const SHOWN_CHARS_MAX: usize = 300;
 
@@ -26,20 +34,34 @@ pub struct ValuesView {
 pub(crate) struct NodeAnswers {
     /// The number of starts of the node.
     pub(crate) incarnation: u32,
-    /// By the key of the request.
-    pub(crate) answers: BTreeMap<String, LastResult>,
+    /// By the key of the reading.
+    pub(crate) answers: BTreeMap<Arc<str>, LastResult>,
+}
+
+/// The result of one request to one node.
+#[derive(Debug, Clone)]
+pub(crate) struct Sample {
+    pub(crate) node: NodeName,
+    pub(crate) incarnation: u32,
+    /// The key of the reading.
+    pub(crate) key: Arc<str>,
+    pub(crate) asked: Instant,
+    pub(crate) answered: Instant,
+    pub(crate) answer: Result<Arc<Answer>, String>,
 }
 
 /// The latest result of one request to one node.
 #[derive(Debug, Clone)]
 pub(crate) struct LastResult {
-    /// The last answer and its time, possibly from an earlier poll.
-    pub(crate) answer: Option<(Arc<Answer>, Instant)>,
-    /// The error in this poll.
-    pub(crate) error: Option<String>,
+    asked: Instant,
+    answered: Instant,
+    /// The last answer and its time, possibly from an earlier request.
+    answer: Option<(Arc<Answer>, Instant)>,
+    /// The error of the latest request.
+    error: Option<String>,
 }
 
-/// The node gave no successful answer, so its value is unknown.
+/// The node gave no successful and readable answer, so its value is unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct NoAnswer;
 
@@ -51,12 +73,70 @@ pub struct Reading {
     pub(crate) variables: Variables,
     /// The value; `None` if only the status matters.
     pub(crate) value: Option<ValueRef>,
+    /// The same for readings that can share their requests.
+    pub(crate) key: Arc<str>,
+    /// Its name in messages.
+    pub(crate) label: String,
+    pub(crate) answer_within: Duration,
+}
+
+impl Reading {
+    pub(crate) fn new(request: Request, variables: Variables, value: Option<ValueRef>) -> Self {
+        let label = value.as_ref().map(ToString::to_string);
+        Self {
+            key: format!("{} {variables:?}", request.key()).into(),
+            label: label.unwrap_or_else(|| request.text().to_owned()),
+            request,
+            variables,
+            value,
+            answer_within: ANSWER_WITHIN,
+        }
+    }
+
+    /// Whether it looks for a field in an answer that is plain text, which says nothing about that field.
+    fn cannot_read(&self, answer: &Answer) -> bool {
+        let is_field =
+            matches!(&self.value, Some(ValueRef::Watched { pointer, .. }) if !pointer.is_empty());
+        is_field && answer.value.is_string()
+    }
 }
 
 impl NodeAnswers {
-    /// The answer in this poll, if there was one.
+    pub(crate) fn of_incarnation(incarnation: u32) -> Self {
+        Self {
+            incarnation,
+            answers: BTreeMap::new(),
+        }
+    }
+
+    /// Replaces the result of a request.
+    pub(crate) fn record(&mut self, sample: Sample) {
+        let before = self.answers.remove(&sample.key);
+        let (answer, error) = match sample.answer {
+            Ok(answer) => (Some((answer, sample.answered)), None),
+            Err(error) => (before.and_then(|before| before.answer), Some(error)),
+        };
+        let result = LastResult {
+            asked: sample.asked,
+            answered: sample.answered,
+            answer,
+            error,
+        };
+        self.incarnation = sample.incarnation;
+        self.answers.insert(sample.key, result);
+    }
+
+    /// The earliest request and the earliest result among the latest ones for `readings`; `None` if one has no result yet.
+    pub(crate) fn oldest(&self, readings: &[Reading]) -> Option<(Instant, Instant)> {
+        let results = readings.iter().map(|it| self.answers.get(&it.key));
+        let results: Vec<&LastResult> = results.collect::<Option<_>>()?;
+        let asked = results.iter().map(|it| it.asked).min()?;
+        Some((asked, results.iter().map(|it| it.answered).min()?))
+    }
+
+    /// The answer to the latest request, if there was one.
     pub(crate) fn answer(&self, reading: &Reading) -> Option<&Answer> {
-        let result = self.answers.get(&reading.request.key())?;
+        let result = self.answers.get(&reading.key)?;
         let (answer, _) = result.answer.as_ref().filter(|_| result.error.is_none())?;
         Some(answer)
     }
@@ -64,23 +144,20 @@ impl NodeAnswers {
     /// The value in the node's answer, if it has one.
     ///
     /// # Errors
-    /// No answer, or an error status.
+    /// No answer, an error status, or text instead of fields.
     pub(crate) fn read(&self, reading: &Reading) -> Result<Option<Value>, NoAnswer> {
         let answer = self
             .answer(reading)
-            .filter(|answer| answer.is_success)
+            .filter(|answer| answer.is_success && !reading.cannot_read(answer))
             .ok_or(NoAnswer)?;
         Ok(reading.value.as_ref().and_then(|it| it.find(&answer.value)))
     }
 
     /// The value and its age, for messages.
     fn description(&self, reading: &Reading) -> String {
-        let label = match &reading.value {
-            Some(value) => value.to_string(),
-            None => reading.request.text().to_owned(),
-        };
-        let Some(result) = self.answers.get(&reading.request.key()) else {
-            return format!("{label} was not polled yet");
+        let label = &reading.label;
+        let Some(result) = self.answers.get(&reading.key) else {
+            return format!("no answer yet for {label}");
         };
         let before = result.answer.as_ref().map(|(answer, at)| {
             let value = reading
@@ -89,7 +166,10 @@ impl NodeAnswers {
                 .map(|value| value.find(&answer.value));
             let description = match value {
                 Some(Some(value)) if answer.is_success => {
-                    readable::text(&value.to_string()).into_owned()
+                    json::shown_up_to(&value, SHOWN_CHARS_MAX)
+                }
+                Some(None) if answer.is_success && reading.cannot_read(answer) => {
+                    format!("unknown, since the answer is not JSON: {answer}")
                 }
                 Some(None) if answer.is_success => "missing".to_owned(),
                 _ => answer.to_string(),

@@ -1,19 +1,48 @@
 //! Waits until a claim is true, or checks that it stays true.
+//!
+//! The `sampler` polls each node at its own pace. For each claim, a `timeline` keeps the answers of each node.
+//! A result that rests on several nodes needs a `confirmation`. A [`Guard`] runs the `invariant` monitor.
 
+mod confirmation;
+mod guard;
+mod invariant;
+mod members;
+mod sampler;
 #[cfg(test)]
 mod tests;
+mod timeline;
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use thiserror::Error;
-use tokio::sync::watch;
-use trellis_observation::ObservationHandle;
+use tokio::time::timeout;
+use trellis_bootstrap::SharedInventory;
+use trellis_domain::{Evidence, NodeName};
 
-use crate::{
-    Claim,
-    observer::{GuardState, Subscription, ValuesObserver},
-    view::{Reading, ValuesView},
+use self::{
+    confirmation::{Confirmation, Confirmed},
+    members::Membership,
+    sampler::Feed,
+    timeline::Timelines,
 };
+pub use self::{guard::Guard, members::Excuse};
+pub(crate) use self::{
+    members::{Members, Presence},
+    sampler::{POLL_EVERY, Sampler},
+};
+use crate::{
+    Claim, FileApp,
+    claim::Truth,
+    view::{ANSWER_WITHIN, Reading, ValuesView},
+};
+
+/// How long an invariant may be unknown by default, if no step or fault explains it.
+pub const SILENCE_MAX: Duration = Duration::from_secs(5);
+/// How long a check may take: a request in progress, a fresh one, and its confirmation.
+const CHECK_WITHIN: Duration = ANSWER_WITHIN.saturating_mul(3);
 
 /// A claim that did not become true, or did not stay true.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -26,145 +55,215 @@ pub struct Unmet {
     seen: String,
 }
 
-/// Evaluates claims on a running [`ValuesObserver`]. Cheap to clone.
+impl Unmet {
+    fn of(problem: &str, timelines: &Timelines<'_>) -> Self {
+        Self::with(format!("{problem}; expected"), timelines)
+    }
+
+    /// `words` precede the claim, after the reason why it is unknown, if it is.
+    fn doubting(words: &str, timelines: &Timelines<'_>) -> Self {
+        let doubt = timelines.doubt().map(|doubt| format!("{doubt}; "));
+        Self::with(format!("{}{words}", doubt.unwrap_or_default()), timelines)
+    }
+
+    fn with(problem: String, timelines: &Timelines<'_>) -> Self {
+        Self {
+            problem,
+            claim: timelines.claim().to_string(),
+            seen: timelines.describe(),
+        }
+    }
+}
+
+/// A claim that was seen to be true.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Proof {
+    /// The answers for which it is true.
+    pub view: Arc<ValuesView>,
+    /// The observations that led to them.
+    pub evidence: Evidence,
+}
+
+/// Evaluates claims on the nodes of a cluster, which it polls only while a claim needs them. Cheap to clone.
 #[derive(Clone)]
 pub struct Watcher {
-    observer: ValuesObserver,
-    handle: ObservationHandle<ValuesObserver>,
+    sampler: Sampler,
+    membership: Option<Arc<Membership>>,
 }
 
 impl Watcher {
-    /// `handle` must be the observation of `observer`.
-    pub fn new(observer: ValuesObserver, handle: ObservationHandle<ValuesObserver>) -> Self {
-        Self { observer, handle }
+    /// Watches the nodes of `inventory`, which run `app`.
+    pub fn of(app: FileApp, inventory: SharedInventory) -> Self {
+        let membership = Arc::new(Membership::new(app, inventory));
+        let source = Arc::clone(&membership);
+        Self {
+            sampler: Sampler::new(Box::new(move || Some(source.current()))),
+            membership: Some(membership),
+        }
+    }
+
+    pub(crate) fn on(sampler: Sampler) -> Self {
+        Self {
+            sampler,
+            membership: None,
+        }
+    }
+
+    /// Explains the silence of `node` during an operation on it.
+    pub fn excuse(&self, node: &NodeName) -> Option<Excuse> {
+        Some(self.membership.clone()?.excuse(node.clone()))
     }
 
     /// The last values of `readings`, a line for each node.
     pub fn describe(&self, readings: &[Reading]) -> String {
-        match self.handle.latest() {
-            Some(view) => view.snapshot.describe(readings),
-            None => "nothing yet".to_owned(),
+        let mut view = self.sampler.latest();
+        view.nodes.retain(|_, node| node.oldest(readings).is_some());
+        if view.nodes.is_empty() {
+            return "nothing yet".to_owned();
         }
+        view.describe(readings)
     }
 
-    /// Evaluates the claim on one fresh poll.
+    /// Like [`Watcher::prove`], without the evidence.
+    pub async fn check(&self, claim: &mut Claim) -> Result<Arc<ValuesView>, Unmet> {
+        Ok(self.prove(claim).await?.view)
+    }
+
+    /// Like [`Watcher::prove_within`], without the evidence.
+    pub async fn wait_until(
+        &self,
+        claim: &mut Claim,
+        within: Duration,
+    ) -> Result<Arc<ValuesView>, Unmet> {
+        Ok(self.prove_within(claim, within).await?.view)
+    }
+
+    /// Evaluates the claim on fresh answers.
     ///
     /// # Errors
-    /// A claim that is not true, or not known to be.
-    pub async fn check(&self, claim: &mut Claim) -> Result<Arc<ValuesView>, Unmet> {
-        let _subscription = self.observer.add(claim.readings());
-        let view = self.handle.refresh().await;
-        let view = view.map_err(|_| self.unmet("cannot poll the nodes; expected", claim))?;
-        match claim.evaluate(&view.snapshot) {
-            Some(true) => Ok(Arc::clone(&view.snapshot)),
-            Some(false) => Err(self.unmet("expected", claim)),
-            None => Err(self.unmet("not every node answers; expected", claim)),
-        }
+    /// A claim that is false or unknown.
+    pub async fn prove(&self, claim: &mut Claim) -> Result<Proof, Unmet> {
+        let mut refutation = Confirmation::of(Truth::False);
+        let is_lost = |timelines: &Timelines<'_>, feed: &Following, now| {
+            if timelines.asked().any(|(_, node)| node.latest.is_none()) {
+                return false;
+            }
+            let refuted = feed.confirms(&mut refutation, timelines, now);
+            refuted || matches!(timelines.latest(), Truth::Unknown(_))
+        };
+        self.search(claim, CHECK_WITHIN, "expected", is_lost).await
     }
 
-    /// Waits for the first fresh poll that shows the claim to be true.
+    /// Waits until fresh answers show the claim to be true.
     ///
     /// # Errors
     /// The claim, the time, and the values of all nodes.
     ///
     /// # Cancel safety
     /// Dropping it loses nothing.
-    pub async fn wait_until(
+    pub async fn prove_within(&self, claim: &mut Claim, within: Duration) -> Result<Proof, Unmet> {
+        claim.let_commands_take(within);
+        let waited = format!("waited {within:?} for");
+        self.search(claim, within, &waited, |_, _, _| false).await
+    }
+
+    /// Follows the nodes until the claim is true, `within` has passed, or it `is_lost`.
+    async fn search(
         &self,
         claim: &mut Claim,
         within: Duration,
-    ) -> Result<Arc<ValuesView>, Unmet> {
-        let _subscription = self.observer.add(claim.readings());
-        let goal = claim.to_string();
-        let is_true = |view: &Arc<ValuesView>| claim.evaluate(view) == Some(true);
-        let waited = self.handle.wait_from_now(goal, within, is_true).await;
-        match waited {
-            Ok(view) => Ok(Arc::clone(&view.snapshot)),
-            Err(_) => Err(self.unmet(&format!("waited {within:?} for"), claim)),
+        failure: &str,
+        mut is_lost: impl FnMut(&Timelines<'_>, &Following, Instant) -> bool,
+    ) -> Result<Proof, Unmet> {
+        let begun = Instant::now();
+        let mut feed = Following::new(self.sampler.subscribe(claim));
+        let mut timelines = Timelines::new(claim, begun);
+        let mut proof = Confirmation::of(Truth::True);
+        let found = timeout(within, async {
+            loop {
+                let now = feed.advance(&mut timelines).await;
+                if feed.confirms(&mut proof, &timelines, now)
+                    && let Ok(evidence) = timelines.evidence(now)
+                {
+                    return Some(evidence);
+                }
+                if is_lost(&timelines, &feed, now) {
+                    return None;
+                }
+            }
+        });
+        match found.await {
+            Ok(Some(evidence)) => Ok(Proof {
+                view: Arc::new(timelines.view()),
+                evidence,
+            }),
+            _ => Err(Unmet::doubting(failure, &timelines)),
         }
     }
 
-    fn unmet(&self, problem: &str, claim: &Claim) -> Unmet {
-        Unmet {
-            problem: problem.to_owned(),
-            claim: claim.to_string(),
-            seen: self.describe(claim.readings()),
-        }
-    }
-
-    /// Evaluates a claim in every poll until the guard is dropped.
+    /// Checks a claim until the guard is dropped. It may be unknown for [`SILENCE_MAX`].
     pub fn guard(&self, claim: Claim) -> Guard {
-        let (text, readings) = (claim.to_string(), claim.readings().to_vec());
-        let (subscription, state) = self.observer.guard(claim);
-        Guard {
-            _subscription: subscription,
-            watcher: self.clone(),
-            state,
-            text,
-            readings,
-        }
+        self.guard_with(claim, SILENCE_MAX)
+    }
+
+    /// The same with another limit for the time in which it is unknown.
+    pub fn guard_with(&self, claim: Claim, silence_max: Duration) -> Guard {
+        Guard::start(&self.sampler, claim, silence_max)
     }
 }
 
-/// A claim that must stay true.
-pub struct Guard {
-    _subscription: Subscription,
-    watcher: Watcher,
-    state: watch::Receiver<GuardState>,
-    text: String,
-    readings: Vec<Reading>,
+/// Applies a feed to timelines.
+struct Following {
+    feed: Feed,
+    /// The members that the timelines have.
+    members: Option<Arc<Members>>,
 }
 
-impl Guard {
-    /// Waits for a poll in which the claim is false, and returns its values.
-    pub async fn breached(&mut self) -> Unmet {
-        let breached = self.state.wait_for(|state| state.breach.is_some()).await;
-        let seen = breached.ok().and_then(|state| state.breach.clone());
-        match seen {
-            Some(seen) => Unmet {
-                problem: "invariant violated; expected".to_owned(),
-                claim: self.text.clone(),
-                seen,
-            },
-            // The observation has ended.
-            None => std::future::pending().await,
+impl Following {
+    fn new(feed: Feed) -> Self {
+        Self {
+            feed,
+            members: None,
         }
     }
 
-    /// Waits for `duration` and one more poll. With no duration, for the first poll.
+    /// Applies the next sample and any change of the members, and returns the time up to which the timelines are complete.
     ///
-    /// # Errors
-    /// A poll in which the claim is false, or, where `must_be_seen`, no poll in which it is true.
-    pub async fn hold(&mut self, duration: Duration, must_be_seen: bool) -> Result<(), Unmet> {
-        let watcher = self.watcher.clone();
-        let whole = async {
-            tokio::time::sleep(duration).await;
-            // A failed poll leaves the state of the guard unchanged.
-            let _ = watcher.handle.refresh().await;
-        };
-        tokio::select! {
-            biased;
-            breach = self.breached() => return Err(breach),
-            () = whole => {}
+    /// Cancel-safe.
+    async fn advance(&mut self, timelines: &mut Timelines<'_>) -> Instant {
+        let (members, sample) = self.feed.next().await;
+        // Time that samples spend in the queue is no gap.
+        let queued = sample.as_ref().filter(|_| self.feed.has_backlog());
+        let now = queued.map_or_else(Instant::now, |sample| sample.answered);
+        let known = self.members.replace(Arc::clone(&members));
+        if !known.is_some_and(|known| Arc::ptr_eq(&known, &members)) {
+            let members = members.0.iter();
+            let members = members
+                .map(|(name, (client, presence))| (name, client.node().incarnation, presence));
+            timelines.set_members(members, now);
         }
-        let state = self.state.borrow().clone();
-        if state.breach.is_some() {
-            return Err(self.breached().await);
+        if let Some(sample) = sample {
+            timelines.record(sample);
         }
-        if must_be_seen && !state.was_true {
-            return Err(Unmet {
-                problem: "too few nodes ever reported the value; expected".to_owned(),
-                claim: self.text.clone(),
-                seen: self.watcher.describe(&self.readings),
-            });
-        }
-        Ok(())
+        now
     }
-}
 
-/// The claim.
-impl fmt::Display for Guard {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
+    fn ask_again(&self) {
+        self.feed.ask_again();
+    }
+
+    /// Advances `confirmation`, and asks the nodes again if it needs that.
+    fn confirms(
+        &self,
+        confirmation: &mut Confirmation,
+        timelines: &Timelines<'_>,
+        now: Instant,
+    ) -> bool {
+        let confirmed = confirmation.advance(timelines, now);
+        if confirmed == Confirmed::AskAgain {
+            self.ask_again();
+        }
+        confirmed == Confirmed::Yes
     }
 }

@@ -1,6 +1,10 @@
 //! The nodes of a running scenario, from bootstrap to release.
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{
+    path::Path,
+    sync::{Arc, Mutex, Weak},
+    time::Duration,
+};
 
 use futures::FutureExt as _;
 use tokio::time::Instant;
@@ -18,7 +22,7 @@ use trellis_observation::{ObservationConfig, ObservationHandle, ObservationRunti
 use trellis_report::ClusterEvent;
 
 use crate::{
-    Journal, NodeSources, OperationError, Tasks,
+    Journal, NodeSources, OperationError, OperationHook, Tasks,
     logs::NodeLogs,
     monitor::watch_exits,
     recording::{record_changes, record_nodes},
@@ -51,6 +55,7 @@ pub(crate) struct Inner {
     logs: NodeLogs,
     /// Cloned by each start that runs in the background.
     pub(crate) pending_starts: Arc<()>,
+    pub(crate) hooks: Mutex<Vec<Weak<dyn OperationHook>>>,
 }
 
 impl Cluster {
@@ -113,6 +118,7 @@ impl Cluster {
                 journal,
                 logs,
                 pending_starts: Arc::default(),
+                hooks: Mutex::default(),
             }),
         };
         record_nodes(cluster.inventory(), cluster.journal());

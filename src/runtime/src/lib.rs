@@ -5,6 +5,7 @@
 
 mod cluster;
 mod error;
+mod hooks;
 mod join;
 mod journal;
 mod logs;
@@ -18,6 +19,7 @@ mod tasks;
 
 pub use cluster::Cluster;
 pub use error::OperationError;
+pub use hooks::OperationHook;
 pub use journal::{Journal, JournalEntry};
 pub use logs::LogDigest;
 pub use run::{ClusterPlan, Dependency, OwnedCluster, Run, RunError, RunRequest, SingleScenario};

@@ -264,6 +264,7 @@ impl Cluster {
         F: Future<Output = Result<T, ProviderError>>,
     {
         let operations = self.operations(permit)?;
+        let _announced = self.announce(permit.operation(), permit.name()).await;
         let begun = Instant::now();
         let source = match operation(operations).await {
             Ok(value) => return Ok((value, begun.elapsed())),

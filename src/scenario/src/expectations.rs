@@ -5,9 +5,12 @@
 use std::{fmt, time::Duration};
 
 use async_trait::async_trait;
+use trellis_apps::SILENCE_MAX;
 use trellis_chain::Inclusion;
 
-use crate::{Context, Expectation, Needs, Plan, StepResult, values::parse_statement};
+use crate::{
+    Context, Expectation, Needs, Plan, StepResult, chain::Witnesses, values::parse_statement,
+};
 
 /// The chain gets new blocks all the time, also during faults.
 #[derive(Debug, Clone, Copy)]
@@ -50,8 +53,8 @@ impl Expectation for Liveness {
     /// The chain may have stopped less than an interval ago.
     async fn evaluate(&self, context: &Context) -> StepResult {
         let mut first = None;
-        let grown = context.chain()?.wait_for(
-            Needs::AnyNode,
+        let grown = context.chain()?.confirm(
+            Witnesses::Any,
             "a block after the workloads",
             self.0,
             |view| {
@@ -59,7 +62,8 @@ impl Expectation for Liveness {
                     .is_some_and(|best| best.height > *first.get_or_insert(best.height))
             },
         );
-        grown.await
+        context.record_evidence(self, grown.await?);
+        Ok(())
     }
 }
 
@@ -92,8 +96,11 @@ impl Expectation for Convergence {
     async fn evaluate(&self, context: &Context) -> StepResult {
         let chain = context.chain()?;
         let goal = self.to_string();
-        let converged = chain.wait_for_all(&goal, self.within, |view| view.converged(self.blocks));
-        converged.await
+        let converged = chain.confirm(Witnesses::All, &goal, self.within, |view| {
+            view.converged(self.blocks)
+        });
+        context.record_evidence(self, converged.await?);
+        Ok(())
     }
 }
 
@@ -124,9 +131,9 @@ impl Expectation for AllSubmitted {
         let chain = context.chain()?;
         chain.resubmit().await?;
         let is_settled = |inclusion: &Inclusion| matches!(inclusion, Inclusion::Finalised { .. });
-        chain
-            .wait_for_transactions(None, "settled", self.0, is_settled)
-            .await
+        let settled = chain.confirm_transactions(None, "settled", self.0, is_settled);
+        context.record_evidence(self, settled.await?);
+        Ok(())
     }
 }
 
@@ -154,47 +161,69 @@ impl Expectation for NothingLost {
     }
 
     async fn evaluate(&self, context: &Context) -> StepResult {
-        let count = context.kv()?.verify_everywhere(self.0).await?;
-        let journal = context.cluster.journal();
-        journal.note(format!("{count} acknowledged writes are on every node"));
+        let evidence = context.kv()?.confirm_everywhere(self.0).await?;
+        context.record_evidence(self, evidence);
         Ok(())
     }
 }
 
-/// A statement about the nodes that is true all the time, also during faults.
+/// A statement about the nodes that is true all the time: during faults, and until all other expectations are evaluated.
 #[derive(Debug, Clone)]
-pub struct Always(String);
+pub struct Always {
+    statement: String,
+    silence_max: Duration,
+}
 
 impl Always {
     /// For example `at most 1 node has metric etcd_server_is_leader = 1`.
     pub fn that(statement: impl Into<String>) -> Self {
-        Self(statement.into())
+        Self {
+            statement: statement.into(),
+            silence_max: SILENCE_MAX,
+        }
+    }
+
+    /// Sets how long the statement may be unknown because a running node gives no usable answer; 5 seconds by default.
+    #[must_use]
+    pub fn with_silence_max(mut self, silence_max: Duration) -> Self {
+        self.silence_max = silence_max;
+        self
     }
 }
 
 impl fmt::Display for Always {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "always {}", self.0)
+        write!(f, "always {}", self.statement)
     }
 }
 
 #[async_trait]
 impl Expectation for Always {
     fn plan(&self, plan: &mut Plan) {
-        plan.require_statement(self, &self.0);
+        plan.require_statement(self, &self.statement);
     }
 
     async fn watch(&self, context: &Context) -> StepResult {
         let values = context.values();
-        let mut guard = values.watcher().guard(values.claim(&self.0)?);
+        let claim = values.claim(&self.statement)?;
+        let mut guard = values.add_invariant(self.to_string(), claim, self.silence_max);
         Err(guard.breached().await.into())
     }
 
-    /// The absence of a breach is not enough: the nodes may never have answered.
+    fn is_evaluated_last(&self) -> bool {
+        true
+    }
+
     async fn evaluate(&self, context: &Context) -> StepResult {
         let values = context.values();
-        let mut claim = values.claim(&self.0)?;
-        values.watcher().check(&mut claim).await?;
+        let evidence = if let Some(guard) = values.take_invariant(&self.to_string()) {
+            guard.prove(Duration::ZERO).await?
+        } else {
+            // A caller that has not watched it gets the result for this moment.
+            let mut claim = values.claim(&self.statement)?;
+            values.watcher().prove(&mut claim).await?.evidence
+        };
+        context.record_evidence(self, evidence);
         Ok(())
     }
 }
@@ -234,8 +263,8 @@ impl Expectation for Finally {
     async fn evaluate(&self, context: &Context) -> StepResult {
         let values = context.values();
         let mut claim = values.claim(&self.statement)?;
-        let watcher = values.watcher();
-        watcher.wait_until(&mut claim, self.within).await?;
+        let proof = values.watcher().prove_within(&mut claim, self.within);
+        context.record_evidence(self, proof.await?.evidence);
         Ok(())
     }
 }

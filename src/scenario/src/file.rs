@@ -103,6 +103,8 @@ struct FaultTable {
 enum ExpectTable {
     Always {
         that: String,
+        #[serde(default = "default_silence_max", deserialize_with = "duration")]
+        silence_max: Duration,
     },
     Finally {
         that: String,
@@ -284,7 +286,9 @@ impl FaultTable {
 impl ExpectTable {
     fn add_to(self, scenario: ScenarioBuilder) -> ScenarioBuilder {
         match self {
-            Self::Always { that } => scenario.expect(Always::that(that)),
+            Self::Always { that, silence_max } => {
+                scenario.expect(Always::that(that).with_silence_max(silence_max))
+            }
             Self::Finally { that, within } => scenario.expect(Finally::within(within, that)),
             Self::Latency { percent, within } => scenario.expect(Latency::of(percent, within)),
             Self::Query {
@@ -317,6 +321,10 @@ fn default_wallets() -> u64 {
 
 fn default_funds() -> u64 {
     1_000_000
+}
+
+fn default_silence_max() -> Duration {
+    trellis_apps::SILENCE_MAX
 }
 
 fn duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {

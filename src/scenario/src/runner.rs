@@ -169,7 +169,12 @@ impl Load {
             .run_until_cancelled(self.evaluate(context))
             .await
         {
-            Some(unmet) => failures.extend(unmet),
+            Some(mut unmet) => {
+                // An invariant that ended the workloads reports the same breach again.
+                let known: Vec<String> = failures.iter().map(ToString::to_string).collect();
+                unmet.retain(|failure| !known.contains(&failure.to_string()));
+                failures.extend(unmet);
+            }
             None => failures.push(Failure::new("the run", StepError::interrupted())),
         }
         failures
@@ -221,7 +226,9 @@ impl Load {
         if let Err(error) = settled.await {
             failures.push(Failure::new("nodes after the workloads", error));
         }
-        for expectation in &self.expectations {
+        let mut expectations: Vec<_> = self.expectations.iter().collect();
+        expectations.sort_by_key(|expectation| expectation.is_evaluated_last());
+        for expectation in expectations {
             let evaluated = catch_panic(expectation.evaluate(context)).await.err();
             failures.extend(evaluated.map(|error| Failure::new(expectation, error)));
         }

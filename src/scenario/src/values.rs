@@ -1,34 +1,89 @@
 //! The watched values of a running cluster, for steps and expectations.
 
+use std::{
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use futures::future::join_all;
+use tokio::time::timeout;
 use trellis_apps::{
-    AppFile, Claim, Condition, FileApp, NodeClient, Quantifier, ValuesObserver, Variables, Watcher,
+    AppFile, Claim, Condition, FileApp, Guard, NodeClient, Quantifier, Variables, Watcher,
     nodes_variable,
 };
-use trellis_domain::{NodeHandle, NodeName};
-use trellis_runtime::Cluster;
+use trellis_domain::{NodeName, Operation};
+use trellis_runtime::{Cluster, OperationHook};
 
 use crate::{StepError, StepResult};
 
-/// The clients and watched values of a cluster. Cheap to clone; clones share one observer.
+/// How long an operation waits for the invariants to be checked. Only a node that does not answer takes that long.
+const LAST_CHECK_WITHIN: Duration = Duration::from_secs(2);
+
+/// The clients and watched values of a cluster. Cheap to clone; clones share one watcher.
 #[derive(Clone)]
 pub struct NodeValues {
     app: FileApp,
     cluster: Cluster,
+    invariants: Arc<Invariants>,
+}
+
+/// The invariants of a cluster, each with the name of its step or expectation.
+struct Invariants {
     watcher: Watcher,
+    guards: Mutex<Vec<(String, Guard)>>,
+}
+
+impl Invariants {
+    fn guards(&self) -> MutexGuard<'_, Vec<(String, Guard)>> {
+        self.guards.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[async_trait]
+impl OperationHook for Invariants {
+    /// Checks the invariants while the node can still show a breach. Their owners report it.
+    async fn before(&self, operation: Operation, node: &NodeName) -> Box<dyn Send> {
+        if matches!(
+            operation,
+            Operation::Stop | Operation::Kill | Operation::Pause
+        ) {
+            let guards = self.guards().clone();
+            let checks = guards.iter().map(|(_, guard)| guard.prove(Duration::ZERO));
+            let _ = timeout(LAST_CHECK_WITHIN, join_all(checks)).await;
+        }
+        Box::new(self.watcher.excuse(node))
+    }
 }
 
 impl NodeValues {
     /// Starts observing `cluster`, whose nodes run `app`. Nodes are polled only while a claim needs their values.
     pub fn new(app: FileApp, cluster: &Cluster) -> Self {
-        let watch = ValuesObserver::default();
-        let clients = app.clone();
-        let client = move |node: &NodeHandle| Some(clients.client(node));
-        let handle = cluster.observe(watch.clone(), client, ValuesObserver::config());
+        let invariants = Arc::new(Invariants {
+            watcher: Watcher::of(app.clone(), cluster.inventory().clone()),
+            guards: Mutex::default(),
+        });
+        let hook = Arc::downgrade(&invariants);
+        cluster.add_hook(hook);
         Self {
             app,
             cluster: cluster.clone(),
-            watcher: Watcher::new(watch, handle),
+            invariants,
         }
+    }
+
+    /// Makes `claim` an invariant called `name`: it is checked all the time, and before each node is taken down.
+    pub fn add_invariant(&self, name: String, claim: Claim, silence_max: Duration) -> Guard {
+        let guard = self.watcher().guard_with(claim, silence_max);
+        self.invariants.guards().push((name, guard.clone()));
+        guard
+    }
+
+    /// Removes the first invariant called `name`. It is checked until its last guard is dropped.
+    pub fn take_invariant(&self, name: &str) -> Option<Guard> {
+        let mut guards = self.invariants.guards();
+        let index = guards.iter().position(|(known, _)| known == name)?;
+        Some(guards.remove(index).1)
     }
 
     /// The cluster.
@@ -41,9 +96,9 @@ impl NodeValues {
         self.app.file()
     }
 
-    /// The observer.
+    /// Evaluates claims on the nodes.
     pub fn watcher(&self) -> &Watcher {
-        &self.watcher
+        &self.invariants.watcher
     }
 
     /// The client of one node.

@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::PlannedOperation;
-use trellis_domain::{NodeName, Operation};
+use trellis_domain::{Evidence, NodeName, Operation};
 use trellis_runtime::Cluster;
 use trellis_settings::{Limit, RunSettings};
 
@@ -54,6 +54,11 @@ pub trait Expectation: fmt::Display + Send + Sync + 'static {
     async fn watch(&self, context: &Context) -> StepResult {
         let _ = context;
         Ok(())
+    }
+
+    /// Whether it is evaluated after the others, because it must also hold while they wait.
+    fn is_evaluated_last(&self) -> bool {
+        false
     }
 
     /// Checks the cluster after the workloads have stopped and all nodes are ready.
@@ -223,6 +228,12 @@ impl Context {
     pub fn values(&self) -> &NodeValues {
         self.values
             .get_or_init(|| NodeValues::new(self.file.clone(), &self.cluster))
+    }
+
+    /// Records the evidence on which `expectation` is met.
+    pub fn record_evidence(&self, expectation: &dyn Expectation, evidence: Evidence) {
+        let journal = self.cluster.journal();
+        journal.passed(expectation.to_string(), evidence);
     }
 
     /// The measurements of all requests.

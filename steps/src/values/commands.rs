@@ -12,7 +12,7 @@ use super::{
     effects::{awaitable, runs},
     parameters::NodesRef,
 };
-use crate::{NodeRef, StepError, StepResult, TrellisWorld, Within, effects};
+use crate::{NodeRef, StepError, StepResult, TrellisWorld, Verdict, Within, effects};
 
 /// How long a command may take.
 const DONE_WITHIN: Duration = Duration::from_secs(30);
@@ -58,33 +58,32 @@ async fn run_command(
     let answer = client.send(&request, &names, DONE_WITHIN);
     let answer = world.interruptible(answer).await?;
     let failed = |error| StepError::from(error).within(format!("{command:?} on {name}"));
-    let answer = world.mask_error(answer.map_err(failed))?;
+    let answer = answer.map_err(failed)?;
     let is_expected = answer.status == code;
     // The next step may record a secret of the output, so the record of the run does not have it.
     let ended = format!("{command:?} on {name} ended with exit code");
-    let note = world.masked(&format!("{ended} {}", answer.status));
+    let note = format!("{ended} {}", answer.status);
     world.journal().note(note);
     let shown = format!("{ended} {answer}\nexpected exit code {code}");
     world.keep_answer(name, answer);
     if is_expected {
         return Ok(());
     }
-    world.mask_error(Err(StepError::new(shown)))
+    Err(StepError::new(shown))
 }
 
-/// Repeats a command until its exit code is 0 on this many nodes. For example `"pg_isready -p {{ node.client.port }}" succeeds on every node within 10 seconds`.
+/// Repeats a command until its exit code is 0 on this many nodes; for one node, it runs against no other. A run may take the whole time. For example `"pg_isready -p {{ node.client.port }}" succeeds on every node within 10 seconds`.
 #[then(expr = "{string} succeeds on {nodes} within {duration}")]
 async fn succeeds(
     world: &mut TrellisWorld,
     command: String,
     nodes: NodesRef,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let nodes = nodes.resolve(world).await?;
     let values = world.values()?;
     let command = world.extension_mut::<ValueState>().template(&command)?;
     let request = Request::command(&command);
     let claim = Claim::answers(nodes, request, values.names(), None, values.size());
-    world.await_claim(&values, claim, *within).await?;
-    Ok(())
+    world.await_claim(&values, claim, *within).await
 }

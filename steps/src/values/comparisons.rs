@@ -9,7 +9,7 @@ use super::{
     effects::{reads, rises},
     parameters::{NodesRef, ValueText},
 };
-use crate::{Count, StepError, StepResult, TrellisWorld, Within, effects};
+use crate::{Count, StepError, StepResult, TrellisWorld, Verdict, Within, effects};
 
 effects! {
     "the nodes agree on {value} within {duration}" => reads,
@@ -17,10 +17,9 @@ effects! {
     "{value} differs by at most {count} between nodes within {duration}" => reads,
     "{value} adds up to {count} over all nodes within {duration}" => reads,
     "{value} rises by {count} on {nodes} within {duration}" => rises,
-    "from now on, {value} never falls on any node" => reads,
 }
 
-fn claim(
+pub(super) fn claim(
     world: &mut TrellisWorld,
     value: &ValueText,
     comparison: Comparison,
@@ -28,7 +27,7 @@ fn claim(
     let values = world.values()?;
     let text = world
         .extension_mut::<ValueState>()
-        .fill(&value.to_string())?;
+        .fill_condition(&value.to_string())?;
     let value: ValueRef = text.parse().map_err(StepError::new)?;
     let claim = Claim::compares(values.file(), &value, comparison, values.size());
     Ok((values, claim.map_err(StepError::new)?))
@@ -39,43 +38,37 @@ async fn wait(
     value: &ValueText,
     comparison: Comparison,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let (values, claim) = claim(world, value, comparison)?;
-    world.await_claim(&values, claim, *within).await?;
-    Ok(())
+    world.await_claim(&values, claim, *within).await
 }
 
-/// Waits until all running nodes have the same value in one poll. For example `the nodes agree on status/leader within 10 seconds`.
+/// Waits until all running nodes have the same value at the same time; `null` is no value. For example `the nodes agree on status/leader within 10 seconds`.
 #[then(expr = "the nodes agree on {value} within {duration}")]
-async fn agree(world: &mut TrellisWorld, value: ValueText, within: Within) -> StepResult {
+async fn agree(world: &mut TrellisWorld, value: ValueText, within: Within) -> Verdict {
     wait(world, &value, Comparison::Same, within).await
 }
 
-/// Waits until no two running nodes have the same value in one poll. For example `every node has a different status/id within 10 seconds`.
+/// Waits until no two running nodes have the same value. For example `every node has a different status/id within 10 seconds`.
 #[then(expr = "every node has a different {value} within {duration}")]
-async fn differ(world: &mut TrellisWorld, value: ValueText, within: Within) -> StepResult {
+async fn differ(world: &mut TrellisWorld, value: ValueText, within: Within) -> Verdict {
     wait(world, &value, Comparison::Different, within).await
 }
 
-/// Waits until the highest value is at most this much more than the lowest, in one poll. For example `status/height differs by at most 2 between nodes within 30 seconds`.
+/// Waits until the highest value is at most this much more than the lowest. For example `status/height differs by at most 2 between nodes within 30 seconds`.
 #[then(expr = "{value} differs by at most {count} between nodes within {duration}")]
 async fn spread(
     world: &mut TrellisWorld,
     value: ValueText,
     count: Count,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     wait(world, &value, Comparison::Within(*count), within).await
 }
 
-/// Waits until the values of all running nodes add up to this in one poll. For example `metric connections adds up to 3 over all nodes within 10 seconds`.
+/// Waits until the values of all running nodes add up to this. For example `metric connections adds up to 3 over all nodes within 10 seconds`.
 #[then(expr = "{value} adds up to {count} over all nodes within {duration}")]
-async fn sum(
-    world: &mut TrellisWorld,
-    value: ValueText,
-    count: Count,
-    within: Within,
-) -> StepResult {
+async fn sum(world: &mut TrellisWorld, value: ValueText, count: Count, within: Within) -> Verdict {
     wait(world, &value, Comparison::AddsUpTo(*count), within).await
 }
 
@@ -87,14 +80,7 @@ async fn rise(
     count: Count,
     nodes: NodesRef,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let nodes = nodes.resolve(world).await?;
     wait(world, &value, Comparison::RisesBy(*count, nodes), within).await
-}
-
-/// Compares every poll with the highest value that each node had, until the scenario ends. A metric may reset when its node restarts, any other value may not. For example `from now on, status/height never falls on any node`.
-#[then(expr = "from now on, {value} never falls on any node")]
-async fn never_fall(world: &mut TrellisWorld, value: ValueText) -> StepResult {
-    let (values, claim) = claim(world, &value, Comparison::NeverFalls)?;
-    world.guard(&values, claim).await
 }

@@ -91,7 +91,7 @@ async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Coun
     let context = &load.context;
     let state = world.extension_mut::<ValueState>();
     let rate = checked_rate(rate).map_err(StepError::new)?;
-    let requests = Requests::per_second(rate, state.fill(&request.to_string())?)
+    let requests = Requests::per_second(rate, state.template(&request.to_string())?)
         .with_headers(state.headers.clone());
     let goal = format!("a success for {requests}");
     let (shared, workload) = (load.clone(), requests.clone());
@@ -121,7 +121,7 @@ async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Coun
             "waited {ANSWERED_WITHIN:?} for {goal}; last seen: {seen}"
         ))
     });
-    world.mask_error(load.report(answered))
+    load.report(answered)
 }
 
 /// Waits while background work continues. For example `the cluster runs for 30 seconds`.
@@ -143,5 +143,5 @@ async fn slowest(world: &mut TrellisWorld, percent: Percent, within: Within) -> 
     let load = world.load()?;
     let latency = Latency::of(percent.0, *within);
     let checked = world.interruptible(latency.check(&load.context)).await?;
-    world.passed(world.mask_error(load.report(checked))?)
+    world.passed(load.report(checked)?)
 }

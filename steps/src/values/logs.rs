@@ -67,14 +67,14 @@ fn passed(world: &TrellisWorld, search: &LogSearch) -> Verdict {
     }
 }
 
-fn failure(world: &TrellisWorld, search: &LogSearch, problem: &str) -> StepError {
-    StepError::new(world.masked(&format!(
+fn failure(search: &LogSearch, problem: &str) -> StepError {
+    StepError::new(format!(
         "{problem} {} to log {:?}; {}\n  the logs are in {}",
         search.nodes,
         search.text,
         search.shown(),
         search.logs.display()
-    )))
+    ))
 }
 
 /// Waits until this many nodes have logged the text since the last `When` step began. For example `NODE_2 logs "became leader" within 10 seconds`.
@@ -88,14 +88,14 @@ async fn logs_within(
     let nodes = nodes.resolve(world).await?;
     let since = world.extension_mut::<ValueState>().last_action.clone();
     let mut search = world.log_search(&text, nodes, since)?;
-    let goal = world.masked(&format!("{} to log {:?}", search.nodes, search.text));
+    let goal = format!("{} to log {:?}", search.nodes, search.text);
     let logging = || world.logging_nodes();
     let found = timeout(*within, search.until_true(logging));
     let found = world
         .watched(Needs::Nothing, &goal, *within, String::new, found)
         .await?;
     let waited = format!("since the last `When` step, waited {within} for");
-    found.map_err(|_| failure(world, &search, &waited))?;
+    found.map_err(|_| failure(&search, &waited))?;
     passed(world, &search)
 }
 
@@ -108,7 +108,7 @@ async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: String) -> 
     if world.interruptible(search.evaluate(&logging)).await? == Some(true) {
         return passed(world, &search);
     }
-    Err(failure(world, &search, "expected"))
+    Err(failure(&search, "expected"))
 }
 
 /// Reads the logs for this long, and fails when a node logs the text. For example `for 5 seconds, no node logs "election"`.
@@ -121,5 +121,5 @@ async fn never_logs(world: &mut TrellisWorld, duration: Within, text: String) ->
     if world.interruptible(held).await? {
         return passed(world, &search);
     }
-    Err(failure(world, &search, "expected"))
+    Err(failure(&search, "expected"))
 }

@@ -11,7 +11,7 @@ use crate::{NodeRef, StepResult, TrellisWorld, parameter};
 
 parameter!(NodesRef, ValueText, ConditionText, RequestText);
 
-/// The nodes that a condition applies to: `every node`, `no node`, `exactly 2 nodes`, `at least 2 nodes`, `at most 2 nodes`, `a majority of the nodes` (of all, stopped ones included), or one node as by `{node}`. Stopped nodes are left out. A node that does not answer is unknown: a step passes only if the claim is true for any answer of that node.
+/// The nodes that a condition applies to: `every node`, `no node`, `exactly 2 nodes`, `at least 2 nodes`, `at most 2 nodes`, `a majority of the nodes` (of all, stopped ones included), or one node as by `{node}`. Stopped and paused nodes are left out, and at least one node must be running. A node that does not answer is unknown: a step passes only if the claim is true for any answer of that node.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "nodes",
@@ -27,7 +27,7 @@ pub(crate) struct NodesRef(String);
 )]
 pub(crate) struct ValueText(String);
 
-/// A condition on a value: the value alone (it exists), or with `=`, `!=`, `<`, `<=`, `>`, `>=`, `containing` or `matching` and a literal. A literal is JSON or one plain word, which is a string: `3` is not `"3"`. Ordering operators also accept strings of digits. A missing value meets no condition, not even `!=`.
+/// A condition on a value: the value alone (it exists), or with `=`, `!=`, `<`, `<=`, `>`, `>=`, `containing` or `matching` and a literal. A literal is JSON or one plain word, which is a string: `3` is not `"3"`. Ordering operators also accept strings of digits. A missing value meets no condition, not even `!=`. NaN, a value of another type than the literal, and a value that no node has ever reported are unknown, and prove no claim; the value alone still tests for absence.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "condition",

@@ -113,7 +113,7 @@ async fn send_request(
         };
         StepError::from(error).within(context)
     };
-    let (answer, was_redirected) = world.mask_error(answer.map_err(failed))?;
+    let (answer, was_redirected) = answer.map_err(failed)?;
     let redirect = if was_redirected {
         ", after a redirect,"
     } else {
@@ -122,14 +122,14 @@ async fn send_request(
     let is_expected = status.map_or(answer.is_success, |status| answer.status == status);
     // The next step may record a secret of the answer, so the record of the run does not have it.
     let note = format!("{name} answered {text}{redirect} with {}", answer.status);
-    world.journal().note(world.masked(&note));
+    world.journal().note(note);
     let seen = format!("{name} answered {text}{redirect} with {answer}");
     world.keep_answer(name, answer);
     if is_expected {
         return Ok(());
     }
     let expected = status.map_or("a success".to_owned(), |status| status.to_string());
-    world.mask_error(Err(StepError::new(format!("{seen}\nexpected {expected}"))))
+    Err(StepError::new(format!("{seen}\nexpected {expected}")))
 }
 
 impl ValueState {
@@ -180,7 +180,7 @@ impl TrellisWorld {
         let value: ValueRef = value.parse().map_err(StepError::new)?;
         let (_, answer) = self.last_answer()?;
         let missing = || StepError::new(format!("the answer has no {value}\n{answer}"));
-        self.mask_error(find(&value, answer).ok_or_else(missing))
+        find(&value, answer).ok_or_else(missing)
     }
 
     /// Passes if the last answer meets all conditions.
@@ -188,11 +188,13 @@ impl TrellisWorld {
         let mut unmet = Vec::new();
         for text in conditions {
             let text = self.extension_mut::<ValueState>().fill_condition(text)?;
-            let condition: Condition = self.mask_error(text.parse().map_err(StepError::new))?;
+            let condition: Condition = text.parse().map_err(StepError::new)?;
             let found = find(&condition.value, &self.last_answer()?.1);
             if !condition.holds(found.as_ref()) {
+                let mismatch = condition.mismatch(found.as_ref());
+                let why = mismatch.map(|it| format!(": {it}")).unwrap_or_default();
                 let found = found.as_ref().map_or("missing".to_owned(), shown);
-                unmet.push(format!("expected {}; it is {found}", abridged(&text)));
+                unmet.push(format!("expected {}; it is {found}{why}", abridged(&text)));
             }
         }
         self.judge_answer(&unmet)
@@ -215,9 +217,7 @@ impl TrellisWorld {
             return self.passed(Evidence::of(node));
         }
         let unmet = unmet.join("\n");
-        self.mask_error(Err(StepError::new(format!(
-            "{unmet}\nthe answer was {answer}"
-        ))))
+        Err(StepError::new(format!("{unmet}\nthe answer was {answer}")))
     }
 }
 
@@ -250,7 +250,6 @@ fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
         let state = world.extension_mut::<ValueState>();
         let value = if matches!(rest, Cell::Variable { .. }) {
             readable::conceal(rest.text());
-            state.secrets.push(rest.text().to_owned());
             state.template(before)? + &data::placeholder(&rest.text().into())
         } else {
             state.template(&format!("{before}{}", rest.text()))?
@@ -268,7 +267,7 @@ async fn answer_within(
     request: RequestText,
     status: i32,
     within: Within,
-) -> StepResult {
+) -> Verdict {
     let nodes = nodes.resolve(world).await?;
     let values = world.values()?;
     let state = world.extension_mut::<ValueState>();
@@ -280,8 +279,7 @@ async fn answer_within(
         Some(status),
         values.size(),
     );
-    world.await_claim(&values, claim, *within).await?;
-    Ok(())
+    world.await_claim(&values, claim, *within).await
 }
 
 /// Fails unless the last answer, or the output of the last command, meets the condition. `/` is the whole answer, such as a plain text. For example `the answer has /count = 3`.
@@ -328,7 +326,6 @@ fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String) -> St
         .as_str()
         .map_or_else(|| json_text(&value), str::to_owned);
     readable::conceal(&text);
-    state.secrets.push(text);
     state.recorded.insert(name, value);
     Ok(())
 }

@@ -17,6 +17,7 @@ impl TrellisWorld {
     }
 
     pub(super) async fn halt_cluster(&mut self) {
+        self.finish_load().await;
         self.finish_invariants().await;
         if let Some(monitoring) = self.sessions.get::<Monitoring>() {
             monitoring.note_dashboard();
@@ -70,7 +71,7 @@ impl TrellisWorld {
                 return Err(StepError::interrupted());
             };
             self.starting.pop();
-            ended?.map_err(|error| StepError::from(error).within(context))?;
+            ended?.map_err(|error| error.within(context))?;
         }
         Ok(())
     }
@@ -81,9 +82,7 @@ impl TrellisWorld {
         for (name, start) in std::mem::take(&mut self.starting) {
             start.abort();
             if let Ok(Err(error)) = start.await {
-                result = result.and(Err(
-                    StepError::from(error).within(format!("{name} did not come up"))
-                ));
+                result = result.and(Err(error.within(format!("{name} did not come up"))));
             }
         }
         result

@@ -1,151 +1,259 @@
 //! Evaluates claims in three-valued logic: true, false, or unknown.
+//!
+//! [`Claim::read`] turns the answers of one node into a [`Finding`]; [`Claim::judge`] combines the findings of all nodes.
 
 use bigdecimal::BigDecimal;
 use serde_json::Value;
 use trellis_domain::NodeName;
 
-use super::{Claim, Comparison, Kind};
+use super::{Claim, Comparison, Kind, leader_condition};
 use crate::{
+    condition::{Condition, Incomparable},
     quantifier::{Quantifier, Tally},
-    value::{ValueRef, decimal, is_same},
-    view::{NoAnswer, NodeAnswers, ValuesView},
+    value::{ValueRef, decimal, is_comparable, is_same, kind},
+    view::{NodeAnswers, Reading, ValuesView},
 };
 
+/// The result of a claim.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Truth {
+    True,
+    False,
+    Unknown(Reason),
+}
+
+/// Why a claim is neither true nor false.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reason {
+    /// There is no node to ask.
+    NoNode,
+    /// The result depends on nodes whose values are unknown.
+    UnknownNodes,
+    /// It would be true, but no node has ever reported the value of the reading with this index.
+    NeverReported(usize),
+}
+
+/// What one node contributes to a claim.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Finding {
+    /// It meets the conditions.
+    Yes,
+    /// It does not, or it lacks a value on which nodes are compared.
+    No,
+    /// Its value, to be compared with those of other nodes.
+    Value(Value),
+    /// It answered, and has no number yet.
+    NoNumber,
+    /// Its value cannot be compared.
+    Incomparable(Incomparable),
+    /// It gave no readable answer.
+    Silent,
+}
+
+impl Finding {
+    /// Whether the node gave an answer that the claim can use.
+    pub(crate) fn is_usable(&self) -> bool {
+        !matches!(self, Self::Incomparable(_) | Self::Silent)
+    }
+
+    fn of(holds: bool) -> Self {
+        if holds { Self::Yes } else { Self::No }
+    }
+}
+
 impl Claim {
-    /// Whether the claim holds in `view`; `None` if that depends on nodes that did not answer.
+    /// Whether the claim holds in `view`; `None` if that is unknown.
     pub fn evaluate(&mut self, view: &ValuesView) -> Option<bool> {
+        let mut findings = Vec::new();
+        for (name, node) in &view.nodes {
+            if self.concerns(name) {
+                findings.push(self.read(name, node));
+            }
+        }
+        match self.judge(&findings.iter().collect::<Vec<_>>()) {
+            Truth::True => Some(true),
+            Truth::False => Some(false),
+            Truth::Unknown(_) => None,
+        }
+    }
+
+    /// The finding for the latest answers of a node. Comparisons over time remember them.
+    pub(crate) fn read(&mut self, name: &NodeName, node: &NodeAnswers) -> Finding {
+        let first = &self.readings[0];
         match &self.kind {
-            Kind::Leads(template) => {
-                tally(&Quantifier::Exactly(1), view, self.cluster, |name, node| {
-                    self.is_leader(template, name, node)
-                })
-            }
-            Kind::Has(nodes, conditions) => tally(nodes, view, self.cluster, |_, node| {
+            Kind::Has(_, conditions) => {
                 let pairs = self.readings.iter().zip(conditions);
-                all(pairs.map(|(reading, condition)| {
-                    Some(condition.holds(node.read(reading).ok()?.as_ref()))
-                }))
+                all(pairs.map(|(reading, condition)| self.test(condition, reading, node)))
+            }
+            Kind::Leads(template) => leader_condition(name.as_str(), template)
+                .map_or(Finding::Silent, |it| self.test(&it, first, node)),
+            Kind::Answers(_, expected) => node.answer(first).map_or(Finding::Silent, |answer| {
+                Finding::of(expected.map_or(answer.is_success, |status| answer.status == status))
             }),
-            Kind::Answers(nodes, expected) => tally(nodes, view, self.cluster, |_, node| {
-                let answer = node.answer(&self.readings[0])?;
-                Some(expected.map_or(answer.is_success, |status| answer.status == status))
-            }),
-            Kind::Compares(comparison) => self.compare(comparison.clone(), view),
+            Kind::Compares(_) => match node.read(first) {
+                Ok(value) => self.compare(name, node.incarnation, value),
+                Err(_) => Finding::Silent,
+            },
         }
     }
 
-    fn compare(&mut self, comparison: Comparison, view: &ValuesView) -> Option<bool> {
-        let reading = &self.readings[0];
-        let values = view.nodes.values().map(|node| node.read(reading));
-        let exact = |count: usize| BigDecimal::from(count as u64);
-        match comparison {
-            Comparison::Same => pairs(values.collect(), is_same),
-            Comparison::Different => pairs(values.collect(), |one, other| !is_same(one, other)),
-            Comparison::Within(max) => {
-                let (numbers, is_complete) = numbers(values)?;
-                let holds = numbers.iter().max()? - numbers.iter().min()? <= exact(max);
-                (is_complete || !holds).then_some(holds)
+    fn test(&self, condition: &Condition, reading: &Reading, node: &NodeAnswers) -> Finding {
+        let Ok(found) = node.read(reading) else {
+            return Finding::Silent;
+        };
+        self.reported.note(reading, found.as_ref());
+        let holds = condition.test(found.as_ref());
+        holds.map_or_else(Finding::Incomparable, Finding::of)
+    }
+
+    fn compare(&mut self, name: &NodeName, incarnation: u32, value: Option<Value>) -> Finding {
+        let Kind::Compares(comparison) = &self.kind else {
+            unreachable!("only comparisons get here");
+        };
+        // Nodes that all lack a leader do not agree on one.
+        let value = value.filter(|value| !value.is_null());
+        self.reported.note(&self.readings[0], value.as_ref());
+        let is_metric = matches!(self.readings[0].value, Some(ValueRef::Metric { .. }));
+        // A metric starts again with its process.
+        let baseline = self.baselines.get(name).filter(|(since, _)| {
+            !is_metric || *since == incarnation || !matches!(comparison, Comparison::NeverFalls)
+        });
+        let baseline = baseline.map(|(_, number)| number.clone());
+        let Some(value) = value else {
+            return match comparison {
+                Comparison::Same | Comparison::Different | Comparison::RisesBy(..) => Finding::No,
+                Comparison::NeverFalls if baseline.is_some() => Finding::Silent,
+                _ => Finding::NoNumber,
+            };
+        };
+        let number = decimal(&value);
+        match (comparison, number) {
+            (Comparison::Same | Comparison::Different, _) if is_comparable(&value) => {
+                Finding::Value(value)
             }
-            Comparison::AddsUpTo(sum) => {
-                let (numbers, is_complete) = numbers(values)?;
-                is_complete.then(|| numbers.iter().sum::<BigDecimal>() == exact(sum))
+            (Comparison::RisesBy(by, _), Some(number)) => {
+                let first = baseline.unwrap_or_else(|| number.clone());
+                let has_risen = number - &first >= exact(*by);
+                self.baselines.insert(name.clone(), (incarnation, first));
+                Finding::of(has_risen)
             }
-            Comparison::RisesBy(by, nodes) => tally(&nodes, view, self.cluster, |name, node| {
-                let Some(number) = node.read(reading).ok()?.as_ref().and_then(decimal) else {
-                    return Some(false);
-                };
-                let baseline = self.baselines.entry(name.clone());
-                let (_, first) = baseline.or_insert_with(|| (node.incarnation, number.clone()));
-                Some(number - &*first >= exact(by))
-            }),
-            Comparison::NeverFalls => {
-                tally(&Quantifier::Every, view, self.cluster, |name, node| {
-                    let number = decimal(&node.read(reading).ok()??)?;
-                    let is_metric = matches!(reading.value, Some(ValueRef::Metric { .. }));
-                    if let Some((incarnation, highest)) = self.baselines.get(name)
-                        && (!is_metric || *incarnation == node.incarnation)
-                        && number < *highest
-                    {
-                        return Some(false);
-                    }
-                    self.baselines
-                        .insert(name.clone(), (node.incarnation, number));
-                    Some(true)
-                })
+            (Comparison::NeverFalls, Some(number)) => {
+                if baseline.is_some_and(|highest| number < highest) {
+                    return Finding::No;
+                }
+                self.baselines.insert(name.clone(), (incarnation, number));
+                Finding::Yes
+            }
+            (_, Some(_)) => Finding::Value(value),
+            (_, None) => Finding::Incomparable(Incomparable::new(&value, "a finite number")),
+        }
+    }
+
+    /// The result for `findings`, one for each node that the claim asks.
+    pub(crate) fn judge(&self, findings: &[&Finding]) -> Truth {
+        let holds = match &self.kind {
+            Kind::Has(nodes, _)
+            | Kind::Answers(nodes, _)
+            | Kind::Compares(Comparison::RisesBy(_, nodes)) => self.count(nodes, findings),
+            Kind::Leads(_) => self.count(&Quantifier::Exactly(1), findings),
+            Kind::Compares(Comparison::NeverFalls) => self.count(&Quantifier::Every, findings),
+            Kind::Compares(Comparison::Same) => same(findings),
+            Kind::Compares(Comparison::Different) => different(findings),
+            Kind::Compares(Comparison::Within(max)) => within(findings, *max),
+            Kind::Compares(Comparison::AddsUpTo(sum)) => {
+                let numbers: Option<Vec<_>> = findings.iter().map(|it| number(it)).collect();
+                let numbers = numbers.filter(|numbers| !numbers.is_empty());
+                numbers.map(|numbers| numbers.iter().sum::<BigDecimal>() == exact(*sum))
+            }
+        };
+        match holds {
+            Some(false) => Truth::False,
+            _ if findings.is_empty() => Truth::Unknown(Reason::NoNode),
+            None => Truth::Unknown(Reason::UnknownNodes),
+            Some(true) => match self.never_reported() {
+                Some(index) => Truth::Unknown(Reason::NeverReported(index)),
+                None => Truth::True,
+            },
+        }
+    }
+
+    fn count(&self, nodes: &Quantifier, findings: &[&Finding]) -> Option<bool> {
+        // Stopping a node does not breach a claim about it.
+        if findings.is_empty() && matches!(nodes, Quantifier::Every | Quantifier::Node(_)) {
+            return None;
+        }
+        let mut tally = Tally {
+            cluster: self.cluster,
+            ..Tally::default()
+        };
+        for finding in findings {
+            match finding {
+                Finding::Yes => tally.yes += 1,
+                Finding::No => tally.no += 1,
+                _ => tally.unknown += 1,
             }
         }
+        nodes.evaluate(tally)
+    }
+
+    /// The index of a compared value that no node has reported, and that may be misspelt.
+    fn never_reported(&self) -> Option<usize> {
+        let Kind::Has(_, conditions) = &self.kind else {
+            let is_counted = matches!(self.kind, Kind::Compares(Comparison::RisesBy(..)));
+            return (is_counted && !self.reported.has(&self.readings[0])).then_some(0);
+        };
+        let mut pairs = conditions.iter().zip(&self.readings);
+        pairs.position(|(condition, reading)| condition.compares() && !self.reported.has(reading))
     }
 }
 
-/// False if any result is false, true if all are true, otherwise unknown.
-fn all(results: impl Iterator<Item = Option<bool>>) -> Option<bool> {
-    let mut all = Some(true);
-    for result in results {
-        match result {
-            Some(false) => return Some(false),
-            None => all = None,
-            Some(true) => {}
-        }
-    }
-    all
+/// `No` if any finding is, `Yes` if all are, otherwise the first unknown one.
+fn all(findings: impl Iterator<Item = Finding>) -> Finding {
+    findings.fold(Finding::Yes, |all, finding| match (all, finding) {
+        (_, Finding::No) => Finding::No,
+        (Finding::Yes, finding) => finding,
+        (all, _) => all,
+    })
 }
 
-fn tally(
-    nodes: &Quantifier,
-    view: &ValuesView,
-    cluster: usize,
-    mut evaluate: impl FnMut(&NodeName, &NodeAnswers) -> Option<bool>,
-) -> Option<bool> {
-    let mut tally = Tally {
-        cluster,
-        ..Tally::default()
-    };
-    for (name, node) in view.nodes.iter().filter(|(name, _)| nodes.concerns(name)) {
-        match evaluate(name, node) {
-            Some(true) => tally.yes += 1,
-            Some(false) => tally.no += 1,
-            None => tally.unknown += 1,
-        }
-    }
-    // A claim about every node is undecided while none is running.
-    let is_empty = tally.yes + tally.no + tally.unknown == 0;
-    if is_empty && matches!(nodes, Quantifier::Every | Quantifier::Node(_)) {
-        return None;
-    }
-    nodes.evaluate(tally)
+fn exact(count: usize) -> BigDecimal {
+    BigDecimal::from(count as u64)
 }
 
-/// Whether `holds` is true for every pair of values. A missing value makes it false.
-fn pairs(
-    values: Vec<Result<Option<Value>, NoAnswer>>,
-    holds: fn(&Value, &Value) -> bool,
-) -> Option<bool> {
-    if values.is_empty() {
-        return None;
+fn value(finding: &Finding) -> Option<&Value> {
+    match finding {
+        Finding::Value(value) => Some(value),
+        _ => None,
     }
-    let is_complete = values.iter().all(Result::is_ok);
-    let known: Option<Vec<Value>> = values.into_iter().flatten().collect();
-    let Some(known) = known else {
+}
+
+fn number(finding: &Finding) -> Option<BigDecimal> {
+    value(finding).and_then(decimal)
+}
+
+fn same(findings: &[&Finding]) -> Option<bool> {
+    let values: Vec<&Value> = findings.iter().filter_map(|it| value(it)).collect();
+    let differ = values.windows(2).any(|pair| !is_same(pair[0], pair[1]));
+    if differ || findings.contains(&&Finding::No) {
         return Some(false);
-    };
-    let holds = known.iter().enumerate().all(|(index, one)| {
-        let mut others = known[index + 1..].iter();
-        others.all(|other| holds(one, other))
-    });
-    (is_complete || !holds).then_some(holds)
+    }
+    (values.len() == findings.len()).then_some(true)
 }
 
-/// The known numbers, and whether every node has one; `None` if no node has one.
-fn numbers(
-    values: impl Iterator<Item = Result<Option<Value>, NoAnswer>>,
-) -> Option<(Vec<BigDecimal>, bool)> {
-    let mut is_complete = true;
-    let mut numbers = Vec::new();
-    for value in values {
-        match value.ok().flatten().as_ref().and_then(decimal) {
-            Some(number) => numbers.push(number),
-            None => is_complete = false,
-        }
+fn different(findings: &[&Finding]) -> Option<bool> {
+    let values: Vec<&Value> = findings.iter().filter_map(|it| value(it)).collect();
+    let mut indexed = values.iter().enumerate();
+    let repeats = indexed.any(|(index, one)| values[..index].iter().any(|it| is_same(one, it)));
+    if repeats || findings.contains(&&Finding::No) {
+        return Some(false);
     }
-    (!numbers.is_empty()).then_some((numbers, is_complete))
+    // `1` and `"1"` may be one identity.
+    let is_one_kind = values.windows(2).all(|pair| kind(pair[0]) == kind(pair[1]));
+    (is_one_kind && values.len() == findings.len()).then_some(true)
+}
+
+fn within(findings: &[&Finding], max: usize) -> Option<bool> {
+    let numbers: Vec<BigDecimal> = findings.iter().filter_map(|it| number(it)).collect();
+    let holds = numbers.iter().max()? - numbers.iter().min()? <= exact(max);
+    (!holds || numbers.len() == findings.len()).then_some(holds)
 }

@@ -2,64 +2,85 @@
 
 use std::{sync::Arc, time::Instant};
 
-use proptest::prelude::*;
+use proptest::{prelude::*, test_runner::RngSeed};
 use serde_json::json;
 
 use super::*;
-use crate::{client::Answer, view::LastResult};
+use crate::{Answer, json, view::Sample};
 
-/// A view in which each node answers `{"x": ..}`, `{}` for `Null`, or nothing for `None`.
+/// The name of a node, numbered from 0.
+pub(crate) fn name(node: usize) -> NodeName {
+    format!("NODE_{}", node + 1).parse().unwrap()
+}
+
+/// A node answers `{"x": ..}`, `{}` for `Null`, or nothing for `None`.
+pub(crate) fn sample(node: usize, incarnation: u32, x: Option<&Value>) -> Sample {
+    let body = x.map(|x| {
+        if x.is_null() {
+            json!({})
+        } else {
+            json!({"x": x})
+        }
+    });
+    let answer = body.map(answer);
+    Sample {
+        node: name(node),
+        incarnation,
+        key: reading().key,
+        asked: Instant::now(),
+        answered: Instant::now(),
+        answer: answer.ok_or_else(|| "connection refused".to_owned()),
+    }
+}
+
+fn answer(value: Value) -> Arc<Answer> {
+    Arc::new(Answer {
+        status: 200,
+        is_success: true,
+        text: value.to_string(),
+        value,
+    })
+}
+
 fn view(values: &[Option<Value>]) -> ValuesView {
     view_of_incarnation(1, values)
 }
 
 fn view_of_incarnation(incarnation: u32, values: &[Option<Value>]) -> ValuesView {
-    let nodes = values.iter().enumerate().map(|(index, value)| {
-        let answer = value.as_ref().map(|value| {
-            let value = if value.is_null() {
-                json!({})
-            } else {
-                json!({"x": value})
-            };
-            let text = value.to_string();
-            let answer = Answer {
-                status: 200,
-                is_success: true,
-                value,
-                text,
-            };
-            (Arc::new(answer), Instant::now())
-        });
-        let error = answer.is_none().then(|| "connection refused".to_owned());
-        let answers = BTreeMap::from([(reading().request.key(), LastResult { answer, error })]);
-        let name = format!("NODE_{}", index + 1).parse().unwrap();
-        (
-            name,
-            NodeAnswers {
-                incarnation,
-                answers,
-            },
-        )
-    });
-    ValuesView {
-        nodes: nodes.collect(),
+    let mut view = ValuesView::default();
+    for (node, x) in values.iter().enumerate() {
+        let answers = view.nodes.entry(name(node)).or_default();
+        answers.record(sample(node, incarnation, x.as_ref()));
     }
+    view
+}
+
+/// A view of one node, which answers the first reading of `claim` with `body`.
+fn view_of_body(claim: &Claim, incarnation: u32, body: Value) -> ValuesView {
+    let mut view = ValuesView::default();
+    view.nodes.entry(name(0)).or_default().record(Sample {
+        key: Arc::clone(&claim.readings[0].key),
+        answer: Ok(answer(body)),
+        ..sample(0, incarnation, None)
+    });
+    view
 }
 
 fn reading() -> Reading {
-    Reading {
-        request: Request::parse("GET /x").unwrap(),
-        variables: Variables::new(),
-        value: Some("/x".parse().unwrap()),
-    }
+    reading_of("GET /x", "/x")
 }
 
-fn has(nodes: &str, condition: &str) -> Claim {
+fn reading_of(request: &str, value: &str) -> Reading {
+    let request = Request::parse(request).unwrap();
+    Reading::new(request, Variables::new(), Some(value.parse().unwrap()))
+}
+
+pub(crate) fn has(nodes: &str, condition: &str) -> Claim {
     let kind = Kind::Has(nodes.parse().unwrap(), vec![condition.parse().unwrap()]);
     Claim::new(String::new(), kind, vec![reading()], 3)
 }
 
-fn compares(comparison: Comparison) -> Claim {
+pub(crate) fn compares(comparison: Comparison) -> Claim {
     Claim::new(
         String::new(),
         Kind::Compares(comparison),
@@ -93,8 +114,99 @@ fn nodes_without_an_answer_count_as_unknown() {
     );
     assert_eq!(
         has("exactly 0 nodes", "/x").evaluate(&ValuesView::default()),
-        Some(true)
+        None
     );
+}
+
+#[test]
+fn a_missing_value_is_a_no_only_after_some_node_has_reported_it() {
+    let missing = view(&[Some(Value::Null), Some(Value::Null)]);
+    assert_eq!(has("no node", "/x").evaluate(&missing), Some(true));
+    assert_eq!(has("every node", "/x = 1").evaluate(&missing), Some(false));
+    let mut rises = compares(Comparison::RisesBy(1, Quantifier::Exactly(0)));
+    assert_eq!(rises.evaluate(&missing), None);
+    assert_eq!(rises.evaluate(&view(&[Some(json!(1))])), Some(true));
+    let mut claim = has("no node", "/x = 1");
+    assert_eq!(claim.evaluate(&missing), None);
+    let one = view(&[Some(Value::Null), Some(json!(2))]);
+    assert_eq!(claim.evaluate(&one), Some(true));
+    assert_eq!(claim.evaluate(&missing), Some(true));
+}
+
+#[test]
+fn nan_and_incomplete_filter_results_prove_nothing() {
+    for value in [json::number(json::NAN), json!([json::missing()])] {
+        let view = view(&[Some(value.clone()), Some(value)]);
+        for mut claim in [
+            has("no node", "/x > 1"),
+            has("no node", "/x = 1"),
+            has("no node", "/x = [1]"),
+            has("every node", "/x != null"),
+            has("no node", "/x containing 1"),
+            has("no node", "/x matching 1"),
+            compares(Comparison::Different),
+        ] {
+            assert_eq!(claim.evaluate(&view), None, "{:?}", claim.kind);
+        }
+    }
+}
+
+#[test]
+fn nodes_do_not_agree_on_null() {
+    let mut claim = compares(Comparison::Same);
+    let view = view_of_body(&claim, 1, json!({"x": null}));
+    assert_eq!(claim.evaluate(&view), Some(false));
+}
+
+#[test]
+fn an_answer_that_is_not_json_does_not_show_that_a_field_is_absent() {
+    let mut claim = has("no node", "/x");
+    let view = view_of_body(&claim, 1, json!("<html>"));
+    assert_eq!(claim.evaluate(&view), None);
+    let shown = view.describe(claim.readings());
+    assert!(shown.contains("the answer is not JSON"), "{shown}");
+}
+
+#[test]
+fn all_conditions_must_hold_on_a_node() {
+    for (conditions, expected) in [
+        (["/x > 0", "/x < 2"], Some(true)),
+        (["/x > 0", "/x > 2"], Some(false)),
+        (["/x = a", "/x > 2"], Some(false)),
+        (["/x > 2", "/x = a"], Some(false)),
+        (["/x = a", "/x > 0"], None),
+        (["/x > 0", "/x = a"], None),
+    ] {
+        let parsed = conditions.map(|it| it.parse().unwrap()).to_vec();
+        let kind = Kind::Has(Quantifier::Every, parsed);
+        let mut claim = Claim::new(String::new(), kind, vec![reading(); 2], 1);
+        let result = claim.evaluate(&view(&[Some(json!(1))]));
+        assert_eq!(result, expected, "{conditions:?}");
+    }
+}
+
+#[test]
+fn only_a_metric_may_start_again_with_its_node() {
+    let metric = |comparison| {
+        let mut claim = compares(comparison);
+        claim.readings = vec![reading_of("GET /metrics", "metric m")];
+        claim
+    };
+    let evaluate = |claim: &mut Claim, incarnation, value: u8| {
+        claim.evaluate(&view_of_body(
+            claim,
+            incarnation,
+            json!(format!("m {value}\n")),
+        ))
+    };
+    let mut falls = metric(Comparison::NeverFalls);
+    assert_eq!(evaluate(&mut falls, 1, 5), Some(true));
+    assert_eq!(evaluate(&mut falls, 2, 3), Some(true));
+    assert_eq!(evaluate(&mut falls, 2, 3), Some(true));
+    assert_eq!(evaluate(&mut falls, 2, 2), Some(false));
+    let mut rises = metric(Comparison::RisesBy(2, Quantifier::Every));
+    assert_eq!(evaluate(&mut rises, 1, 5), Some(false));
+    assert_eq!(evaluate(&mut rises, 2, 7), Some(true));
 }
 
 #[test]
@@ -127,20 +239,104 @@ fn values_are_compared_with_earlier_polls() {
     );
 }
 
+/// What the harness sees of a node's value.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Seen {
+    Value,
+    WrongType,
+    Nothing,
+}
+
+/// A claim, and its meaning for known values.
+type Modelled = (fn() -> Claim, fn(&[u8]) -> bool);
+
+fn ones(values: &[u8]) -> usize {
+    values.iter().map(|value| usize::from(*value == 1)).sum()
+}
+
+fn spread(values: &[u8]) -> u8 {
+    values.iter().max().unwrap() - values.iter().min().unwrap()
+}
+
+const MODEL: [Modelled; 12] = [
+    (|| has("every node", "/x = 1"), |it| ones(it) == 3),
+    (|| has("no node", "/x = 1"), |it| ones(it) == 0),
+    (|| has("every node", "/x != 1"), |it| ones(it) == 0),
+    (|| has("at most 1 node", "/x = 1"), |it| ones(it) <= 1),
+    (|| has("exactly 1 node", "/x = 1"), |it| ones(it) == 1),
+    (
+        || has("a majority of the nodes", "/x = 1"),
+        |it| ones(it) >= 2,
+    ),
+    (|| has("at least 1 node", "/x > 1"), |it| it.contains(&2)),
+    (|| has("NODE_2", "/x <= 1"), |it| it[1] <= 1),
+    (|| compares(Comparison::Same), |it| spread(it) == 0),
+    (
+        || compares(Comparison::Different),
+        |it| [0, 1, 2].iter().all(|value| it.contains(value)),
+    ),
+    (|| compares(Comparison::Within(1)), |it| spread(it) <= 1),
+    (
+        || compares(Comparison::AddsUpTo(3)),
+        |it| it.iter().sum::<u8>() == 3,
+    ),
+];
+
 proptest! {
-    /// A verdict with silent nodes still holds when they answer.
+    #![proptest_config(ProptestConfig { cases: 500, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     #[test]
-    fn late_answers_cannot_change_a_verdict(
-        values in prop::collection::vec((0..4_u8, any::<bool>()), 1..5),
+    fn a_pass_holds_for_every_way_to_fill_in_unknown_values(
+        nodes in prop::collection::vec(
+            (0..3_u8, prop::sample::select(vec![Seen::Value, Seen::Value, Seen::Value, Seen::WrongType, Seen::Nothing])),
+            3,
+        ),
     ) {
-        let value = |number: u8| if number == 0 { Value::Null } else { json!(number) };
-        let complete: Vec<_> = values.iter().map(|(number, _)| Some(value(*number))).collect();
-        let partial: Vec<_> = values.iter().map(|(number, known)| known.then(|| value(*number))).collect();
-        for kind in [Comparison::Same, Comparison::Different, Comparison::Within(1), Comparison::AddsUpTo(4)] {
-            let early = compares(kind.clone()).evaluate(&view(&partial));
-            if early.is_some() {
-                prop_assert_eq!(early, compares(kind.clone()).evaluate(&view(&complete)), "{:?}", kind);
+        let answers = nodes.iter().map(|(value, seen)| match seen {
+            Seen::Value => Some(json!(value)),
+            Seen::WrongType => Some(json!([value])),
+            Seen::Nothing => None,
+        });
+        let view = view(&answers.collect::<Vec<_>>());
+        let has_wrong_type = nodes.iter().any(|(_, seen)| *seen == Seen::WrongType);
+        let fillings = (0..27_u8).map(|it| [it % 3, it / 3 % 3, it / 9]).filter(|values| {
+            values.iter().zip(&nodes).all(|(filled, (value, seen))| *seen != Seen::Value || filled == value)
+        });
+        for (index, (claim, model)) in MODEL.into_iter().enumerate() {
+            let mut claim = claim();
+            // Lists are values like any other when nodes are compared with each other.
+            let are_lists_values = matches!(claim.kind, Kind::Compares(Comparison::Same | Comparison::Different));
+            if are_lists_values && has_wrong_type {
+                continue;
+            }
+            match claim.evaluate(&view) {
+                Some(result) => prop_assert!(fillings.clone().all(|it| model(&it) == result), "claim {}", index),
+                None => prop_assert!(fillings.clone().count() > 1, "claim {} is unknown", index),
             }
         }
+    }
+}
+
+#[test]
+fn known_values_can_refute_a_comparison_but_not_prove_it() {
+    let (one, two, four) = (Some(json!(1)), Some(json!(2)), Some(json!(4)));
+    for (comparison, values, expected) in [
+        (Comparison::Same, [&one, &two, &None], Some(false)),
+        (Comparison::Different, [&one, &None, &one], Some(false)),
+        (
+            Comparison::Different,
+            [&one, &two, &Some(Value::Null)],
+            Some(false),
+        ),
+        (Comparison::Different, [&one, &two, &Some(json!("1"))], None),
+        (Comparison::Within(2), [&one, &four, &None], Some(false)),
+        (
+            Comparison::Within(2),
+            [&one, &two, &Some(Value::Null)],
+            None,
+        ),
+    ] {
+        let result = compares(comparison.clone()).evaluate(&view(&values.map(Clone::clone)));
+        assert_eq!(result, expected, "{comparison:?} of {values:?}");
     }
 }

@@ -69,7 +69,7 @@ impl Expectation for Latency {
 
     async fn evaluate(&self, context: &Context) -> StepResult {
         let evidence = self.check(context).await?;
-        context.cluster.journal().passed(self.to_string(), evidence);
+        context.record_evidence(self, evidence);
         Ok(())
     }
 }

@@ -1,0 +1,41 @@
+//! Hooks that run before each operation on a node, so that observers can take a last look and expect its silence.
+
+use std::sync::{Arc, PoisonError, Weak};
+
+use async_trait::async_trait;
+use trellis_domain::{NodeName, Operation};
+
+use crate::Cluster;
+
+/// Is told of operations before they begin.
+#[async_trait]
+pub trait OperationHook: Send + Sync {
+    /// The operation waits for this call, and drops its result when it has ended.
+    async fn before(&self, operation: Operation, node: &NodeName) -> Box<dyn Send>;
+}
+
+impl Cluster {
+    /// Calls `hook` before each operation, for as long as it exists.
+    pub fn add_hook(&self, hook: Weak<dyn OperationHook>) {
+        let hooks = self.inner.hooks.lock();
+        hooks.unwrap_or_else(PoisonError::into_inner).push(hook);
+    }
+
+    pub(crate) async fn announce(
+        &self,
+        operation: Operation,
+        node: &NodeName,
+    ) -> Vec<Box<dyn Send>> {
+        let mut results = Vec::new();
+        for hook in self.hooks() {
+            results.push(hook.before(operation, node).await);
+        }
+        results
+    }
+
+    fn hooks(&self) -> Vec<Arc<dyn OperationHook>> {
+        let hooks = self.inner.hooks.lock();
+        let hooks = hooks.unwrap_or_else(PoisonError::into_inner);
+        hooks.iter().filter_map(Weak::upgrade).collect()
+    }
+}

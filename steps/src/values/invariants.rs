@@ -1,0 +1,125 @@
+//! Invariants: phrases about values that must hold for some time, or until the scenario ends.
+//!
+//! Each node is polled five times a second at its own pace, and once more before a step takes a node down. A breach that involves several nodes is confirmed by asking them again. An invariant also fails if it cannot be checked for 5 seconds because a running node gives no usable answer.
+
+use std::time::Duration;
+
+use cucumber::{given, then};
+use futures::future::join_all;
+use tokio_util::sync::CancellationToken;
+use trellis_apps::{Claim, Comparison, Guard, SILENCE_MAX};
+use trellis_scenario::NodeValues;
+
+use super::{
+    comparisons,
+    effects::{always_has, has, reads},
+    parameters::{ConditionText, NodesRef, ValueText},
+    watched::claim,
+};
+use crate::{Extension, Passed, TrellisWorld, Verdict, Within, effects};
+
+effects! {
+    "for {duration}, {nodes} has/have {condition}" => always_has,
+    "from now on, {nodes} has/have {condition}" => has,
+    "from now on, {value} never falls on any node" => reads,
+}
+
+/// The claims `from now on`.
+#[derive(Default)]
+struct Invariants {
+    silence_max: Option<Duration>,
+    /// Each with the text of its step.
+    guards: Vec<(String, Guard, NodeValues)>,
+    /// Ends the tasks that report breaches.
+    end: CancellationToken,
+}
+
+impl Extension for Invariants {}
+
+/// Sets how long the invariants of later steps may be unknown, for systems whose nodes stop answering during an election or without a quorum. For example `nodes may be silent for 20 seconds`.
+#[given(expr = "nodes may be silent for {duration}")]
+fn allow_silence(world: &mut TrellisWorld, duration: Within) {
+    world.extension_mut::<Invariants>().silence_max = Some(*duration);
+}
+
+/// Polls for this long, and fails as soon as the condition is false. With `no node`, it must never be true. For example `for 5 seconds, no node has status/role = leader`.
+#[then(expr = "for {duration}, {nodes} has/have {condition}")]
+async fn has_always(
+    world: &mut TrellisWorld,
+    duration: Within,
+    nodes: NodesRef,
+    condition: ConditionText,
+) -> Verdict {
+    let (values, claim) = claim(world, &nodes, &[condition.to_string()]).await?;
+    let mut guard = values.watcher().guard_with(claim, world.silence_max());
+    // The time counts from the first answers.
+    world
+        .interruptible(guard.hold(Duration::ZERO, false))
+        .await??;
+    world.passed(world.interruptible(guard.prove(*duration)).await??)
+}
+
+/// Checks the condition from now on until after the last step. It must be seen to be true at least once. When it is false, the scenario fails, with the step that was running and the values of all nodes. For example `from now on, at most 1 node has status/role = leader`.
+#[then(expr = "from now on, {nodes} has/have {condition}")]
+async fn has_from_now_on(
+    world: &mut TrellisWorld,
+    nodes: NodesRef,
+    condition: ConditionText,
+) -> Verdict {
+    let (values, claim) = claim(world, &nodes, &[condition.to_string()]).await?;
+    world.keep_true(values, claim).await
+}
+
+/// Compares every poll with the highest value that each node had, until the scenario ends. A metric may reset when its node restarts, any other value may not. For example `from now on, status/height never falls on any node`.
+#[then(expr = "from now on, {value} never falls on any node")]
+async fn never_fall(world: &mut TrellisWorld, value: ValueText) -> Verdict {
+    let (values, claim) = comparisons::claim(world, &value, Comparison::NeverFalls)?;
+    world.keep_true(values, claim).await
+}
+
+impl TrellisWorld {
+    /// Checks all claims `from now on` once more, because the last step may have breached one, and records their evidence.
+    pub(crate) async fn finish_invariants(&mut self) {
+        let invariants = self.extension_mut::<Invariants>();
+        std::mem::take(&mut invariants.end).cancel();
+        let guards = std::mem::take(&mut invariants.guards);
+        let checks = guards.iter().map(|(_, it, _)| it.prove(Duration::ZERO));
+        // After an interruption, the scenario has no result.
+        let results = self.interruptible(join_all(checks)).await;
+        for ((step, _, values), result) in guards.into_iter().zip(results.unwrap_or_default()) {
+            values.take_invariant(&step);
+            match result {
+                Ok(evidence) => self.record_evidence(step, evidence),
+                Err(unmet) => self.journal.violated(unmet.to_string()),
+            }
+        }
+    }
+
+    fn silence_max(&self) -> Duration {
+        let invariants = self.extension::<Invariants>();
+        invariants
+            .and_then(|it| it.silence_max)
+            .unwrap_or(SILENCE_MAX)
+    }
+
+    /// Lets the scenario fail when `claim` is false from now on.
+    async fn keep_true(&mut self, values: NodeValues, claim: Claim) -> Verdict {
+        let (journal, step) = (self.journal.clone(), self.journal.step());
+        let mut guard = values.add_invariant(step.clone(), claim, self.silence_max());
+        self.interruptible(guard.hold(Duration::ZERO, false))
+            .await??;
+        let passed = Passed::pending(&guard);
+        let invariants = self.extension_mut::<Invariants>();
+        invariants
+            .guards
+            .push((step, guard.clone(), values.clone()));
+        let end = invariants.end.clone();
+        let name = format!("watching for {guard}");
+        values.cluster().tasks().spawn(name, async move {
+            if let Some(unmet) = end.run_until_cancelled(guard.breached()).await {
+                journal.violated(unmet.to_string());
+            }
+        });
+        Ok(passed)
+    }
+}
