@@ -5,7 +5,7 @@
 
 use std::time::Instant;
 
-use super::timeline::Timelines;
+use super::timeline::{Observation, Timelines};
 use crate::claim::Truth;
 
 /// The progress of a [`Confirmation`].
@@ -37,7 +37,8 @@ impl Confirmation {
     /// Judges the timelines after a change.
     pub(super) fn advance(&mut self, timelines: &Timelines<'_>, now: Instant) -> Confirmed {
         if let Some(suggested) = self.suggested {
-            if self.held_since(timelines, suggested) {
+            let spans = |it: &Observation| it.since <= suggested && suggested <= it.asked;
+            if timelines.judge(|_, it| spans(it)) == self.wanted {
                 return Confirmed::Yes;
             }
             let fresh = timelines.judge(|_, it| it.asked >= suggested);
@@ -56,15 +57,6 @@ impl Confirmation {
         }
         self.suggested = Some(now);
         Confirmed::AskAgain
-    }
-
-    /// Whether the result held at `suggested`, or when a node changed after that.
-    fn held_since(&self, timelines: &Timelines<'_>, suggested: Instant) -> bool {
-        let observations = timelines.asked().filter_map(|(_, it)| it.latest.as_ref());
-        let changes = observations.map(|it| it.since).filter(|it| *it > suggested);
-        changes.chain([suggested]).any(|moment| {
-            timelines.judge(|_, it| it.since <= moment && moment <= it.asked) == self.wanted
-        })
     }
 
     /// Whether the result needs no second answer: it rests on one node or none, or on commands.

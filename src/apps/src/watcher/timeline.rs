@@ -16,8 +16,8 @@ use crate::{
     view::{NodeAnswers, Sample, ValuesView},
 };
 
-/// The shortest gap that the evidence mentions.
-const MENTIONED_GAP_MIN: Duration = Duration::from_secs(1);
+/// The longest gap that the evidence does not mention.
+const UNMENTIONED_GAP_MAX: Duration = Duration::from_secs(1);
 /// The reason of a gap that nothing explains.
 const UNANSWERED: &str = "no usable answer";
 
@@ -196,7 +196,7 @@ impl<'c> Timelines<'c> {
         self.evidence_with(now, |node| {
             let open = (now - node.usable_at, node.reason().to_owned());
             let (gap, reason) = node.longest_gap.clone().max(Some(open))?;
-            let is_mentioned = gap >= MENTIONED_GAP_MIN || node.usable().is_none();
+            let is_mentioned = gap > UNMENTIONED_GAP_MAX || node.usable().is_none();
             is_mentioned.then(|| format!("{reason} for {:.1} s", gap.as_secs_f64()))
         })
     }

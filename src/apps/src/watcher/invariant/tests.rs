@@ -133,7 +133,7 @@ fn a_second_handover_during_the_confirmation_is_no_breach() {
     script.answer(10, 0, 1).unwrap();
     script.answer(20, 1, 1).unwrap();
     script.answer(30, 1, 1).unwrap();
-    assert_eq!(script.reply((25, 300), 2, Some(json!(1))), Ok(false));
+    assert_eq!(script.reply((25, 300), 2, Some(json!(1))), Ok(true));
     assert_eq!(script.answer(310, 2, 1), Ok(false));
     // Now both were leaders at 300 ms, while the first node still hangs.
     assert_eq!(script.answer(320, 1, 1), violated());
