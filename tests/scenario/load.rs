@@ -15,7 +15,7 @@ const APP: &str = r#"
 program = "sleep"
 args = ["{{ node.http.port }}"]
 ports = { http = 8080 }
-client = { write = "PUT /work/{{ key }}", read = "GET /echo/{{ key }}" }
+client = { write = "PUT /work/{{ key }}?value={{ value }}", read = "GET /echo/{{ key }}" }
 "#;
 
 /// The answers of a node to the requests for `/work`.
