@@ -261,10 +261,10 @@ impl fmt::Display for Part {
 }
 
 impl Part {
-    fn act(self) -> StepResult {
+    fn act(self, role: &str) -> StepResult {
         match self {
             Self::Idle => Ok(()),
-            Self::Panics => panic!("injected panic"),
+            Self::Panics => panic!("injected panic of {role}"),
             Self::Fails => Err(StepError::new("injected error")),
         }
     }
@@ -273,7 +273,7 @@ impl Part {
 #[async_trait]
 impl Workload for Part {
     async fn run(&self, context: &Context) -> StepResult {
-        self.act()?;
+        self.act("a workload")?;
         context.stop.cancelled().await;
         Ok(())
     }
@@ -282,7 +282,7 @@ impl Workload for Part {
 #[async_trait]
 impl Expectation for Part {
     async fn evaluate(&self, _: &Context) -> StepResult {
-        self.act()
+        self.act("an expectation")
     }
 }
 
@@ -324,9 +324,9 @@ async fn all_failures_are_reported_with_their_names_and_nothing_is_left() {
     assert_eq!(
         failures,
         [
-            "a part that Panics: it panicked: injected panic",
+            "a part that Panics: it panicked: injected panic of a workload",
             "a part that Fails: injected error",
-            "a part that Panics: it panicked: injected panic",
+            "a part that Panics: it panicked: injected panic of an expectation",
         ],
         "{text}"
     );
