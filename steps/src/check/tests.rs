@@ -250,6 +250,7 @@ fn no_phrase_is_ambiguous() {
             .replace("{count}", "3")
             .replace("{int}", "3")
             .replace("{float}", "0.5")
+            .replace("{percent}", "99.9 %")
             .replace("{node}", "NODE_1")
             .replace("{touched}", "reconfigured")
             .replace("{nodes}", "every node")

@@ -62,7 +62,7 @@ pub(super) fn collect(world: &mut TrellisWorld, line: Option<usize>) {
         } => Some(if assertion == step && line.is_some() {
             format!("evidence: {evidence}")
         } else {
-            format!("evidence for {assertion}: {evidence}")
+            format!("evidence for `{assertion}`: {evidence}")
         }),
         _ => None,
     });
