@@ -4,7 +4,7 @@ use std::{fmt::Write as _, fs, path::Path};
 
 use super::{assert_steps, trellis};
 
-const SAMPLES: [(&str, &str); 12] = [
+const SAMPLES: [(&str, &str); 13] = [
     ("amount", "exactly 3"),
     ("condition", "metric up = 1"),
     ("count", "3"),
@@ -13,6 +13,7 @@ const SAMPLES: [(&str, &str); 12] = [
     ("int", "3"),
     ("node", "NODE_1"),
     ("nodes", "every node"),
+    ("percent", "99 %"),
     ("request", "GET /"),
     ("string", "\"NODE_1\""),
     ("touched", "reconfigured"),
