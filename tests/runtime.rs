@@ -1,13 +1,23 @@
 //! A running cluster with real processes: operations, refusals, and nodes that end by themselves.
 
-use std::{path::Path, time::Duration};
+use std::{
+    collections::BTreeMap,
+    net::TcpListener,
+    path::Path,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use test_support::{
     sleeper::Sleeper,
     test_folder::{TestFolder, node},
     trellis_command::{is_alive, signal},
 };
-use trellis_domain::{NodeName, NodeState, Operation, Refusal};
+use trellis_bootstrap::{
+    Application, ArtifactFile, DynError, NodePlan, PeerPlan, Probe, SelfDescription,
+    delegate_application, in_one_line,
+};
+use trellis_domain::{NodeHandle, NodeName, NodeState, Operation, Refusal};
 use trellis_report::{Attempt, ClusterEvent, Event, EventLog, History};
 use trellis_runtime::{Cluster, Journal, OperationError};
 
@@ -298,13 +308,61 @@ async fn another_process_on_the_port_of_a_stopped_node_does_not_pass_as_the_node
     cluster.stop(&a).await.unwrap();
     let stopped = cluster.node(&a).unwrap();
     let address = stopped.endpoints.first().unwrap().address();
-    let _other = std::net::TcpListener::bind(address.to_string()).unwrap();
+    let _other = TcpListener::bind(address.to_string()).unwrap();
 
-    let error = trellis_bootstrap::in_one_line(&cluster.start(&a).await.unwrap_err());
+    let error = in_one_line(&cluster.start(&a).await.unwrap_err());
     let (port, pid) = (address.port(), std::process::id());
     let expected = format!("port {port} of A is taken by process {pid} (");
     assert!(error.contains(&expected), "{error}");
     assert_ne!(state(&cluster, "A"), NodeState::Running);
+    cluster.release().await.unwrap();
+    test_folder.assert_clean();
+}
+
+/// Listens on the first port that each node gets. The nodes keep running, and their probes succeed.
+#[derive(Default)]
+struct PortTaker {
+    app: Sleeper,
+    taken: Arc<Mutex<BTreeMap<NodeName, TcpListener>>>,
+}
+
+#[async_trait::async_trait]
+impl Application for PortTaker {
+    delegate_application!(app: name, capabilities, ports, command, config_artifact);
+
+    fn artifacts(&self, node: &NodePlan, _: &[PeerPlan]) -> Result<Vec<ArtifactFile>, DynError> {
+        let listen = node.ports.values().next().unwrap().listen;
+        let mut taken = self.taken.lock().unwrap();
+        let first = taken.entry(node.name.clone());
+        first.or_insert_with(|| TcpListener::bind(listen).unwrap());
+        Ok(Vec::new())
+    }
+
+    async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
+        self.app.probe(node).await
+    }
+
+    async fn identify(&self, node: &NodeHandle) -> Result<SelfDescription, DynError> {
+        self.app.identify(node).await
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_node_gets_other_ports_if_another_process_answers_for_it() {
+    let test_folder = TestFolder::new("taken");
+    let app = PortTaker::default();
+    let taken = app.taken.clone();
+    let request = test_folder.request(app, vec![node("A", &[])]);
+    let cluster = Cluster::boot(request, Journal::default()).await.unwrap();
+    let ready = Duration::from_secs(20);
+    cluster.join(&node("B", &[]), ready).await.unwrap();
+
+    assert_eq!(cluster.running().len(), 2);
+    for node in cluster.running() {
+        let foreign = taken.lock().unwrap()[node.name()].local_addr().unwrap();
+        let own = node.endpoints.first().unwrap().address();
+        assert_ne!(own.port(), foreign.port(), "{node}");
+    }
     cluster.release().await.unwrap();
     test_folder.assert_clean();
 }

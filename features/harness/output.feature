@@ -51,8 +51,8 @@ Feature: Log steps search the output of a node as a terminal shows it
     Given the harness finds the file "apps/tidy.toml":
       """
       program = "sh"
-      args = ["-c", 'echo lost; rm "$(readlink /proc/$$/fd/1)"; touch "$0/done"; exec sleep 1000', "{{ node.data }}"]
-      ready = ["run test -e {{ node.data }}/done"]
+      args = ["-c", 'log=$(readlink /proc/$$/fd/1); cd "$(dirname "$log")"; trap "rm node.log; exit" TERM; echo lost; sleep 1000 & wait']
+      ready = ["log lost"]
       """
     When I run the harness on this feature:
       """
@@ -60,6 +60,7 @@ Feature: Log steps search the output of a node as a terminal shows it
         Scenario: Absent
           Given the application is "tidy"
           And a cluster of 1 node
+          When I stop NODE_1
           Then no node has logged "lost"
       """
     Then the exit code is 1
