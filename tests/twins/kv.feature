@@ -1,5 +1,8 @@
 Feature: Twins of the key-value phrases
 
+  A poll waits 1 second for an answer. Silent twins wait longer, so that they judge a view with a
+  silent node.
+
   Rule: Keys
 
     # fails with: <error>
@@ -102,7 +105,7 @@ Feature: Twins of the key-value phrases
       And every node has every acknowledged write within 30 seconds
       When the leader hangs
       And another leader is agreed on within 30 seconds
-      Then <claim> within 1 second
+      Then <claim> within 3 seconds
 
       Examples:
         | claim                                |
@@ -118,7 +121,7 @@ Feature: Twins of the key-value phrases
       And I write 1 key
       And every node has every acknowledged write within 30 seconds
       When a follower hangs
-      Then every node has every acknowledged write within 2 seconds
+      Then every node has every acknowledged write within 5 seconds
 
     @silent
     Scenario: The new leader does not answer
@@ -126,7 +129,7 @@ Feature: Twins of the key-value phrases
       And I kill the leader
       And another leader is agreed on within 30 seconds
       When all nodes hang
-      Then another leader is agreed on within 1 second
+      Then another leader is agreed on within 3 seconds
 
     @silent
     Scenario Outline: Silence is no refusal, and does not show that there is no leader
@@ -134,7 +137,7 @@ Feature: Twins of the key-value phrases
       And I stop NODE_2
       And <claim> within 30 seconds
       When NODE_1 hangs
-      Then <claim> within 2 seconds
+      Then <claim> within 3 seconds
 
       Examples:
         | claim                  |

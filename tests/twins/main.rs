@@ -3,12 +3,13 @@
 //! Arguments select scenarios, as for the harness. `docs/src/how-to/write-a-step.md` describes the format.
 
 mod coverage;
+mod damage;
 mod outcome;
 mod puppet;
 mod twin;
 
 use std::{
-    env,
+    env, fs,
     os::unix::fs::symlink,
     path::{Path, PathBuf},
     process::{Command, ExitCode},
@@ -49,6 +50,11 @@ const LIMITS: [&str; 4] = ["--concurrency", "20", "--nodes", "40"];
 fn root() -> PathBuf {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
     tests.parent().expect("it is in a workspace").to_owned()
+}
+
+/// The folder of the runs.
+fn runs() -> PathBuf {
+    Path::new(env!("CARGO_TARGET_TMPDIR")).join("twins")
 }
 
 fn main() -> ExitCode {
@@ -112,7 +118,11 @@ fn test(arguments: &[&str]) -> ExitCode {
     let (mut outcomes, monitored) = thread::scope(|scope| {
         let monitored = scope.spawn(|| run_monitored(arguments));
         let folder = TrellisCommand::new(this_program());
-        let outcomes = run(&folder, &[arguments, &["-t", "not @prometheus"]].concat());
+        let outcomes = run(
+            "plain",
+            &folder,
+            &[arguments, &["-t", "not @prometheus"]].concat(),
+        );
         (outcomes, monitored.join().expect("the run does not panic"))
     });
     let is_monitored = monitored.is_some();
@@ -136,6 +146,9 @@ fn test(arguments: &[&str]) -> ExitCode {
         println!("{problem}");
     }
     let wrong = problems.len();
+    if wrong > 0 {
+        println!("the events and logs are in {}", runs().display());
+    }
     println!("twins: {red} red as they must be, {skipped} skipped, {wrong} problems");
     ExitCode::from(u8::from(wrong > 0))
 }
@@ -148,14 +161,18 @@ fn run_monitored(arguments: &[&str]) -> Option<Outcomes> {
         let targets = folder.path("targets").display().to_string();
         let options = ["--metrics-query-url", &url, "--scrape-targets", &targets];
         run(
+            "monitored",
             &folder,
             &[arguments, &options, &["-t", "@prometheus"]].concat(),
         )
     })
 }
 
-/// Runs the harness as a child process, because its output is all failures.
-fn run(folder: &TrellisCommand, arguments: &[&str]) -> Outcomes {
+/// Runs the harness as a child process, because its output is all failures. Only the last run of each `name` is kept.
+fn run(name: &str, folder: &TrellisCommand, arguments: &[&str]) -> Outcomes {
+    let out = runs().join(name);
+    // There is none the first time.
+    let _ = fs::remove_dir_all(&out);
     symlink(this_program(), folder.path("puppet")).expect("a link can be created");
     let path = env::var_os("PATH").unwrap_or_default();
     let path = [folder.path("")].into_iter().chain(env::split_paths(&path));
@@ -165,7 +182,7 @@ fn run(folder: &TrellisCommand, arguments: &[&str]) -> Outcomes {
         .args(["--allow-empty", "--on", "local"])
         .current_dir(root())
         .env(HARNESS, "1")
-        .env("TRELLIS_OUT", folder.path("runs"))
+        .env("TRELLIS_OUT", &out)
         .env_remove("TRELLIS_APP")
         .env("PATH", env::join_paths(path).expect("these are paths"));
     let printed = Printed::from(harness.output().expect("the harness can be started"));
@@ -173,7 +190,7 @@ fn run(folder: &TrellisCommand, arguments: &[&str]) -> Outcomes {
     for line in text.lines().filter(|line| line.starts_with("skipped: ")) {
         println!("{line}");
     }
-    let run = folder.path("runs/latest");
+    let run = out.join("latest");
     if !run.exists() {
         assert_eq!(printed.code, Some(0), "the twins were refused:\n{text}");
         return Outcomes::new();

@@ -1,5 +1,8 @@
 Feature: Twins of the phrases about projection nodes
 
+  A poll waits 2 seconds for an answer. Silent twins wait longer, so that they judge a view with a
+  silent node.
+
   Background:
     Given the application is "projection"
 
@@ -22,16 +25,12 @@ Feature: Twins of the phrases about projection nodes
 
     # fails with: differ from a clean replay
     @false
-    Scenario: The stream has lost events that are in the views
+    Scenario: The store is damaged
       Given a NATS server and 1 projection node
-      And I create a snapshot "empty" of NATS
       And I publish 3 events
       And every node shows every acknowledged event within 30 seconds
-      When I stop all nodes
-      And I restore NATS from snapshot "empty" of NATS
-      And I start NATS
-      And I publish 5 events
-      And I start NODE_1
+      And the views are those of a clean replay
+      When the stored views of NODE_1 are damaged
       Then the views are those of a clean replay
 
     # fails with: no answer
@@ -54,7 +53,7 @@ Feature: Twins of the phrases about projection nodes
       And I publish 3 events
       And <claim> within 30 seconds
       When NODE_1 hangs
-      Then <claim> within 1 second
+      Then <claim> within 5 seconds
 
       Examples:
         | claim                                     |
@@ -79,7 +78,8 @@ Feature: Twins of the phrases about projection nodes
         | NODE_1 is behind the stream within 1 second              |
 
     Scenario Outline: Two nodes have all views each
-      Given I have user config override "copies" as "2"
+      Given NODE_1 has user config override "copies" as "2"
+      And NODE_2 has user config override "copies" as "2"
       And a NATS server and 2 projection nodes
       And the other nodes have the views of NODE_1 within 30 seconds
       And the other nodes have the views of NODE_2 within 30 seconds
@@ -93,9 +93,9 @@ Feature: Twins of the phrases about projection nodes
 
       @silent
       Examples:
-        | fault        | claim                                                    |
-        | NODE_2 hangs | the other nodes have the views of NODE_1 within 1 second |
-        | NODE_2 hangs | nothing is in quarantine within 3 seconds                |
+        | fault        | claim                                                     |
+        | NODE_2 hangs | the other nodes have the views of NODE_1 within 5 seconds |
+        | NODE_2 hangs | nothing is in quarantine within 5 seconds                 |
 
     @false
     Scenario: The node has no server
@@ -110,14 +110,14 @@ Feature: Twins of the phrases about projection nodes
       When I kill NATS
       And NODE_1 is not ready within 30 seconds and says "nats:"
       And NODE_1 hangs
-      Then NODE_1 is not ready within 1 second and says "nats:"
+      Then NODE_1 is not ready within 5 seconds and says "nats:"
 
     @silent
     Scenario: The node misses events because it hangs
       Given a NATS server and 1 projection node
       When NODE_1 hangs
       And I publish 3 events
-      Then NODE_1 is behind the stream within 1 second
+      Then NODE_1 is behind the stream within 5 seconds
 
     # fails with: more events to be acknowledged
     Scenario Outline: Too few events are acknowledged
@@ -164,7 +164,7 @@ Feature: Twins of the phrases about projection nodes
     Scenario Outline: The node hangs
       Given <claim> within 30 seconds
       When NODE_1 hangs
-      Then <claim> within 1 second
+      Then <claim> within 5 seconds
 
       Examples:
         | claim                                                       |
@@ -181,7 +181,7 @@ Feature: Twins of the phrases about projection nodes
       And I rebuild the views
       And the rebuilt views <state> within 30 seconds
       When <fault>
-      Then the rebuilt views <claim> within 1 second
+      Then the rebuilt views <claim> within 5 seconds
 
       @false
       Examples:

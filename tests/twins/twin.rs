@@ -30,7 +30,9 @@ impl Twin {
         paths.sort();
         let mut twins = Vec::new();
         for path in paths {
-            let file = path.strip_prefix(root()).expect("it is in the folder");
+            let file = path
+                .strip_prefix(root().join("tests"))
+                .expect("it is in the folder");
             let file = file.display().to_string();
             let text = fs::read_to_string(&path).expect("a feature can be read");
             let document = trellis_gherkin::parse(&text);

@@ -33,6 +33,7 @@ Feature: Twins of the phrases about values, requests, commands, logs and load
         | every node answers GET /state with 200                               | every node answers GET /missing with 200                               |
         | "puppet --ask {{ node.http.address }} /state" succeeds on every node | "puppet --ask {{ node.http.address }} /missing" succeeds on every node |
 
+    # fails with: no usable answer from NODE_2
     @silent
     Scenario Outline: One node hangs
       Given <claim> within 30 seconds
