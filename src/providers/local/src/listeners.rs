@@ -26,16 +26,21 @@ pub(crate) struct TcpPort {
 ///
 /// The sockets of some processes are hidden, such as those of other users. Such a listener is foreign only if it was there before the node.
 pub(crate) fn foreign(ports: &[TcpPort], leader: Pid, label: &Label) -> Option<ForeignListener> {
-    if ports.is_empty() {
-        return None;
+    let of_leader: Vec<u64> = procfs::sockets(leader).collect();
+    let (mut table, mut listening, mut unconfirmed) = (table(), Vec::new(), ports.to_vec());
+    // Usually the leader has all ports, and the rest of the table is not needed.
+    while !unconfirmed.is_empty()
+        && let Some((bound, inode)) = table.next()
+    {
+        unconfirmed.retain(|port| !(accepts(bound, port.address) && of_leader.contains(&inode)));
+        listening.push((bound, inode));
     }
-    let listening = listening();
-    ports.iter().find_map(|port| {
+    unconfirmed.iter().find_map(|port| {
         let sockets = listening.iter();
         let sockets = sockets.filter(|(bound, _)| accepts(*bound, port.address));
         let inodes: Vec<u64> = sockets.map(|(_, inode)| *inode).collect();
         let listens = |pid: &Pid| procfs::sockets(*pid).any(|inode| inodes.contains(&inode));
-        if inodes.is_empty() || listens(&leader) {
+        if inodes.is_empty() {
             return None;
         }
         let mut members = procfs::group(leader);
@@ -61,14 +66,15 @@ fn accepts(bound: SocketAddr, address: SocketAddr) -> bool {
 }
 
 /// The addresses and inode numbers of all listening TCP sockets.
-fn listening() -> Vec<(SocketAddr, u64)> {
-    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(File::open);
-    let tables = tables.into_iter().flatten().flat_map(|table| {
-        let lines = BufReader::new(table).lines().skip(1);
-        // Listening sockets come first, and a machine under load has very many others.
+///
+/// They come first in the tables. Each line is read on demand, because reading past them searches all connections of the machine, which takes milliseconds.
+fn table() -> impl Iterator<Item = (SocketAddr, u64)> {
+    const LINE_BYTES: usize = 150;
+    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].into_iter();
+    tables.flat_map(File::open).flat_map(|table| {
+        let lines = BufReader::with_capacity(LINE_BYTES, table).lines().skip(1);
         lines.map_while(|line| listener(&line.ok()?))
-    });
-    tables.collect()
+    })
 }
 
 fn listener(line: &str) -> Option<(SocketAddr, u64)> {
