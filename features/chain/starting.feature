@@ -136,7 +136,8 @@ Feature: Nodes join a chain
             Then I wait for all nodes to be responsive in 600 seconds
         """
       Then the exit code is 1
-      And it prints "http_listen"
+      And it prints "could not start NODE_2"
+      And it does not print "✔  Then I wait"
 
     Scenario: It does not pass after Ctrl-C
       When I run the harness on this feature:

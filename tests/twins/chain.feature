@@ -2,7 +2,7 @@ Feature: Claims about heights, finality and branches fail when they are false or
 
   Background:
     Given the application is "devchain"
-    And I have deployment config override "block_time_ms" as "40"
+    And I have deployment config override "block_time_ms" as "100"
 
   Rule: One node that makes blocks
 
@@ -144,6 +144,7 @@ Feature: Claims about heights, finality and branches fail when they are false or
 
     Background:
       Given the cluster uses cryptarchia security parameter 1000
+      And I have a cluster with capacity of 2 nodes
       And I start nodes with wallet resources:
         | node_name | account_index | wallet_name | connected_to |
         | NODE_1    |               |             |              |
@@ -175,7 +176,7 @@ Feature: Claims about heights, finality and branches fail when they are false or
 
     # fails with: there was no reorg
     @silent
-    Scenario Outline: A silent node that is offered a longer branch does not show that <claim>
+    Scenario Outline: A silent node that is offered another branch does not show that <claim>
       When NODE_2 hangs
       And I stop NODE_1
       And I immediate start peer NODE_1 connected to NODE_2

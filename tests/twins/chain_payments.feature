@@ -2,7 +2,7 @@ Feature: Claims about wallets and transactions fail when they are false or unkno
 
   Background:
     Given the application is "devchain"
-    And I have deployment config override "block_time_ms" as "40"
+    And I have deployment config override "block_time_ms" as "100"
     And the cluster uses cryptarchia security parameter 2
     And we have a sponsored genesis fee account with 5 tokens of 1000 value each
     And the genesis block has the following wallet resources:
@@ -26,13 +26,13 @@ Feature: Claims about wallets and transactions fail when they are false or unkno
       Then <claim>
 
       Examples:
-        | claim                                                                |
-        | wallet "BOB" has 0 or less outputs in 1 seconds                      |
-        | wallet "BOB" has 101 or more LGO in 1 seconds                        |
-        | wallet "BOB" has exactly 1 outputs and 99 or less LGO in 1 seconds   |
-        | wallet "BOB" has exactly 2 outputs and 100 LGO in 1 seconds          |
-        | wallet "BOB" has 1 or more encumbered outputs in 1 seconds           |
-        | I verify each wallet has minimum 2 outputs "on-chain" in 1 seconds   |
+        | claim                                                              |
+        | wallet "BOB" has 0 or less outputs in 1 seconds                    |
+        | wallet "BOB" has 101 or more LGO in 1 seconds                      |
+        | wallet "BOB" has exactly 1 outputs and 99 or less LGO in 1 seconds |
+        | wallet "BOB" has exactly 2 outputs and 100 LGO in 1 seconds        |
+        | wallet "BOB" has 1 or more encumbered outputs in 1 seconds         |
+        | I verify each wallet has minimum 2 outputs "on-chain" in 1 seconds |
 
     # fails with: waited 1s for "kept" to be in a block
     @false
@@ -70,17 +70,17 @@ Feature: Claims about wallets and transactions fail when they are false or unkno
       Then <claim>
 
       Examples:
-        | claim                                                                 |
-        | wallet "BOB" has 1 or less outputs in 2 seconds                       |
-        | wallet "BOB" has 100 or less LGO in 2 seconds                         |
-        | wallet "BOB" has 0 or more outputs and 0 or more LGO in 2 seconds     |
-        | wallet "BOB" has exactly 1 outputs and 100 LGO in 2 seconds           |
-        | wallet "BOB" has exactly 0 encumbered outputs in 2 seconds            |
-        | I verify each wallet has minimum 0 outputs "available" in 2 seconds   |
-        | wallet "ALICE" has all submitted transactions included in 2 seconds   |
-        | wallet "ALICE" has all submitted transactions settled in 2 seconds    |
-        | transaction "paid" is included on NODE_1 in 2 seconds                 |
-        | tracked wallet fees equal sponsored fee account spent fees            |
+        | claim                                                               |
+        | wallet "BOB" has 1 or less outputs in 2 seconds                     |
+        | wallet "BOB" has 100 or less LGO in 2 seconds                       |
+        | wallet "BOB" has 0 or more outputs and 0 or more LGO in 2 seconds   |
+        | wallet "BOB" has exactly 1 outputs and 100 LGO in 2 seconds         |
+        | wallet "BOB" has exactly 0 encumbered outputs in 2 seconds          |
+        | I verify each wallet has minimum 0 outputs "available" in 2 seconds |
+        | wallet "ALICE" has all submitted transactions included in 2 seconds |
+        | wallet "ALICE" has all submitted transactions settled in 2 seconds  |
+        | transaction "paid" is included on NODE_1 in 2 seconds               |
+        | tracked wallet fees equal sponsored fee account spent fees          |
 
   Rule: A payment stays in the mempool
 

@@ -2,7 +2,7 @@ Feature: Claims about starting and syncing a chain node fail when they are false
 
   Background:
     Given the application is "devchain"
-    And I have deployment config override "block_time_ms" as "40"
+    And I have deployment config override "block_time_ms" as "100"
 
   Rule: A node is ready in a given time
 
