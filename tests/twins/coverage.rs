@@ -46,7 +46,14 @@ const SILENCE_CANNOT_MATTER: &[(&str, &[&str])] = &[
             "for {duration}, no node logs {string}",
         ],
     ),
+    (
+        "it is the phrase with a deadline, which has the twin, and would wait for 5 minutes",
+        &["I wait for all nodes to be synced to the chain"],
+    ),
 ];
+
+/// This phrase cannot fail, so it has no twins: it repeats the evidence of `run scenario`, which fails first, and the check refuses it without that step.
+const REPEATS_A_VERDICT: &str = "scenario should succeed";
 
 /// The missing twins, and the exceptions that are not needed.
 pub(crate) fn problems(twins: &[Twin]) -> Vec<String> {
@@ -60,6 +67,9 @@ pub(crate) fn problems(twins: &[Twin]) -> Vec<String> {
         }
         phrases += 1;
         let (expression, regex) = (expression_at(location.path, location.line), regex());
+        if expression == REPEATS_A_VERDICT {
+            continue;
+        }
         let has = |kind| {
             let mut of_kind = twins.iter().filter(|twin| twin.has_tag(kind));
             of_kind.any(|twin| regex.is_match(&twin.phrase))
