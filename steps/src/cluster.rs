@@ -14,7 +14,7 @@ effects! {
     "the application is {string}" => |step| Ok(vec![Effect::Uses(step.get(0)?)]),
     "a cluster of {count} node(s)" => |step| match step.get(0)? {
         0 => Err("a cluster has at least one node".to_owned()),
-        count => Ok(vec![Effect::Founds(Draft::names(count).collect())]),
+        count => Ok(vec![Effect::Founds(Draft::checked_names(count)?)]),
     },
     "the cluster of the compose file {string}" => |step| Ok(vec![Effect::Describes(step.get(0)?)]),
     "I have a cluster with capacity of {int} nodes" => |step| Ok(vec![Effect::Capacity(step.get(0)?)]),

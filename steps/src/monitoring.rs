@@ -3,32 +3,35 @@
 use cucumber::then;
 use trellis_scenario::{Monitoring, Query};
 
-use crate::{Effect, Extension, TrellisWorld, Verdict, effects, parameters::unescape};
+use crate::{
+    Effect, Extension, TrellisWorld, Verdict, effects,
+    parameters::{Percent, unescape},
+};
 
 impl Extension for Monitoring {}
 
 effects! {
     "the query {string} stays below {float}" => |_| Ok(vec![Effect::QueriesMetrics]),
-    "the query {string} stays below {float} for {int} % of the time" => |step| {
-        step.percent(2).map(|_| vec![Effect::QueriesMetrics])
+    "the query {string} stays below {float} for {percent} of the time" => |step| {
+        step.get::<Percent>(2).map(|_| vec![Effect::QueriesMetrics])
     },
 }
 
 /// Fails if a series of the PromQL query has reached the threshold since the cluster was ready, or if there is no data. Waits for the next successful scrape of every running node first; a node that stays silent counts as a breach. For example `the query "rate(errors{cluster='$cluster'}[10s])" stays below 5`.
 #[then(expr = "the query {string} stays below {float}")]
 async fn stays_below(world: &mut TrellisWorld, query: String, threshold: f64) -> Verdict {
-    mostly_stays_below(world, query, threshold, 100).await
+    mostly_stays_below(world, query, threshold, Percent(100.0)).await
 }
 
 /// The same, but the threshold may be breached for the rest of the time.
-#[then(expr = "the query {string} stays below {float} for {int} % of the time")]
+#[then(expr = "the query {string} stays below {float} for {percent} of the time")]
 async fn mostly_stays_below(
     world: &mut TrellisWorld,
     query: String,
     threshold: f64,
-    percent: u8,
+    percent: Percent,
 ) -> Verdict {
-    let query = Query::stays_below(unescape(&query), threshold).for_percent(percent.into());
+    let query = Query::stays_below(unescape(&query), threshold).for_percent(percent.0);
     let evidence = query.confirm(world.session("monitoring")?);
     world.passed(world.interruptible(evidence).await??)
 }

@@ -55,8 +55,6 @@ pub(crate) struct Suite {
     pub(crate) cancel: CancellationToken,
     /// Shows the progress of waits.
     pub(crate) progress: Arc<dyn Progress>,
-    /// Whether the evidence of each assertion is shown at once.
-    pub(crate) shows_evidence: bool,
     /// The evidence that waits for the line of its step; `None` without `-v`.
     pub(crate) pending_evidence: Option<PendingEvidence>,
     /// The plan of each scenario.

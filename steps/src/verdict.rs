@@ -22,14 +22,7 @@ impl Passed {
 impl TrellisWorld {
     /// Passes the current step: writes `evidence` to the event log, and shows it with `-v`.
     pub fn passed(&self, evidence: Evidence) -> Verdict {
-        self.record_evidence(self.journal.step(), evidence);
+        self.journal.passed(self.journal.step(), evidence);
         Ok(Passed(()))
-    }
-
-    pub(crate) fn record_evidence(&self, step: String, evidence: Evidence) {
-        if self.suite.shows_evidence {
-            self.suite.progress.note(&format!("evidence: {evidence}"));
-        }
-        self.journal.passed(step, evidence);
     }
 }

@@ -122,6 +122,10 @@ impl Claim {
             Some(status) => format!("{nodes} to answer {} with {status}", request.text()),
             None => format!("{:?} to succeed on {nodes}", request.text()),
         };
+        let request = match status {
+            Some(status) => request.expecting(status),
+            None => request,
+        };
         let reading = Reading::new(request, variables, None);
         Self::new(text, Kind::Answers(nodes, status), vec![reading], cluster)
     }

@@ -180,26 +180,28 @@ impl Watcher {
         let mut feed = Following::new(self.sampler.subscribe(claim));
         let mut timelines = Timelines::new(claim, begun);
         let mut proof = Confirmation::of(Truth::True);
-        let found = timeout(within, async {
-            loop {
-                let now = feed.advance(&mut timelines).await;
-                if feed.confirms(&mut proof, &timelines, now)
-                    && let Ok(evidence) = timelines.evidence(now)
-                {
-                    return Some(evidence);
+        loop {
+            let left = within.saturating_sub(begun.elapsed());
+            // A result from before the deadline may be confirmed after it. The requests for that have deadlines of their own.
+            let now = match timeout(left, feed.advance(&mut timelines)).await {
+                Ok(now) => now,
+                Err(_) if proof.is_pending_since(begun + within) => {
+                    feed.advance(&mut timelines).await
                 }
-                if is_lost(&timelines, &feed, now) {
-                    return None;
-                }
+                Err(_) => break,
+            };
+            if feed.confirms(&mut proof, &timelines, now)
+                && let Ok(evidence) = timelines.evidence(now)
+            {
+                let view = Arc::new(timelines.view());
+                return Ok(Proof { view, evidence });
             }
-        });
-        match found.await {
-            Ok(Some(evidence)) => Ok(Proof {
-                view: Arc::new(timelines.view()),
-                evidence,
-            }),
-            _ => Err(Unmet::doubting(failure, &timelines)),
+            let is_late = now - begun > within && !proof.is_pending_since(begun + within);
+            if is_late || is_lost(&timelines, &feed, now) {
+                break;
+            }
         }
+        Err(Unmet::doubting(failure, &timelines))
     }
 
     /// Checks a claim until the guard is dropped. It may be unknown for [`SILENCE_MAX`].

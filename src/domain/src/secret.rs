@@ -32,6 +32,13 @@ impl Ord for Secret {
 }
 
 impl Secret {
+    /// This secret, masked in all later output of this process, also where a node repeats it.
+    #[must_use]
+    pub fn concealed(self) -> Self {
+        readable::conceal(self.expose());
+        self
+    }
+
     /// The secret in plain text.
     pub fn expose(&self) -> &str {
         self.0.expose_secret()

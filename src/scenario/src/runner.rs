@@ -246,7 +246,8 @@ impl Failure {
     pub(crate) fn new(source: impl fmt::Display, error: impl Into<StepError>) -> Self {
         Self {
             source: source.to_string(),
-            error: error.into(),
+            // A Rust test prints its failures itself.
+            error: StepError::new(readable::masked(&error.into().to_string())),
         }
     }
 }

@@ -88,7 +88,7 @@ impl Cell {
             Self::Literal(_) => Err(CellError::Literal {
                 kind: kind.to_owned(),
             }),
-            Self::Variable { value, .. } => Ok(value),
+            Self::Variable { value, .. } => Ok(value.concealed()),
         }
     }
 }

@@ -105,12 +105,12 @@ impl CredentialSource {
                 password_file,
             } => Credential::Basic {
                 user: user.clone(),
-                password: read("password", password_env, password_file)?,
+                password: read("password", password_env, password_file)?.concealed(),
             },
             Self::Bearer {
                 token_env,
                 token_file,
-            } => Credential::Bearer(read("token", token_env, token_file)?),
+            } => Credential::Bearer(read("token", token_env, token_file)?.concealed()),
         })
     }
 }

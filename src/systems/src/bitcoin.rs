@@ -27,7 +27,7 @@ pub(crate) fn bind(app: ScenarioApp, file: &FileApp) -> StepResult<ScenarioApp> 
             "this binding needs a template that passes values.{name} to the node"
         )));
     }
-    let bitcoin = BitcoinApp::new(file.clone(), password()?);
+    let bitcoin = BitcoinApp::new(file.clone(), password()?.concealed());
     Ok(app
         .run_by(bitcoin.clone())
         .with_chain(BitcoinPort::new(bitcoin)))

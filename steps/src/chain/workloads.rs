@@ -32,14 +32,14 @@ const LAG: u64 = 5;
 fn founds(nodes: usize) -> Result<Vec<Effect>, String> {
     match nodes {
         0 => Err("a topology has at least one node".to_owned()),
-        nodes => Ok(vec![Effect::Founds(Draft::names(nodes).collect())]),
+        nodes => Ok(vec![Effect::Founds(Draft::checked_names(nodes)?)]),
     }
 }
 
 effects! {
     "topology has {int} validators" => |step| founds(step.get(0)?),
     "topology has {int} validators and {int} executors" => |step| {
-        founds(step.get::<usize>(0)? + step.get::<usize>(1)?)
+        founds(step.get::<usize>(0)?.saturating_add(step.get(1)?))
     },
 }
 

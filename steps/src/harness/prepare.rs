@@ -205,7 +205,6 @@ impl Harness {
             serial: SerialLock::default(),
             cancel,
             progress,
-            shows_evidence: false,
             pending_evidence: (options.verbose > 0).then(PendingEvidence::default),
             plans,
             settings,

@@ -89,7 +89,7 @@ impl TrellisWorld {
         for ((step, _, values), result) in guards.into_iter().zip(results.unwrap_or_default()) {
             values.take_invariant(&step);
             match result {
-                Ok(evidence) => self.record_evidence(step, evidence),
+                Ok(evidence) => self.journal.passed(step, evidence),
                 Err(unmet) => self.journal.violated(unmet.to_string()),
             }
         }

@@ -271,7 +271,7 @@ async fn answer_within(
     let nodes = nodes.resolve(world).await?;
     let values = world.values()?;
     let state = world.extension_mut::<ValueState>();
-    let request = state.request(values.file(), &request.to_string(), None, Some(status))?;
+    let request = state.request(values.file(), &request.to_string(), None, None)?;
     let claim = Claim::answers(
         nodes,
         request,

@@ -128,9 +128,10 @@ impl Claim {
         };
         let number = decimal(&value);
         match (comparison, number) {
-            (Comparison::Same | Comparison::Different, _) if is_comparable(&value) => {
-                Finding::Value(value)
+            _ if !is_comparable(&value) => {
+                Finding::Incomparable(Incomparable::new(&value, "a known value"))
             }
+            (Comparison::Same | Comparison::Different, _) => Finding::Value(value),
             (Comparison::RisesBy(by, _), Some(number)) => {
                 let first = baseline.unwrap_or_else(|| number.clone());
                 let has_risen = number - &first >= exact(*by);

@@ -334,16 +334,8 @@ impl<'a> Checker<'a> {
 
     fn patterns(&self, texts: &[Text]) -> Checked<Vec<Regex>> {
         let pattern = |text: &Text| {
-            let plain = text.get_ref().replace(r"\\", "").replace(r"[^\n", "");
-            if plain.contains('\n') || plain.contains(r"\n") {
-                return Err(self.at(
-                    text.span(),
-                    "a pattern is matched against single lines; use $ for the end of a line",
-                ));
-            }
-            let pattern = Regex::new(text.get_ref());
-            pattern
-                .map_err(|error| self.at(text.span(), format!("not a regular expression: {error}")))
+            LogAlarms::pattern(text.get_ref())
+                .map_err(|error| self.at(text.span(), error.to_string()))
         };
         texts.iter().map(pattern).collect()
     }

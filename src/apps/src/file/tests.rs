@@ -25,6 +25,8 @@ fn errors_have_a_location_and_a_suggestion() {
     for (line, location, expected) in [
         ("redy = []", ":4:1", "did you mean ready?"),
         (r"alarms = { fail = ['FATAL\n'] }", ":4:", "single lines"),
+        (r"alarms = { fail = ['FATAL\x0A'] }", ":4:", "single lines"),
+        (r"alarms = { allow = ['\x1b\[1m'] }", ":4:", "colour codes"),
         (
             "env = { A = \"{{ node.htpp.listen }}\" }",
             ":4:17",

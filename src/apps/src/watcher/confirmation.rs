@@ -34,6 +34,11 @@ impl Confirmation {
         }
     }
 
+    /// Whether a result that was suggested by `time` still waits for its confirmation.
+    pub(super) fn is_pending_since(&self, time: Instant) -> bool {
+        self.suggested.is_some_and(|suggested| suggested <= time)
+    }
+
     /// Judges the timelines after a change.
     pub(super) fn advance(&mut self, timelines: &Timelines<'_>, now: Instant) -> Confirmed {
         if let Some(suggested) = self.suggested {

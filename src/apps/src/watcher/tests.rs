@@ -164,6 +164,20 @@ async fn a_wait_does_not_combine_answers_of_different_times() {
 }
 
 #[tokio::test]
+async fn a_result_from_before_the_deadline_may_be_confirmed_after_it() {
+    let slow_to_confirm = |number| {
+        if number > 1 {
+            thread::sleep(Duration::from_millis(1_500));
+        }
+        200
+    };
+    let nodes = Nodes::serve(&[slow_to_confirm, |_| 200]);
+    let (mut claim, within) = (answer("every node"), Duration::from_secs(1));
+    let proof = nodes.watcher.prove_within(&mut claim, within).await;
+    assert!(proof.unwrap().evidence.duration() > within);
+}
+
+#[tokio::test]
 async fn stopped_nodes_are_left_out_and_unreachable_ones_count() {
     let nodes = Nodes::serve(&[|_| 200, |_| 503]);
     nodes.set_state(1, NodeState::Stopped);

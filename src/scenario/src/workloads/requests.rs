@@ -95,7 +95,8 @@ impl Requests {
 
 impl fmt::Display for Requests {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} times {} a second", self.per_second, self.request)
+        let request = trellis_apps::data::fill_text(&self.request);
+        write!(f, "{} times {request} a second", self.per_second)
     }
 }
 

@@ -76,7 +76,7 @@ impl FileKv {
                 ..seen.member(state)
             },
             Err(reason) => MemberView {
-                role: self.masked(reason),
+                role: reason.clone(),
                 ..MemberView::default()
             },
         };
@@ -93,20 +93,14 @@ impl FileKv {
         }
     }
 
-    fn error(&self, error: KeyError) -> KvError {
-        let text = self.masked(&error.to_string());
+    fn error(error: KeyError) -> KvError {
+        let text = error.to_string();
         match error {
             KeyError::Refused(_) => KvError::NotLeader { leader: None, text },
             KeyError::NoQuorum(_) => KvError::NoQuorum(text),
             KeyError::NoAnswer(_) => KvError::Unreachable(text),
             _ => KvError::Other(text),
         }
-    }
-
-    fn masked(&self, text: &str) -> String {
-        let secrets = self.app.file().secrets();
-        let secrets = secrets.iter().filter(|secret| !secret.is_empty());
-        secrets.fold(text.to_owned(), |text, secret| text.replace(secret, "***"))
     }
 }
 
@@ -146,7 +140,7 @@ impl ReplicatedKv for FileKv {
 
     async fn put(&self, node: &NodeHandle, key: &str, value: &str) -> Result<(), KvError> {
         let written = self.app.client(node).write_key(key, value).await;
-        written.map_err(|error| self.error(error))
+        written.map_err(Self::error)
     }
 
     async fn get(
@@ -160,7 +154,7 @@ impl ReplicatedKv for FileKv {
             .client(node)
             .read_key(key, read == Read::Local)
             .await;
-        value.map_err(|error| self.error(error))
+        value.map_err(Self::error)
     }
 
     async fn add_learner(&self, leader: &NodeHandle, _: &NodeHandle) -> Result<(), KvError> {

@@ -212,7 +212,8 @@ async fn show_progress(context: Arc<Context>, run_for: Duration) {
     ticks.tick().await;
     loop {
         ticks.tick().await;
-        let lines = progress(&context, begun.elapsed(), run_for);
+        let mut lines = progress(&context, begun.elapsed(), run_for);
+        lines.iter_mut().for_each(readable::mask);
         // A closed output must not end the scenario.
         let _ = if is_terminal {
             // Without line wrapping, so that the lines can be counted and erased.

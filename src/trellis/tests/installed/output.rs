@@ -139,3 +139,17 @@ fn a_shell_reads_the_paths_of_the_command_to_run_again() {
     let words = Printed::from(shell.output().unwrap()).out;
     assert_eq!(words, format!("test\n--config\n{config}\n{feature}:2\n"));
 }
+
+#[test]
+fn a_credential_of_the_settings_or_of_a_table_is_masked() {
+    let trellis = trellis();
+    let url = "http://127.0.0.1:9";
+    let credential = "credential = { bearer = { token_env = 'TOKEN' } }";
+    let settings = format!("[nodes.FAR]\nendpoints = {{ http = '{url}' }}\n{credential}");
+    trellis.write("trellis.toml", &settings);
+    let own = format!("| node | url | token |\n| NEAR | {url} | env(TOKEN) |");
+    for table in ["| node |\n| FAR |", &own] {
+        trellis.write_scenario(&format!("Given external nodes:\n{table}\nThen say sesame"));
+        call_with(&trellis, &["test", "--app", "devchain"], "sesame").assert(2, &["say ***"]);
+    }
+}

@@ -76,7 +76,6 @@ impl Run {
             serial: crate::serial::SerialLock::default(),
             cancel: cancel.clone(),
             progress: Arc::new(Silent),
-            shows_evidence: false,
             pending_evidence: None,
             plans: HashMap::new(),
             settings: Arc::new(Settings::empty(|_| None)),

@@ -1,0 +1,128 @@
+//! Claims and invariants on nodes whose state is a file: what is unknown fails, and a pass shows its evidence.
+
+use test_support::trellis_command::TrellisCommand;
+
+use super::{SLEEPER, assert_steps, trellis};
+
+/// A project in which the value `/role` of each node is in a file with its name.
+fn project() -> TrellisCommand {
+    let trellis = trellis();
+    let watch = format!("run cat {}", trellis.path("{{ node.name }}").display());
+    trellis.write(
+        "apps/files.toml",
+        &format!("{SLEEPER}watch.state = '{watch}'\n"),
+    );
+    for node in ["NODE_1", "NODE_2", "NODE_3"] {
+        trellis.write(node, "role=follower");
+    }
+    trellis
+}
+
+/// A step that replaces the state of `node`.
+fn set(trellis: &TrellisCommand, node: &str, state: &str) -> String {
+    let next = format!("{node}.next");
+    trellis.write(&next, state);
+    let (from, to) = (trellis.path(&next), trellis.path(node));
+    format!(
+        "When I run \"mv {} {}\" on {node}",
+        from.display(),
+        to.display()
+    )
+}
+
+const ONE_LEADER: &str =
+    "Given a cluster of 2 nodes\nAnd from now on, at most 1 node has /role = leader";
+
+#[test]
+fn a_claim_about_an_unknown_value_fails_with_the_reason() {
+    let trellis = project();
+    for (steps, reason) in [
+        ("Then no node has /rol = leader", "has ever reported /rol"),
+        (
+            "Then from now on, no node has /rol = leader",
+            "has ever reported /rol",
+        ),
+        ("Then no node has /role = 1", "the value is a string"),
+        (
+            "When I stop all nodes\nThen no node has /role",
+            "no node to ask",
+        ),
+    ] {
+        let steps = format!("Given a cluster of 1 node\n{steps}");
+        assert_steps(&trellis, &steps, 1, &[reason]);
+    }
+}
+
+#[test]
+fn a_breach_is_found_before_its_nodes_are_taken_down() {
+    for operation in ["stop", "kill", "pause"] {
+        let trellis = project();
+        trellis.write("NODE_1", "role=leader");
+        let second = set(&trellis, "NODE_2", "role=leader");
+        let steps = format!("{ONE_LEADER}\n{second}\nAnd I {operation} NODE_1");
+        assert_steps(&trellis, &steps, 1, &["invariant violated"]);
+    }
+}
+
+#[test]
+fn the_limit_for_silence_can_be_set() {
+    let trellis = project();
+    trellis.write("NODE_1", "role=leader");
+    let garbled = set(&trellis, "NODE_2", "out of memory");
+    let steps = format!("Given nodes may be silent for 2 seconds\n{ONE_LEADER}\n{garbled}");
+    let parts = ["(the limit is 2s)", "no usable answer from NODE_2"];
+    assert_steps(&trellis, &steps, 1, &parts);
+}
+
+#[test]
+fn a_majority_follows_the_size_of_the_cluster() {
+    let trellis = project();
+    trellis.write("NODE_1", "role=leader");
+    let steps = "Given a cluster of 1 node
+        And from now on, a majority of the nodes has /role = leader
+        When I start NODE_2";
+    assert_steps(&trellis, steps, 1, &["invariant violated"]);
+}
+
+#[test]
+fn a_pass_shows_and_records_its_evidence() {
+    let trellis = project();
+    let steps = format!("{ONE_LEADER}\nWhen I stop NODE_2\nThen every node has /role = follower");
+    trellis.write("my.feature", &format!("Feature: F\nScenario: S\n{steps}\n"));
+    let parts = [
+        "of NODE_1 over",
+        "left out: NODE_2 (stopped)",
+        "samples of NODE_1, NODE_2 over",
+        "left out: NODE_2 (stopped for ",
+    ];
+    trellis
+        .call(&["test", "-v", "my.feature"])
+        .assert(0, &parts);
+    let events = std::fs::read_to_string(trellis.path("target/trellis/latest/events.ndjson"));
+    assert_eq!(events.unwrap().matches(r#""what":"passed""#).count(), 2);
+}
+
+#[test]
+fn always_lasts_while_other_expectations_wait() {
+    let trellis = project();
+    // Each poll of `finally` makes a leader, which `always` forbids.
+    let path = trellis.path("NODE_1");
+    let promote =
+        format!("run sh -c 'echo role=leader | tee {}'", path.display()).replace(" | ", "|");
+    let file = std::fs::read_to_string(trellis.path("apps/files.toml")).unwrap();
+    trellis.write(
+        "apps/files.toml",
+        &format!("{file}watch.promote = {promote:?}\n"),
+    );
+    let always =
+        "{ type = 'always', that = 'no node has state/role = leader', silence_max = '30s' }";
+    let finally = "{ type = 'finally', that = 'every node has promote/role', within = '30s' }";
+    let run = |expectations: &str| {
+        let text =
+            format!("app = 'files'\nnodes = 1\nrun_for = '100ms'\nexpect = [{expectations}]");
+        trellis.write("run.toml", &text);
+        trellis.call(&["run", "-v", "run.toml"])
+    };
+    run(always).assert(0, &["always no node", "of NODE_1 over"]);
+    run(&format!("{always}, {finally}")).assert(1, &["always no node", "invariant violated"]);
+}
