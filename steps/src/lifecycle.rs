@@ -27,6 +27,7 @@ fn starts(step: &StepArguments) -> Result<Vec<Effect>, String> {
 }
 
 effects! {
+    "log lines with {string} are allowed" => |step| log_text(step, 0).map(|_| Vec::new()),
     "I start {node}" => starts,
     "I stop {node}" => |step| step.does(Operation::Stop, 0),
     "I kill {node}" => |step| step.does(Operation::Kill, 0),
@@ -321,6 +322,15 @@ async fn ends(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdic
 #[given(expr = "log lines with {string} are allowed")]
 fn allow_alarm(world: &mut TrellisWorld, text: String) {
     world.journal.allow_alarm(&text);
+}
+
+/// The text at `position`, which a step looks for in logs.
+pub(crate) fn log_text(step: &crate::StepArguments, position: usize) -> Result<String, String> {
+    let text: String = step.get(position)?;
+    if text.is_empty() {
+        return Err("an empty text matches every log line; write a part of the line".to_owned());
+    }
+    Ok(text)
 }
 
 /// The node, if the inventory lists it in the `expected` state.

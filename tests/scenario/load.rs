@@ -140,6 +140,14 @@ fn requests_that_wait_are_too_slow_and_name_their_node() {
 }
 
 #[test]
+fn latency_is_unknown_until_every_node_has_had_a_request() {
+    // One round of requests takes four seconds.
+    let project = Project::of(&[Node::Healthy; 120]);
+    let printed = project.test("Then the slowest of 99 % of answers took less than 10 seconds");
+    printed.assert(1, &["has had no request yet"]);
+}
+
+#[test]
 fn the_result_for_programs_has_the_evidence() {
     let project = Project::of(&[Node::Healthy, Node::Breaks]);
     let printed = project.run(&with_latency(40, "10s"), &["-v", "--json"]);

@@ -4,6 +4,7 @@ mod cfgsync;
 mod child;
 pub mod foreign;
 mod hang;
+mod interrupt;
 mod programs;
 mod self_test;
 

@@ -33,6 +33,14 @@ pub(crate) fn sum(text: &str, name: &str, labels: &Labels) -> Option<Value> {
     Some(json::number(&text))
 }
 
+/// Whether `text` has a series or the declaration of one, unlike an empty answer or an error page.
+pub(crate) fn has_any(text: &str) -> bool {
+    text.lines().any(|line| {
+        let last = line.trim().rsplit_once([' ', '\t', '}']);
+        line.starts_with("# TYPE ") || last.is_some_and(|(_, it)| it.parse::<f64>().is_ok())
+    })
+}
+
 /// The labels and the rest of a line of the metric `name`; `Some(None)` if they are invalid.
 #[expect(
     clippy::option_option,

@@ -12,7 +12,7 @@ use trellis_domain::NodeName;
 
 use crate::{
     answer::{Answer, shortened},
-    json,
+    json, metrics,
     request::Request,
     template::Variables,
     value::ValueRef,
@@ -93,11 +93,16 @@ impl Reading {
         }
     }
 
-    /// Whether it looks for a field in an answer that is plain text, which says nothing about that field.
+    /// Whether `answer` has neither fields nor metrics, and so says nothing about the one that it looks for.
     fn cannot_read(&self, answer: &Answer) -> bool {
-        let is_field =
-            matches!(&self.value, Some(ValueRef::Watched { pointer, .. }) if !pointer.is_empty());
-        is_field && answer.value.is_string()
+        match &self.value {
+            Some(ValueRef::Metric { .. }) => !metrics::has_any(&answer.text),
+            Some(ValueRef::Watched { pointer, .. }) => {
+                let has_fields = answer.value.is_object() || answer.value.is_array();
+                !has_fields && !matches!(pointer.as_str(), "" | "/")
+            }
+            None => false,
+        }
     }
 }
 
@@ -144,7 +149,7 @@ impl NodeAnswers {
     /// The value in the node's answer, if it has one.
     ///
     /// # Errors
-    /// No answer, an error status, or text instead of fields.
+    /// No answer, an error status, or an answer without fields.
     pub(crate) fn read(&self, reading: &Reading) -> Result<Option<Value>, NoAnswer> {
         let answer = self
             .answer(reading)
@@ -169,7 +174,7 @@ impl NodeAnswers {
                     json::shown_up_to(&value, SHOWN_CHARS_MAX)
                 }
                 Some(None) if answer.is_success && reading.cannot_read(answer) => {
-                    format!("unknown, since the answer is not JSON: {answer}")
+                    format!("not readable in the answer {answer}")
                 }
                 Some(None) if answer.is_success => "missing".to_owned(),
                 _ => answer.to_string(),

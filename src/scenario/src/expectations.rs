@@ -54,7 +54,7 @@ impl Expectation for Liveness {
     async fn evaluate(&self, context: &Context) -> StepResult {
         let mut first = None;
         let grown = context.chain()?.confirm(
-            Witnesses::Any,
+            Witnesses::All,
             "a block after the workloads",
             self.0,
             |view| {

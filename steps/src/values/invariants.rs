@@ -1,11 +1,11 @@
 //! Invariants: phrases about values that must hold for some time, or until the scenario ends.
 //!
-//! Each node is polled five times a second at its own pace, and once more before a step takes a node down. A breach that involves several nodes is confirmed by asking them again. An invariant also fails if it cannot be checked for 5 seconds because a running node gives no usable answer.
+//! Each node is polled five times a second at its own pace, and once more before a step takes a node down. A breach that involves several nodes is confirmed by asking them again. An invariant also fails if it cannot be checked for 5 seconds because a running node gives no usable answer. One about `the leader` is about the node that leads when its step begins, and fails if another node takes over.
 
 use std::time::Duration;
 
 use cucumber::{given, then};
-use futures::future::join_all;
+use futures::future::{BoxFuture, FutureExt as _, join_all, pending};
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{Claim, Comparison, Guard, SILENCE_MAX};
 use trellis_scenario::NodeValues;
@@ -16,7 +16,7 @@ use super::{
     parameters::{ConditionText, NodesRef, ValueText},
     watched::claim,
 };
-use crate::{Extension, Passed, TrellisWorld, Verdict, Within, effects};
+use crate::{Extension, NodeRef, Passed, StepError, TrellisWorld, Verdict, Within, effects};
 
 effects! {
     "for {duration}, {nodes} has/have {condition}" => always_has,
@@ -51,12 +51,18 @@ async fn has_always(
     condition: ConditionText,
 ) -> Verdict {
     let (values, claim) = claim(world, &nodes, &[condition.to_string()]).await?;
+    let takeover = world.takeover(&nodes, &claim);
     let mut guard = values.watcher().guard_with(claim, world.silence_max());
-    // The time counts from the first answers.
-    world
-        .interruptible(guard.hold(Duration::ZERO, false))
-        .await??;
-    world.passed(world.interruptible(guard.prove(*duration)).await??)
+    let held = async {
+        // The time counts from the first answers.
+        guard.hold(Duration::ZERO, false).await?;
+        guard.prove(*duration).await
+    };
+    let evidence = tokio::select! {
+        held = world.interruptible(held) => held??,
+        problem = takeover => return Err(StepError::new(problem)),
+    };
+    world.passed(evidence)
 }
 
 /// Checks the condition from now on until after the last step. It must be seen to be true at least once. When it is false, the scenario fails, with the step that was running and the values of all nodes. For example `from now on, at most 1 node has status/role = leader`.
@@ -67,14 +73,15 @@ async fn has_from_now_on(
     condition: ConditionText,
 ) -> Verdict {
     let (values, claim) = claim(world, &nodes, &[condition.to_string()]).await?;
-    world.keep_true(values, claim).await
+    let takeover = world.takeover(&nodes, &claim);
+    world.keep_true(values, claim, takeover).await
 }
 
 /// Compares every poll with the highest value that each node had, until the scenario ends. A metric may reset when its node restarts, any other value may not. For example `from now on, status/height never falls on any node`.
 #[then(expr = "from now on, {value} never falls on any node")]
 async fn never_fall(world: &mut TrellisWorld, value: ValueText) -> Verdict {
     let (values, claim) = comparisons::claim(world, &value, Comparison::NeverFalls)?;
-    world.keep_true(values, claim).await
+    world.keep_true(values, claim, pending().boxed()).await
 }
 
 impl TrellisWorld {
@@ -102,8 +109,30 @@ impl TrellisWorld {
             .unwrap_or(SILENCE_MAX)
     }
 
-    /// Lets the scenario fail when `claim` is false from now on.
-    async fn keep_true(&mut self, values: NodeValues, claim: Claim) -> Verdict {
+    /// Ends with a problem if `claim` is about the leader and another node leads, since that node is not checked.
+    fn takeover(&self, nodes: &NodesRef, claim: &Claim) -> BoxFuture<'static, String> {
+        let leader = claim
+            .node()
+            .filter(|_| nodes.node() == Some(NodeRef::Leader));
+        let (Some(leader), Ok(kv)) = (leader.cloned(), self.kv().cloned()) else {
+            return pending().boxed();
+        };
+        async move {
+            let successor = kv.successor_of(&leader).await;
+            format!(
+                "the invariant checks {leader} as the leader, but {successor} has taken over; state it for `every node`, or for the node by its name"
+            )
+        }
+        .boxed()
+    }
+
+    /// Lets the scenario fail when `claim` is false from now on, or at a `takeover`.
+    async fn keep_true(
+        &mut self,
+        values: NodeValues,
+        claim: Claim,
+        takeover: BoxFuture<'static, String>,
+    ) -> Verdict {
         let (journal, step) = (self.journal.clone(), self.journal.step());
         let mut guard = values.add_invariant(step.clone(), claim, self.silence_max());
         self.interruptible(guard.hold(Duration::ZERO, false))
@@ -116,8 +145,10 @@ impl TrellisWorld {
         let end = invariants.end.clone();
         let name = format!("watching for {guard}");
         values.cluster().tasks().spawn(name, async move {
-            if let Some(unmet) = end.run_until_cancelled(guard.breached()).await {
-                journal.violated(unmet.to_string());
+            tokio::select! {
+                () = end.cancelled() => {}
+                unmet = guard.breached() => journal.violated(unmet.to_string()),
+                problem = takeover => journal.violated(problem),
             }
         });
         Ok(passed)

@@ -137,7 +137,7 @@ async fn runs_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
     Ok(())
 }
 
-/// Evaluates all requests of `I keep sending` that are due by now. Latency counts from the time at which a request was due. One that failed, could not be sent or is overdue counts as too slow; one that can still be in time is awaited if the result depends on it. A failure names the slow nodes. For example `the slowest of 99.9 % of answers took less than 200 ms`.
+/// Evaluates all requests of `I keep sending` that are due by now. Latency counts from the time at which a request was due. One that failed, could not be sent or is overdue counts as too slow; one that can still be in time is awaited if the result depends on it. Every running node must have had a request. A failure names the slow nodes. For example `the slowest of 99.9 % of answers took less than 200 ms`.
 #[then(expr = "the slowest of {percent} of answers took less than {duration}")]
 async fn slowest(world: &mut TrellisWorld, percent: Percent, within: Within) -> Verdict {
     let load = world.load()?;

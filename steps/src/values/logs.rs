@@ -11,17 +11,19 @@ use super::{
     parameters::NodesRef,
 };
 use crate::{
-    Needs, StepError, StepResult, TrellisWorld, Verdict, Within, effects, lifecycle::managed_nodes,
+    Needs, StepError, StepResult, TrellisWorld, Verdict, Within, effects,
+    lifecycle::{log_text, managed_nodes},
     parameters::unescape,
 };
 
 effects! {
     "{nodes} log(s) {string} within {duration}" => |step| {
         awaitable(step, 0)?;
+        log_text(step, 1)?;
         text_and_nodes(step, 1, 0)
     },
-    "{nodes} has/have logged {string}" => |step| text_and_nodes(step, 1, 0),
-    "for {duration}, no node logs {string}" => |step| Ok(recalls(&step.get::<String>(1)?).collect()),
+    "{nodes} has/have logged {string}" => |step| log_text(step, 1).and_then(|_| text_and_nodes(step, 1, 0)),
+    "for {duration}, no node logs {string}" => |step| Ok(recalls(&log_text(step, 1)?).collect()),
 }
 
 impl TrellisWorld {

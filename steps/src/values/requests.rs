@@ -174,12 +174,12 @@ impl TrellisWorld {
         last.ok_or_else(|| StepError::new(missing))
     }
 
-    /// A value of the last answer.
-    fn value_in_answer(&mut self, value: &str) -> StepResult<Value> {
+    /// A value of the last answer. An error has the answer as `shown`.
+    fn value_in_answer(&mut self, value: &str, shown: fn(&Answer) -> String) -> StepResult<Value> {
         let value = self.extension_mut::<ValueState>().fill_condition(value)?;
         let value: ValueRef = value.parse().map_err(StepError::new)?;
         let (_, answer) = self.last_answer()?;
-        let missing = || StepError::new(format!("the answer has no {value}\n{answer}"));
+        let missing = || StepError::new(format!("the answer has no {value}\n{}", shown(answer)));
         find(&value, answer).ok_or_else(missing)
     }
 
@@ -311,21 +311,39 @@ fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> Verdict {
 /// Records a value of the last answer. Later steps, tables and bodies refer to it as `{{ name }}`. For example `I record /id of the answer as "order"`.
 #[when(expr = "I record {value} of the answer as {string}")]
 fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
-    let value = world.value_in_answer(&value.to_string())?;
+    let value = world.value_in_answer(&value.to_string(), Answer::to_string)?;
     let state = world.extension_mut::<ValueState>();
     state.recorded.insert(name, value);
     Ok(())
 }
 
-/// The same for a secret, such as a token. No message of these phrases shows it.
+/// The same for a secret, such as a token. No later message shows it, or a string in it.
 #[when(expr = "I record {value} of the answer as secret {string}")]
 fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
-    let value = world.value_in_answer(&value.to_string())?;
+    // The secret is somewhere in the answer, so an error shows only its keys.
+    let keys = |answer: &Answer| {
+        let keys = answer.value.as_object().into_iter().flatten();
+        let keys: Vec<&str> = keys.map(|(key, _)| key.as_str()).collect();
+        format!("its keys are: {}", abridged(&keys.join(", ")))
+    };
+    let value = world.value_in_answer(&value.to_string(), keys)?;
+    conceal(&value);
     let state = world.extension_mut::<ValueState>();
-    let text = value
-        .as_str()
-        .map_or_else(|| json_text(&value), str::to_owned);
-    readable::conceal(&text);
     state.recorded.insert(name, value);
     Ok(())
+}
+
+/// Conceals `value`, and each string in it.
+fn conceal(value: &Value) {
+    let parts: Vec<&Value> = match value {
+        Value::String(text) => return readable::conceal(text),
+        Value::Array(list) => list.iter().collect(),
+        Value::Object(table) => table.values().collect(),
+        _ => Vec::new(),
+    };
+    readable::conceal(&json_text(value));
+    let parts = parts.into_iter();
+    parts
+        .filter(|it| it.is_string() || it.is_array() || it.is_object())
+        .for_each(conceal);
 }

@@ -90,7 +90,7 @@ impl Claim {
             Kind::Answers(_, expected) => node.answer(first).map_or(Finding::Silent, |answer| {
                 Finding::of(expected.map_or(answer.is_success, |status| answer.status == status))
             }),
-            Kind::Compares(_) => match node.read(first) {
+            Kind::Compares(_) => match self.reported.read(first, node) {
                 Ok(value) => self.compare(name, node.incarnation, value),
                 Err(_) => Finding::Silent,
             },
@@ -98,10 +98,9 @@ impl Claim {
     }
 
     fn test(&self, condition: &Condition, reading: &Reading, node: &NodeAnswers) -> Finding {
-        let Ok(found) = node.read(reading) else {
+        let Ok(found) = self.reported.read(reading, node) else {
             return Finding::Silent;
         };
-        self.reported.note(reading, found.as_ref());
         let holds = condition.test(found.as_ref());
         holds.map_or_else(Finding::Incomparable, Finding::of)
     }
@@ -112,7 +111,6 @@ impl Claim {
         };
         // Nodes that all lack a leader do not agree on one.
         let value = value.filter(|value| !value.is_null());
-        self.reported.note(&self.readings[0], value.as_ref());
         let is_metric = matches!(self.readings[0].value, Some(ValueRef::Metric { .. }));
         // A metric starts again with its process.
         let baseline = self.baselines.get(name).filter(|(since, _)| {
@@ -131,7 +129,6 @@ impl Claim {
             _ if !is_comparable(&value) => {
                 Finding::Incomparable(Incomparable::new(&value, "a known value"))
             }
-            (Comparison::Same | Comparison::Different, _) => Finding::Value(value),
             (Comparison::RisesBy(by, _), Some(number)) => {
                 let first = baseline.unwrap_or_else(|| number.clone());
                 let has_risen = number - &first >= exact(*by);
@@ -145,7 +142,7 @@ impl Claim {
                 self.baselines.insert(name.clone(), (incarnation, number));
                 Finding::Yes
             }
-            (_, Some(_)) => Finding::Value(value),
+            (Comparison::Same | Comparison::Different, _) | (_, Some(_)) => Finding::Value(value),
             (_, None) => Finding::Incomparable(Incomparable::new(&value, "a finite number")),
         }
     }

@@ -1,4 +1,4 @@
-//! The values that nodes have reported. A missing value means "no" only if its name is known to be right.
+//! What the nodes have reported so far. A missing value means "no" only if its name is known to be right.
 
 use std::{
     collections::BTreeSet,
@@ -7,25 +7,49 @@ use std::{
 
 use serde_json::Value;
 
-use crate::view::Reading;
+use crate::view::{NoAnswer, NodeAnswers, Reading};
 
-/// The values that some node has reported. Cheap to clone; the claims on one cluster share it.
+/// What some node has reported. Cheap to clone; the claims on one cluster share it.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Reported(Arc<Mutex<BTreeSet<String>>>);
+pub(crate) struct Reported(Arc<Mutex<State>>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// The labels of the readings that found a value.
+    values: BTreeSet<String>,
+    /// The keys of the requests that were answered with JSON.
+    json: BTreeSet<Arc<str>>,
+}
 
 impl Reported {
-    /// Records what a node has for `reading`.
-    pub(super) fn note(&self, reading: &Reading, found: Option<&Value>) {
-        if found.is_some() && !self.has(reading) {
-            self.values().insert(reading.label.clone());
+    /// Reads the value of `node`, and remembers that it exists.
+    ///
+    /// # Errors
+    /// No readable answer. Text such as `error: no disk` is none where nodes otherwise answer JSON.
+    pub(super) fn read(
+        &self,
+        reading: &Reading,
+        node: &NodeAnswers,
+    ) -> Result<Option<Value>, NoAnswer> {
+        let found = node.read(reading)?;
+        let answer = node.answer(reading).ok_or(NoAnswer)?;
+        let mut state = self.state();
+        if answer.text.trim_start().starts_with(['{', '[']) {
+            state.json.insert(Arc::clone(&reading.key));
+        } else if found.is_none() && state.json.contains(&reading.key) {
+            return Err(NoAnswer);
         }
+        if found.is_some() {
+            state.values.insert(reading.label.clone());
+        }
+        Ok(found)
     }
 
     pub(super) fn has(&self, reading: &Reading) -> bool {
-        self.values().contains(&reading.label)
+        self.state().values.contains(&reading.label)
     }
 
-    fn values(&self) -> MutexGuard<'_, BTreeSet<String>> {
+    fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

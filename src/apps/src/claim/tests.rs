@@ -37,7 +37,9 @@ fn answer(value: Value) -> Arc<Answer> {
     Arc::new(Answer {
         status: 200,
         is_success: true,
-        text: value.to_string(),
+        text: value
+            .as_str()
+            .map_or_else(|| value.to_string(), str::to_owned),
         value,
     })
 }
@@ -159,12 +161,43 @@ fn nodes_do_not_agree_on_null() {
 }
 
 #[test]
-fn an_answer_that_is_not_json_does_not_show_that_a_field_is_absent() {
+fn an_answer_without_fields_or_metrics_does_not_show_that_one_is_absent() {
+    for (value, body, expected) in [
+        ("/x", json!("<html>"), None),
+        ("/x", json!(null), None),
+        ("/x", json!([]), Some(true)),
+        ("/", json!("PONG"), Some(false)),
+        ("metric m", json!("<p>out of order</p>"), None),
+        ("metric m", json!(""), None),
+        ("metric m", json!("# TYPE m counter"), Some(true)),
+        ("metric m", json!("other 1"), Some(true)),
+    ] {
+        let mut claim = has("no node", value);
+        claim.readings = vec![reading_of("GET /x", value)];
+        let view = view_of_body(&claim, 1, body.clone());
+        assert_eq!(claim.evaluate(&view), expected, "{value} of {body}");
+        let shown = view.describe(claim.readings());
+        assert_eq!(
+            shown.contains("not readable"),
+            expected.is_none(),
+            "{shown}"
+        );
+    }
+}
+
+#[test]
+fn an_error_text_in_place_of_json_is_unknown() {
+    let mut error = Answer::clone(&answer(json!({"error": "no disk"})));
+    error.text = "error: no disk".to_owned();
+    let mut failing = view(&[None]);
+    failing.nodes.entry(name(0)).or_default().record(Sample {
+        answer: Ok(Arc::new(error)),
+        ..sample(0, 1, None)
+    });
     let mut claim = has("no node", "/x");
-    let view = view_of_body(&claim, 1, json!("<html>"));
-    assert_eq!(claim.evaluate(&view), None);
-    let shown = view.describe(claim.readings());
-    assert!(shown.contains("the answer is not JSON"), "{shown}");
+    assert_eq!(claim.evaluate(&failing), Some(true), "it may be a table");
+    assert_eq!(claim.evaluate(&view(&[Some(Value::Null)])), Some(true));
+    assert_eq!(claim.evaluate(&failing), None);
 }
 
 #[test]

@@ -24,6 +24,8 @@ pub(super) struct Invariant<'c> {
     /// When the claim was last shown to be true, or was unknown for a known reason.
     covered_at: Instant,
     was_true: bool,
+    /// The nodes whose answers were last missing.
+    missing: String,
 }
 
 impl<'c> Invariant<'c> {
@@ -34,6 +36,7 @@ impl<'c> Invariant<'c> {
             silence_max,
             covered_at: begun,
             was_true: false,
+            missing: String::new(),
         }
     }
 
@@ -53,10 +56,14 @@ impl<'c> Invariant<'c> {
         }
         let last = self.covered_at;
         let is_new = |it: &Observation| it.answered > last;
-        if now - last > self.silence_max {
-            return Err(self.gap(now - last, is_new));
+        let is_covered = self.is_covered(is_new);
+        if !is_covered {
+            self.missing = self.timelines.names(|node| is_missing(node, is_new));
         }
-        if self.is_covered(is_new) {
+        if now - last > self.silence_max {
+            return Err(self.gap(now - last));
+        }
+        if is_covered {
             self.covered_at = now;
             self.was_true |= self.timelines.judge(|_, it| is_new(it)) == Truth::True;
         }
@@ -96,9 +103,9 @@ impl<'c> Invariant<'c> {
         }
     }
 
-    fn gap(&self, length: Duration, counts: impl Fn(&Observation) -> bool) -> String {
-        let reason = match &*self.timelines.names(|node| is_missing(node, &counts)) {
-            "" => "the answers changed too quickly to confirm a result".to_owned(),
+    fn gap(&self, length: Duration) -> String {
+        let reason = match &*self.missing {
+            "" => "the answers confirmed no result".to_owned(),
             names => format!("no usable answer from {names}, and no step or fault explains that"),
         };
         format!(

@@ -36,11 +36,10 @@ pub(super) struct Timeline {
     pub(super) latest: Option<Observation>,
     /// The number of usable findings.
     samples: u64,
-    /// The time of the last usable finding, or else the start.
-    usable_at: Instant,
-    /// Why it was absent or excused since then.
-    gap_reason: Option<String>,
-    longest_gap: Option<(Duration, String)>,
+    /// The time of the last usable finding or change of its presence.
+    gap_began: Instant,
+    /// The longest time without a usable finding, by its reason.
+    gaps: BTreeMap<String, Duration>,
 }
 
 /// The latest finding for a node. The node was in that state at some time between `asked` and `answered`.
@@ -80,8 +79,11 @@ impl<'c> Timelines<'c> {
         for (name, incarnation, presence) in members {
             if self.claim.concerns(name) {
                 let node = self.nodes.entry(name.clone());
-                node.or_insert_with(|| Timeline::new(start))
-                    .set_presence(incarnation, presence);
+                node.or_insert_with(|| Timeline::new(start)).set_presence(
+                    incarnation,
+                    presence,
+                    now,
+                );
             }
         }
     }
@@ -191,13 +193,16 @@ impl<'c> Timelines<'c> {
         })
     }
 
-    /// The evidence for a claim about the whole time: it names the longest gap of each node.
+    /// The evidence for a claim about the whole time: it names the longest gaps of each node.
     pub(super) fn evidence_with_gaps(&self, now: Instant) -> Result<Evidence, NoEvidence> {
         self.evidence_with(now, |node| {
-            let open = (now - node.usable_at, node.reason().to_owned());
-            let (gap, reason) = node.longest_gap.clone().max(Some(open))?;
-            let is_mentioned = gap > UNMENTIONED_GAP_MAX || node.usable().is_none();
-            is_mentioned.then(|| format!("{reason} for {:.1} s", gap.as_secs_f64()))
+            let mut gaps = node.gaps.clone();
+            node.add_open_gap(&mut gaps, now);
+            let is_open = |reason: &str| node.usable().is_none() && reason == node.reason();
+            gaps.retain(|reason, gap| *gap > UNMENTIONED_GAP_MAX || is_open(reason));
+            let gaps = gaps.iter();
+            let gaps = gaps.map(|(reason, gap)| format!("{reason} for {:.1} s", gap.as_secs_f64()));
+            gaps.reduce(|all, next| format!("{all}, {next}"))
         })
     }
 
@@ -225,9 +230,8 @@ impl Timeline {
             answers: NodeAnswers::default(),
             latest: None,
             samples: 0,
-            usable_at: start,
-            gap_reason: None,
-            longest_gap: None,
+            gap_began: start,
+            gaps: BTreeMap::new(),
         }
     }
 
@@ -240,33 +244,41 @@ impl Timeline {
         !matches!(self.presence, Presence::Absent(_))
     }
 
-    /// Why it has had no usable finding since the last one.
+    /// The reason of a gap at this time.
     fn reason(&self) -> &str {
-        self.gap_reason.as_deref().unwrap_or(UNANSWERED)
+        match &self.presence {
+            Presence::Absent(reason) | Presence::Excused(reason) => reason,
+            Presence::Expected => UNANSWERED,
+        }
     }
 
-    fn set_presence(&mut self, incarnation: u32, presence: &Presence) {
-        // What a starting node could not answer is not held against it afterwards.
-        if self.presence != *presence && self.usable().is_none() {
-            self.latest = None;
+    fn add_open_gap(&self, gaps: &mut BTreeMap<String, Duration>, now: Instant) {
+        let longest = gaps.entry(self.reason().to_owned()).or_default();
+        *longest = (now - self.gap_began).max(*longest);
+    }
+
+    fn end_gap(&mut self, now: Instant) {
+        let mut gaps = std::mem::take(&mut self.gaps);
+        self.add_open_gap(&mut gaps, now);
+        (self.gaps, self.gap_began) = (gaps, now);
+    }
+
+    fn set_presence(&mut self, incarnation: u32, presence: &Presence, now: Instant) {
+        if self.presence != *presence {
+            self.end_gap(now);
+            self.presence = presence.clone();
+            // What a starting node could not answer is not held against it afterwards.
+            self.latest.take_if(|it| !it.finding.is_usable());
         }
-        self.presence = presence.clone();
         if !self.is_asked() || self.answers.incarnation != incarnation {
             self.answers = NodeAnswers::of_incarnation(incarnation);
             self.latest = None;
-        }
-        match presence {
-            Presence::Absent(reason) => self.gap_reason = Some(reason.clone()),
-            Presence::Excused(reason) => _ = self.gap_reason.get_or_insert_with(|| reason.clone()),
-            Presence::Expected => {}
         }
     }
 
     fn observe(&mut self, finding: Finding, asked: Instant, answered: Instant) {
         if finding.is_usable() {
-            let gap = (answered - self.usable_at, self.reason().to_owned());
-            self.longest_gap = self.longest_gap.take().max(Some(gap));
-            (self.usable_at, self.gap_reason) = (answered, None);
+            self.end_gap(answered);
             self.samples += 1;
         }
         let before = self.latest.as_ref();

@@ -1,6 +1,6 @@
 //! The expectation that requests are answered in time.
 
-use std::{fmt, time::Duration};
+use std::{collections::BTreeSet, fmt, time::Duration};
 
 use async_trait::async_trait;
 use trellis_domain::Evidence;
@@ -25,9 +25,17 @@ impl Latency {
     /// Judges all requests that are due by now. Waits, at most as long as the limit, for the answers that the result depends on.
     ///
     /// # Errors
-    /// No request, or too few answers in time. The error names the slow nodes.
+    /// A running node without a request, or too few answers in time. The error names the slow nodes.
     pub async fn check(&self, context: &Context) -> StepResult<Evidence> {
         let evidence = self.judge(context.latencies()).await?;
+        let left_out = evidence.left_out().map(|(node, _)| node);
+        let asked: BTreeSet<&str> = evidence.sources().chain(left_out).collect();
+        let mut running = context.cluster.running().into_iter();
+        if let Some(node) = running.find(|node| !asked.contains(node.name().as_str())) {
+            return Err(StepError::new(format!(
+                "{node} has had no request yet, so its latency is unknown; let the load run longer"
+            )));
+        }
         Ok(context.cluster.with_left_out(evidence))
     }
 

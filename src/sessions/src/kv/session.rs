@@ -163,6 +163,17 @@ impl KvSession {
         Ok(view.leader.expect("the wait was for a leader"))
     }
 
+    /// Waits, without a deadline, until another node than `leader` leads. Cancel-safe.
+    pub async fn successor_of(&self, leader: &NodeName) -> NodeName {
+        let mut views = self.replicas.snapshots();
+        while let Some(view) = views.changed().await {
+            if let Some(other) = view.snapshot.leader.as_ref().filter(|it| *it != leader) {
+                return other.clone();
+            }
+        }
+        std::future::pending().await
+    }
+
     /// Awaits `work`, which writes, with a deadline.
     ///
     /// # Errors

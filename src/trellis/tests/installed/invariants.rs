@@ -65,6 +65,38 @@ fn a_breach_is_found_before_its_nodes_are_taken_down() {
 }
 
 #[test]
+fn an_invariant_about_the_leader_fails_when_another_node_takes_over() {
+    let trellis = project();
+    let file = std::fs::read_to_string(trellis.path("apps/files.toml")).unwrap();
+    trellis.write(
+        "apps/files.toml",
+        &format!("{file}roles.leader = '/role = leader'"),
+    );
+    trellis.write("NODE_1", "role=leader");
+    let steps = format!(
+        "Given a cluster of 2 nodes
+        And from now on, the leader has /role
+        When I kill NODE_1
+        {}
+        And the cluster runs for 30 seconds",
+        set(&trellis, "NODE_2", "role=leader")
+    );
+    assert_steps(&trellis, &steps, 1, &["NODE_2 has taken over"]);
+}
+
+#[test]
+fn an_empty_log_text_is_refused() {
+    let trellis = project();
+    for step in [
+        r#"NODE_1 has logged """#,
+        r#"log lines with "" are allowed"#,
+    ] {
+        let steps = format!("Given a cluster of 1 node\nAnd {step}");
+        assert_steps(&trellis, &steps, 2, &["an empty text matches"]);
+    }
+}
+
+#[test]
 fn the_limit_for_silence_can_be_set() {
     let trellis = project();
     trellis.write("NODE_1", "role=leader");

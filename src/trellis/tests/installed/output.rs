@@ -55,6 +55,27 @@ fn a_recorded_secret_is_masked_in_every_quoting_and_every_file() {
     assert!(latest(&trellis, "junit.xml").contains("***"));
 }
 
+#[test]
+fn a_secret_is_not_shown_for_a_misspelt_pointer_or_as_part_of_a_table() {
+    let trellis = trellis();
+    trellis.write("apps/sleeper.toml", SLEEPER);
+    trellis.write(
+        "login.json",
+        &json!({ "auth": { "token": SECRET } }).to_string(),
+    );
+    for (pointer, shown) in [("/oauth", "its keys are: auth"), ("/auth", "it is \"***\"")] {
+        trellis.write_scenario(&format!(
+            r#"Given a cluster of 1 node
+            When I run "cat login.json" on NODE_1
+            And I record {pointer} of the answer as secret "auth"
+            Then the answer has /auth/token = other"#
+        ));
+        let printed = trellis.call(&["test"]);
+        printed.assert(1, &[shown]);
+        assert_hidden(&trellis, &printed);
+    }
+}
+
 /// A node that logs its secret and ends.
 const TALKER: &str = r#"
 program = "sh"

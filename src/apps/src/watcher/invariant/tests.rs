@@ -196,11 +196,25 @@ fn a_restart_explains_the_silence_of_its_node_only() {
     script.answer_during(15..17, &[0, 1], 1);
     assert_eq!(
         script.evidence(16_500).unwrap(),
-        "20 samples of NODE_1, NODE_2 over 16.5 s; left out: NODE_2 (stopped for 15.0 s)"
+        "20 samples of NODE_1, NODE_2 over 16.5 s; left out: NODE_2 (starting for 7.5 s, stopped for 7.0 s)"
     );
     script.set(16_500, 1, starting());
     let gap = script.tick(22_000).unwrap_err();
     assert!(gap.contains("from NODE_1, and"), "{gap}");
+}
+
+#[test]
+fn stopping_a_node_does_not_explain_its_earlier_silence() {
+    let mut claim = has("every node", "/x = 1");
+    let mut script = Script::new(&mut claim, 2);
+    script.answer_during(0..1, &[0, 1], 1);
+    script.answer_during(1..5, &[0], 1);
+    script.set(4_020, 1, stopped());
+    let evidence = script.evidence(4_220).unwrap();
+    let gaps = "NODE_2 (no usable answer for 4.0 s, stopped for 0.2 s)";
+    assert!(evidence.ends_with(gaps), "{evidence}");
+    let gap = script.tick(5_100).unwrap_err();
+    assert!(gap.contains("from NODE_2"), "{gap}");
 }
 
 #[test]
