@@ -52,6 +52,25 @@ echo found
 
 /// The output and the exit code of [`FIND`].
 const FOUND: &[u8] = b"found";
+/// Repeats `$signal` for 10 seconds at most, while a thread has a state that matches `$wrong`. The image may have no `sleep`.
+const CONFIRM: &str = r#"
+read -r began rest </proc/uptime
+while :; do
+    kill "-$signal" -1
+    left=
+    for file in /proc/[0-9]*/task/*/status; do
+        pid=${file#/proc/}; pid=${pid%%/*}
+        while read -r key state rest; do
+            case $key$state in State:$wrong) [ "$pid" = 1 ] || [ "$pid" = $$ ] || left=$pid ;; esac
+        done <"$file"
+    done 2>/dev/null
+    [ "$left" ] || exit 0
+    read -r now rest </proc/uptime
+    [ $((${now%.*} - ${began%.*})) -lt 10 ] || break
+done
+echo "unconfirmed $left"
+"#;
+const UNCONFIRMED: &str = "unconfirmed";
 const NO_PROCESS: &str = "3";
 
 /// The pod of a node. Each start creates another one.
@@ -153,6 +172,10 @@ impl NodePod {
             ran = self.run_shell(&pod, signal, &mut output) => ran,
             _ = self.pods.ended(&pod) => Ok(None),
         };
+        if let Some((_, pid)) = String::from_utf8_lossy(&output).split_once(UNCONFIRMED) {
+            let pid = pid.trim();
+            return Err(format!("the signal had no effect on process {pid} of its pod").into());
+        }
         if output.starts_with(FOUND) {
             return Ok(true);
         }
@@ -237,8 +260,8 @@ impl NodeProcess for NodePod {
         let script = match signal {
             Signal::Stop => "kill -TERM $first; kill -CONT -1",
             Signal::Kill => "kill -KILL -1",
-            Signal::Pause => "kill -STOP -1",
-            Signal::Resume => "kill -CONT -1",
+            Signal::Pause => &format!("signal=STOP wrong='[!TtZX]'{CONFIRM}"),
+            Signal::Resume => &format!("signal=CONT wrong=T{CONFIRM}"),
         };
         self.execute(script).await
     }
