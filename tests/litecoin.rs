@@ -151,6 +151,8 @@ async fn a_stale_branch_is_left_and_its_blocks_can_still_be_read() {
     tokio::join!(one.release(), two.release());
 }
 
+/// Asks once: Debian's start script creates `~/.litecoin`, and fails if another one does so at the same time.
 fn has_litecoind() -> bool {
-    machine::has(&["litecoind", "-version"], "apt-get install litecoind")
+    static HAS: std::sync::OnceLock<bool> = std::sync::OnceLock::new();
+    *HAS.get_or_init(|| machine::has(&["litecoind", "-version"], "apt-get install litecoind"))
 }

@@ -171,6 +171,6 @@ fn a_digest_of_missing_fields_proves_nothing() {
         &[watch],
         "Then NODE_2 has caught up within 3 seconds",
         1,
-        "data is [null]",
+        "data is [missing]",
     );
 }
