@@ -266,11 +266,32 @@ mod tests {
             let result = parsed.test(Some(&found)).ok();
             assert_eq!(result, expected, "{condition} of {found}");
         }
-        let condition: Condition = "/a = true".parse().unwrap();
-        assert_eq!(
-            condition.mismatch(Some(&json!("true"))).unwrap(),
-            "the value is a string, and the comparison needs a boolean"
-        );
+    }
+
+    #[test]
+    fn a_mismatch_names_both_types() {
+        for (text, found, expected) in [
+            (
+                "/a = true",
+                json!("true"),
+                "a string, and the comparison needs a boolean",
+            ),
+            (
+                "/a containing 1",
+                json!(1),
+                "needs a string, a list or a table",
+            ),
+            (
+                "/a containing [1]",
+                json!(1),
+                "a number, and the comparison needs a list",
+            ),
+        ] {
+            let condition: Condition = text.parse().unwrap();
+            let mismatch = condition.mismatch(Some(&found)).unwrap();
+            assert!(mismatch.ends_with(expected), "{mismatch}");
+            assert_eq!(condition.to_string(), text);
+        }
     }
 
     #[test]

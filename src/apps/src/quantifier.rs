@@ -190,6 +190,32 @@ mod tests {
     }
 
     #[test]
+    fn a_majority_is_more_than_half() {
+        for (yes, cluster, expected) in [(1, 2, false), (3, 5, true), (4, 7, true)] {
+            let tally = Tally {
+                yes,
+                cluster,
+                ..Tally::default()
+            };
+            assert_eq!(Quantifier::Majority.evaluate(tally), Some(expected));
+        }
+    }
+
+    #[test]
+    fn only_a_name_excludes_other_nodes() {
+        let node = "NODE_1".parse().unwrap();
+        for (text, expected) in [
+            ("NODE_1", true),
+            ("NODE_2", false),
+            ("at most 1 node", true),
+        ] {
+            let quantifier: Quantifier = text.parse().unwrap();
+            assert_eq!(quantifier.concerns(&node), expected, "{text}");
+            assert_eq!(quantifier.to_string(), text);
+        }
+    }
+
+    #[test]
     fn trivially_true_quantifiers_cannot_be_awaited() {
         for (quantifier, is_valid) in [
             ("no node", false),

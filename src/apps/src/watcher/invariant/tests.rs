@@ -146,7 +146,9 @@ fn a_confirmation_that_gets_an_error_begins_again() {
     script.answer(10, 0, 1).unwrap();
     script.answer(20, 1, 1).unwrap();
     script.answer(30, 0, 1).unwrap();
+    assert!(script.invariant.breach.is_pending_since(script.at(20)));
     assert_eq!(script.reply((25, 40), 1, None), Ok(false));
+    assert!(!script.invariant.breach.is_pending_since(script.at(20)));
     assert_eq!(script.answer(50, 1, 1), Ok(true));
 }
 
@@ -290,6 +292,8 @@ fn a_majority_is_one_of_the_cluster_as_it_is_now() {
 fn a_value_that_disappears_is_a_gap() {
     let mut claim = compares(Comparison::NeverFalls);
     let mut script = Script::new(&mut claim, 1);
+    script.reply((0, 5), 0, Some(Value::Null)).unwrap();
+    assert!(script.invariant.is_covered_since(script.at(0)), "not yet");
     script.answer(10, 0, 7).unwrap();
     script.reply((3_000, 3_010), 0, Some(Value::Null)).unwrap();
     assert!(script.tick(5_100).is_err());
