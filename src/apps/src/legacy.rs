@@ -2,7 +2,10 @@
 
 #![allow(deprecated)]
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::{
+    panic::AssertUnwindSafe,
+    sync::{Arc, Mutex, PoisonError},
+};
 
 use async_trait::async_trait;
 use trellis_observation::{
@@ -20,7 +23,8 @@ use crate::{
 #[derive(Clone)]
 #[deprecated(note = "use `Watcher::of`, which also knows stopped and starting nodes")]
 pub struct ValuesObserver {
-    sampler: Sampler,
+    /// The type was released as unwind safe; the sampler has its state behind a mutex.
+    sampler: Arc<AssertUnwindSafe<Sampler>>,
     members: Arc<Mutex<Option<Arc<Members>>>>,
 }
 
@@ -33,7 +37,7 @@ impl Default for ValuesObserver {
             members.unwrap_or_else(PoisonError::into_inner).clone()
         };
         Self {
-            sampler: Sampler::new(Box::new(current)),
+            sampler: Arc::new(AssertUnwindSafe(Sampler::new(Box::new(current)))),
             members,
         }
     }
@@ -53,7 +57,7 @@ impl Watcher {
     #[deprecated(note = "use `Watcher::of`")]
     pub fn new(observer: ValuesObserver, handle: ObservationHandle<ValuesObserver>) -> Self {
         drop(handle);
-        Self::on(observer.sampler)
+        Self::on(observer.sampler.0.clone())
     }
 }
 
