@@ -1,0 +1,1 @@
+//! An application's part of cfgsync: when nodes are ready, and which files they get.
