@@ -19,10 +19,21 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("trellis-domain", &["readable"]),
     ("trellis-gherkin", &[]),
     ("trellis-cucumber", &[]),
-    ("cfgsync-core", &[]),
+    ("cfgsync-artifacts", &[]),
+    (
+        "cfgsync-core",
+        &["cfgsync-artifacts", "node-http", "readable"],
+    ),
+    ("cfgsync-adapter", &["cfgsync-artifacts", "cfgsync-core"]),
     (
         "cfgsync-runtime",
-        &["cfgsync-core", "node-http", "readable"],
+        &[
+            "cfgsync-adapter",
+            "cfgsync-artifacts",
+            "cfgsync-core",
+            "node-http",
+            "readable",
+        ],
     ),
     ("trellis-observation", &["readable"]),
     ("projection", &["node-http", "readable"]),
