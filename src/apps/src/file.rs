@@ -15,7 +15,7 @@ use std::{
 use minijinja::Value;
 use trellis_bootstrap::{LogAlarms, PortSpec, Transport};
 use trellis_domain::{AppName, NodeName};
-use trellis_settings::{TomlError, parse_toml, process_variable, read_text, suggest};
+use trellis_settings::{TomlError, parse_versioned_toml, process_variable, read_text, suggest};
 
 use crate::{
     data,
@@ -112,7 +112,7 @@ impl AppFile {
     /// The first error in the file, with its line.
     pub fn parse(file: &Path, text: &str) -> Result<Self, TomlError> {
         let raw: RawFile =
-            parse_toml(file, text).map_err(|error| error.showing_values(file, text))?;
+            parse_versioned_toml(file, text).map_err(|error| error.showing_values(file, text))?;
         let checker = Checker::new(file, text, &raw);
         if raw.program.is_none() && raw.image.is_none() {
             return Err(checker.at(0..0, "set `program` or `image`"));

@@ -4,6 +4,8 @@
 //! Lines are not synced to disk, because processes do not survive a power failure either.
 //! Each backend finds and removes its own resources (see `trellis-local`). Borrowed resources are never in the ledger.
 
+mod version;
+
 use std::{
     fs::{File, OpenOptions, TryLockError},
     io::{self, BufRead, BufReader, Write},
@@ -15,6 +17,8 @@ use std::{
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use trellis_domain::RunId;
+
+pub use version::newer_runs;
 
 /// The suffix of a new ledger until it is locked.
 const UNNAMED: &str = ".new";
@@ -197,7 +201,7 @@ pub struct KnownRuns {
     pub abandoned: Vec<AbandonedRun>,
 }
 
-/// Reads all ledgers in `state`. A missing folder has no runs.
+/// Reads all ledgers in `state`. A missing folder has no runs. Ended runs of later releases are left out: see [`newer_runs`].
 ///
 /// # Errors
 /// A folder or ledger that cannot be read.
@@ -222,6 +226,7 @@ pub fn known_runs(state: &Path) -> Result<KnownRuns, LedgerError> {
             continue;
         };
         match try_lock(&path) {
+            Ok(Some(_)) if version::check(&path).is_err() => {}
             Ok(Some(lock)) => {
                 let left = read(&path)?;
                 known.abandoned.push(AbandonedRun {
@@ -244,7 +249,9 @@ pub fn known_runs(state: &Path) -> Result<KnownRuns, LedgerError> {
 
 /// Removes the file of a run that was killed before its ledger had a name. Such a run owns nothing.
 fn remove_unnamed(path: &Path) {
-    if let Ok(Some(_lock)) = try_lock(path) {
+    if let Ok(Some(_lock)) = try_lock(path)
+        && version::check(path).is_ok()
+    {
         // The next cleanup retries a failed removal.
         let _ = std::fs::remove_file(path);
     }
@@ -273,14 +280,15 @@ fn read(path: &Path) -> Result<Vec<Resource>, LedgerError> {
     let fail = |source| failed("read", path)(source);
     let mut left: Vec<Resource> = Vec::new();
     for line in BufReader::new(File::open(path).map_err(fail)?).lines() {
-        match serde_json::from_str(&line.map_err(fail)?) {
+        let line = line.map_err(fail)?;
+        match serde_json::from_str(&line) {
             Ok(Entry::Owned(resource)) => {
                 if !left.contains(&resource) {
                     left.push(resource);
                 }
             }
             Ok(Entry::Removed(resource)) => left.retain(|other| *other != resource),
-            Err(error) if error.is_eof() => {}
+            Err(error) if error.is_eof() || version::is_known_marker(&line) => {}
             Err(error) => return Err(fail(error.into())),
         }
     }

@@ -46,7 +46,9 @@ pub use discovery::Missing;
 pub use error::BootstrapError;
 pub use fleet::Fleet;
 pub use join::{JoinRequest, join};
-pub use ledger::{AbandonedRun, KnownRuns, LedgerError, Resource, RunLedger, known_runs};
+pub use ledger::{
+    AbandonedRun, KnownRuns, LedgerError, Resource, RunLedger, known_runs, newer_runs,
+};
 pub use node_operations::NodeOperations;
 pub use open_files::{inherited_open_files, raise_open_files};
 pub use orchestrator::{BootstrapRequest, Bootstrapped, bootstrap};

@@ -1,6 +1,12 @@
 //! The client of a supervisor in another process.
 
-use std::{fs::File, path::Path, process, sync::Arc};
+use std::{
+    fs::File,
+    io,
+    path::{Path, PathBuf},
+    process,
+    sync::Arc,
+};
 
 use node_http::HttpError;
 use reqwest::RequestBuilder;
@@ -10,7 +16,7 @@ use trellis_domain::{ClusterName, NodeName};
 
 use crate::{
     Action, ActionReport, ClientError, ClusterStatus, KnownClusters, Released, known_clusters,
-    registry::{control_socket, run_folder},
+    registry::{RUN_LINK, check_cluster_version, check_ledgers, control_socket, run_folder},
 };
 
 /// A cluster that is up.
@@ -18,6 +24,7 @@ use crate::{
 pub struct ClusterClient {
     name: ClusterName,
     http: reqwest::Client,
+    run_link: PathBuf,
     /// Kept open, because the socket path refers to its file descriptor.
     _folder: Arc<File>,
 }
@@ -38,6 +45,10 @@ impl ClusterClient {
         let names = || up.iter().map(|(cluster, _)| cluster.clone()).collect();
         let Some((name, run)) = matches.next() else {
             killed.retain(|(cluster, _)| is_wanted(cluster));
+            match killed.last() {
+                Some((_, run)) => check_cluster_version(state, run.run())?,
+                None => check_ledgers(state, name)?,
+            }
             return Err(match killed.pop() {
                 Some((name, run)) => ClientError::Killed { name, run },
                 None => ClientError::NotUp {
@@ -49,6 +60,7 @@ impl ClusterClient {
         if matches.next().is_some() {
             return Err(ClientError::Ambiguous { up: names() });
         }
+        check_cluster_version(state, run)?;
         let folder =
             File::open(run_folder(state, run)).map_err(|error| ClientError::Unreachable {
                 name: name.clone(),
@@ -58,6 +70,7 @@ impl ClusterClient {
         Ok(Self {
             name: name.clone(),
             http: node_http::unix_client(&control_socket(&folder), &client),
+            run_link: run_folder(state, run).join(RUN_LINK),
             _folder: Arc::new(folder),
         })
     }
@@ -65,6 +78,14 @@ impl ClusterClient {
     /// Its name.
     pub fn name(&self) -> &ClusterName {
         &self.name
+    }
+
+    /// The run folder with its events.
+    ///
+    /// # Errors
+    /// A supervisor of an earlier release, or a folder that was removed.
+    pub fn run_folder(&self) -> io::Result<PathBuf> {
+        self.run_link.canonicalize()
     }
 
     /// Its state.

@@ -92,6 +92,17 @@ pub enum ClientError {
         /// The reason.
         reason: String,
     },
+    /// A later release wrote the folder of the cluster.
+    #[error("the cluster in {} has format version {found}, but this program reads up to version {known}; upgrade Trellis", folder.display())]
+    #[non_exhaustive]
+    Newer {
+        /// The folder.
+        folder: PathBuf,
+        /// Its version.
+        found: String,
+        /// The newest version that this program reads.
+        known: u64,
+    },
     /// The run ledgers cannot be read.
     #[error(transparent)]
     Ledger(#[from] LedgerError),

@@ -16,6 +16,6 @@ pub use client::ClusterClient;
 pub use error::{ClientError, UpError};
 pub use messages::{Action, ActionReport, ClusterStatus, NodeStatus, Phase, Released};
 pub use provider::UpClusters;
-pub use registry::{KnownClusters, known_clusters, remove_leftovers};
+pub use registry::{KnownClusters, check_cluster_version, known_clusters, remove_leftovers};
 pub use spec::{SpecError, UpSpec};
 pub use supervisor::{UpOptions, UpRequest, up, up_with};

@@ -3,6 +3,7 @@
 //! The run of a cluster is called `up-<cluster>-<milliseconds>-<pid>`. Its folder `<state>/clusters/<run>` has the control socket, the logs and the files of the nodes.
 
 mod legacy;
+mod version;
 
 use std::{
     ffi::OsStr,
@@ -14,8 +15,14 @@ use std::{
     time::SystemTime,
 };
 
-use trellis_bootstrap::{AbandonedRun, LedgerError, known_runs};
+use trellis_bootstrap::{AbandonedRun, LedgerError, known_runs, newer_runs};
 use trellis_domain::{ClusterName, NameError, RunId};
+
+pub use version::check_cluster_version;
+pub(crate) use version::check_ledgers;
+
+/// The link from the folder of a cluster to the run folder with its events.
+pub(crate) const RUN_LINK: &str = "run";
 
 /// The clusters of a state folder.
 #[derive(Debug, Default)]
@@ -79,7 +86,7 @@ pub(crate) fn control_socket(folder: &File) -> PathBuf {
 }
 
 /// Removes the folders of runs without a ledger: logs of failed starts, and files of killed supervisors after a cleanup.
-/// Other files and folders are kept.
+/// Other files and folders are kept, and so are those of later releases.
 ///
 /// # Errors
 /// A folder that cannot be read or removed.
@@ -90,9 +97,11 @@ pub fn remove_leftovers(state: &Path) -> io::Result<()> {
     };
     // Read after the folders, because a ledger is created before its folder.
     let runs = known_runs(state).map_err(io::Error::other)?;
+    let newer = newer_runs(state);
     for folder in folders {
         let name = folder.file_name();
         let has_ledger = runs.live.iter().any(|run| *run.as_str() == *name)
+            || newer.iter().any(|(run, _)| *run.as_str() == *name)
             || runs
                 .abandoned
                 .iter()
@@ -111,6 +120,7 @@ pub fn remove_leftovers(state: &Path) -> io::Result<()> {
 fn remove_if_run_folder(entry: &fs::DirEntry) -> io::Result<()> {
     if is_run_name(&entry.file_name())
         && entry.file_type()?.is_dir()
+        && version::check_folder(&entry.path()).is_ok()
         && !legacy::is_cluster_folder(&entry.path())?
     {
         fs::remove_dir_all(entry.path())?;

@@ -17,8 +17,8 @@ use trellis_domain::{
     SourcesError,
 };
 use trellis_settings::{
-    ClusterSettings, CredentialError, Limit, LimitError, NodeSettings, Scalars, TomlError,
-    deserialize_duration, process_variable, read_toml,
+    ClusterSettings, CredentialError, FileVersion, Limit, LimitError, NodeSettings, Scalars,
+    TomlError, deserialize_duration, parse_versioned_toml, process_variable, read_text,
 };
 
 /// The content of a cluster file.
@@ -40,6 +40,8 @@ pub struct UpSpec {
     readiness: Option<Readiness>,
     #[serde(deserialize_with = "deserialize_duration")]
     ready_within: Option<Duration>,
+    #[serde(rename = "version")]
+    _version: Option<FileVersion>,
 }
 
 /// `"all"`, `{ quorum = 2 }`, or `{ managed = 2, total = 3 }`.
@@ -203,7 +205,7 @@ impl UpSpec {
     pub fn load(file: &Path) -> Result<Self, SpecError> {
         Ok(Self {
             file: file.to_owned(),
-            ..read_toml(file)?
+            ..parse_versioned_toml(file, &read_text(file)?)?
         })
     }
 

@@ -52,6 +52,7 @@ pub enum Event {
     /// The first event of each run.
     RunStarted {
         /// The version of the format: [`EVENTS_VERSION`].
+        #[serde(default = "crate::version::unmarked")]
         version: u32,
         /// The name of the run; its folder has the same.
         run: String,

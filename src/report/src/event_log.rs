@@ -10,10 +10,10 @@ use std::{
 
 use thiserror::Error;
 
-use crate::{Attempt, Event, RecordedEvent};
+use crate::{Attempt, Event, RecordedEvent, version};
 
 /// The name of the file in the run folder.
-const FILE: &str = "events.ndjson";
+pub(crate) const FILE: &str = "events.ndjson";
 
 /// Events that are missing in the file.
 #[derive(Debug, Error)]
@@ -148,10 +148,10 @@ impl EventReader {
     /// Opens the events of the run in `folder`.
     ///
     /// # Errors
-    /// A folder without events.
+    /// A folder without events, or of a later version.
     pub fn open(folder: &Path) -> Result<Self, EventReadError> {
         let path = folder.join(FILE);
-        match File::open(&path) {
+        match version::check_folder(folder).and_then(|()| File::open(&path)) {
             Ok(file) => Ok(Self {
                 path,
                 file: BufReader::new(file),
@@ -169,7 +169,7 @@ impl EventReader {
     /// The next event; `None` at the current end of the file. A later call returns a line that is still incomplete now.
     ///
     /// # Errors
-    /// A line that is not an event.
+    /// A line that is not an event, or a log of a later version.
     pub fn next_event(&mut self) -> Result<Option<RecordedEvent>, EventReadError> {
         let event = self.read_line().map_err(|source| EventReadError {
             path: self.path.clone(),
@@ -187,6 +187,9 @@ impl EventReader {
         self.file.read_until(b'\n', &mut self.line)?;
         if !self.line.ends_with(b"\n") {
             return Ok(None);
+        }
+        if self.line_number == 1 {
+            version::check_first_event(&self.line)?;
         }
         Ok(serde_json::from_slice(&self.line)?)
     }

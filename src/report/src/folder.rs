@@ -1,6 +1,6 @@
 //! The run folder, with a folder for each attempt of a scenario.
 //!
-//! A new run removes the oldest runs, except running ones and folders without the marker file.
+//! A new run removes the oldest runs, except running ones, those of later versions, and folders without the marker file.
 
 use std::{
     fmt::{self, Write as _},
@@ -13,7 +13,7 @@ use std::{
 use thiserror::Error;
 
 /// The file that marks a run folder. A running run holds a lock on it.
-const MARKER: &str = ".trellis-run";
+pub(crate) const MARKER: &str = ".trellis-run";
 /// The link to the newest run.
 const LATEST: &str = "latest";
 /// The number of kept runs, including the new one.
@@ -171,6 +171,7 @@ fn remove_oldest(root: &Path) {
         .filter_map(Result::ok)
         .map(|entry| entry.path())
         .filter(|path| !path.is_symlink() && path.join(MARKER).is_file())
+        .filter(|path| !crate::version::is_newer(path))
         .collect();
     runs.sort();
     let surplus = runs.len().saturating_sub(RUNS_MAX);

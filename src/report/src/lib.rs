@@ -14,6 +14,7 @@ mod page;
 mod reports;
 mod results;
 mod table;
+mod version;
 
 pub use event::{
     Attempt, ClusterEvent, EVENTS_VERSION, Event, FinishedStep, Hook, Reason, RecordedEvent,

@@ -10,7 +10,8 @@ use std::{
 use serde::{Deserialize, Deserializer, de::Error as _};
 use trellis_domain::NodeName;
 use trellis_settings::{
-    ClusterSettings, NodeSettings, Scalars, TomlError, parse_toml, process_variable, read_text,
+    ClusterSettings, FileVersion, NodeSettings, Scalars, TomlError, parse_toml,
+    parse_versioned_toml, process_variable, read_text,
 };
 
 use crate::{
@@ -47,6 +48,8 @@ pub struct ScenarioFile {
     workloads: Vec<WorkloadTable>,
     #[serde(default, rename = "expect")]
     expectations: Vec<ExpectTable>,
+    #[serde(rename = "version")]
+    _version: Option<FileVersion>,
 }
 
 /// The number of nodes without its default.
@@ -147,7 +150,7 @@ impl ScenarioFile {
     /// A file that cannot be read, or its first mistake.
     pub fn load(path: &Path) -> Result<Self, TomlError> {
         let text = read_text(path)?;
-        let mut file: Self = parse_toml(path, &text)?;
+        let mut file: Self = parse_versioned_toml(path, &text)?;
         let WrittenNodes { nodes } = parse_toml(path, &text)?;
         if nodes.is_none() && (file.attach.is_some() || !file.external.is_empty()) {
             file.nodes = 0;

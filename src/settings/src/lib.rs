@@ -12,6 +12,7 @@ mod nodes;
 mod run;
 mod settings;
 mod toml_file;
+mod version;
 
 pub use cell::{Cell, CellError, resolve_cell};
 pub use credential::{CredentialError, CredentialSource, Variables, process_variable};
@@ -23,3 +24,4 @@ pub use toml_file::{
     Scalars, TomlError, deserialize_duration, explain, parse_toml, read_text, read_toml, render,
     suggest,
 };
+pub use version::{FileVersion, NewerFile, parse_versioned_toml};

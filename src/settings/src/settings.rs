@@ -11,8 +11,8 @@ use thiserror::Error;
 use trellis_domain::{AttachSpec, Credential, ExternalNode, NodeName};
 
 use crate::{
-    Cell, CellError, ClusterSettings, CredentialError, NodeSettings, RunSettings, TomlError,
-    Variables, process_variable, read_toml, resolve_cell, suggest,
+    Cell, CellError, ClusterSettings, CredentialError, FileVersion, NodeSettings, RunSettings,
+    TomlError, Variables, parse_versioned_toml, process_variable, read_text, resolve_cell, suggest,
 };
 
 const FILE_NAME: &str = "trellis.toml";
@@ -28,6 +28,8 @@ pub struct Settings {
     clusters: BTreeMap<String, ClusterSettings>,
     #[serde(default)]
     nodes: BTreeMap<NodeName, NodeSettings>,
+    #[serde(rename = "version")]
+    _version: Option<FileVersion>,
     #[serde(skip)]
     file: PathBuf,
     #[serde(skip, default = "process_variables")]
@@ -71,7 +73,7 @@ impl Settings {
         let Some(file) = file.map(Path::to_owned).or_else(|| nearest_file(folder)) else {
             return Ok(Self::empty(process_variable));
         };
-        let mut settings: Self = read_toml(&file)?;
+        let mut settings: Self = parse_versioned_toml(&file, &read_text(&file)?)?;
         let run = &mut settings.run;
         for path in [
             &mut run.apps,
@@ -91,6 +93,7 @@ impl Settings {
             run: RunSettings::default(),
             clusters: BTreeMap::new(),
             nodes: BTreeMap::new(),
+            _version: None,
             file: PathBuf::new(),
             variables,
         }

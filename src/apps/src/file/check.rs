@@ -13,7 +13,7 @@ use std::{
 use regex::Regex;
 use trellis_bootstrap::{LogAlarms, PortSpec, Transport};
 use trellis_domain::AppName;
-use trellis_settings::{TomlError, parse_toml, read_text, suggest};
+use trellis_settings::{TomlError, parse_versioned_toml, read_text, suggest};
 
 use super::{
     AppFile, BindingKey, Content, program_path,
@@ -386,7 +386,7 @@ impl<'a> Checker<'a> {
 /// The ports of the application that `file` describes.
 fn ports_of(file: &Path) -> Checked<Vec<PortSpec>> {
     let text = read_text(file)?;
-    let raw: RawFile = parse_toml(file, &text)?;
+    let raw: RawFile = parse_versioned_toml(file, &text)?;
     Checker::new(file, &text, &raw).ports(&raw)
 }
 
@@ -399,7 +399,7 @@ fn is_circular(file: &Path, dependents: &mut Vec<PathBuf>) -> bool {
         return true;
     }
     let text = read_text(file).unwrap_or_default();
-    let raw = parse_toml::<RawFile>(file, &text).ok();
+    let raw = parse_versioned_toml::<RawFile>(file, &text).ok();
     dependents.push(path);
     let mut needed = raw.iter().flat_map(|raw| raw.needs.values());
     let is_circular =

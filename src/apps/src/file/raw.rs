@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 use serde::Deserialize;
 use toml::{Spanned, Table};
 use trellis_domain::NodeName;
+use trellis_settings::FileVersion;
 
 use crate::replica::ReplicaField;
 
@@ -34,6 +35,8 @@ pub(super) struct RawFile {
     pub(super) client: Option<RawClient>,
     pub(super) identity: RawIdentity,
     pub(super) alarms: RawAlarms,
+    #[serde(rename = "version")]
+    _version: Option<FileVersion>,
 }
 
 #[derive(Debug, Deserialize)]

@@ -17,7 +17,7 @@ use trellis_bootstrap::{
     AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, MissingNode, in_one_line,
 };
 use trellis_domain::{CapabilitySet, EndpointName, NodeName};
-use trellis_settings::{CredentialSource, endpoints, explain, process_variable};
+use trellis_settings::{CredentialSource, FileVersion, endpoints, explain, process_variable};
 
 /// Attaches to clusters that are listed in files. A cluster is the path of its file.
 #[derive(Debug, Clone, Copy, Default)]
@@ -58,6 +58,14 @@ struct Listing {
     #[serde(default)]
     expected: BTreeSet<NodeName>,
     credential: Option<CredentialSource>,
+    #[serde(rename = "version")]
+    _version: Option<FileVersion>,
+}
+
+/// The version alone, because a later one may have other keys.
+#[derive(Deserialize)]
+struct Marked {
+    version: Option<FileVersion>,
 }
 
 #[derive(Deserialize)]
@@ -73,6 +81,13 @@ struct ListedNode {
 /// Reads a listing and the credentials that it refers to. An error names the file and shows no values.
 fn read(file: &Path) -> Result<Discovery, DynError> {
     let text = fs::read_to_string(file)?;
+    if let Ok(Marked {
+        version: Some(version),
+    }) = serde_saphyr::from_str(&text)
+    {
+        let checked = version.check();
+        checked.map_err(|newer| format!("{}: {newer}", file.display()))?;
+    }
     let listing: Listing =
         serde_saphyr::from_str(&text).map_err(|error| with_location(file, &error))?;
     let folder = file.parent().unwrap_or(Path::new(""));

@@ -70,7 +70,7 @@ async fn an_error_has_a_location_and_no_values() {
         ),
         (
             "hosts: []",
-            "unknown key hosts; known: nodes, expected, credential",
+            "unknown key hosts; known: nodes, expected, credential, version",
         ),
         ("expected: []", "missing key `nodes`"),
         (
