@@ -65,6 +65,7 @@ pub struct Harness {
     apps: Vec<SuiteApp>,
     app_files: Option<PathBuf>,
     deployers: Vec<(&'static str, MakeDeployer)>,
+    pub(crate) default_deployer: Option<&'static str>,
     launcher: Option<Launcher>,
     attach: Vec<MakeProviders>,
     cluster_files: Option<Arc<dyn ClusterFiles>>,
@@ -113,6 +114,7 @@ impl Harness {
             registry: AppRegistry::default(),
             app_files: None,
             deployers: Vec::new(),
+            default_deployer: None,
             launcher: None,
             attach: Vec::new(),
             cluster_files: None,
@@ -125,6 +127,7 @@ impl Harness {
 
     /// Adds an application; scenarios that name none use the first.
     pub fn app(mut self, app: SuiteApp) -> Self {
+        crate::legacy::add_foreign_apps(&mut self.registry, &app);
         self.registry.add(AppSource::Code, app.into());
         self
     }

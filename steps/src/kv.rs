@@ -5,7 +5,8 @@ use std::sync::Arc;
 use cucumber::codegen::submit;
 use trellis_domain::NodeHandle;
 use trellis_runtime::Cluster;
-use trellis_sessions::kv::{KvFeature, KvSession, ReplicatedKv};
+// Public, because 9009a13 had the port at this path.
+pub use trellis_sessions::kv::*;
 
 use crate::{
     Extension, Port, StepError, StepResult, Subject, SuiteApp, TrellisWorld,

@@ -13,7 +13,10 @@ mod effect;
 mod extension;
 mod external;
 mod harness;
-mod kv;
+#[doc(hidden)]
+pub mod kv;
+#[doc(hidden)]
+pub mod legacy;
 mod lifecycle;
 mod monitoring;
 mod parameters;
@@ -34,6 +37,9 @@ pub use effect::{Effect, Recorded, StepArguments, StepEffects, foreign_names};
 pub use extension::Extension;
 pub use external::ExternalRow;
 pub use harness::{Harness, RemoteRun};
+#[doc(hidden)]
+#[expect(deprecated)]
+pub use legacy::{CfgsyncCommands, HarnessOptions};
 pub use lifecycle::start_nodes;
 pub use parameters::{Count, NodeRef, ParameterType, Within};
 pub use subject::{Port, Subject};

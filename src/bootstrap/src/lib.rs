@@ -17,6 +17,7 @@ mod fleet;
 mod identity;
 mod join;
 mod ledger;
+mod legacy;
 mod node_files;
 mod node_operations;
 mod open_files;

@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     config::ObservationConfig,
+    health,
     observer::Observer,
     shared::{Shared, SharedOf},
     source::{DynError, SourceProvider},
@@ -60,7 +61,7 @@ where
             select! {
                 biased;
                 () = cancel.cancelled() => break,
-                () = self.cycle() => {}
+                () = health::TABLE.scope(Arc::clone(&shared.health), self.cycle()) => {}
             }
             select! {
                 biased;
@@ -91,6 +92,8 @@ where
     async fn observe(&mut self, events: &mut Vec<O::Event>) -> Result<O::Snapshot, CycleFailure> {
         let list = async { self.provider.sources().await };
         let sources = self.guarded(CyclePhase::Sources, list).await?;
+        let names = sources.iter().map(|source| &*source.name);
+        self.shared.health.keep_only(names);
         let mut state = if let Some(state) = self.state.take() {
             state
         } else {

@@ -14,7 +14,7 @@ use crate::{
 
 /// Reads an observation. Cheap to clone; usable after the runtime has stopped.
 pub struct ObservationHandle<O: Observer> {
-    shared: Arc<SharedOf<O>>,
+    pub(crate) shared: Arc<SharedOf<O>>,
     cycle_within: Duration,
 }
 

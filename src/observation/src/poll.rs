@@ -7,6 +7,7 @@ use thiserror::Error;
 use tokio::time::timeout;
 
 use crate::{
+    health::Request,
     source::{DynError, ObservedSource},
     status::panic_message,
 };
@@ -102,6 +103,7 @@ async fn poll_source<T, E: Into<DynError>>(
     within: Duration,
     response: impl Future<Output = Result<T, E>>,
 ) -> SourcePoll<T> {
+    let request = Request::begin(name);
     let bounded = async move { timeout(within, response).await };
     let result = match AssertUnwindSafe(bounded).catch_unwind().await {
         Ok(Ok(Ok(answer))) => Ok(answer),
@@ -113,6 +115,7 @@ async fn poll_source<T, E: Into<DynError>>(
             message: panic_message(panic.as_ref()),
         }),
     };
+    request.end(result.as_ref().err());
     let name = name.to_owned();
     SourcePoll { name, result }
 }

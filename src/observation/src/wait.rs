@@ -106,8 +106,19 @@ pub(crate) async fn for_snapshot<S, E>(
     shared: &Shared<S, E>,
     goal: String,
     within: Duration,
-    mut first_cycle: u64,
+    first_cycle: u64,
     mut predicate: impl FnMut(&S) -> bool,
+) -> Result<Arc<Observed<S>>, WaitError<S>> {
+    for_observed(shared, goal, within, first_cycle, |it| predicate(it)).await
+}
+
+/// The same with a predicate that sees the cycle and the time of the snapshot.
+pub(crate) async fn for_observed<S, E>(
+    shared: &Shared<S, E>,
+    goal: String,
+    within: Duration,
+    mut first_cycle: u64,
+    mut predicate: impl FnMut(&Observed<S>) -> bool,
 ) -> Result<Arc<Observed<S>>, WaitError<S>> {
     let check = || {
         let latest = shared.latest().filter(|it| it.cycle >= first_cycle)?;

@@ -18,6 +18,8 @@ mod wallets;
 mod witnesses;
 
 pub use describe::{describe_chain, describe_reorg};
+#[doc(hidden)]
+pub use facts::{chain as chain_fact, reorg as reorg_fact};
 pub use options::{ChainOptions, FeeSponsor, WalletResource};
 pub use peers::{PeersObserver, PeersView, describe_peers};
 pub use port::{ChainApp, ChainDeployment, Faucet};

@@ -14,3 +14,9 @@ pub use port::{KvError, KvFeature, Read, ReplicatedKv};
 pub use session::KvSession;
 pub use view::{MemberView, ReplicaView};
 pub use writer::WriteCounts;
+
+#[doc(hidden)]
+#[expect(deprecated)]
+pub use crate::legacy::{
+    KvRefusal, ReplicaObservation, ReplicaPredicate, ReplicaWatch, WaitFailure,
+};

@@ -4,6 +4,7 @@
 
 pub mod bitcoin;
 pub mod devchain;
+mod legacy;
 pub mod logos;
 mod node_program;
 pub mod openraft;

@@ -3,11 +3,13 @@
 mod application;
 mod port;
 
-use std::env;
+use std::{env, path::Path};
 
 use trellis_apps::{AppFile, FileApp};
 use trellis_sessions::{Program, ScenarioApp};
-use trellis_settings::TomlError;
+use trellis_settings::{TomlError, read_text};
+
+use crate::legacy::logos_file;
 
 pub use application::{LogosApp, LogosError};
 pub use port::LogosPort;
@@ -30,10 +32,23 @@ pub(crate) fn from_environment() -> Result<ScenarioApp, TomlError> {
         );
         return Ok(bind(file.clone().into(), &file).needs(Program::named("a Logos node", install)));
     };
-    let mut file = AppFile::load(path.as_ref())?;
-    file.name = name;
+    let logos = load(path.as_ref())?;
+    let app = ScenarioApp::from(logos.file_app().clone());
+    Ok(app.run_by(logos.clone()).with_chain(LogosPort::new(logos)))
+}
+
+/// The application `logos` of a file that [`VARIABLE`] names, in the schema of any release.
+#[doc(hidden)]
+pub fn load(path: &Path) -> Result<LogosApp, TomlError> {
+    let text = read_text(path)?;
+    let (mut file, untranslated) = if logos_file::is_earlier(path, &text) {
+        let (file, untranslated) = logos_file::translate(path, &text)?;
+        (file, Some(untranslated))
+    } else {
+        (AppFile::parse(path, &text)?, None)
+    };
+    file.name = "logos".parse().expect("it is a valid name");
     file.install
         .get_or_insert_with(|| format!("see the file in {VARIABLE}"));
-    let file = FileApp::new(file);
-    Ok(bind(file.clone().into(), &file))
+    Ok(LogosApp::new(file).with_untranslated(untranslated))
 }

@@ -183,7 +183,9 @@ impl Definitions {
 
 impl Phrases {
     fn of(definitions: &'static [Definition]) -> Self {
-        let known = definitions.iter();
+        // Phrases of earlier releases are not suggested.
+        let is_current = |known: &&Definition| !known.location.path.ends_with("/legacy.rs");
+        let known = definitions.iter().filter(is_current);
         let known: BTreeSet<&str> = known.map(|known| known.expression.as_str()).collect();
         let all: Vec<_> = known
             .into_iter()

@@ -12,7 +12,8 @@ pub(super) fn facts(view: &ChainView, events: &Backlog<ChainEvent>) -> Vec<Fact>
         .collect()
 }
 
-fn chain(view: &ChainView, node: &NodeView) -> Fact {
+/// The chain of one node.
+pub fn chain(view: &ChainView, node: &NodeView) -> Fact {
     let height = node.head.map(|head| head.height);
     let best = view.best_head().filter(|_| node.is_running());
     let fact = ChainFact {
@@ -26,7 +27,8 @@ fn chain(view: &ChainView, node: &NodeView) -> Fact {
     Fact::new("chain", Some(&node.name), fact)
 }
 
-fn reorg(reorg: &Reorg) -> Fact {
+/// A switch of a node to another branch.
+pub fn reorg(reorg: &Reorg) -> Fact {
     let block = |block: BlockRef| (block.height, block.id.to_string());
     let fact = ReorgFact {
         depth: reorg.depth(),

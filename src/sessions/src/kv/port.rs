@@ -6,8 +6,10 @@ use async_trait::async_trait;
 use thiserror::Error;
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_observation::ObservedSource;
+use trellis_runtime::Cluster;
 
 use super::ReplicaView;
+use crate::legacy;
 
 /// The consistency of a read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,7 +76,20 @@ pub trait ReplicatedKv: Send + Sync + 'static {
     }
 
     /// Polls all `nodes` concurrently, each with a timeout. The view includes nodes that do not answer.
-    async fn view(&self, nodes: &[ObservedSource<NodeHandle>]) -> ReplicaView;
+    ///
+    /// Every port must implement it; the default exists for those that implement `observe`.
+    async fn view(&self, nodes: &[ObservedSource<NodeHandle>]) -> ReplicaView {
+        legacy::unanswered(nodes, "the port does not implement `ReplicatedKv::view`")
+    }
+
+    /// Starts the port's own observation of `cluster`, which then replaces `view`.
+    #[doc(hidden)]
+    #[deprecated = "implement `view`"]
+    #[expect(deprecated)]
+    fn observe(&self, cluster: &Cluster) -> Arc<dyn legacy::ReplicaWatch> {
+        let _ = cluster;
+        Arc::new(legacy::NotObserved)
+    }
 
     /// Writes a key through `node`; returns when the write is acknowledged.
     ///

@@ -51,7 +51,7 @@ struct State {
 impl KvSession {
     /// Starts observing the replicas of `cluster`.
     pub fn new(port: Arc<dyn ReplicatedKv>, cluster: Cluster) -> Self {
-        let port = port.for_cluster().unwrap_or(port);
+        let port = crate::legacy::with_views(port.for_cluster().unwrap_or(port), &cluster);
         let had_leader = Arc::default();
         Self {
             replicas: ReplicaObserver::start(Arc::clone(&port), &cluster, Arc::clone(&had_leader)),

@@ -19,7 +19,7 @@ use trellis_bootstrap::{
     Probe, SelfDescription, Transport, apply_overrides, delegate_application,
 };
 use trellis_chain::{
-    ChainSource,
+    ChainSource, Mode,
     http::{HttpAuth, HttpConfig, HttpConfigError},
     logos::LogosSource,
 };
@@ -27,6 +27,8 @@ use trellis_domain::{
     Capability, CapabilitySet, Credential, Endpoint, ExternalNode, NetworkIdentity, NoEndpoint,
     NodeHandle, NodeName, PeerId,
 };
+
+use crate::legacy::logos_file::Untranslated;
 
 /// The port for clients.
 const HTTP: &str = "http";
@@ -62,6 +64,8 @@ pub struct LogosApp {
     ibd_peers: Option<BTreeSet<NodeName>>,
     existing_deployment: Option<String>,
     deployment_overrides: BTreeMap<String, String>,
+    /// Set if the file has the schema of 9009a13.
+    untranslated: Option<Arc<Untranslated>>,
 }
 
 impl LogosApp {
@@ -77,8 +81,24 @@ impl LogosApp {
             ibd_peers: None,
             existing_deployment: None,
             deployment_overrides: BTreeMap::new(),
+            untranslated: None,
         };
         app.with_genesis_time(SystemTime::now())
+    }
+
+    pub(super) fn with_untranslated(mut self, untranslated: Option<Untranslated>) -> Self {
+        self.untranslated = untranslated.map(Arc::new);
+        self
+    }
+
+    pub(super) fn file_app(&self) -> &FileApp {
+        &self.file
+    }
+
+    /// The path of the deployment file; empty if an earlier file names none.
+    fn deployment_path(&self) -> &str {
+        let earlier = self.untranslated.as_ref();
+        earlier.map_or(DEPLOYMENT, |it| it.deployment.as_deref().unwrap_or(""))
     }
 
     /// Sets the start of the chain.
@@ -143,7 +163,7 @@ impl LogosApp {
 
     /// Whether nodes get a deployment file.
     pub fn has_deployment(&self) -> bool {
-        self.file().has_file(DEPLOYMENT)
+        self.file().has_file(self.deployment_path())
     }
 
     /// The deployment file of a cluster on `network`.
@@ -155,14 +175,14 @@ impl LogosApp {
             Some(text) => text.clone(),
             None => self
                 .file
-                .shared_file(DEPLOYMENT, network)
+                .shared_file(self.deployment_path(), network)
                 .map_err(LogosError::Deployment)?,
         };
         if self.deployment_overrides.is_empty() {
             return Ok(text);
         }
         Ok(apply_overrides(
-            DEPLOYMENT,
+            self.deployment_path(),
             &text,
             &self.deployment_overrides,
         )?)
@@ -257,6 +277,12 @@ impl Application for LogosApp {
             initial.push(address);
         }
         initial.extend(self.initial_peers.iter().cloned());
+        if let Some(earlier) = &self.untranslated {
+            let multiaddress = |address: &Address| self.multiaddress(address);
+            let app =
+                earlier.with_values(self.file.clone(), node, [&initial, &ibd], multiaddress)?;
+            return earlier.artifacts(&app, node, peers, &self.deployment_overrides);
+        }
         let app = self.file.clone().with_value("peers", initial);
         let mut files = app.with_value("ibd_peers", ibd).artifacts(node, peers)?;
         if let Some(file) = files.iter_mut().find(|file| file.path == DEPLOYMENT) {
@@ -266,7 +292,10 @@ impl Application for LogosApp {
     }
 
     fn config_artifact(&self) -> Option<&str> {
-        self.file().has_file(CONFIG).then_some(CONFIG)
+        match &self.untranslated {
+            Some(earlier) => earlier.overrides.as_deref(),
+            None => self.file().has_file(CONFIG).then_some(CONFIG),
+        }
     }
 
     fn for_cluster(&self, logs: &Path, access: PortAccess) -> Option<Arc<dyn Application>> {
@@ -286,7 +315,11 @@ impl Application for LogosApp {
     }
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
-        self.source(node)?.info().await?;
+        let mode = self.source(node)?.info().await?.mode;
+        let earlier = self.untranslated.as_ref();
+        if earlier.is_some_and(|it| it.must_be_online) && mode != Mode::Online {
+            return Ok(Probe::NotYet(format!("its mode is {mode}, not online")));
+        }
         // The file may not fit a borrowed node, which can be of another release.
         if node.is_managed() {
             self.file.probe(node).await
