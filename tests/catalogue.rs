@@ -12,7 +12,7 @@ use std::{
 #[path = "catalogue/sources.rs"]
 mod sources;
 
-use sources::{Module, modules, parameters, step_files};
+use sources::{Module, current_modules, modules, parameters, step_files};
 
 const CATALOGUE: &str = "docs/src/reference/steps.md";
 const RENEW: &str = "UPDATE_EXPECT=1 cargo test -p tests --test catalogue";
@@ -103,7 +103,7 @@ fn editors_find_all_steps_and_parameter_types() {
 
 #[test]
 fn the_catalogue_matches_the_step_sources() {
-    let expected = render(&modules(), &parameters());
+    let expected = render(&current_modules(), &parameters());
     let path = root().join(CATALOGUE);
     if std::env::var_os("UPDATE_EXPECT").is_some() {
         fs::write(&path, &expected).expect("the catalogue can be written");

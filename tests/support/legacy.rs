@@ -1,5 +1,42 @@
 //! The earlier paths of the bindings. Use `trellis::systems` and `trellis::applications` instead.
 
+mod foreign;
+
+pub use foreign::{bitcoin_outsiders, chain_outsiders, etcd_outside, outsiders};
+
+use crate::steps::Programs;
+
+/// The programs that `Harness::cfgsync_commands` has set.
+#[expect(deprecated)]
+pub(crate) fn programs() -> Option<Programs> {
+    trellis_steps::legacy::cfgsync_commands().map(|commands| Programs {
+        cfgsync_server: commands.server.clone(),
+        cfgsync_client: commands.client.clone(),
+    })
+}
+
+/// See [`crate::port_conflict`].
+#[expect(deprecated)]
+pub mod squatter {
+    use openraft_kv::OpenRaftKv;
+
+    use crate::port_conflict::PortConflict;
+
+    /// Makes the application `openraft-kv-squatted`.
+    #[deprecated = "use `PortConflict`"]
+    pub struct Squatted;
+
+    impl Squatted {
+        /// `app` with a conflict on the first port.
+        #[expect(clippy::new_ret_no_self)]
+        pub fn new(app: OpenRaftKv) -> PortConflict {
+            let mut app = PortConflict::new(app);
+            app.name = "openraft-kv-squatted".parse().expect("it is a valid name");
+            app
+        }
+    }
+}
+
 /// See [`trellis::systems::bitcoin`].
 pub mod bitcoin {
     pub use trellis::systems::bitcoin::BitcoinPort;
@@ -9,7 +46,24 @@ pub mod bitcoin {
 pub mod bitcoin_wallets {}
 
 /// See [`trellis::systems::devchain`].
-pub mod devchain {}
+#[expect(deprecated)]
+pub mod devchain {
+    use std::path::PathBuf;
+
+    use trellis::systems::{devchain::application, logos::LogosPort};
+
+    /// Makes the chain port of devchain.
+    #[deprecated = "use `LogosPort::devchain`"]
+    pub struct DevchainPort;
+
+    impl DevchainPort {
+        /// The port for the node program at `program`.
+        #[expect(clippy::new_ret_no_self)]
+        pub fn new(program: impl Into<PathBuf>) -> LogosPort {
+            LogosPort::devchain(application("devchain", program))
+        }
+    }
+}
 
 /// See [`trellis::systems::openraft`].
 pub mod openraft {
@@ -36,9 +90,7 @@ pub mod logos {
         let Some(file) = file else {
             return Ok(LogosApp::new(AppFile::without_file(name)));
         };
-        let mut file = AppFile::load(file).map_err(|error| StepError::new(error.render(false)))?;
-        file.name = name;
-        Ok(LogosApp::new(file))
+        trellis::systems::logos::load(file).map_err(|error| StepError::new(error.render(false)))
     }
 
     /// The program of the nodes of `app`.
@@ -65,6 +117,8 @@ pub mod etcd_kv {
         observation::ObservedSource,
         systems::Starter,
     };
+
+    pub use node_http::client as http_client;
 
     /// The key-value port of the file that `trellis init etcd` writes.
     #[deprecated = "use the tables `[client]` and `[replica]`, which `trellis init etcd` writes"]

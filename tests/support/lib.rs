@@ -13,3 +13,5 @@ pub mod test_folder;
 pub mod trellis_command;
 
 pub use legacy::{bitcoin, bitcoin_wallets, devchain, etcd_kv, logos, openraft};
+#[doc(hidden)]
+pub use legacy::{bitcoin_outsiders, chain_outsiders, etcd_outside, outsiders, squatter};
