@@ -32,7 +32,7 @@ use trellis_settings::{RunSettings, Settings, ignore_empty_variables};
 
 use exit::Failure;
 
-use crate::backends::{DEPLOYERS, MakeDeployer};
+use crate::backends::{DEPLOYERS, DynMake, MakeDeployer};
 
 /// The default folder for the folders of runs.
 const OUT: &str = "target/trellis";
@@ -139,6 +139,7 @@ pub struct Trellis {
     apps: Vec<ScenarioApp>,
     registry: AppRegistry,
     deployers: Vec<(&'static str, MakeDeployer)>,
+    pub(crate) legacy: crate::legacy::Registered,
 }
 
 impl Trellis {
@@ -206,8 +207,12 @@ impl Trellis {
         registry
     }
 
-    fn backends(&self) -> impl Iterator<Item = &(&'static str, MakeDeployer)> {
-        DEPLOYERS.iter().chain(&self.deployers)
+    fn backends(&self) -> impl Iterator<Item = (&'static str, &DynMake)> {
+        let all = DEPLOYERS.iter().chain(&self.deployers);
+        let all = all.map(|(name, make)| (*name, make as &DynMake));
+        let is_replaced = |name| self.legacy.deployers().any(|(own, _)| own == name);
+        let all = all.filter(move |(name, _)| !is_replaced(*name));
+        self.legacy.deployers().chain(all)
     }
 
     /// The backend called `name`, else that of the settings, else the first one.
@@ -216,12 +221,13 @@ impl Trellis {
         name: Option<&str>,
         settings: &RunSettings,
     ) -> Result<Arc<dyn Deployer>, Failure> {
-        let wanted = name.or(settings.on.as_deref()).unwrap_or(DEPLOYERS[0].0);
+        let first = self.backends().next().map_or("", |(name, _)| name);
+        let wanted = name.or(settings.on.as_deref()).unwrap_or(first);
         let (_, make) = self
             .backends()
             .find(|(name, _)| *name == wanted)
             .ok_or_else(|| {
-                let known: Vec<&str> = self.backends().map(|(name, _)| *name).collect();
+                let known: Vec<&str> = self.backends().map(|(name, _)| name).collect();
                 Failure::usage(format!(
                     "there is no backend {wanted:?}; known: {}",
                     known.join(", ")

@@ -12,6 +12,7 @@
 
 mod backends;
 pub mod command;
+mod legacy;
 
 pub use async_trait::async_trait;
 pub use backends::harness;
@@ -19,6 +20,8 @@ pub use cucumber::{Parameter, gherkin, given, then, when};
 // The step attributes expand to these paths.
 #[doc(hidden)]
 pub use cucumber::{World, codegen, step};
+#[doc(hidden)]
+pub use legacy::record;
 pub use readable::NodeUrl;
 pub use trellis_apps::{self as apps, AppFile, FileApp};
 pub use trellis_bootstrap::{
@@ -45,6 +48,9 @@ pub use trellis_scenario::{self as scenario, kv};
 pub use trellis_sessions::{AppRegistry, AppSource, FindError, ScenarioApp};
 pub use trellis_settings::{self as settings, RunSettings};
 pub use trellis_static::StaticProvider;
+#[doc(hidden)]
+#[expect(deprecated)]
+pub use trellis_steps::CfgsyncCommands;
 pub use trellis_steps::{
     self as steps, Count, Evidence, Extension, Harness, NodeRef, Port, Program, StepError,
     StepResult, Subject, SuiteApp, TrellisWorld, Verdict, Within, effects,

@@ -71,6 +71,8 @@ pub(crate) fn run(
     attach.push(Arc::new(
         UpClusters::new(&folder).with_client(format!("cluster {name}")),
     ));
+    trellis.legacy.add_providers(&mut attach);
+    let options = trellis.legacy.recording(app.name(), options);
     let console = Arc::new(Console::new(arguments.quiet));
     let end = CancellationToken::new();
     let request = UpRequest {
