@@ -5,7 +5,7 @@
 
 mod access;
 mod error;
-mod operations;
+pub(crate) mod operations;
 mod peers;
 mod queries;
 mod status;
@@ -18,6 +18,7 @@ use tokio::{net::TcpListener, sync::Semaphore};
 use tokio_util::sync::CancellationToken;
 
 use self::access::Access;
+pub(crate) use self::queries::is_settled;
 pub use self::{error::ApiError, operations::Quarantined};
 use crate::{health::Health, node::Node};
 
@@ -41,7 +42,7 @@ pub(crate) async fn listen(address: SocketAddr) -> Result<TcpListener, ListenErr
 /// The HTTP interface of a node. Cheap to clone.
 #[derive(Clone)]
 pub struct Api {
-    node: Arc<Node>,
+    pub(crate) node: Arc<Node>,
     pub(crate) health: Arc<Health>,
     access: Arc<Access>,
     readers: Arc<Semaphore>,

@@ -6,14 +6,14 @@ use std::{
     sync::Arc,
 };
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::Value;
 use thiserror::Error;
 
 use crate::{
-    program::{CompileError, Program},
+    program::{CompileError, Program, read_module},
     quarantine::PoisonPolicy,
-    settings::{is_plain, read_document},
+    settings::{Settings, check_version, is_plain, read_document},
     types::ViewTable,
 };
 
@@ -34,6 +34,8 @@ pub struct ManifestError {
 #[derive(Clone)]
 pub struct ProjectionManifest {
     projections: Vec<Projection>,
+    /// Whether it declares indexes, which have no effect.
+    pub(crate) has_indexes: bool,
 }
 
 /// One projection.
@@ -69,8 +71,15 @@ impl ProgramText {
 }
 
 #[derive(Deserialize)]
+struct Versioned {
+    version: Option<Value>,
+}
+
+#[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Document {
+    #[serde(rename = "version")]
+    _version: Option<IgnoredAny>,
     projections: Vec<Entry>,
 }
 
@@ -84,6 +93,8 @@ struct Entry {
     #[serde(default)]
     poison: PoisonPolicy,
     gas_max: Option<u64>,
+    #[serde(default)]
+    indexes: Vec<String>,
 }
 
 impl ProjectionManifest {
@@ -92,19 +103,38 @@ impl ProjectionManifest {
     /// # Errors
     /// A file that cannot be read, or all problems of its projections.
     pub fn load(file: &Path) -> Result<Self, ManifestError> {
+        Self::read(file, GAS_MAX)
+    }
+
+    /// Reads the manifest that `settings` name, with their default for `gas_max` if they have one.
+    ///
+    /// # Errors
+    /// As [`ProjectionManifest::load`].
+    pub fn for_settings(settings: &Settings) -> Result<Self, ManifestError> {
+        Self::read(
+            &settings.manifest,
+            settings.earlier.gas_max.unwrap_or(GAS_MAX),
+        )
+    }
+
+    fn read(file: &Path, gas_max: u64) -> Result<Self, ManifestError> {
         let invalid = |problems| ManifestError {
             file: file.to_owned(),
             problems,
         };
-        let document: Document = read_document(file).map_err(|problem| invalid(vec![problem]))?;
+        let document = read_document(file)
+            .and_then(|Versioned { version }| check_version(version.as_ref()))
+            .and_then(|()| read_document::<Document>(file));
+        let document = document.map_err(|problem| invalid(vec![problem]))?;
+        let has_indexes = document.projections.iter().any(|it| !it.indexes.is_empty());
         let folder = file.parent().unwrap_or(Path::new(""));
         let (mut types, mut projections, mut problems) = (BTreeSet::new(), Vec::new(), Vec::new());
         for entry in document.projections {
             let name = entry.view_type.clone();
-            if !types.insert(name.clone()) {
+            if !types.insert((name.clone(), entry.generation.unwrap_or(1))) {
                 problems.push(format!("{name} is declared twice"));
             }
-            match projection(entry, folder) {
+            match projection(entry, folder, gas_max) {
                 Ok(projection) => projections.push(projection),
                 Err(reason) => problems.push(format!("{name}: {reason}")),
             }
@@ -115,7 +145,16 @@ impl ProjectionManifest {
         if !problems.is_empty() {
             return Err(invalid(problems));
         }
-        Ok(Self { projections })
+        // Of several generations of a type the highest counts: the plan has the programs of the others.
+        projections.retain(|Projection { table, .. }| {
+            !types.iter().any(|(name, generation)| {
+                name == table.view_type.as_str() && *generation > table.generation
+            })
+        });
+        Ok(Self {
+            projections,
+            has_indexes,
+        })
     }
 
     /// The projections.
@@ -130,7 +169,7 @@ impl ProjectionManifest {
     }
 }
 
-fn projection(entry: Entry, folder: &Path) -> Result<Projection, String> {
+fn projection(entry: Entry, folder: &Path, gas_max: u64) -> Result<Projection, String> {
     let name = &entry.view_type;
     if name.is_empty() || name.len() > TYPE_BYTES_MAX || !name.chars().all(is_plain) {
         let reason = format!("view_type must be 1 to {TYPE_BYTES_MAX} letters, digits, _ and -");
@@ -139,14 +178,21 @@ fn projection(entry: Entry, folder: &Path) -> Result<Projection, String> {
     let source = match entry.program {
         Value::String(name) => {
             let file = folder.join(name);
-            read_document(&file)
-                .map_err(|reason| format!("cannot read {}: {reason}", file.display()))?
+            let is_module = file
+                .extension()
+                .is_some_and(|it| it == "wasm" || it == "wat");
+            let source = if is_module {
+                read_module(&file)
+            } else {
+                read_document(&file)
+            };
+            source.map_err(|reason| format!("cannot read {}: {reason}", file.display()))?
         }
         program => program,
     };
     let text = ProgramText {
         source,
-        gas_max: entry.gas_max.unwrap_or(GAS_MAX),
+        gas_max: entry.gas_max.unwrap_or(gas_max),
     };
     Ok(Projection {
         table: ViewTable::new(&entry.view_type.into(), entry.generation.unwrap_or(1)),

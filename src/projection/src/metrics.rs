@@ -2,7 +2,8 @@
 
 use std::{
     fmt::{Display, Write},
-    time::Duration,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
 };
 
 use prometheus_client::{
@@ -28,9 +29,9 @@ type Labels = Vec<(&'static str, String)>;
 type Histograms = Family<Labels, Histogram, fn() -> Histogram>;
 
 /// The metrics that are read from a report, in the text format.
-struct ReportWriter<'r> {
-    text: String,
-    report: &'r Report,
+pub(crate) struct ReportWriter<'r> {
+    pub(crate) text: String,
+    pub(crate) report: &'r Report,
 }
 
 impl ReportWriter<'_> {
@@ -64,7 +65,7 @@ impl ReportWriter<'_> {
         self.gauge("store_limit_bytes", "Store limit", report.store_limit_bytes);
     }
 
-    fn gauge(&mut self, name: &str, help: &str, value: u64) {
+    pub(crate) fn gauge(&mut self, name: &str, help: &str, value: u64) {
         self.family(name, "gauge", help, [(String::new(), value)]);
     }
 
@@ -76,7 +77,7 @@ impl ReportWriter<'_> {
     }
 
     /// Each sample has the suffix of its name, with labels, and a value.
-    fn family(
+    pub(crate) fn family(
         &mut self,
         name: &str,
         kind: &str,
@@ -96,6 +97,13 @@ fn number(value: u64) -> f64 {
     value as f64
 }
 
+/// The metrics of folding one generation.
+pub(crate) struct Folding {
+    pub(crate) events: Counter,
+    pub(crate) duplicates: Counter,
+    pub(crate) seconds: Histogram,
+}
+
 /// The metrics of a node.
 #[derive(Debug)]
 pub(crate) struct Metrics {
@@ -107,6 +115,12 @@ pub(crate) struct Metrics {
     latency: Histograms,
     gas: Histograms,
     quarantine: Family<Labels, Counter>,
+    folded: Family<Labels, Counter>,
+    duplicates: Family<Labels, Counter>,
+    fold_seconds: Histograms,
+    batch_events: Histogram,
+    /// When the batch that is being written was closed.
+    commit_began: Mutex<Option<Instant>>,
 }
 
 impl Default for Metrics {
@@ -136,6 +150,21 @@ impl Default for Metrics {
                 "Events that were put into quarantine",
                 Family::default(),
             ),
+            folded: add(r, "events_folded", "Events folded", Family::default()),
+            duplicates: add(
+                r,
+                "events_duplicate",
+                "Events that were read again and skipped",
+                Family::default(),
+            ),
+            fold_seconds: add(
+                r,
+                "fold_seconds",
+                "Time to fold a chunk of events",
+                Histograms::new_with_constructor(seconds),
+            ),
+            batch_events: add(r, "batch_events", "Events in a batch", amounts()),
+            commit_began: Mutex::default(),
             registry,
         }
     }
@@ -166,8 +195,38 @@ impl Metrics {
         output.text
     }
 
+    /// Records a batch that is handed to the committer.
+    pub(crate) fn closed(&self, events: usize) {
+        self.batch_events.observe(number(events as u64));
+        *self.commit_began() = Some(Instant::now());
+    }
+
+    /// How long the current commit has taken so far; zero if there is none.
+    pub(crate) fn commit_age(&self) -> Duration {
+        self.commit_began()
+            .map(|at| at.elapsed())
+            .unwrap_or_default()
+    }
+
+    fn commit_began(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.commit_began
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The metrics that the fold thread updates for a generation.
+    pub(crate) fn folding(&self, table: &ViewTable) -> Folding {
+        let labels = of(table);
+        Folding {
+            events: self.folded.get_or_create_owned(&labels),
+            duplicates: self.duplicates.get_or_create_owned(&labels),
+            seconds: self.fold_seconds.get_or_create_owned(&labels),
+        }
+    }
+
     /// Records a commit.
     pub(crate) fn committed(&self, views: usize, bytes: usize, took: Duration) {
+        *self.commit_began() = None;
         self.commit_seconds.observe(took.as_secs_f64());
         self.commit_views.observe(number(views as u64));
         self.commit_bytes.observe(number(bytes as u64));
@@ -214,6 +273,7 @@ mod tests {
         metrics.visible(&table, Duration::ZERO);
         metrics.gas(&table).observe(1.0);
         metrics.quarantine(&table, Fault::Contract);
+        metrics.folding(&table).events.inc();
         let text = metrics.text(&Report::default());
         let names = text.lines().filter_map(|line| line.strip_prefix("# TYPE "));
         let names: Vec<_> = names.filter_map(|line| line.split(' ').next()).collect();

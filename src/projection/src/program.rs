@@ -5,17 +5,23 @@
 //! Optional are `when` (false: the event is not for this projection), `skip` (true: the view stays as it is) and `let` (steps with names).
 //! A step is a constant, or an object with one member: the operation and its arguments.
 //! All numbers are integers, and amounts with fractions are strings; an overflow is an error.
+//!
+//! With the feature `wasm`, a program may be a WebAssembly module instead (`wasm/v1`).
 
 mod compile;
 mod decimal;
 mod eval;
 mod node;
+#[cfg(feature = "wasm")]
+mod wasm;
 
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 use thiserror::Error;
 
+#[cfg(feature = "wasm")]
+pub(crate) use self::wasm::read as read_module;
 use self::{
     eval::Run,
     node::{Emit, Node},
@@ -27,6 +33,10 @@ use crate::{
 
 /// The name of the language in programs.
 const LANGUAGE: &str = "dag/v1";
+/// The language of WebAssembly modules.
+const WASM_LANGUAGE: &str = "wasm/v1";
+#[cfg(not(feature = "wasm"))]
+const WITHOUT_WASM: &str = "this program was built without wasm/v1; build it with `cargo build --release -p projection --features wasm`";
 /// The most views that one event may change.
 const KEYS_MAX: usize = 64;
 /// How many bytes that are made or compared cost as much gas as a step.
@@ -41,6 +51,9 @@ pub struct Program {
     when: Option<Node>,
     skip: Option<Node>,
     emits: Vec<Emit>,
+    /// Runs in place of the steps, of which there are none then.
+    #[cfg(feature = "wasm")]
+    module: Option<wasm::Module>,
 }
 
 /// Why a program is not valid.
@@ -113,6 +126,9 @@ impl Program {
     /// # Errors
     /// The first problem.
     pub fn compile(source: &Value, gas_max: u64) -> Result<Self, CompileError> {
+        if source["language"] == WASM_LANGUAGE {
+            return Self::compile_module(source, gas_max);
+        }
         let bytes = serde_json::to_vec(source).expect("JSON values are always JSON");
         // With another gas limit, other events are put into quarantine.
         let digest = Sha256::new()
@@ -140,7 +156,28 @@ impl Program {
             when,
             skip,
             emits,
+            #[cfg(feature = "wasm")]
+            module: None,
         })
+    }
+
+    #[cfg(feature = "wasm")]
+    fn compile_module(source: &Value, gas_max: u64) -> Result<Self, CompileError> {
+        let (module, hash) = wasm::Module::compile(source, gas_max)?;
+        Ok(Self {
+            hash,
+            gas_max,
+            slots: Vec::new(),
+            when: None,
+            skip: None,
+            emits: Vec::new(),
+            module: Some(module),
+        })
+    }
+
+    #[cfg(not(feature = "wasm"))]
+    fn compile_module(_source: &Value, _gas_max: u64) -> Result<Self, CompileError> {
+        Err(invalid("language", WITHOUT_WASM))
     }
 
     fn run<'a>(
@@ -218,6 +255,10 @@ impl Program {
     /// # Errors
     /// The program can never apply the event.
     pub fn keys(&self, event: &Envelope, meta: &Meta<'_>) -> Result<Vec<ViewId>, ProgramError> {
+        #[cfg(feature = "wasm")]
+        if let Some(module) = &self.module {
+            return module.keys(event, meta);
+        }
         let mut run = self.run(None, event, meta);
         if let Some(when) = &self.when
             && !run.condition(when)?
@@ -251,6 +292,10 @@ impl Program {
         event: &Envelope,
         meta: &Meta<'_>,
     ) -> (Result<Outcome, ProgramError>, u64) {
+        #[cfg(feature = "wasm")]
+        if let Some(module) = &self.module {
+            return module.project(view, event, meta);
+        }
         let mut run = self.run(view, event, meta);
         let outcome = self.outcome(&mut run, view, meta);
         (outcome, run.gas_used())
@@ -319,6 +364,11 @@ impl ProgramError {
             Self::Size { .. } => Fault::Size,
         }
     }
+}
+
+#[cfg(not(feature = "wasm"))]
+pub(crate) fn read_module(_file: &std::path::Path) -> Result<Value, String> {
+    Err(WITHOUT_WASM.to_owned())
 }
 
 fn invalid(location: &str, reason: impl Into<String>) -> CompileError {

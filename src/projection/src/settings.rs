@@ -2,6 +2,7 @@
 
 mod read;
 mod secret;
+mod version;
 
 use std::{
     collections::BTreeMap,
@@ -15,9 +16,13 @@ use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 use thiserror::Error;
 
-use crate::types::TenantId;
+use crate::{
+    legacy::settings::{Earlier, rename},
+    types::TenantId,
+};
 
 pub use secret::{Secret, Tokens};
+pub(crate) use version::check_version;
 
 /// The prefix of the variables that set a setting.
 const PREFIX: &str = "PROJECTION_";
@@ -97,6 +102,8 @@ pub struct Settings {
     pub shutdown_timeout: Duration,
     /// The format of the log.
     pub log_format: LogFormat,
+    #[serde(skip)]
+    pub(crate) earlier: Earlier,
 }
 
 /// The trigger for serving a new generation of views.
@@ -149,6 +156,7 @@ impl Default for Settings {
             ready_lag_max: None,
             shutdown_timeout: Duration::from_secs(8),
             log_format: LogFormat::Text,
+            earlier: Earlier::default(),
         }
     }
 }
@@ -192,22 +200,28 @@ impl Settings {
     ) -> Result<Self, SettingsError> {
         let mut values = match file {
             None => Map::new(),
-            Some(file) => read_document(file).map_err(|reason| SettingsError::File {
+            Some(file) => read_file(file).map_err(|reason| SettingsError::File {
                 file: file.to_owned(),
                 reason,
             })?,
         };
+        let mut overrides = Map::new();
         for (name, text) in variables {
             let is_other = OTHER_VARIABLES.iter().any(|other| name.starts_with(other));
             if let Some(key) = name.strip_prefix(PREFIX).filter(|_| !is_other) {
-                values.insert(key.to_lowercase(), text.as_str().into());
+                overrides.insert(key.to_lowercase(), text.as_str().into());
             }
         }
+        rename(&mut values)?;
+        rename(&mut overrides)?;
+        values.extend(overrides);
+        let earlier = Earlier::take(&mut values)?;
         let read: Result<Self, _> = serde_path_to_error::deserialize(Value::Object(values));
         let mut settings = read.map_err(|error| SettingsError::Value {
             key: error.path().to_string(),
             reason: error.inner().to_string(),
         })?;
+        earlier.apply(&mut settings);
         if settings.node.is_empty() {
             let host = variables.get("HOSTNAME").map(String::as_str);
             let plain = |sign: char| if is_plain(sign) { sign } else { '-' };
@@ -239,6 +253,12 @@ impl Settings {
         }
         Ok(())
     }
+}
+
+fn read_file(file: &Path) -> Result<Map<String, Value>, String> {
+    let mut values: Map<String, Value> = read_document(file)?;
+    check_version(values.remove("version").as_ref())?;
+    Ok(values)
 }
 
 pub(crate) fn is_plain(sign: char) -> bool {

@@ -7,6 +7,7 @@ use std::{
 };
 
 use tokio::{
+    net::TcpListener,
     signal::unix::{SignalKind, signal},
     time::timeout,
 };
@@ -20,6 +21,8 @@ use crate::{
     settings::Settings,
 };
 
+/// The exit code of a node without HTTP whose projections have all stopped: it has no other way to report that.
+const BLOCKED: u8 = 3;
 /// The exit code of a node that did not stop within its `shutdown_timeout`.
 const LATE: i32 = 4;
 /// The exit code after a second signal.
@@ -30,17 +33,30 @@ const REQUESTS_END_WITHIN: Duration = Duration::from_secs(1);
 pub(super) async fn run(settings: &Settings, manifest: ProjectionManifest) -> Outcome {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
-    let listener = listen(settings.http_listen).await?;
-    let address = listener.local_addr()?;
+    let listener = if settings.earlier.without_http {
+        None
+    } else {
+        Some(listen(settings.http_listen).await?)
+    };
+    let address = listener.as_ref().map(TcpListener::local_addr).transpose()?;
     let node = Node::start(settings, manifest).await?;
     let api = Api::new(Arc::clone(&node));
-    tracing::info!(%address, node = settings.node, "started");
+    tracing::info!(
+        address = address.map(tracing::field::display),
+        node = settings.node,
+        "started"
+    );
     let stop = CancellationToken::new();
-    let serving = tokio::spawn(api.clone().serve(listener, stop.clone()));
-    tokio::select! {
-        _ = terminate.recv() => {}
-        _ = interrupt.recv() => {}
-    }
+    let serving = listener.map(|listener| tokio::spawn(api.clone().serve(listener, stop.clone())));
+    let code = tokio::select! {
+        _ = terminate.recv() => ExitCode::SUCCESS,
+        _ = interrupt.recv() => ExitCode::SUCCESS,
+        () = all_blocked(&node), if serving.is_none() => {
+            let problems = api.health.report().problems().join("; ");
+            tracing::error!(problems, "all projections have stopped");
+            ExitCode::from(BLOCKED)
+        }
+    };
     // First not ready, so that no new requests come.
     api.health.stop();
     tracing::info!("stopping: committing the last batch");
@@ -56,7 +72,19 @@ pub(super) async fn run(settings: &Settings, manifest: ProjectionManifest) -> Ou
         _ = interrupt.recv() => process::exit(INTERRUPTED),
     }
     stop.cancel();
-    let _ = timeout(REQUESTS_END_WITHIN, serving).await;
+    if let Some(serving) = serving {
+        let _ = timeout(REQUESTS_END_WITHIN, serving).await;
+    }
     tracing::info!("stopped");
-    Ok(ExitCode::SUCCESS)
+    Ok(code)
+}
+
+async fn all_blocked(node: &Node) {
+    let mut status = node.status();
+    let blocked = status.wait_for(|status| {
+        let generations = &status.generations;
+        !generations.is_empty() && generations.iter().all(|it| it.blocked.is_some())
+    });
+    // The node owns the sender.
+    let _ = blocked.await;
 }

@@ -7,6 +7,7 @@ use axum::{
     body::Bytes,
     extract::{Path, Query as Parameters, State},
     http::{HeaderMap, Method},
+    response::{IntoResponse, Response},
     routing::{get, post},
 };
 use futures::future::{OptionFuture, join_all};
@@ -19,8 +20,9 @@ use super::{
     peers::{Forwarded, forwarded_shards},
 };
 use crate::{
+    legacy,
     node::{NodeStatus, Role},
-    query::{Answer, Query, QueryError, QueryLimits, Row, read},
+    query::{Answer, Query, QueryError, QueryLimits, read},
     shards::ShardSet,
     types::TenantId,
 };
@@ -37,12 +39,19 @@ async fn query(
     State(api): State<Api>,
     headers: HeaderMap,
     body: Bytes,
-) -> Result<Json<Answer>, ApiError> {
+) -> Result<Response, ApiError> {
     // Authenticate first, so that errors reveal nothing.
     let tenant = api.access.tenant(&headers)?;
     let body =
         serde_json::from_slice(&body).map_err(|error| QueryError::Malformed(error.to_string()))?;
-    api.answer(&headers, tenant, body).await.map(Json)
+    // Other nodes expect the current form.
+    let is_earlier = legacy::query::is_earlier(&body) && forwarded_shards(&headers).is_none();
+    let earlier = is_earlier.then(|| body.clone());
+    let answer = api.answer(&headers, tenant, body).await?;
+    Ok(match earlier {
+        Some(body) => Json(legacy::query::answer(&body, &answer)?).into_response(),
+        None => Json(answer).into_response(),
+    })
 }
 
 #[derive(Deserialize)]
@@ -52,6 +61,7 @@ struct ViewParameters {
     fields: String,
     #[serde(default)]
     min_seq: u64,
+    within_ms: Option<u64>,
 }
 
 async fn view(
@@ -59,24 +69,34 @@ async fn view(
     headers: HeaderMap,
     Path((view, id)): Path<(String, String)>,
     Parameters(parameters): Parameters<ViewParameters>,
-) -> Result<Json<Row>, ApiError> {
+) -> Result<Response, ApiError> {
     let tenant = api.access.tenant(&headers)?;
     let fields = parameters.fields.split(',');
     let fields: Vec<_> = fields.filter(|field| !field.is_empty()).collect();
-    let query = json!({
+    let mut query = json!({
         "view": view,
         "filter": {"$id": id},
         "fields": fields,
         "min_seq": parameters.min_seq,
     });
+    if let Some(within_ms) = parameters.within_ms {
+        query["consistency"] = json!({"within_ms": within_ms});
+    }
     let answer = api.answer(&headers, tenant, query).await?;
     let checkpoint = answer.checkpoint;
     let row = answer.rows.into_iter().next();
-    row.map(Json).ok_or_else(|| {
+    let row = row.ok_or_else(|| {
         ApiError::not_found(format!(
             "no view {id:?} of type {view} at event {checkpoint}"
         ))
-    })
+    })?;
+    if parameters.within_ms.is_none() {
+        return Ok(Json(row).into_response());
+    }
+    // Only clients of release 9009a13 send it, and they expect the checkpoint.
+    let mut row = json!(row);
+    row["checkpoint"] = checkpoint.into();
+    Ok(Json(row).into_response())
 }
 
 impl Api {
@@ -87,15 +107,7 @@ impl Api {
         mut body: Value,
     ) -> Result<Answer, ApiError> {
         let query = Query::read(&body)?;
-        let view_type = query.view_type();
-        if self.node.manifest.find(view_type.as_str()).is_none() {
-            let projections = self.node.manifest.projections().iter();
-            let known = projections.map(|known| known.table.view_type.to_string());
-            return Err(ApiError::from(QueryError::UnknownView {
-                view: query.view,
-                known: known.collect(),
-            }));
-        }
+        query.check_view(&self.node.manifest)?;
         if let Some(shards) = forwarded_shards(headers) {
             return self.read(shards, &tenant, &query).await;
         }
@@ -171,7 +183,7 @@ impl Api {
             let mut status = self.node.status();
             let settled = status.wait_for(|status| is_settled(status, shards, query));
             // After a timeout, the read reports the checkpoint.
-            let _ = timeout(limits.timeout, settled).await;
+            let _ = timeout(query.budget.wait(limits), settled).await;
         }
         let reader = Arc::clone(&self.readers).acquire_owned();
         let reader = timeout(limits.timeout, reader).await;
@@ -188,7 +200,7 @@ impl Api {
 }
 
 /// Whether the views have the event that the query needs, or will not get it.
-fn is_settled(status: &NodeStatus, shards: ShardSet, query: &Query) -> bool {
+pub(crate) fn is_settled(status: &NodeStatus, shards: ShardSet, query: &Query) -> bool {
     let view_type = query.view_type();
     let mut generations = status.generations.iter().filter(|of| {
         let is_queried = match query.generation() {

@@ -5,12 +5,14 @@ use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
 use super::{
-    QueryError, Row,
+    Budget, QueryError, Row,
     field::Field,
     filter::{Filter, Ids},
     order,
 };
 use crate::{
+    legacy,
+    manifest::ProjectionManifest,
     shards::{ShardId, ShardSet},
     types::{TenantId, ViewKey, ViewType},
 };
@@ -42,6 +44,8 @@ pub struct Query {
     /// Of filter and sort, which a cursor depends on.
     #[serde(skip)]
     pub(super) digest: [u8; 8],
+    #[serde(skip)]
+    pub(crate) budget: Budget,
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -70,7 +74,10 @@ impl Query {
         if !value.is_object() {
             return Err(malformed("expected an object".to_owned()));
         }
-        let mut query = Self::deserialize(value).map_err(|error| malformed(error.to_string()))?;
+        let (current, budget) = legacy::query::translate(value)?;
+        let mut query =
+            Self::deserialize(&*current).map_err(|error| malformed(error.to_string()))?;
+        query.budget = budget;
         if query.view.is_empty() || (query.view.contains('@') && query.generation().is_none()) {
             let reason = "view must be a type such as account, or a generation such as account@2";
             return Err(malformed(reason.to_owned()));
@@ -102,6 +109,19 @@ impl Query {
         self.view.rsplit_once('@')?.1.parse().ok()
     }
 
+    /// Checks that `manifest` has the type of the views.
+    pub(crate) fn check_view(&self, manifest: &ProjectionManifest) -> Result<(), QueryError> {
+        if manifest.find(self.view_type().as_str()).is_some() {
+            return Ok(());
+        }
+        let projections = manifest.projections().iter();
+        let known = projections.map(|known| known.table.view_type.to_string());
+        Err(QueryError::UnknownView {
+            view: self.view.clone(),
+            known: known.collect(),
+        })
+    }
+
     /// The shards that can have views of `tenant` that pass the filter.
     pub(crate) fn shards(&self, tenant: &TenantId) -> ShardSet {
         let Ids::One(id) = self.filter.ids() else {
@@ -113,12 +133,12 @@ impl Query {
         ShardSet::from_iter([shard])
     }
 
-    pub(super) fn limit(&self) -> usize {
+    pub(crate) fn limit(&self) -> usize {
         self.limit.unwrap_or(LIMIT)
     }
 
     /// Whether views are answered in the order of their ids.
-    pub(super) fn is_by_id(&self) -> bool {
+    pub(crate) fn is_by_id(&self) -> bool {
         self.sort.is_empty()
     }
 

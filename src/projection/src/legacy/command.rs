@@ -1,0 +1,113 @@
+//! Command lines of release 9009a13. They are tried only if the current parser refuses a line, so they change no current command and no `--help`.
+
+mod generations;
+mod inspect;
+mod quarantine;
+mod query;
+mod remote;
+
+use std::{path::PathBuf, time::Duration};
+
+use clap::{Parser, Subcommand, error::ErrorKind};
+
+use self::remote::{Connection, Remote};
+use super::NO_SHARDS;
+use crate::{
+    command::{Outcome, SettingsArguments},
+    decisions::Decision,
+    types::ViewType,
+};
+
+/// Commands of an earlier release, which are deprecated; see `projection --help`.
+#[derive(Parser)]
+#[command(name = "projection")]
+pub(crate) struct Arguments {
+    #[arg(long, global = true, env = "PROJECTION_SETTINGS")]
+    settings: Option<PathBuf>,
+    #[arg(long, global = true)]
+    shard: Option<u32>,
+    #[command(flatten)]
+    connection: Connection,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    Run,
+    Check,
+    Settings,
+    Shards {
+        #[arg(long)]
+        json: bool,
+    },
+    Status {
+        #[arg(long)]
+        json: bool,
+    },
+    Healthcheck {
+        #[arg(long)]
+        ready: bool,
+        /// In seconds.
+        #[arg(long, default_value_t = 3)]
+        within: u64,
+    },
+    #[command(subcommand)]
+    Quarantine(quarantine::Action),
+    Query(query::Query),
+    #[command(flatten)]
+    Generations(generations::Command),
+    AcceptGap {
+        projection: ViewType,
+    },
+    AcceptProgram {
+        projection: ViewType,
+    },
+}
+
+impl Arguments {
+    /// Parses a command line that the current parser has `refused`, or exits with the more useful error.
+    pub(crate) fn parse_or_exit(refused: &clap::Error) -> Self {
+        if !refused.use_stderr() {
+            refused.exit();
+        }
+        let is_unknown = |error: &clap::Error| error.kind() == ErrorKind::InvalidSubcommand;
+        match Self::try_parse() {
+            Ok(arguments) => arguments,
+            Err(error) if is_unknown(refused) && !is_unknown(&error) => error.exit(),
+            Err(error) if error.kind() == ErrorKind::DisplayHelp => error.exit(),
+            Err(_) => refused.exit(),
+        }
+    }
+
+    pub(crate) async fn run(self) -> Outcome {
+        if self.shard.is_some() {
+            return Err(format!("cannot use --shard: {NO_SHARDS}").into());
+        }
+        let configured = SettingsArguments {
+            settings: self.settings,
+        };
+        let remote = || Remote::find(&self.connection, &configured);
+        match self.command {
+            Command::Run => configured.run().await,
+            Command::Check => configured.check(),
+            Command::Settings => inspect::settings(),
+            Command::Shards { json } => inspect::shards(&remote()?, json).await,
+            Command::Status { json } => inspect::status(&remote()?, json).await,
+            Command::Healthcheck { ready, within } => {
+                inspect::healthcheck(&remote()?, ready, Duration::from_secs(within)).await
+            }
+            Command::Quarantine(action) => action.run(&remote()?).await,
+            Command::Query(query) => query.run(remote()?).await,
+            Command::Generations(command) => command.run(remote).await,
+            Command::AcceptGap { projection } => {
+                let decision = Decision::AcceptGap { projection };
+                remote()?.target.decide(decision).await
+            }
+            Command::AcceptProgram { projection } => Err(format!(
+                "accept-program was removed, because a generation never mixes two programs; put the new program of {projection} into the manifest and restart the node, which builds a new generation. If the stream lacks its first events, run projection rebuild {projection} --from SEQUENCE"
+            )
+            .into()),
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Settings of release 9009a13: renamed, honoured, or ignored with one warning.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value};
+
+use crate::{
+    manifest::ProjectionManifest,
+    settings::{Settings, SettingsError},
+};
+
+/// Earlier names, each with the current one.
+const RENAMED: [(&str, &str); 7] = [
+    ("batch_within", "batch_delay"),
+    ("grace", "shutdown_timeout"),
+    ("parked_events_max", "quarantine_events_max"),
+    ("query_within", "query_timeout"),
+    ("queue_bytes_max", "memory_max"),
+    ("rebuild_cutover", "cutover"),
+    ("rebuild_keep_old", "keep_old"),
+];
+
+/// Settings whose mechanism was removed.
+const IGNORED: [&str; 30] = [
+    "batch_bytes_max",
+    "breaker_pause",
+    "catch_up_bytes_max",
+    "catch_up_events_max",
+    "catch_up_lag",
+    "catch_up_within",
+    "durability",
+    "durable",
+    "event_bytes_max",
+    "heartbeat",
+    "lanes",
+    "lease_ttl",
+    "leases",
+    "parked_keys_max",
+    "queries_max",
+    "query_bytes_max",
+    "query_cursor_secret",
+    "query_limit_max",
+    "query_wait_max",
+    "rebuild_bytes_max",
+    "rebuild_events_max",
+    "rebuild_lag_max",
+    "rebuild_rate_max",
+    "rebuild_settled",
+    "rebuild_share_percent",
+    "shards",
+    "source",
+    "stall_after",
+    "storage_engine",
+    "view_bytes_max",
+];
+
+/// The token of a subject that stood for the number of a shard.
+const SHARD_TOKEN: &str = "{shard}";
+
+/// The earlier settings of a node that have no field in [`Settings`].
+#[derive(Debug, Clone, PartialEq, Default)]
+pub(crate) struct Earlier {
+    /// The gas limit of projections that declare none.
+    pub(crate) gas_max: Option<u64>,
+    /// `http_listen: none`.
+    pub(crate) without_http: bool,
+    ignored: BTreeSet<&'static str>,
+    /// The group, if it follows from `leases`.
+    group: Option<String>,
+}
+
+/// Renames the keys of one source. Each is renamed by itself, so that a variable overrides the file under either name.
+pub(crate) fn rename(values: &mut Map<String, Value>) -> Result<(), SettingsError> {
+    for (earlier, current) in RENAMED {
+        if let Some(value) = values.remove(earlier)
+            && values.insert(current.to_owned(), value).is_some()
+        {
+            let reason =
+                format!("it is the earlier name of {current}, which is set too; remove it");
+            return Err(invalid(earlier, reason));
+        }
+    }
+    Ok(())
+}
+
+impl Earlier {
+    /// Takes the earlier settings out of `values`.
+    pub(crate) fn take(values: &mut Map<String, Value>) -> Result<Self, SettingsError> {
+        let mut earlier = Self {
+            gas_max: values.remove("gas_max").map(gas_max).transpose()?,
+            without_http: take_none(values, "http_listen"),
+            ..Self::default()
+        };
+        take_none(values, "ready_lag_max");
+        // Clusters with different leases must stay apart. The bucket of the leases has other entries and limits.
+        if let Some(Value::String(leases)) = values.get("leases")
+            && !values.contains_key("group")
+        {
+            let group = format!("{leases}-group");
+            values.insert("group".to_owned(), group.as_str().into());
+            earlier.group = Some(group);
+        }
+        let keys = IGNORED.into_iter();
+        earlier.ignored = keys.filter(|key| values.remove(*key).is_some()).collect();
+        Ok(earlier)
+    }
+
+    /// Completes `settings`. Every node reads the subjects of all shards.
+    pub(crate) fn apply(self, settings: &mut Settings) {
+        for subject in &mut settings.subjects {
+            *subject = subject.replace(SHARD_TOKEN, "*");
+        }
+        settings.earlier = self;
+    }
+
+    /// The one warning about everything that has no effect. It has no values, which may be secret.
+    pub(crate) fn warning(&self, manifest: &ProjectionManifest) -> Option<String> {
+        let indexes = manifest.has_indexes.then_some("indexes (in the manifest)");
+        let ignored: Vec<_> = self.ignored.iter().copied().chain(indexes).collect();
+        let advice = match &self.group {
+            Some(group) => format!("set group to {group}, then remove them"),
+            None => "remove them".to_owned(),
+        };
+        let names = ignored.join(", ");
+        (!ignored.is_empty())
+            .then(|| format!("ignoring settings of an earlier release: {names}; {advice}"))
+    }
+}
+
+/// Removes `key` if its value is `none`.
+fn take_none(values: &mut Map<String, Value>, key: &str) -> bool {
+    values.get(key).is_some_and(|value| value == "none") && values.remove(key).is_some()
+}
+
+fn gas_max(value: Value) -> Result<u64, SettingsError> {
+    let number = value.as_u64().or_else(|| value.as_str()?.parse().ok());
+    number.ok_or_else(|| invalid("gas_max", format!("expected a whole number, not {value}")))
+}
+
+fn invalid(key: &str, reason: String) -> SettingsError {
+    let key = key.to_owned();
+    SettingsError::Value { key, reason }
+}
