@@ -8,11 +8,12 @@ use std::{
 use serde::Deserialize;
 use thiserror::Error;
 
-use crate::{ArtifactFile, Deployment, NodeRegistration, Nodes};
+use crate::{ArtifactFile, Deployment, NodeRegistration, Nodes, format::Version};
 
 /// Predefined files for all nodes.
 ///
 /// In YAML and JSON: `nodes: [{identifier, files: [{path, content}]}]`, and `shared_files: [..]` for files that every node gets.
+/// An optional `version` must be 1.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(try_from = "SerializedBundle")]
 pub struct Bundle {
@@ -107,6 +108,8 @@ impl Deployment for Bundle {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct SerializedBundle {
+    #[serde(default, rename = "version")]
+    _version: Version,
     nodes: Vec<SerializedNode>,
     #[serde(default)]
     shared_files: Vec<ArtifactFile>,

@@ -7,7 +7,7 @@ use serde_json::Value;
 use thiserror::Error;
 
 /// The registration of a node.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRegistration {
     /// The name of the node, the same at every start.
     pub identifier: String,
@@ -15,8 +15,11 @@ pub struct NodeRegistration {
     pub ip: IpAddr,
     /// Further data for the application.
     #[serde(default)]
-    pub metadata: Value,
+    pub metadata: RegistrationPayload,
 }
+
+/// The metadata of a node: any JSON, which only the application interprets.
+pub type RegistrationPayload = Value;
 
 /// Metadata that do not have the type that the application expects.
 #[derive(Debug, Error)]
@@ -40,7 +43,7 @@ impl NodeRegistration {
     ///
     /// # Errors
     /// A value that cannot be written as JSON, such as a map whose keys are not strings.
-    pub fn with_metadata(self, metadata: &impl Serialize) -> serde_json::Result<Self> {
+    pub fn with_metadata<T: Serialize>(self, metadata: &T) -> serde_json::Result<Self> {
         Ok(Self {
             metadata: serde_json::to_value(metadata)?,
             ..self
@@ -56,5 +59,13 @@ impl NodeRegistration {
             identifier: self.identifier.clone(),
             source,
         })
+    }
+
+    /// The same as [`parse_metadata`](Self::parse_metadata).
+    ///
+    /// # Errors
+    /// Metadata of another type.
+    pub fn metadata<T: DeserializeOwned>(&self) -> Result<T, MetadataError> {
+        self.parse_metadata()
     }
 }

@@ -6,15 +6,21 @@
 use std::{
     convert::Infallible,
     error::Error,
+    future::pending,
     net::Ipv4Addr,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use axum::{Router, body::Bytes, http::StatusCode, routing::post};
-use cfgsync_core::{ArtifactFile, Deployment, NodeRegistration, Nodes};
+use cfgsync_adapter::{
+    CachedSnapshotMaterializer, DeploymentAdapter, DeploymentMaterializer, Expected,
+    SnapshotConfigSource, TypedRegistration,
+};
+use cfgsync_core::{ArtifactFile, CfgsyncServerState, Deployment, NodeRegistration, Nodes};
 use cfgsync_runtime::serve_cfgsync;
 use reqwest::Client;
+use serde::de::IgnoredAny;
 use serde_json::json;
 use tokio::{net::TcpListener, task::JoinSet};
 
@@ -32,21 +38,34 @@ async fn main() -> Outcome {
     } else {
         (&[10], 1)
     };
-    println!("nodes   cfgsync   bare   ratio (median of {rounds} rounds, goal >= 0.8)");
-    for &count in counts {
-        compare(count, rounds).await?;
+    println!(
+        "server       nodes   cfgsync      bare   ratio (median of {rounds} rounds, goal >= 0.8)"
+    );
+    for server in [Server::Deployment, Server::Adapter] {
+        for &count in counts {
+            compare(server, count, rounds).await?;
+        }
     }
     Ok(())
 }
 
-async fn compare(count: usize, rounds: usize) -> Outcome {
+/// The ways in which an application provides files.
+#[derive(Debug, Clone, Copy)]
+enum Server {
+    /// A `Deployment`, which makes the files for each request.
+    Deployment,
+    /// A `DeploymentAdapter` with the cache. The time includes its one materialization.
+    Adapter,
+}
+
+async fn compare(server: Server, count: usize, rounds: usize) -> Outcome {
     let requests: Arc<[Bytes]> = (0..count).map(request).collect::<Result<_, _>>()?;
     let clients: Vec<Client> = (0..CLIENTS).map(|_| node_http::client()).collect();
     let bare = serve_bare().await?;
     let mut results = Vec::new();
     for round in 0..rounds {
         // A new server, so that every node registers for the first time.
-        let cfgsync = serve(count).await?;
+        let cfgsync = serve(server, count).await?;
         for url in [&cfgsync, &bare] {
             connect(&clients, url).await?;
         }
@@ -66,7 +85,8 @@ async fn compare(count: usize, rounds: usize) -> Outcome {
     }
     results.sort_by(|a, b| a.0.total_cmp(&b.0));
     let (ratio, cfgsync_time, bare_time) = results[rounds / 2];
-    println!("{count:>5}   {cfgsync_time:>7.2?}   {bare_time:>7.2?}   {ratio:.2}");
+    let server = format!("{server:?}");
+    println!("{server:<10}   {count:>5}   {cfgsync_time:>7.2?}   {bare_time:>7.2?}   {ratio:.2}");
     Ok(())
 }
 
@@ -130,10 +150,34 @@ impl Deployment for Application {
     }
 }
 
-async fn serve(nodes: usize) -> Outcome<String> {
+impl DeploymentAdapter for Application {
+    type Metadata = IgnoredAny;
+
+    fn expected(&self) -> Expected {
+        Expected::Count(self.nodes)
+    }
+
+    fn artifacts(
+        &self,
+        node: &TypedRegistration<IgnoredAny>,
+        _: &[TypedRegistration<IgnoredAny>],
+    ) -> Outcome<Vec<ArtifactFile>> {
+        Ok(vec![file(&node.identifier)])
+    }
+}
+
+async fn serve(server: Server, nodes: usize) -> Outcome<String> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let url = format!("http://{}", listener.local_addr()?);
-    tokio::spawn(serve_cfgsync(listener, Application { nodes }, None));
+    let application = Application { nodes };
+    match server {
+        Server::Deployment => tokio::spawn(serve_cfgsync(listener, application, None)),
+        Server::Adapter => {
+            let cache = CachedSnapshotMaterializer::new(DeploymentMaterializer::new(application));
+            let state = CfgsyncServerState::new(Arc::new(SnapshotConfigSource::new(cache)));
+            tokio::spawn(cfgsync_core::serve_cfgsync(listener, state, pending()))
+        }
+    };
     Ok(url)
 }
 

@@ -2,33 +2,20 @@
 
 use std::{io, time::Duration};
 
-use axum::http::HeaderMap;
-use cfgsync_core::{ArtifactFile, NodeRegistration};
+use cfgsync_core::{
+    ArtifactFile, BearerToken, ClientLimits, NodeRegistration,
+    internal::{Failure, Transport},
+};
 use node_http::{BodyError, HttpError};
-use readable::{NodeUrl, in_one_line};
-use reqwest::{StatusCode, header::AUTHORIZATION};
+use readable::NodeUrl;
+use reqwest::StatusCode;
 use thiserror::Error;
-use tokio::time::{Instant, sleep_until, timeout};
-use tracing::info;
 
-use crate::protocol::{ErrorBody, NodeFiles, authorization};
-
-/// The maximum size of a response.
-const BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// How long the server may take for a response, in addition to the requested wait.
-const RESPONSE_WITHIN: Duration = Duration::from_secs(10);
-/// The requested wait for other nodes. After it, the client registers again, in case the server was restarted.
-const WAIT: Duration = Duration::from_secs(20);
-/// The time between two requests that get no files.
-const RETRY_INTERVAL: Duration = Duration::from_millis(500);
-
-/// A client of one cfgsync server.
+/// A client of one cfgsync server, which waits for the files of a node.
+///
+/// [`cfgsync_core::CfgsyncClient`] sends the same requests, and can also ask without waiting.
 #[derive(Debug, Clone)]
-pub struct CfgsyncClient {
-    http: reqwest::Client,
-    server: NodeUrl,
-    headers: HeaderMap,
-}
+pub struct CfgsyncClient(Transport);
 
 /// Why a node did not get its files.
 #[derive(Debug, Error)]
@@ -78,25 +65,19 @@ pub enum ClientError {
 impl CfgsyncClient {
     /// A client of `server`.
     pub fn new(server: NodeUrl) -> Self {
-        let http = node_http::builder()
-            // The server is in the network of its nodes, where a name need not have a dot.
-            .no_proxy()
-            .build()
-            .expect("only TLS could fail, and node-http configures it");
-        Self {
-            http,
-            server,
-            headers: HeaderMap::new(),
-        }
+        Self(Transport::new(server, ClientLimits::default()))
     }
 
     /// The same client, for a server that needs this token.
     ///
     /// # Errors
     /// A token with characters that a header cannot have.
-    pub fn with_token(mut self, token: &str) -> io::Result<Self> {
-        self.headers.insert(AUTHORIZATION, authorization(token)?);
-        Ok(self)
+    pub fn with_token(self, token: &str) -> io::Result<Self> {
+        self.with_bearer_token(&token.into())
+    }
+
+    pub(crate) fn with_bearer_token(self, token: &BearerToken) -> io::Result<Self> {
+        self.0.with_token(token).map(Self)
     }
 
     /// Registers the node without waiting for its files.
@@ -104,7 +85,8 @@ impl CfgsyncClient {
     /// # Errors
     /// No connection, or a refusal of the server.
     pub async fn register_node(&self, node: &NodeRegistration) -> Result<(), ClientError> {
-        self.post("/register", node, Duration::ZERO).await.map(drop)
+        let registered = self.0.register(node).await;
+        registered.map_err(|failure| self.error(failure, node))
     }
 
     /// Registers the node and waits for its files, until `within` is over. The server may start later than the node, and may restart.
@@ -116,114 +98,39 @@ impl CfgsyncClient {
         node: &NodeRegistration,
         within: Duration,
     ) -> Result<Vec<ArtifactFile>, ClientError> {
-        let mut state = "the server has not answered".to_owned();
-        let fetched = timeout(within, self.fetch(node, &mut state)).await;
-        fetched.unwrap_or_else(|_| {
-            Err(ClientError::TimedOut {
-                node: node.identifier.clone(),
-                within,
-                state,
-            })
-        })
+        let files = self.0.wait(node, within, |_| {}).await;
+        files.map_err(|failure| self.error(failure, node))
     }
 
-    async fn fetch(
-        &self,
-        node: &NodeRegistration,
-        state: &mut String,
-    ) -> Result<Vec<ArtifactFile>, ClientError> {
-        let mut wait = Duration::ZERO;
-        loop {
-            let sent = Instant::now();
-            let error = match self.files(node, wait).await {
-                Err(error) if error.is_temporary() => error,
-                result => return result,
-            };
-            let seen = in_one_line(&error);
-            if seen != *state {
-                info!("{} waits: {seen}", node.identifier);
-                *state = seen;
+    fn error(&self, failure: Failure, node: &NodeRegistration) -> ClientError {
+        let server = self.0.server().to_string();
+        let (status, message) = match failure {
+            Failure::Unreachable(error) => {
+                let source = error.into();
+                return ClientError::Unreachable { server, source };
             }
-            // The first request does not wait, so that it returns the missing nodes at once.
-            let is_first = wait.is_zero();
-            let is_not_ready = matches!(error, ClientError::NotReady(_));
-            wait = if is_not_ready { WAIT } else { Duration::ZERO };
-            if !(is_first && is_not_ready) {
-                sleep_until(sent + RETRY_INTERVAL).await;
+            Failure::Body(source) => return ClientError::Body { server, source },
+            Failure::NotReady(message) => return ClientError::NotReady(message),
+            Failure::TimedOut(within, state) => {
+                let (node, state) = (node.identifier.clone(), state.to_string());
+                return ClientError::TimedOut {
+                    node,
+                    within,
+                    state,
+                };
             }
-        }
-    }
-
-    async fn files(
-        &self,
-        node: &NodeRegistration,
-        wait: Duration,
-    ) -> Result<Vec<ArtifactFile>, ClientError> {
-        let body = self.post("/node", node, wait).await?;
-        let files: NodeFiles = serde_json::from_slice(&body).map_err(|error| {
-            let message = format!("not a cfgsync response: {error}");
-            self.refused(StatusCode::OK, message)
-        })?;
-        Ok(files.files)
-    }
-
-    async fn post(
-        &self,
-        path: &str,
-        node: &NodeRegistration,
-        wait: Duration,
-    ) -> Result<Vec<u8>, ClientError> {
-        let request = self
-            .http
-            .post(self.server.at(path).expose())
-            .headers(self.headers.clone())
-            .header("prefer", format!("wait={}", wait.as_secs()))
-            .timeout(wait + RESPONSE_WITHIN)
-            .json(node);
-        let response = request.send().await.map_err(|error| {
-            let server = self.server.to_string();
-            ClientError::Unreachable {
-                server,
-                source: error.into(),
+            Failure::UnknownNode(message) => (StatusCode::NOT_FOUND, message),
+            Failure::Refused(status, body) => (status, body.message),
+            Failure::Foreign(status, message) => (status, message),
+            Failure::Schema(version) => {
+                let error = cfgsync_core::ClientError::Schema { version };
+                (StatusCode::OK, error.to_string())
             }
-        })?;
-        let status = response.status();
-        let body = node_http::body(response, BODY_BYTES_MAX).await;
-        let body = body.map_err(|source| {
-            let server = self.server.to_string();
-            ClientError::Body { server, source }
-        })?;
-        if status.is_success() {
-            return Ok(body);
-        }
-        let message = match serde_json::from_slice(&body) {
-            Ok(ErrorBody { message }) => message,
-            Err(_) => "not a cfgsync response".to_owned(),
         };
-        Err(match status {
-            StatusCode::TOO_EARLY => ClientError::NotReady(message),
-            _ => self.refused(status, message),
-        })
-    }
-
-    fn refused(&self, status: StatusCode, message: String) -> ClientError {
         ClientError::Refused {
-            server: self.server.to_string(),
+            server,
             status,
             message,
-        }
-    }
-}
-
-impl ClientError {
-    /// Whether the same request can succeed later.
-    fn is_temporary(&self) -> bool {
-        match self {
-            Self::Unreachable { .. } | Self::Body { .. } | Self::NotReady(_) => true,
-            Self::Refused { status, .. } => {
-                status.is_server_error() || *status == StatusCode::TOO_MANY_REQUESTS
-            }
-            Self::TimedOut { .. } => false,
         }
     }
 }

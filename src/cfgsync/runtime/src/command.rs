@@ -1,61 +1,75 @@
 //! The commands `cfgsync-server` and `cfgsync-client`.
 
 use std::{
+    env,
     error::Error,
+    ffi::OsString,
     fmt, fs,
     io::{self, Write as _},
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
+    net::SocketAddr,
     os::unix::process::CommandExt as _,
-    path::PathBuf,
+    path::{Path, PathBuf},
     pin::pin,
     process::{Command, ExitCode},
-    time::Duration,
 };
 
-use cfgsync_core::{Bundle, NodeRegistration};
+use cfgsync_core::{
+    BearerToken, Bundle, CfgsyncServerState,
+    internal::{from_yaml, listen, serve_deployment},
+};
 use clap::Parser;
-use readable::{NodeUrl, in_one_line};
+use readable::in_one_line;
+use thiserror::Error;
 use tokio::{
-    net::TcpListener,
     runtime::Runtime,
     signal::unix::{SignalKind, signal},
 };
+use tracing_subscriber::EnvFilter;
 
-use crate::{ArtifactOutputMap, CfgsyncClient, serve_cfgsync};
+use crate::{
+    CfgsyncClient, CfgsyncServerConfig, ClientSettings, EnvironmentError, FetchError,
+    environment::{TOKEN, token_from_env},
+    fetch_and_write_with,
+};
 
 /// The server could not serve, or the client got no files.
 const EXIT_FAILED: u8 = 1;
-/// Arguments, environment or bundle are not valid.
+/// Arguments, environment, configuration or bundle are not valid.
 const EXIT_USAGE: u8 = 2;
 const EXIT_NOT_WRITTEN: u8 = 3;
 const EXIT_NOT_RUN: u8 = 127;
 /// The exit code of a process that a signal ended is this plus the number of the signal.
 const EXIT_SIGNAL: u8 = 128;
 
-/// The variable with the token, for both commands. Not an argument, because every user of the machine can see those.
-const TOKEN: &str = "CFGSYNC_TOKEN";
-
 /// Serves the files of a bundle to its nodes.
 ///
-/// If CFGSYNC_TOKEN is set, clients need the same token.
+/// If CFGSYNC_TOKEN or CFGSYNC_TOKEN_FILE is set, clients need the same token.
 ///
-/// Exit code: 0 ended by SIGINT or SIGTERM, 1 cannot serve, 2 invalid arguments or bundle.
+/// Exit code: 0 ended by SIGINT or SIGTERM, 1 cannot serve, 2 invalid arguments, configuration or bundle.
 #[derive(Debug, Parser)]
 #[command(name = "cfgsync-server")]
 struct ServerArguments {
     /// YAML file with the files of all nodes.
-    bundle: PathBuf,
+    #[arg(required_unless_present = "config")]
+    bundle: Option<PathBuf>,
     /// Give no node its files before all nodes of the bundle have registered.
     #[arg(long)]
     wait_for_all: bool,
     /// Address to listen on; with port 0 the system chooses one.
     #[arg(long, default_value = "127.0.0.1:4400")]
     listen: SocketAddr,
+    /// YAML file that names the bundle, the address and the token file, instead of the arguments above.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["bundle", "wait_for_all", "listen"])]
+    config: Option<PathBuf>,
+    /// Check the configuration, the bundle and the token, and exit without serving.
+    #[arg(long)]
+    check: bool,
 }
 
 /// Registers a node, waits for its files, writes them, and then replaces itself with PROGRAM.
 ///
-/// If the server needs a token, it is read from CFGSYNC_TOKEN.
+/// If the server needs a token, it is read from CFGSYNC_TOKEN, or from the file that CFGSYNC_TOKEN_FILE names.
+/// CFGSYNC_METADATA_FILE names a file with the metadata.
 ///
 /// Exit code: 0 files written, 1 no files, 2 invalid arguments, 3 files not written, 127 cannot run PROGRAM, 130 and 143 ended by SIGINT and SIGTERM.
 #[derive(Debug, Parser)]
@@ -69,78 +83,157 @@ struct ClientArguments {
     identifier: String,
     /// Address at which other nodes reach this one [default: the address from which it reaches the server]
     #[arg(long, env = "CFGSYNC_IP")]
-    ip: Option<IpAddr>,
+    ip: Option<String>,
     /// JSON metadata of the node for the application.
     #[arg(long, env = "CFGSYNC_METADATA", hide_env_values = true)]
     metadata: Option<String>,
     /// Folder for files without a route.
     #[arg(long, env = "CFGSYNC_OUTPUT_DIR", required_unless_present = "routes")]
-    output_dir: Option<PathBuf>,
-    /// Targets of single files: path=target, separated by commas.
-    #[arg(long, env = "CFGSYNC_ROUTES", value_delimiter = ',', value_parser = route)]
-    routes: Vec<(String, PathBuf)>,
+    output_dir: Option<OsString>,
+    /// Targets of single files: path=target, separated by commas or line ends.
+    #[arg(long, env = "CFGSYNC_ROUTES")]
+    routes: Vec<String>,
     /// How long to wait for the files, in seconds.
-    #[arg(long, env = "CFGSYNC_DEADLINE_SECS", default_value_t = 300)]
-    deadline_secs: u64,
+    #[arg(long, env = "CFGSYNC_DEADLINE_SECS", default_value = "300")]
+    deadline_secs: String,
     /// Program to run, with its arguments.
     #[arg(last = true)]
     program: Vec<String>,
 }
 
-fn route(text: &str) -> Result<(String, PathBuf), &'static str> {
-    let (path, target) = text.split_once('=').ok_or("expected path=target")?;
-    Ok((path.to_owned(), target.into()))
+impl ClientArguments {
+    /// The value of a variable; its argument takes precedence.
+    fn variable(&self, name: &str) -> Option<OsString> {
+        let text = match name {
+            "CFGSYNC_SERVER" => self.server.clone(),
+            "CFGSYNC_IDENTIFIER" => self.identifier.clone(),
+            "CFGSYNC_IP" => self.ip.clone()?,
+            "CFGSYNC_METADATA" => self.metadata.clone()?,
+            "CFGSYNC_ROUTES" => self.routes.join(","),
+            "CFGSYNC_DEADLINE_SECS" => self.deadline_secs.clone(),
+            "CFGSYNC_OUTPUT_DIR" => return self.output_dir.clone(),
+            _ => return env::var_os(name),
+        };
+        Some(text.into())
+    }
+}
+
+/// Why [`run_cfgsync_client_from_env`] wrote no files.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum ClientRunError {
+    /// The variables are not valid.
+    #[error(transparent)]
+    Environment(#[from] EnvironmentError),
+    /// The files could not be fetched or written.
+    #[error(transparent)]
+    Fetch(#[from] FetchError),
+}
+
+/// Reads the variables of `cfgsync-client`, waits for the files of the node, writes them, and returns their paths.
+///
+/// The state of the wait is printed on stderr.
+///
+/// # Errors
+/// [`ClientRunError`].
+pub async fn run_cfgsync_client_from_env() -> Result<Vec<PathBuf>, ClientRunError> {
+    let ClientSettings {
+        server,
+        registration,
+        outputs,
+        within,
+        token,
+    } = ClientSettings::from_env()?;
+    let mut client = cfgsync_core::CfgsyncClient::new(server).with_progress(|progress| {
+        print(format_args!(
+            "{} waits: {}",
+            progress.identifier, progress.state
+        ));
+    });
+    if let Some(token) = token {
+        client = client.with_bearer_token(token);
+    }
+    Ok(fetch_and_write_with(&client, &registration, within, &outputs).await?)
+}
+
+/// The content of a server.
+enum Served {
+    Bundle(Bundle, Option<BearerToken>),
+    Configured(CfgsyncServerState),
 }
 
 /// Runs `cfgsync-server`.
 pub fn server_main() -> ExitCode {
     let arguments = ServerArguments::parse();
-    let bundle = match read_bundle(&arguments) {
-        Ok(bundle) => bundle,
-        Err(error) => {
-            let bundle = arguments.bundle.display();
-            return fail(EXIT_USAGE, format_args!("{bundle}: {error}"));
-        }
+    let (address, served) = match load(&arguments) {
+        Ok(_) if arguments.check => return ExitCode::SUCCESS,
+        Ok(loaded) => loaded,
+        Err(error) => return fail(EXIT_USAGE, in_one_line(&*error)),
     };
-    in_runtime(async {
-        tokio::select! {
-            Err(error) = serve(arguments.listen, bundle) => {
-                let error = in_one_line(&error);
-                fail(EXIT_FAILED, format_args!("cannot serve on {}: {error}", arguments.listen))
-            }
-            _ = ended_by_signal() => ExitCode::SUCCESS,
+    init_log(EnvFilter::try_from_default_env().unwrap_or_else(|_| "warn".into()));
+    match in_runtime(serve(address, served)) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            let error = in_one_line(&error);
+            fail(
+                EXIT_FAILED,
+                format_args!("cannot serve on {address}: {error}"),
+            )
         }
-    })
+    }
 }
 
-fn read_bundle(arguments: &ServerArguments) -> Result<Bundle, Box<dyn Error>> {
-    let text = fs::read_to_string(&arguments.bundle)?;
+fn load(arguments: &ServerArguments) -> Result<(SocketAddr, Served), Box<dyn Error>> {
+    if let Some(path) = &arguments.bundle {
+        let mut bundle =
+            read_bundle(path).map_err(|error| format!("{}: {error}", path.display()))?;
+        if arguments.wait_for_all {
+            bundle = bundle.wait_for_all();
+        }
+        return Ok((arguments.listen, Served::Bundle(bundle, token_from_env()?)));
+    }
+    let path = arguments
+        .config
+        .as_ref()
+        .expect("clap requires it without a bundle");
+    let config = CfgsyncServerConfig::from_file(path)?;
+    let mut state = CfgsyncServerState::new(config.open()?);
+    let token = match config.token()? {
+        None => token_from_env()?,
+        token => token,
+    };
+    if let Some(token) = token {
+        state = state.with_bearer_token(token);
+    }
+    Ok((config.address(), Served::Configured(state)))
+}
+
+fn read_bundle(path: &Path) -> Result<Bundle, Box<dyn Error>> {
     // The file is the user's own, and may be as large as the deployment needs.
-    let options = serde_saphyr::options! { with_snippet: false, budget: None };
-    let bundle: Bundle = serde_saphyr::from_str_with_options(&text, options)?;
-    Ok(if arguments.wait_for_all {
-        bundle.wait_for_all()
-    } else {
-        bundle
-    })
+    let options = || serde_saphyr::options! { with_snippet: false, budget: None };
+    Ok(from_yaml(&fs::read_to_string(path)?, options)?)
 }
 
-async fn serve(address: SocketAddr, bundle: Bundle) -> io::Result<()> {
-    let listener = TcpListener::bind(address).await?;
+async fn serve(address: SocketAddr, served: Served) -> io::Result<()> {
+    let listener = listen(address)?;
     // A closed output must not end the server.
     let _ = writeln!(io::stdout(), "serving on http://{}", listener.local_addr()?);
-    serve_cfgsync(listener, bundle, token().as_deref()).await
+    let signal = async {
+        ended_by_signal().await;
+    };
+    match served {
+        Served::Configured(state) => cfgsync_core::serve_cfgsync(listener, state, signal).await,
+        Served::Bundle(bundle, token) => tokio::select! {
+            result = serve_deployment(listener, bundle, token) => result,
+            () = signal => Ok(()),
+        },
+    }
 }
 
 /// Runs `cfgsync-client`.
 pub fn client_main() -> ExitCode {
     let arguments = ClientArguments::parse();
-    tracing_subscriber::fmt()
-        .with_writer(io::stderr)
-        .with_target(false)
-        // It would panic where stderr is closed.
-        .log_internal_errors(false)
-        .init();
+    init_log("info".into());
     if let Err(code) = in_runtime(write_files(&arguments)) {
         return code;
     }
@@ -154,35 +247,26 @@ pub fn client_main() -> ExitCode {
 
 /// Fetches and writes the files of the node. A signal ends the wait at once, but not the writing.
 async fn write_files(arguments: &ClientArguments) -> Result<(), ExitCode> {
-    let invalid = |error: Box<dyn Error>| fail(EXIT_USAGE, error);
-    let server: NodeUrl = arguments
+    let settings = ClientSettings::read(&|name| arguments.variable(name));
+    let settings = settings.map_err(|error| fail(EXIT_USAGE, error))?;
+    let server = settings
         .server
         .parse()
-        // The value is not shown, because it may have a password.
-        .map_err(|error| invalid(format!("CFGSYNC_SERVER is not a URL: {error}").into()))?;
-    let node = registration(arguments, &server).map_err(invalid)?;
-    let mut outputs = ArtifactOutputMap::default();
-    for (path, target) in &arguments.routes {
-        outputs = outputs.route(path, target);
-    }
-    if let Some(folder) = &arguments.output_dir {
-        outputs = outputs.under(folder);
-    }
-
+        .expect("the settings have a valid URL");
     let mut client = CfgsyncClient::new(server);
-    if let Some(token) = token() {
+    if let Some(token) = &settings.token {
         client = client
-            .with_token(&token)
-            .map_err(|error| invalid(error.into()))?;
+            .with_bearer_token(token)
+            .map_err(|error| fail(EXIT_USAGE, error))?;
     }
-    let within = Duration::from_secs(arguments.deadline_secs);
     let mut signal = pin!(ended_by_signal());
     let files = tokio::select! {
-        files = client.fetch_node_config(&node, within) => files,
+        files = client.fetch_node_config(&settings.registration, settings.within) => files,
         code = &mut signal => return Err(code.into()),
     };
     let files = files.map_err(|error| fail(EXIT_FAILED, in_one_line(&error)))?;
-    let written = outputs
+    let written = settings
+        .outputs
         .write(&files)
         .map_err(|error| fail(EXIT_NOT_WRITTEN, in_one_line(&error)))?;
     for target in written {
@@ -195,41 +279,14 @@ async fn write_files(arguments: &ClientArguments) -> Result<(), ExitCode> {
     }
 }
 
-fn registration(
-    arguments: &ClientArguments,
-    server: &NodeUrl,
-) -> Result<NodeRegistration, Box<dyn Error>> {
-    let ip = match arguments.ip {
-        Some(ip) => ip,
-        None => own_address(server).map_err(|error| {
-            format!("cannot find the address of this node, set CFGSYNC_IP: {error}")
-        })?,
-    };
-    let mut node = NodeRegistration::new(&arguments.identifier, ip);
-    if let Some(metadata) = &arguments.metadata {
-        node.metadata = serde_json::from_str(metadata)
-            .map_err(|error| format!("CFGSYNC_METADATA is not JSON: {error}"))?;
-    }
-    Ok(node)
-}
-
-/// The address from which this machine reaches `server`. Nothing is sent.
-fn own_address(server: &NodeUrl) -> io::Result<IpAddr> {
-    let addresses = server.expose().socket_addrs(|| None)?;
-    let Some(address) = addresses.first() else {
-        return Err(io::Error::other("the server has no address"));
-    };
-    let any: IpAddr = match address {
-        SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
-        SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
-    };
-    let socket = UdpSocket::bind((any, 0))?;
-    socket.connect(address)?;
-    Ok(socket.local_addr()?.ip())
-}
-
-fn token() -> Option<String> {
-    std::env::var(TOKEN).ok().filter(|token| !token.is_empty())
+fn init_log(filter: EnvFilter) {
+    tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_writer(io::stderr)
+        .with_target(false)
+        // It would panic where stderr is closed.
+        .log_internal_errors(false)
+        .init();
 }
 
 /// Waits for SIGINT or SIGTERM, and returns the exit code for it.

@@ -1,6 +1,7 @@
 //! Artifacts: the files that a node needs in order to start.
 
 use std::{
+    borrow::Cow,
     fmt,
     fs::{File, Permissions},
     io::{self, Write as _},
@@ -9,13 +10,15 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
+
+use crate::FileMode;
 
 /// A file that a node needs in order to start.
 ///
 /// In JSON and YAML: `{"path": "node.yaml", "content": "id: 1\n"}`, with `"mode": "0600"` for a mode other than 0644 and `"encoding": "base64"` for content that is not UTF-8.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "SerializedFile", into = "SerializedFile")]
+#[derive(Clone, PartialEq, Eq, Hash, Deserialize)]
+#[serde(try_from = "SerializedFile<'static>")]
 pub struct ArtifactFile {
     /// The path below the node's configuration folder.
     pub path: String,
@@ -61,7 +64,7 @@ impl ArtifactFile {
     /// The error of the file system; the file may be written in part.
     pub fn write_to(&self, file: &mut File) -> io::Result<()> {
         // The mode comes first, because the content may be a key.
-        file.set_permissions(Permissions::from_mode(self.mode.0))?;
+        file.set_permissions(Permissions::from_mode(self.mode.bits()))?;
         file.write_all(&self.content)
     }
 }
@@ -74,55 +77,16 @@ impl fmt::Debug for ArtifactFile {
             content,
             mode,
         } = self;
-        let mode = String::from(*mode);
         write!(f, "{path:?} (mode {mode}, {} bytes)", content.len())
-    }
-}
-
-/// Permission bits of a file, from `0000` to `0777`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct FileMode(u32);
-
-impl FileMode {
-    /// Every user may read the file: 0644.
-    pub const PUBLIC: Self = Self(0o644);
-    /// Only its owner may read the file: 0600.
-    pub const PRIVATE: Self = Self(0o600);
-    /// Every user may run the file: 0755.
-    pub const PROGRAM: Self = Self(0o755);
-
-    /// As a number.
-    pub fn bits(self) -> u32 {
-        self.0
-    }
-}
-
-impl TryFrom<String> for FileMode {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Self, String> {
-        match u32::from_str_radix(&text, 8) {
-            Ok(bits @ 0..=0o777) => Ok(Self(bits)),
-            _ => Err(format!(
-                "file mode {text:?} is not an octal number from \"0000\" to \"0777\""
-            )),
-        }
-    }
-}
-
-impl From<FileMode> for String {
-    fn from(mode: FileMode) -> Self {
-        format!("{:04o}", mode.0)
     }
 }
 
 /// An [`ArtifactFile`] in JSON and YAML.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct SerializedFile {
-    path: String,
-    content: String,
+struct SerializedFile<'a> {
+    path: Cow<'a, str>,
+    content: Cow<'a, str>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     encoding: Option<Encoding>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -135,33 +99,34 @@ enum Encoding {
     Base64,
 }
 
-impl From<ArtifactFile> for SerializedFile {
-    fn from(file: ArtifactFile) -> Self {
-        let (content, encoding) = match String::from_utf8(file.content) {
-            Ok(text) => (text, None),
-            Err(error) => (BASE64.encode(error.as_bytes()), Some(Encoding::Base64)),
+impl Serialize for ArtifactFile {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let (content, encoding) = match str::from_utf8(&self.content) {
+            Ok(text) => (text.into(), None),
+            Err(_) => (BASE64.encode(&self.content).into(), Some(Encoding::Base64)),
         };
-        Self {
-            path: file.path,
+        let file = SerializedFile {
+            path: self.path.as_str().into(),
             content,
             encoding,
-            mode: Some(file.mode).filter(|mode| *mode != FileMode::PUBLIC),
-        }
+            mode: Some(self.mode).filter(|mode| *mode != FileMode::PUBLIC),
+        };
+        file.serialize(serializer)
     }
 }
 
-impl TryFrom<SerializedFile> for ArtifactFile {
+impl TryFrom<SerializedFile<'_>> for ArtifactFile {
     type Error = String;
 
-    fn try_from(file: SerializedFile) -> Result<Self, String> {
+    fn try_from(file: SerializedFile<'_>) -> Result<Self, String> {
         let content = match file.encoding {
-            None => file.content.into_bytes(),
+            None => file.content.into_owned().into_bytes(),
             Some(Encoding::Base64) => BASE64
-                .decode(&file.content)
+                .decode(&*file.content)
                 .map_err(|error| format!("{:?} is not Base64: {error}", file.path))?,
         };
         Ok(Self {
-            path: file.path,
+            path: file.path.into_owned(),
             content,
             mode: file.mode.unwrap_or(FileMode::PUBLIC),
         })
@@ -232,7 +197,7 @@ mod tests {
             content in prop_oneof![".*".prop_map(String::into_bytes), vec(any::<u8>(), 0..100)],
             mode in 0..=0o777_u32,
         ) {
-            let file = ArtifactFile { path, content, mode: FileMode(mode) };
+            let file = ArtifactFile { path, content, mode: FileMode::new(mode).unwrap() };
             let json = serde_json::to_string(&file).unwrap();
             prop_assert_eq!(&serde_json::from_str::<ArtifactFile>(&json).unwrap(), &file);
             let yaml = serde_saphyr::to_string(&file).unwrap();

@@ -1,0 +1,13 @@
+//! The body of a response that is not successful.
+
+use serde::{Deserialize, Serialize};
+
+/// `{"code": "...", "message": "..."}`
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ErrorBody {
+    /// The reason for programs, such as `not_ready`. Empty if the server sent none.
+    #[serde(default)]
+    pub code: String,
+    /// The reason for people.
+    pub message: String,
+}

@@ -1,0 +1,16 @@
+//! Server: one router, in front of a [`Deployment`](crate::Deployment) or a [`NodeConfigSource`](crate::NodeConfigSource).
+
+pub(crate) mod deployment;
+mod limits;
+pub(crate) mod listener;
+mod prefer;
+mod refusal;
+mod request;
+mod router;
+mod source;
+mod state;
+
+pub use limits::ServerLimits;
+pub use listener::bind_loopback;
+pub use request::decode_registration;
+pub use state::{CfgsyncServerState, build_cfgsync_router, serve_cfgsync};

@@ -1,0 +1,99 @@
+//! Checks of a request: its headers, its token and its registration.
+
+use axum::{
+    Json,
+    extract::{FromRequest as _, Request},
+    http::{HeaderMap, StatusCode, header},
+};
+use tokio::time::timeout;
+
+use super::{limits::ServerLimits, refusal::Refusal, router::Settings};
+use crate::{ErrorBody, NodeRegistration};
+
+/// Reads the body of `POST /register` or `POST /node` as a server with these limits does.
+///
+/// # Errors
+/// The response of such a server.
+pub fn decode_registration(
+    body: &[u8],
+    limits: &ServerLimits,
+) -> Result<NodeRegistration, ErrorBody> {
+    let Json(node) = Json::from_bytes(body).map_err(Refusal::from)?;
+    Ok(check_identifier(node, limits)?)
+}
+
+/// The registration of an authorized request.
+pub(super) async fn receive(
+    settings: &Settings,
+    request: Request,
+) -> Result<NodeRegistration, Refusal> {
+    authorize(settings, request.headers())?;
+    let within = settings.limits.read_within;
+    let Ok(body) = timeout(within, Json::from_request(request, &())).await else {
+        let message = format!("the body did not arrive within {within:?}");
+        return Err(Refusal(
+            StatusCode::REQUEST_TIMEOUT,
+            "request_timeout",
+            message,
+        ));
+    };
+    check_identifier(body?.0, &settings.limits)
+}
+
+/// Checks the size of the headers, and the token.
+pub(super) fn authorize(settings: &Settings, headers: &HeaderMap) -> Result<(), Refusal> {
+    let ServerLimits {
+        headers_max,
+        headers_bytes_max,
+        ..
+    } = settings.limits;
+    let sizes = headers
+        .iter()
+        .map(|(name, value)| name.as_str().len() + value.len());
+    if headers.len() > headers_max || sizes.sum::<usize>() > headers_bytes_max {
+        let message = format!(
+            "a request may have {headers_max} headers with {headers_bytes_max} bytes in total"
+        );
+        return Err(Refusal::too_large("headers_too_large", message));
+    }
+    match &settings.token {
+        Some(token) if !bearer(headers).is_some_and(|given| token.matches(given)) => {
+            let message = "the server needs `Authorization: Bearer <token>` with its token";
+            Err(Refusal(
+                StatusCode::UNAUTHORIZED,
+                "unauthorised",
+                message.to_owned(),
+            ))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn bearer(headers: &HeaderMap) -> Option<&[u8]> {
+    let value = headers.get(header::AUTHORIZATION)?.as_bytes();
+    let (scheme, token) = value.split_at_checked("Bearer ".len())?;
+    scheme.eq_ignore_ascii_case(b"Bearer ").then_some(token)
+}
+
+fn check_identifier(
+    node: NodeRegistration,
+    limits: &ServerLimits,
+) -> Result<NodeRegistration, Refusal> {
+    let identifier = &node.identifier;
+    if identifier.len() > limits.identifier_bytes_max {
+        let message = format!(
+            "an identifier may have {} bytes",
+            limits.identifier_bytes_max
+        );
+        return Err(Refusal::too_large("identifier_too_large", message));
+    }
+    if identifier.is_empty() || identifier.contains(char::is_control) {
+        let message = "an identifier must not be empty or have control characters".to_owned();
+        return Err(Refusal(
+            StatusCode::UNPROCESSABLE_ENTITY,
+            "invalid_identifier",
+            message,
+        ));
+    }
+    Ok(node)
+}

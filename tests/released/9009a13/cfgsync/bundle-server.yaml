@@ -1,0 +1,4 @@
+port: 0
+source:
+  kind: bundle
+  bundle_path: bundle.yaml
