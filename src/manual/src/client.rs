@@ -16,7 +16,10 @@ use trellis_domain::{ClusterName, NodeName};
 
 use crate::{
     Action, ActionReport, ClientError, ClusterStatus, KnownClusters, Released, known_clusters,
-    registry::{RUN_LINK, check_cluster_version, check_ledgers, control_socket, run_folder},
+    registry::{
+        RUN_LINK, check_cluster_version, check_ledgers, check_supervisor, control_socket,
+        run_folder,
+    },
 };
 
 /// A cluster that is up.
@@ -61,6 +64,7 @@ impl ClusterClient {
             return Err(ClientError::Ambiguous { up: names() });
         }
         check_cluster_version(state, run)?;
+        check_supervisor(state, name, run)?;
         let folder =
             File::open(run_folder(state, run)).map_err(|error| ClientError::Unreachable {
                 name: name.clone(),

@@ -18,6 +18,7 @@ use std::{
 use trellis_bootstrap::{AbandonedRun, LedgerError, known_runs, newer_runs};
 use trellis_domain::{ClusterName, NameError, RunId};
 
+pub(crate) use legacy::check_supervisor;
 pub use version::check_cluster_version;
 pub(crate) use version::check_ledgers;
 

@@ -10,6 +10,7 @@ mod history;
 mod init;
 #[cfg(feature = "kubernetes")]
 mod inside;
+mod legacy;
 mod node;
 mod run;
 mod signals;
@@ -175,7 +176,8 @@ impl Trellis {
         trellis_systems::serve_as_node();
         raise_open_files();
         console::mask_panics();
-        let matches = ignore_empty_variables(Arguments::command()).get_matches();
+        let matches =
+            ignore_empty_variables(Arguments::command()).get_matches_from(legacy::arguments());
         let arguments = Arguments::from_arg_matches(&matches);
         let Arguments { state, command } = arguments.unwrap_or_else(|error| error.exit());
         let done = match command {

@@ -3,10 +3,14 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use clap::Args;
-use trellis_bootstrap::{AbandonedRun, Resource, known_runs};
-use trellis_manual::remove_leftovers;
+use trellis_bootstrap::{AbandonedRun, Resource, in_one_line, known_runs, newer_runs};
+use trellis_manual::{check_cluster_version, remove_leftovers};
 
-use super::{StateArguments, Trellis, block_on, console::print_progress, exit::Failure};
+use super::{
+    StateArguments, Trellis, block_on,
+    console::print_progress,
+    exit::{FAILED, Failure},
+};
 
 /// Removes the leftovers of killed runs and clusters.
 ///
@@ -42,10 +46,16 @@ pub(crate) fn run(
             "{run} is still running and cleans up for itself"
         ));
     }
-    if known.abandoned.is_empty() {
+    let mut newer = newer_runs(&folder);
+    newer.retain(|(run, _)| !known.live.contains(run));
+    if known.abandoned.is_empty() && newer.is_empty() {
         print_progress(format_args!("nothing to clean in {}", folder.display()));
     }
     let mut result = Ok(());
+    if !newer.is_empty() {
+        let refusals: Vec<String> = newer.iter().map(|(_, error)| in_one_line(error)).collect();
+        result = Err(Failure::new(FAILED, refusals.join("\n")));
+    }
     for run in known.abandoned {
         if arguments.dry_run {
             print_progress(format_args!("{} left behind:", run.run()));
@@ -104,6 +114,7 @@ pub(crate) fn clean_run(
     state: &StateArguments,
     run: AbandonedRun,
 ) -> Result<(), Failure> {
+    check_cluster_version(&state.folder()?, run.run())?;
     // An invalid settings file must not prevent the cleanup.
     let settings = state.settings().unwrap_or_default();
     let backends: BTreeSet<&str> = run.left().iter().map(|left| &*left.backend).collect();

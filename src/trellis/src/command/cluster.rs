@@ -1,6 +1,6 @@
 //! `trellis status` and `trellis down`: clusters that are up, and those whose supervisor was killed.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use clap::Args;
 use serde_json::{Value, json};
@@ -46,7 +46,7 @@ pub(crate) fn status(state: &StateArguments, arguments: &StatusArguments) -> Res
         clusters.push((name, status));
     }
     if arguments.json {
-        let clusters: Vec<Value> = clusters.iter().map(as_json).collect();
+        let clusters: Vec<Value> = clusters.iter().map(|it| as_json(&state, it)).collect();
         print_json(&json!(clusters))
     } else if clusters.is_empty() {
         print_result("no cluster is up; start one with `trellis up SPEC`")
@@ -59,7 +59,7 @@ pub(crate) fn status(state: &StateArguments, arguments: &StatusArguments) -> Res
 /// A cluster, or why its state is unknown.
 type StatusEntry = (ClusterName, Result<ClusterStatus, ClientError>);
 
-fn as_json((name, status): &StatusEntry) -> Value {
+fn as_json(state: &Path, (name, status): &StatusEntry) -> Value {
     match status {
         Ok(status) => {
             let mut value = json!(status);
@@ -74,6 +74,7 @@ fn as_json((name, status): &StatusEntry) -> Value {
                     .collect();
                 value["nodes"][index]["endpoints"] = json!(endpoints);
             }
+            super::legacy::complete_status(state, status, &mut value);
             value
         }
         Err(error) => json!({"name": name, "phase": "unknown", "why": error.to_string()}),

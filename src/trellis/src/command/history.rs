@@ -10,6 +10,7 @@ use super::{
     OUT, StateArguments,
     console::{print_json, print_result},
     exit::{Failure, NOT_FOUND},
+    legacy,
 };
 
 /// Shows the history of a run.
@@ -17,26 +18,32 @@ use super::{
 /// The leaders, the uptime of nodes and the chain heads of `trellis test`, `run` or `up`, also while it is running.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// Run folder, or its name in the default folder.
-    #[arg(default_value = "latest", value_name = "RUN")]
-    run: PathBuf,
+    /// Run folder, or its name in the default folder [default: latest]
+    #[arg(value_name = "RUN")]
+    pub(super) run: Option<PathBuf>,
     /// Only scenarios with this in their file, line or name.
     #[arg(short, long, value_name = "TEXT")]
-    scenario: Option<String>,
+    pub(super) scenario: Option<String>,
     /// Writes JSON; times are in microseconds since the run began.
     #[arg(long, conflicts_with = "html")]
-    json: bool,
+    pub(super) json: bool,
     /// Writes the time axis of each scenario to `run.html` in the run folder. Complete runs already have this page.
     #[arg(long, conflicts_with = "scenario")]
-    html: bool,
+    pub(super) html: bool,
+    #[command(flatten)]
+    pub(super) legacy: legacy::HistoryOptions,
 }
 
 pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), Failure> {
-    let folder = if arguments.run.is_dir() {
-        arguments.run.clone()
+    let run = arguments.run.clone().unwrap_or_else(|| "latest".into());
+    let folder = if run.is_dir() {
+        run
     } else {
         let out = state.settings()?.out;
-        out.unwrap_or_else(|| OUT.into()).join(&arguments.run)
+        out.unwrap_or_else(|| OUT.into()).join(run)
+    };
+    let Some(folder) = legacy::history(state, arguments, folder)? else {
+        return Ok(());
     };
     if !folder.is_dir() {
         return Err(Failure::new(

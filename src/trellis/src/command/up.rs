@@ -34,19 +34,19 @@ const NODES: usize = 3;
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     /// File that describes the cluster, or an application by its file or name, such as apps/etcd.toml or devchain
-    spec: PathBuf,
+    pub(super) spec: PathBuf,
     /// Backend for the nodes, such as docker [default: as in the file or in trellis.toml, else local]
     #[arg(long, value_name = "BACKEND")]
-    on: Option<String>,
+    pub(super) on: Option<String>,
     /// Number of nodes, with an application [default: 3]
     #[arg(long, value_name = "N")]
-    nodes: Option<NonZeroUsize>,
+    pub(super) nodes: Option<NonZeroUsize>,
     /// Name of the cluster [default: the one in the file, else the name of the file]
     #[arg(long, value_name = "NAME")]
-    name: Option<ClusterName>,
+    pub(super) name: Option<ClusterName>,
     /// Prints only errors
     #[arg(short, long)]
-    quiet: bool,
+    pub(super) quiet: bool,
 }
 
 pub(crate) fn run(
@@ -54,6 +54,24 @@ pub(crate) fn run(
     state: &StateArguments,
     arguments: &Arguments,
 ) -> Result<(), Failure> {
+    block_on(prepare(trellis, state, arguments, false)?.keep())?
+}
+
+/// A checked call. Nothing is started yet.
+pub(super) struct Prepared {
+    pub(super) app: ScenarioApp,
+    pub(super) request: UpRequest,
+    pub(super) options: UpOptions,
+    pub(super) console: Arc<Console>,
+}
+
+/// Checks a call. With `observes_borrowed`, leaders and chains are recorded also if the cluster has borrowed nodes.
+pub(super) fn prepare(
+    trellis: &Trellis,
+    state: &StateArguments,
+    arguments: &Arguments,
+    observes_borrowed: bool,
+) -> Result<Prepared, Failure> {
     let settings = state.settings()?;
     let (spec, app) = load(trellis, &settings, arguments)?;
     let on = arguments.on.as_deref().or(spec.on.as_deref());
@@ -62,8 +80,9 @@ pub(crate) fn run(
     if !scenario.sources.managed().is_empty() {
         super::require_programs(&app, &*deployer)?;
     }
-    let (app, options) = deploy(app, &scenario, settings.clone())
-        .map_err(|error| Failure::usage(error.to_string()))?;
+    let (application, options) =
+        deploy(app.clone(), &scenario, settings.clone(), observes_borrowed)
+            .map_err(|error| Failure::usage(error.to_string()))?;
     let name = arguments.name.clone().map_or_else(|| spec.name(), Ok)?;
     let folder = settings.state_folder();
     let mut attach = crate::backends::attach_providers(&settings);
@@ -74,27 +93,36 @@ pub(crate) fn run(
     trellis.legacy.add_providers(&mut attach);
     let options = trellis.legacy.recording(app.name(), options);
     let console = Arc::new(Console::new(arguments.quiet));
-    let end = CancellationToken::new();
     let request = UpRequest {
-        name: name.clone(),
+        name,
         spec_file: spec.file.display().to_string(),
         spec: scenario,
-        app,
+        app: application,
         deployer,
         attach,
         state: folder,
         progress: Arc::clone(&console) as _,
-        end: end.clone(),
+        end: CancellationToken::new(),
     };
-    let released = block_on(async {
-        cancel_on_signal(end, Arc::clone(&console))?;
-        Ok::<_, Failure>(up_with(request, options).await?)
-    })??;
-    let Some(released) = released else {
-        let text = format!("{name} was ended before it was ready");
-        return Err(Failure::new(INTERRUPTED, text));
-    };
-    report(&name, released, |text| console.note(text))
+    Ok(Prepared {
+        app,
+        request,
+        options,
+        console,
+    })
+}
+
+impl Prepared {
+    /// Starts the cluster and keeps it until its end is requested.
+    pub(super) async fn keep(self) -> Result<(), Failure> {
+        let (name, console) = (self.request.name.clone(), self.console);
+        cancel_on_signal(self.request.end.clone(), Arc::clone(&console))?;
+        let Some(released) = up_with(self.request, self.options).await? else {
+            let text = format!("{name} was ended before it was ready");
+            return Err(Failure::new(INTERRUPTED, text));
+        };
+        report(&name, released, |text| console.note(text))
+    }
 }
 
 /// The cluster and the application that the command line names.
@@ -136,6 +164,7 @@ fn deploy(
     app: ScenarioApp,
     spec: &ScenarioSpec,
     settings: RunSettings,
+    observes_borrowed: bool,
 ) -> StepResult<(Arc<dyn Application>, UpOptions)> {
     let mut chain = ChainOptions::default();
     chain
@@ -150,7 +179,8 @@ fn deploy(
         .as_ref()
         .map_or_else(|| Arc::clone(app.application()), |it| it.application());
     // Borrowed nodes are spared: observers poll several times a second, possibly for days.
-    let observes = !chain.nodes.is_empty() && spec.sources.external().is_empty();
+    let observes =
+        observes_borrowed || (!chain.nodes.is_empty() && spec.sources.external().is_empty());
     let mut options = UpOptions::default();
     // The current folder need not be writable.
     options.out = settings

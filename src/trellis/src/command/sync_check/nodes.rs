@@ -17,6 +17,7 @@ use trellis_settings::{process_variable, resolve_cell};
 use super::super::{
     StateArguments, Trellis, block_on,
     exit::{FAILED, Failure},
+    legacy,
 };
 
 /// Sources of the local nodes, and of the public peers.
@@ -30,9 +31,9 @@ pub(super) struct NodeArguments {
     /// Public peers; at least three, so that no single peer decides
     #[arg(long, value_name = "URL", num_args = 1.., required = true)]
     public: Vec<String>,
-    /// Interface of the nodes
-    #[arg(long, value_enum, default_value = "logos")]
-    wire: Wire,
+    /// Interface of the nodes [default: logos, unless they answer as Bitcoin nodes]
+    #[arg(long, value_enum)]
+    wire: Option<Wire>,
     /// Application of the nodes, by its name or file, instead of --wire
     #[arg(long, value_name = "APP", conflicts_with = "wire")]
     app: Option<String>,
@@ -65,7 +66,37 @@ impl NodeArguments {
         trellis: &Trellis,
         state: &StateArguments,
     ) -> Result<Arc<dyn ChainApp>, Failure> {
-        let app = match (&self.app, self.wire) {
+        let wire = match self.wire {
+            None if self.app.is_none() => self.find_wire(trellis, state)?,
+            wire => wire.unwrap_or(Wire::Logos),
+        };
+        self.chain_of(wire, trellis, state)
+    }
+
+    fn find_wire(&self, trellis: &Trellis, state: &StateArguments) -> Result<Wire, Failure> {
+        let nodes = |wire| {
+            let (local, public) = self.sources(&*self.chain_of(wire, trellis, state)?, state)?;
+            Ok::<_, Failure>([local, public].concat())
+        };
+        let (as_logos, as_bitcoin) = (
+            nodes(Wire::Logos)?,
+            nodes(Wire::Bitcoin).unwrap_or_default(),
+        );
+        let is_bitcoin = block_on(legacy::speaks_bitcoin(as_logos, as_bitcoin))?;
+        Ok(if is_bitcoin {
+            Wire::Bitcoin
+        } else {
+            Wire::Logos
+        })
+    }
+
+    fn chain_of(
+        &self,
+        wire: Wire,
+        trellis: &Trellis,
+        state: &StateArguments,
+    ) -> Result<Arc<dyn ChainApp>, Failure> {
+        let app = match (&self.app, wire) {
             (Some(name), _) => trellis.registry(&state.settings()?).find(name)?,
             // Unlike `logos`, it reads no file.
             (None, Wire::Logos) => crate::applications().find("devchain")?,
