@@ -10,8 +10,11 @@ mod legacy;
 mod phrases;
 #[path = "released/stored.rs"]
 mod stored;
+#[path = "released/versions.rs"]
+mod versions;
 
 use std::{
+    collections::BTreeMap,
     fs,
     os::unix::fs::symlink,
     path::{Path, PathBuf},
@@ -35,6 +38,32 @@ fn sample(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("released/e283cb3")
         .join(path)
+}
+
+/// A sample of 9009a13.
+fn earlier(path: &str) -> PathBuf {
+    sample("../9009a13").join(path)
+}
+
+/// The command in a copy of a sample folder of 9009a13.
+fn earlier_in(folder: &str) -> TrellisCommand {
+    let trellis = TrellisCommand::new(TRELLIS);
+    copy(&earlier(folder), &trellis.path(""));
+    trellis
+}
+
+fn parse(text: &str) -> serde_json::Value {
+    serde_json::from_str(text).unwrap()
+}
+
+/// All files below `path`, with their bytes.
+fn contents(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    match fs::read_dir(path) {
+        Ok(entries) => entries
+            .flat_map(|it| contents(&it.unwrap().path()))
+            .collect(),
+        Err(_) => [(path.to_owned(), fs::read(path).unwrap())].into(),
+    }
 }
 
 fn read(file: &Path) -> String {

@@ -1,5 +1,10 @@
 //! State folders and settings of 9009a13.
 
+#[path = "legacy/commands.rs"]
+mod commands;
+#[path = "legacy/records.rs"]
+mod records;
+
 use test_support::trellis_command::{Printed, TrellisCommand};
 use trellis_bootstrap::RunLedger;
 
@@ -39,6 +44,7 @@ fn up_keeps_the_node_data_of_a_running_cluster() {
             "up-to-no-good/notes",
         ],
     );
+    trellis.fails(&["down"], 1, &["demo was started by an earlier release"]);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use trellis_report::EventReader;
 
-use crate::{read, sample, trellis_in};
+use crate::{parse, read, sample, trellis_in};
 
 const RUNS: [&str; 2] = ["features", "scenario"];
 
@@ -47,10 +47,6 @@ fn clean_lists_the_leftovers_in_a_ledger() {
         known.abandoned[0].left().len(),
         released.lines().count() - 1
     );
-}
-
-fn parse(text: &str) -> Value {
-    serde_json::from_str(text).unwrap()
 }
 
 /// Checks that both are equal, except for members that objects have gained.
