@@ -1,0 +1,12 @@
+name: "{{name}}"
+key_index: {{index}}
+genesis_file: genesis.yaml
+http_listen: "{{http.listen}}"
+p2p_listen: "{{p2p.listen}}"
+p2p_advertise: "{{p2p.address}}"
+data_dir: "{{data_dir}}"
+initial_peers: {{peers}}
+ibd_peers: {{ibd_peers}}
+prolonged_bootstrap_period_ms: {{value.prolonged_bootstrap_ms}}
+leads: true
+log: "{{value.log}}"
