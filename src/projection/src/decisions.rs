@@ -1,6 +1,6 @@
 //! Decisions of operators and nodes about the views of a group, stored in one key-value bucket.
 //!
-//! The bucket holds one [`ViewPlan`] for each type of views, and the announcement of each node.
+//! The bucket holds one [`ViewPlan`] for each type of views, the announcement of each node, and its format.
 //! Every copy, every new generation and every verification follows the plan, so all of them come to the same views.
 //! A plan is changed by compare-and-set, by the node that received the request.
 
@@ -191,6 +191,27 @@ impl ViewPlan {
         let mut plan = self.clone();
         plan.add(projection, 1);
         Some(plan)
+    }
+
+    /// The plan with the decisions of a migrated store; `None` if the generation that the store serves has no place in it.
+    ///
+    /// If the group does not know that generation, it is served: the plan was made by a node without these views.
+    pub(crate) fn joined(mut self, migrated: &Self) -> Option<Self> {
+        let own = migrated.generations.get(&migrated.served)?;
+        let known = self.generations.get(&migrated.served);
+        if known.is_some_and(|it| it.hash != own.hash || it.state == GenerationState::Retired) {
+            return None;
+        }
+        let is_new = known.is_none();
+        for (number, generation) in &migrated.generations {
+            let entry = self.generations.entry(*number);
+            entry.or_insert_with(|| generation.clone());
+        }
+        if is_new {
+            self.serve(migrated.served);
+        }
+        self.dropped.extend(&migrated.dropped);
+        Some(self)
     }
 
     /// Serves `generation` from now on.

@@ -32,6 +32,7 @@ use self::{
 pub(crate) use self::{
     decode::Tenancy,
     feeds::Feed,
+    generation::HeadStart,
     handle::{Assignment, Chunk, FoldHandle, FoldOptions, Input},
 };
 use crate::{
@@ -179,12 +180,17 @@ impl FoldWorker {
             });
             // Taken after `evict`, so that it has the views that were removed from memory.
             let snapshot = self.snapshot();
+            let begun = Instant::now();
             // One event at a time: its memory is reused while it is still in the CPU cache.
             for delivery in events {
                 let event = decode(delivery, &self.options.tenancy);
                 for generation in self.generations.values_mut() {
                     generation.fold(feed, &event, self.batch, &snapshot)?;
                 }
+            }
+            let took = begun.elapsed();
+            for generation in self.generations.values_mut() {
+                generation.record_chunk(took);
             }
             self.open.since.get_or_insert_with(Instant::now);
         }
@@ -271,6 +277,7 @@ impl FoldWorker {
             }
         }
         closed.through = self.feeds.position(&self.generations);
+        self.metrics.closed(self.open.events);
         self.open = OpenBatch::default();
         self.batch += 1;
         self.is_writing = true;

@@ -5,19 +5,22 @@
 
 mod control;
 mod members;
+mod pending;
 mod reading;
 mod status;
 mod verify;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
 use thiserror::Error;
 use tokio::{
+    runtime::Handle,
     sync::{Notify, watch},
+    task::spawn_blocking,
     time::timeout,
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -29,11 +32,11 @@ pub use self::{
 };
 use crate::{
     decisions::{Bucket, Decision, DecisionContext, DecisionError, ViewPlan},
-    fold::{FoldHandle, FoldOptions, Tenancy},
+    fold::{FoldHandle, FoldOptions, HeadStart, Tenancy},
     manifest::ProjectionManifest,
     metrics::Metrics,
     settings::Settings,
-    storage::{StorageError, ViewStore},
+    storage::{Snapshot, StorageError, Target, ViewStore, open_or_migrate},
     stream::{StreamClient, StreamError},
     types::{ViewTable, ViewType},
 };
@@ -68,6 +71,8 @@ pub struct Node {
     committed: watch::Receiver<u64>,
     /// Generations that are built for verification, each with the served one.
     checks: Mutex<BTreeMap<ViewTable, ViewTable>>,
+    /// The ends of the head starts in the store, which are compared with the stream as checkpoints are.
+    head_starts: BTreeSet<u64>,
     /// Wakes the control loop in `control`.
     changed: Arc<Notify>,
     stop: CancellationToken,
@@ -77,17 +82,28 @@ pub struct Node {
 impl Node {
     /// Opens the store and starts to fold events. Stored views can be read before the server is available.
     ///
+    /// A store of an earlier format is migrated first, and the original is kept.
+    ///
     /// # Errors
-    /// The store cannot be opened, or the address of the server is not valid.
+    /// The store cannot be opened or migrated, or the address of the server is not valid.
     pub async fn start(
         settings: &Settings,
         manifest: ProjectionManifest,
     ) -> Result<Arc<Self>, StartError> {
         let metrics = Arc::default();
-        let store = ViewStore::open(&settings.storage_path, settings.storage_bytes_max)?;
-        let store = Arc::new(store);
         let changed = Arc::new(Notify::new());
         let stream = StreamClient::new(settings, Arc::clone(&changed)).await?;
+        let target = Target {
+            settings: settings.clone(),
+            manifest: manifest.clone(),
+            source: fold_options(settings).source,
+            stream: stream.clone(),
+            runtime: Handle::current(),
+        };
+        let store = spawn_blocking(move || open_or_migrate(&target)).await;
+        let store = Arc::new(store.expect("opening the store does not panic")?);
+        let pending = pending::load(&store.snapshot()?, &manifest)?;
+        let head_starts = head_starts(&store.snapshot()?)?;
         let status = watch::Sender::new(NodeStatus::stored(&store.snapshot()?)?);
         let committing = watch::Sender::new(0);
         let committed = committing.subscribe();
@@ -111,6 +127,7 @@ impl Node {
             members: watch::Sender::default(),
             committed,
             checks: Mutex::default(),
+            head_starts,
             changed,
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
@@ -122,7 +139,8 @@ impl Node {
                 .run_until_cancelled(following.bucket.follow())
                 .await;
         });
-        node.tasks.spawn(Arc::clone(&node).run_control_loop());
+        node.tasks
+            .spawn(Arc::clone(&node).run_control_loop(pending));
         node.tasks.close();
         Ok(node)
     }
@@ -201,6 +219,9 @@ impl Node {
     /// The plans of the bucket, with their revisions.
     pub(crate) fn plans(&self) -> BTreeMap<ViewType, (ViewPlan, u64)> {
         let entries = self.bucket.entries();
+        if self.bucket.refusal().is_some() {
+            return BTreeMap::new();
+        }
         let entries = entries.borrow();
         let plans = entries.iter().filter_map(|(key, entry)| {
             let view_type = key.strip_prefix(PLAN_PREFIX)?;
@@ -216,6 +237,16 @@ const PLAN_PREFIX: &str = "view.";
 
 fn plan_key(view_type: &ViewType) -> String {
     format!("{PLAN_PREFIX}{view_type}")
+}
+
+fn head_starts(snapshot: &Snapshot) -> Result<BTreeSet<u64>, StorageError> {
+    let mut ends = BTreeSet::new();
+    for table in snapshot.tables()? {
+        for checkpoint in snapshot.checkpoints(&table)? {
+            ends.extend(HeadStart::split(&checkpoint.source).map(|(_, it)| it.end()));
+        }
+    }
+    Ok(ends)
 }
 
 fn fold_options(settings: &Settings) -> FoldOptions {

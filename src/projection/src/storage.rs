@@ -25,14 +25,16 @@ use signet_libmdbx::{
     WriteFlags, tx::aliases::RwTxUnsync,
 };
 
+pub(crate) use self::legacy::{Target, open as open_or_migrate};
 pub use self::{checkpoint::Checkpoint, error::StorageError, snapshot::Snapshot};
 use crate::{
+    decisions::ViewPlan,
     quarantine::{Record, RecordKey},
     shards::{ShardId, ShardSet},
     types::{ViewKey, ViewTable, ViewType},
 };
 
-/// The format of the store. A store with another format is refused.
+/// The format of the store. A node migrates an earlier one (see `legacy`); any other is refused.
 const FORMAT: &[u8] = b"3";
 /// The file in which MDBX keeps all tables.
 const DATA_FILE: &str = "mdbx.dat";
@@ -48,7 +50,7 @@ pub struct ViewStore {
 /// The tables.
 #[derive(Clone, Copy)]
 struct Tables {
-    /// The format and the id of the store, and the served generation of each type.
+    /// The format and the id of the store, and the served generation and the pending plan of each type.
     meta: Database,
     /// The name of a generation to its checkpoints.
     checkpoints: Database,
@@ -125,6 +127,11 @@ fn of_table(table: &ViewTable, rest: &[u8]) -> Vec<u8> {
 /// The key of the served generation of a type.
 fn served_key(view_type: &ViewType) -> Vec<u8> {
     [b"served:", view_type.as_str().as_bytes()].concat()
+}
+
+/// The key of the pending plan of a type.
+fn pending_plan_key(view_type: &ViewType) -> Vec<u8> {
+    [b"plan:", view_type.as_str().as_bytes()].concat()
 }
 
 impl ViewStore {
@@ -206,6 +213,16 @@ impl ViewStore {
     pub(crate) fn serve(&self, table: &ViewTable) -> Result<(), StorageError> {
         let generation = table.generation.to_be_bytes().to_vec();
         let entry = (served_key(&table.view_type), Some(generation));
+        self.write(self.tables.meta, &[entry])
+    }
+
+    /// Keeps decisions that are not in the bucket yet; `None` removes them.
+    pub(crate) fn set_pending_plan(
+        &self,
+        view_type: &ViewType,
+        plan: Option<&ViewPlan>,
+    ) -> Result<(), StorageError> {
+        let entry = (pending_plan_key(view_type), plan.map(encode));
         self.write(self.tables.meta, &[entry])
     }
 

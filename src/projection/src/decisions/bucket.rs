@@ -1,4 +1,6 @@
 //! The key-value bucket of a group: followed by a watcher, and written by compare-and-set.
+//!
+//! The key `format` has the version of its entries; a bucket without it has version 1. A node neither writes to nor follows a bucket of another version.
 
 use std::{
     collections::BTreeMap,
@@ -17,6 +19,10 @@ use serde::Serialize;
 use tokio::{sync::watch, time::sleep};
 
 use crate::stream::StreamError;
+
+const FORMAT_KEY: &str = "format";
+/// The version of the entries. Nodes that do not know the key ignore it.
+const FORMAT: &[u8] = b"1";
 
 /// The entries of the bucket by their keys.
 pub(crate) type Entries = BTreeMap<String, Entry>;
@@ -38,6 +44,8 @@ pub(crate) struct Bucket {
     entries: watch::Sender<Entries>,
     /// When the bucket was created that was opened last, in nanoseconds since 1970.
     created: watch::Sender<i128>,
+    /// Why the bucket that was opened last cannot be used.
+    refusal: watch::Sender<Option<String>>,
 }
 
 impl Bucket {
@@ -47,6 +55,7 @@ impl Bucket {
             name: name.to_owned(),
             entries: watch::Sender::default(),
             created: watch::Sender::default(),
+            refusal: watch::Sender::default(),
         }
     }
 
@@ -55,11 +64,46 @@ impl Bucket {
         self.entries.subscribe()
     }
 
+    /// The reason and the remedy, if the bucket has another format.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        let entries = self.entries.borrow();
+        let seen = entries
+            .get(FORMAT_KEY)
+            .and_then(|it| self.refuse(&it.value));
+        seen.or_else(|| self.refusal.borrow().clone())
+    }
+
+    fn refuse(&self, format: &[u8]) -> Option<String> {
+        (format != FORMAT).then(|| {
+            format!(
+                "the bucket {} has the unsupported format {}; run the release that wrote it, or set another group",
+                self.name,
+                String::from_utf8_lossy(format)
+            )
+        })
+    }
+
+    /// Refuses a bucket of another format, and marks one that has no marker.
+    async fn check_format(&self, store: &Store) -> Result<(), StreamError> {
+        let found = store.get(FORMAT_KEY).await;
+        let found = found.map_err(|error| StreamError::server("return a key", error))?;
+        let refusal = found.as_ref().and_then(|format| self.refuse(format));
+        self.refusal.send_replace(refusal.clone());
+        if let Some(refusal) = refusal {
+            return Err(StreamError::server("provide a usable bucket", refusal));
+        }
+        if found.is_none() {
+            // Another node may be first, and a bucket without the marker is valid.
+            let _ = store.update(FORMAT_KEY, FORMAT.into(), 0).await;
+        }
+        Ok(())
+    }
+
     /// Follows the bucket until the future is dropped, and creates it if there is none.
     pub(crate) async fn follow(&self) {
         const RETRY_INTERVAL: Duration = Duration::from_millis(500);
         loop {
-            if let Err(error) = self.follow_once().await {
+            if let Err(error) = Box::pin(self.follow_once()).await {
                 tracing::debug!(%error, bucket = self.name, "cannot follow the bucket");
             }
             sleep(RETRY_INTERVAL).await;
@@ -106,6 +150,7 @@ impl Bucket {
         let created = created(&store);
         self.created
             .send_if_modified(|known| std::mem::replace(known, created) != created);
+        self.check_format(&store).await?;
         Ok(store)
     }
 

@@ -3,26 +3,29 @@
 //! All generations are treated alike: served, new, old or under verification, with all shards or some.
 
 mod apply;
+mod head_start;
 mod release;
 mod share;
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
     sync::Arc,
+    time::Duration,
 };
 
 use prometheus_client::metrics::histogram::Histogram;
 
+pub(crate) use self::head_start::HeadStart;
 pub(super) use self::share::Share;
 use super::{Assignment, FoldOptions, decode::Decoded, views::Views};
 use crate::{
     manifest::Projection,
-    metrics::Metrics,
+    metrics::{Folding, Metrics},
     node::{GenerationStatus, Role},
     quarantine::{Record, RecordKey},
     shards::ShardSet,
     storage::{Checkpoint, Part, Snapshot, StorageError},
-    stream::{StreamState, examine},
+    stream::StreamState,
     types::{StoredView, Text, ViewKey},
 };
 
@@ -53,6 +56,9 @@ pub(super) struct Generation {
     options: FoldOptions,
     metrics: Arc<Metrics>,
     gas: Histogram,
+    folding: Folding,
+    /// The events of the current chunk that were folded, and those that were read again.
+    counted: (u64, u64),
     drafts: apply::Drafts,
 }
 
@@ -87,6 +93,8 @@ impl Generation {
             options: options.clone(),
             metrics: Arc::clone(metrics),
             gas: metrics.gas(table),
+            folding: metrics.folding(table),
+            counted: (0, 0),
             drafts: apply::Drafts::default(),
             projection,
         })
@@ -186,10 +194,7 @@ impl Generation {
             {
                 continue;
             }
-            if share.checkpoint.published.is_none() {
-                share.checkpoint.stream_created = facts.created;
-            }
-            let blocked = examine(facts, &share.checkpoint, &source, gap).err();
+            let blocked = share.examine(facts, &source, gap).err();
             if let Some(reason) = blocked.as_ref().filter(|_| blocked != share.blocked) {
                 let advice = reason.advice(&table.view_type);
                 tracing::error!(projection = %table, %reason, advice, "not updated");
@@ -207,15 +212,25 @@ impl Generation {
         snapshot: &Snapshot,
     ) -> Result<(), StorageError> {
         let sequence = decoded.delivery.sequence;
-        let reading = self
-            .shares
-            .iter()
-            .filter(|share| share.reads(feed, sequence));
-        let shards = reading.fold(ShardSet::NONE, |all, share| all | share.checkpoint.shards);
+        let mut shards = ShardSet::NONE;
+        for share in &mut self.shares {
+            if !share.reads(feed, sequence) {
+                continue;
+            }
+            if share.has_applied(decoded) {
+                share.advance(sequence, decoded.delivery.published);
+                self.is_moved = true;
+            } else {
+                shards = shards | share.checkpoint.shards;
+            }
+        }
         if shards.is_empty() {
+            let is_read = self.shares.iter().any(|share| share.feed == Some(feed));
+            self.counted.1 += u64::from(is_read);
             return Ok(());
         }
         let blocked = self.apply(decoded, shards, batch, snapshot)?;
+        self.counted.0 += u64::from(blocked.is_none());
         self.is_moved = true;
         for share in &mut self.shares {
             if !share.reads(feed, sequence) {
@@ -230,6 +245,16 @@ impl Generation {
             }
         }
         Ok(())
+    }
+
+    /// Records the metrics of a chunk, which all generations together folded in `took`.
+    pub(super) fn record_chunk(&mut self, took: Duration) {
+        let (folded, duplicates) = std::mem::take(&mut self.counted);
+        self.folding.events.inc_by(folded);
+        self.folding.duplicates.inc_by(duplicates);
+        if folded > 0 {
+            self.folding.seconds.observe(took.as_secs_f64());
+        }
     }
 
     /// Records the progress of a feed. Returns whether a checkpoint has changed.
@@ -253,8 +278,9 @@ impl Generation {
                 share.advance(sequence, published);
                 is_moved = true;
             }
-            if is_live && pending <= LAG_MAX {
-                share.caught_up = true;
+            if is_live && pending <= LAG_MAX && !share.has_head_start() {
+                // Also without new events, because the status is published after a commit.
+                is_moved |= !std::mem::replace(&mut share.caught_up, true);
                 is_moved |= !std::mem::replace(&mut share.checkpoint.complete, true);
             }
         }

@@ -10,6 +10,7 @@ use tokio::{
 use super::{
     Node, NodeState, Role,
     members::{ANNOUNCED_EVERY, MEMBER_PREFIX, Member, PRUNED_AFTER, owners},
+    pending::PendingPlans,
     plan_key,
     reading::Readers,
 };
@@ -39,12 +40,18 @@ struct LoopState {
     /// When to try the stream again after a failure.
     retry_at: Option<Instant>,
     programs: BTreeMap<String, Arc<Program>>,
+    pending: PendingPlans,
+    /// Whether the node waits because it cannot follow the bucket.
+    is_held: bool,
 }
 
 impl Node {
     /// Runs the control loop until the node is stopped.
-    pub(super) async fn run_control_loop(self: Arc<Self>) {
-        let mut state = LoopState::default();
+    pub(super) async fn run_control_loop(self: Arc<Self>, pending: PendingPlans) {
+        let mut state = LoopState {
+            pending,
+            ..LoopState::default()
+        };
         let mut ticks = interval(INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut entries = self.bucket.entries();
@@ -62,11 +69,8 @@ impl Node {
             }
             self.members.send_replace(self.live_members());
             self.announce(&mut state).await;
-            // Until the watcher has shown this announcement, other nodes may be unknown.
-            if self.bucket.entries().borrow().contains_key(&self.key()) {
-                self.plan().await;
-                self.assign(&mut state);
-            }
+            let followed = self.follow_plans(&mut state).await;
+            self.hold(&mut state, followed.err());
             self.attach(&mut state).await;
         }
         // Other nodes send no more queries here, and take over the shards if this node does not return.
@@ -76,6 +80,42 @@ impl Node {
         };
         let _ = timeout(LEAVE_TIMEOUT, self.bucket.put(&self.key(), &leaving)).await;
         state.readers.end().await;
+    }
+
+    /// Updates the plans and the assignment. The error is the reason why the node must wait.
+    async fn follow_plans(&self, state: &mut LoopState) -> Result<(), String> {
+        if let Some(refusal) = self.bucket.refusal() {
+            return Err(refusal);
+        }
+        // Until the watcher has shown this announcement, other nodes may be unknown.
+        if !self.bucket.entries().borrow().contains_key(&self.key()) {
+            return Ok(());
+        }
+        self.publish_pending(&mut state.pending).await?;
+        if state.pending.is_empty() {
+            self.plan().await;
+            self.assign(state);
+        }
+        Ok(())
+    }
+
+    /// Shows the node as waiting for as long as there is a `reason`.
+    fn hold(&self, state: &mut LoopState, reason: Option<String>) {
+        let was_held = std::mem::replace(&mut state.is_held, reason.is_some());
+        let next = match reason {
+            Some(reason) => NodeState::Waiting { reason },
+            None if !was_held => return,
+            None if state.readers.is_empty() => NodeState::Starting,
+            None => NodeState::Running,
+        };
+        self.status.send_if_modified(|status| {
+            let is_new = status.state != next;
+            if is_new && let NodeState::Waiting { reason } = &next {
+                tracing::error!(reason, "cannot follow the decisions of the group");
+            }
+            status.state = next;
+            is_new
+        });
     }
 
     fn handle_feed_error(&self, state: &mut LoopState, feed: u64, error: &StreamError) {
@@ -284,7 +324,9 @@ impl Node {
         let checkpoints = {
             let status = self.status.borrow();
             let checkpoints = status.generations.iter().map(|one| one.folded);
-            checkpoints.collect()
+            checkpoints
+                .chain(self.head_starts.iter().copied())
+                .collect()
         };
         let facts = match self.stream.facts(&checkpoints).await {
             Ok(facts) => facts,

@@ -15,9 +15,7 @@ pub enum StorageError {
     #[error("the store in {} is open in another process; stop it, or set another storage_path", .0.display())]
     Locked(PathBuf),
     /// Another version wrote the store.
-    #[error(
-        "unsupported store format {0} in storage_path; run the release that wrote the store, or set storage_path to an empty folder to rebuild the views from the events that the stream still has"
-    )]
+    #[error("unsupported store format {0} in storage_path; {advice}", advice = format_advice(.0))]
     Format(String),
     /// The disk is full, or reports the same error as a full one.
     #[error("the disk is full or failing")]
@@ -34,6 +32,15 @@ pub enum StorageError {
     /// An entry of the store cannot be decoded.
     #[error("the store contains an invalid {0}")]
     Undecodable(&'static str, #[source] serde_json::Error),
+}
+
+fn format_advice(format: &str) -> &'static str {
+    match format {
+        "1" | "2" => "start a node on it, which migrates it",
+        _ => {
+            "run the release that wrote the store, or set storage_path to an empty folder to rebuild the views from the events that the stream still has"
+        }
+    }
 }
 
 // MDBX passes on errors of the system, by their numbers on Linux.

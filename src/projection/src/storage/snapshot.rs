@@ -5,8 +5,9 @@ use std::{borrow::Cow, collections::BTreeSet, iter};
 use serde::de::DeserializeOwned;
 use signet_libmdbx::{Database, tx::aliases::RoTxUnsync};
 
-use super::{Checkpoint, StorageError, Tables, of_table, served_key};
+use super::{Checkpoint, StorageError, Tables, of_table, pending_plan_key, served_key};
 use crate::{
+    decisions::ViewPlan,
     quarantine::{Record, RecordKey},
     shards::{ShardId, ShardSet},
     types::{StoredView, TenantScope, ViewId, ViewKey, ViewTable, ViewType},
@@ -31,6 +32,15 @@ impl Snapshot {
         let found = self.get(self.tables.meta, &served_key(view_type))?;
         let generation = found.and_then(|bytes| bytes.try_into().ok());
         Ok(generation.map(|generation| ViewTable::new(view_type, u32::from_be_bytes(generation))))
+    }
+
+    /// The decisions about `view_type` that are not in the bucket yet.
+    pub(crate) fn pending_plan(
+        &self,
+        view_type: &ViewType,
+    ) -> Result<Option<ViewPlan>, StorageError> {
+        let found = self.get(self.tables.meta, &pending_plan_key(view_type))?;
+        found.map(|bytes| decode("plan", &bytes)).transpose()
     }
 
     /// The last event that is in all views of `shards`; `None` if some of them are not stored.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{Generation, Snapshot, StorageError, apply::Change};
 use crate::{
     fold::decode::{Rejection, envelope},
-    quarantine::{Record, RecordKey},
+    quarantine::{Fault, Record, RecordKey},
     shards::ShardSet,
     types::ViewKey,
 };
@@ -60,10 +60,15 @@ impl Generation {
         let mut events = events.into_iter().peekable();
         // Only the first event has failed; the others wait for it.
         let first = events.next_if(|(first, _)| self.dropped.contains(&first.sequence));
-        let Some((first, _)) = first else {
-            return Ok(());
-        };
-        self.remove_record(first);
+        // In a migrated store, the failed event may have been removed without releasing the others.
+        let is_free = events
+            .peek()
+            .is_some_and(|(_, it)| it.fault == Fault::Waiting);
+        match first {
+            Some((first, _)) => self.remove_record(first),
+            None if is_free => {}
+            None => return Ok(()),
+        }
         self.parked.remove(key);
         let at = self
             .views
