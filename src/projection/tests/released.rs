@@ -1,4 +1,4 @@
-//! Today's node accepts the settings, flags and store of e283cb3, and leaves stores of format 1 intact; see `tests/released/README.md`.
+//! Today's node accepts the settings, flags and store of e283cb3, and opening a store of format 1 without a node leaves it intact; see `tests/released/README.md`.
 
 #[path = "../../../tests/released/command_lines.rs"]
 mod command_lines;
