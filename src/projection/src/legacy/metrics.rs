@@ -77,8 +77,7 @@ fn family(line: &str) -> &str {
 fn oldest_record(node: &Node, table: &str) -> Option<f64> {
     let (view_type, generation) = table.rsplit_once('@')?;
     let table = ViewTable::new(&view_type.into(), generation.parse().ok()?);
-    let first = node.store().snapshot().ok()?.records(&table).ok()?;
-    let first = first.into_iter().next().map(|(_, record)| record);
+    let first = node.store().snapshot().ok()?.first_record(&table).ok()?;
     Some(first.map_or(0.0, |record| age(record.published).as_secs_f64()))
 }
 
