@@ -15,6 +15,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("readable", &[]),
     ("node-http", &[]),
     ("released-book", &[]),
+    ("released-book-9009a13", &[]),
     ("outside-crate", &[]),
     ("trellis-domain", &["readable"]),
     ("trellis-gherkin", &[]),
