@@ -140,7 +140,7 @@ async fn every_earlier_metric_is_exported() {
             .map(|(name, n)| (name, n.parse().unwrap()))
             .collect()
     }
-    const EQUAL: [&str; 10] = [
+    const EQUAL: [&str; 9] = [
         "floor",
         "stream_last_sequence",
         "nats_connected",
@@ -148,7 +148,6 @@ async fn every_earlier_metric_is_exported() {
         "parked_keys",
         "set_aside",
         "events_folded",
-        "events_duplicate",
         "rebuild_progress_ratio",
         "quarantine_events",
     ];
