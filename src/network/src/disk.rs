@@ -1,0 +1,134 @@
+//! A disk that can be limited and filled without root: a tmpfs in the mount namespace of the nodes.
+
+use std::{
+    io,
+    os::fd::{AsRawFd as _, OwnedFd},
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use rustix::{
+    fs::{FallocateFlags, Mode, OFlags, fallocate, fstat, fstatvfs, openat},
+    io::Errno,
+};
+
+use crate::{Namespaces, NetworkError, control::During as _, keeper::Request};
+
+/// The size of a disk without a limit, as for any tmpfs.
+const UNLIMITED: &str = "50%";
+/// A disk without a limit is shrunk to its content and this much before it is filled.
+const MARGIN_BYTES: u64 = 16 << 20;
+/// A node that keeps freeing space is outrun after a few rounds, or never.
+const FILL_ROUNDS_MAX: usize = 1_000;
+
+/// The disk of one folder. Its content is in memory, outlives processes, and is only visible in the namespaces and through [`Disk::path`].
+#[derive(Debug)]
+pub struct Disk {
+    namespaces: Arc<Namespaces>,
+    folder: PathBuf,
+    root: OwnedFd,
+    size_bytes: Option<u64>,
+    /// A file without a name that takes the free space.
+    ballast: Option<OwnedFd>,
+}
+
+impl Disk {
+    /// Mounts an empty disk without a limit on `folder`. Blocks.
+    ///
+    /// # Errors
+    /// A system that refuses the mount.
+    pub fn mount(namespaces: &Arc<Namespaces>, folder: &Path) -> Result<Self, NetworkError> {
+        let root = namespaces.open(&Request::Mount(folder.to_owned()), None);
+        Ok(Self {
+            namespaces: Arc::clone(namespaces),
+            folder: folder.to_owned(),
+            root: root.during(format!("mount a disk on {}", folder.display()))?,
+            size_bytes: None,
+            ballast: None,
+        })
+    }
+
+    /// Its root, as a path for this process.
+    pub fn path(&self) -> PathBuf {
+        format!("/proc/self/fd/{}/.", self.root.as_raw_fd()).into()
+    }
+
+    /// Sets its size, which also frees it. Blocks.
+    ///
+    /// # Errors
+    /// A size below its content.
+    pub fn limit(&mut self, bytes: u64) -> Result<(), NetworkError> {
+        self.ballast = None;
+        let used = self.used_bytes().during("read the size of the disk")?;
+        let action = format!(
+            "limit a disk that holds {} MiB to {} MiB",
+            used.div_ceil(1 << 20),
+            bytes >> 20
+        );
+        if used > bytes {
+            let advice = "choose a larger size, or set it before the node starts";
+            return Err(io::Error::other(advice)).during(action);
+        }
+        self.resize(Some(bytes)).during(action)?;
+        self.size_bytes = Some(bytes);
+        Ok(())
+    }
+
+    /// Takes all free space, and confirms that none is left. Blocks.
+    ///
+    /// # Errors
+    /// Too little memory.
+    pub fn fill(&mut self) -> Result<(), NetworkError> {
+        self.take_free_space().during("fill the disk")
+    }
+
+    /// Gives back the space that [`Disk::fill`] took. Blocks.
+    ///
+    /// # Errors
+    /// A disk that was not filled.
+    pub fn free(&mut self) -> Result<(), NetworkError> {
+        let freed = match self.ballast.take() {
+            Some(_) => self.resize(self.size_bytes),
+            None => Err(io::Error::other("it was not filled")),
+        };
+        freed.during("free the disk")
+    }
+
+    fn take_free_space(&mut self) -> io::Result<()> {
+        if self.ballast.is_none() && self.size_bytes.is_none() {
+            self.resize(Some(self.used_bytes()? + MARGIN_BYTES))?;
+        }
+        let ballast = if let Some(ballast) = &self.ballast {
+            ballast
+        } else {
+            let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
+            let ballast = openat(&self.root, ".", flags, Mode::WUSR)?;
+            self.ballast.insert(ballast)
+        };
+        for _ in 0..FILL_ROUNDS_MAX {
+            let disk = fstatvfs(&self.root)?;
+            if disk.f_bavail == 0 {
+                return Ok(());
+            }
+            let end = fstat(ballast)?.st_size.unsigned_abs();
+            let free = disk.f_bavail * disk.f_frsize;
+            match fallocate(ballast, FallocateFlags::empty(), end, free) {
+                // The node has written meanwhile.
+                Ok(()) | Err(Errno::NOSPC | Errno::INTR) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Err(io::Error::other("its free space keeps changing"))
+    }
+
+    fn used_bytes(&self) -> io::Result<u64> {
+        let disk = fstatvfs(&self.root)?;
+        Ok((disk.f_blocks - disk.f_bfree) * disk.f_frsize)
+    }
+
+    fn resize(&self, bytes: Option<u64>) -> io::Result<()> {
+        let size = bytes.map_or_else(|| UNLIMITED.to_owned(), |bytes| bytes.to_string());
+        let request = Request::Resize(self.folder.clone(), size);
+        self.namespaces.execute(&request, None)
+    }
+}

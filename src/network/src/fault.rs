@@ -1,0 +1,316 @@
+//! Network faults as data. Together they give one rule to each directed link.
+
+use std::{collections::BTreeSet, fmt, mem::discriminant, time::Duration};
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+use trellis_domain::NodeName;
+
+use crate::{Counters, LinkCounters, Loss, Rate, Rule};
+
+/// The longest delay.
+const DELAY_MAX: Duration = Duration::from_mins(1);
+
+/// A fault that cannot be injected, with the reason.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[error("{0}")]
+pub struct InvalidFault(String);
+
+impl InvalidFault {
+    /// A fault that is invalid for `reason`.
+    pub fn new(reason: impl Into<String>) -> Self {
+        Self(reason.into())
+    }
+}
+
+/// A change of some links between nodes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum NetworkFault {
+    /// Cuts all links to and from a node.
+    Isolate(NodeName),
+    /// Cuts the links between all nodes that share no group.
+    Partition(Vec<BTreeSet<NodeName>>),
+    /// Cuts one direction.
+    Cut {
+        /// The sender.
+        from: NodeName,
+        /// The receiver.
+        to: NodeName,
+    },
+    /// Impairs all links to and from a node.
+    Impair(NodeName, Impairment),
+}
+
+/// A defect of a link that still carries packets. It applies to each direction by itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Impairment {
+    /// Holds each packet back.
+    Delay {
+        /// The mean time.
+        delay: Duration,
+        /// The most that a delay differs from the mean.
+        jitter: Duration,
+    },
+    /// Drops packets at random.
+    Loss(Loss),
+    /// Limits the bandwidth.
+    Rate(Rate),
+}
+
+/// The active faults, oldest first. Where two impairments of one kind meet, the later one applies.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NetworkState(Vec<NetworkFault>);
+
+impl NetworkState {
+    /// The rule of the link from `from` to `to`.
+    pub fn rule(&self, from: &NodeName, to: &NodeName) -> Rule {
+        let mut rule = Rule::default();
+        for fault in self.0.iter().filter(|fault| fault.affects(from, to)) {
+            match fault.impairment() {
+                None => rule.is_cut = true,
+                Some(Impairment::Delay { delay, jitter }) => {
+                    (rule.delay, rule.jitter) = (delay, jitter);
+                }
+                Some(Impairment::Loss(loss)) => rule.loss = Some(loss),
+                Some(Impairment::Rate(rate)) => rule.rate = Some(rate),
+            }
+        }
+        rule
+    }
+
+    /// Whether no fault is active.
+    pub fn is_healed(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether a rule must see single packets, and not the batches that the kernel makes of them.
+    pub(crate) fn needs_single_packets(&self) -> bool {
+        let mut impairments = self.0.iter().filter_map(NetworkFault::impairment);
+        impairments.any(|it| matches!(it, Impairment::Loss(_) | Impairment::Rate(_)))
+    }
+}
+
+impl FromIterator<NetworkFault> for NetworkState {
+    fn from_iter<I: IntoIterator<Item = NetworkFault>>(faults: I) -> Self {
+        Self(faults.into_iter().collect())
+    }
+}
+
+impl NetworkFault {
+    /// The nodes that it names.
+    pub fn nodes(&self) -> BTreeSet<&NodeName> {
+        match self {
+            Self::Isolate(node) | Self::Impair(node, _) => BTreeSet::from([node]),
+            Self::Partition(groups) => groups.iter().flatten().collect(),
+            Self::Cut { from, to } => BTreeSet::from([from, to]),
+        }
+    }
+
+    /// Its impairment; `None` if it cuts links.
+    pub fn impairment(&self) -> Option<Impairment> {
+        match self {
+            Self::Impair(_, impairment) => Some(*impairment),
+            _ => None,
+        }
+    }
+
+    /// Whether it takes the place of `earlier`: an impairment of the same kind and node.
+    pub fn replaces(&self, earlier: &Self) -> bool {
+        match (self, earlier) {
+            (Self::Impair(node, new), Self::Impair(other, old)) => {
+                node == other && discriminant(new) == discriminant(old)
+            }
+            _ => false,
+        }
+    }
+
+    /// Checks that it can have an effect in a cluster of the nodes `members`.
+    ///
+    /// # Errors
+    /// A partition that leaves a member out or separates nothing, a link from a node to itself, or a delay out of range.
+    pub fn check(&self, members: &[NodeName]) -> Result<(), InvalidFault> {
+        let named = self.nodes();
+        let problem = match self {
+            Self::Partition(_) if members.iter().any(|node| !named.contains(node)) => {
+                let missing = members.iter().filter(|node| !named.contains(node));
+                format!(
+                    "the partition has no group for {}; name every node",
+                    list(missing)
+                )
+            }
+            Self::Partition(groups) if groups.iter().any(BTreeSet::is_empty) => {
+                "a group of the partition has no node".to_owned()
+            }
+            Self::Partition(_) if !self.separates(&named) => {
+                "the partition separates no nodes; make at least two groups, each with a node of its own".to_owned()
+            }
+            Self::Cut { from, to } if from == to => {
+                format!("there is no link from {from} to itself; name two nodes")
+            }
+            Self::Impair(_, impairment) => return impairment.check(),
+            _ => return Ok(()),
+        };
+        Err(InvalidFault(problem))
+    }
+
+    /// The counters of its links in `counters`, added up.
+    pub fn counters(&self, counters: &Counters) -> LinkCounters {
+        let links = counters.links();
+        let own = links.filter(|(from, to, _)| self.affects(from, to));
+        own.fold(LinkCounters::default(), |sum, (.., link)| sum.plus(link))
+    }
+
+    /// How many packets of `counters` were dropped or held back in the way of this fault.
+    pub fn touched(&self, counters: &LinkCounters) -> u64 {
+        match self.impairment() {
+            None => counters.cut,
+            Some(Impairment::Delay { .. }) => counters.delayed,
+            Some(Impairment::Loss(_)) => counters.lost,
+            Some(Impairment::Rate(_)) => counters.paced + counters.overflowed,
+        }
+    }
+
+    fn separates(&self, nodes: &BTreeSet<&NodeName>) -> bool {
+        let is_apart = |from: &&NodeName| nodes.iter().any(|to| self.affects(from, to));
+        nodes.iter().any(is_apart)
+    }
+
+    fn affects(&self, sender: &NodeName, receiver: &NodeName) -> bool {
+        sender != receiver
+            && match self {
+                Self::Isolate(node) | Self::Impair(node, _) => node == sender || node == receiver,
+                Self::Partition(groups) => !groups
+                    .iter()
+                    .any(|group| group.contains(sender) && group.contains(receiver)),
+                Self::Cut { from, to } => from == sender && to == receiver,
+            }
+    }
+}
+
+impl Impairment {
+    /// Checks its quantities.
+    ///
+    /// # Errors
+    /// A delay of nothing or of more than a minute, or more jitter than delay.
+    pub fn check(&self) -> Result<(), InvalidFault> {
+        let problem = match *self {
+            Self::Delay { delay, .. } if delay.is_zero() || delay > DELAY_MAX => {
+                format!("cannot delay packets by {delay:?}; expected more than 0 and at most 60s")
+            }
+            Self::Delay { delay, jitter } if jitter > delay => format!(
+                "a jitter of {jitter:?} is more than the delay of {delay:?}; packets cannot arrive early"
+            ),
+            _ => return Ok(()),
+        };
+        Err(InvalidFault(problem))
+    }
+}
+
+fn list<'a>(nodes: impl IntoIterator<Item = &'a NodeName>) -> String {
+    let names: Vec<&str> = nodes.into_iter().map(NodeName::as_str).collect();
+    names.join(", ")
+}
+
+impl fmt::Display for NetworkFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Isolate(node) => write!(f, "isolation of {node}"),
+            Self::Partition(groups) => {
+                let groups: Vec<String> = groups.iter().map(list).collect();
+                write!(f, "partition into {}", groups.join(" | "))
+            }
+            Self::Cut { from, to } => write!(f, "cut from {from} to {to}"),
+            Self::Impair(node, impairment) => write!(f, "{impairment} on the links of {node}"),
+        }
+    }
+}
+
+impl fmt::Display for Impairment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Delay { delay, jitter } if jitter.is_zero() => write!(f, "delay of {delay:?}"),
+            Self::Delay { delay, jitter } => write!(f, "delay of {delay:?} ± {jitter:?}"),
+            Self::Loss(loss) => write!(f, "loss of {loss}"),
+            Self::Rate(rate) => write!(f, "limit of {rate}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn node(name: char) -> NodeName {
+        name.to_string().parse().unwrap()
+    }
+
+    fn partition(groups: &[&str]) -> NetworkFault {
+        let group = |names: &&str| names.chars().map(node).collect();
+        NetworkFault::Partition(groups.iter().map(group).collect())
+    }
+
+    /// The cut links among A, B and C.
+    fn cuts(fault: NetworkFault) -> String {
+        let state = NetworkState::from_iter([fault]);
+        let links = "ABC"
+            .chars()
+            .flat_map(|a| "ABC".chars().map(move |b| (a, b)));
+        let cut = links.filter(|(a, b)| state.rule(&node(*a), &node(*b)).is_cut);
+        let cut: Vec<String> = cut.map(|(a, b)| format!("{a}{b}")).collect();
+        cut.join(" ")
+    }
+
+    #[test]
+    fn each_fault_cuts_its_links_only() {
+        assert_eq!(cuts(NetworkFault::Isolate(node('B'))), "AB BA BC CB");
+        let (from, to) = (node('C'), node('A'));
+        assert_eq!(cuts(NetworkFault::Cut { from, to }), "CA");
+        assert_eq!(cuts(partition(&["A", "BC"])), "AB AC BA CA");
+        assert_eq!(cuts(partition(&["AB", "BC"])), "AC CA", "B is a bridge");
+        assert_eq!(cuts(partition(&["A", "B"])), "AB AC BA BC CA CB");
+    }
+
+    #[test]
+    fn impairments_of_other_kinds_add_up_and_the_later_of_one_kind_applies() {
+        let delay = |name, millis| {
+            let (delay, jitter) = (Duration::from_millis(millis), Duration::ZERO);
+            NetworkFault::Impair(node(name), Impairment::Delay { delay, jitter })
+        };
+        let loss = NetworkFault::Impair(node('A'), Impairment::Loss("5".parse().unwrap()));
+        assert!(delay('A', 2).replaces(&delay('A', 1)));
+        assert!(!delay('B', 2).replaces(&delay('A', 1)) && !loss.replaces(&delay('A', 1)));
+        let state = NetworkState::from_iter([delay('A', 10), loss, delay('B', 20)]);
+        let rule = state.rule(&node('A'), &node('B'));
+        assert!(rule.delay.as_millis() == 20 && rule.loss.is_some() && !rule.is_cut);
+        assert_eq!(state.rule(&node('C'), &node('A')).delay.as_millis(), 10);
+        assert!(state.rule(&node('C'), &node('D')).is_clear());
+    }
+
+    #[test]
+    fn a_fault_without_an_effect_is_refused() {
+        let members = ['A', 'B', 'C'].map(node);
+        let delay = |delay, jitter| {
+            let [delay, jitter] = [delay, jitter].map(Duration::from_secs);
+            NetworkFault::Impair(node('A'), Impairment::Delay { delay, jitter })
+        };
+        let (from, to) = (node('A'), node('A'));
+        for (fault, message) in [
+            (partition(&["A", "B"]), "no group for C"),
+            (partition(&["ABC"]), "separates no nodes"),
+            (partition(&["AB", "BC", "AC"]), "separates no nodes"),
+            (partition(&["A", "BC", ""]), "has no node"),
+            (NetworkFault::Cut { from, to }, "to itself"),
+            (delay(0, 0), "more than 0"),
+            (delay(61, 0), "at most 60s"),
+            (delay(1, 2), "more than the delay"),
+        ] {
+            let error = fault.check(&members).unwrap_err().to_string();
+            assert!(error.contains(message), "{fault}: {error}");
+        }
+        assert_eq!(partition(&["AB", "BC"]).check(&members), Ok(()));
+    }
+}

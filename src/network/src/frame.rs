@@ -1,0 +1,37 @@
+//! Frames of a packet socket: a virtio-net header with the offloads of the kernel, an Ethernet header, and an IPv4 packet.
+
+use std::net::Ipv4Addr;
+
+/// The sizes of both headers before the IP packet.
+const OFFLOAD_BYTES: usize = 10;
+const PACKET_AT: usize = OFFLOAD_BYTES + 14;
+/// The largest frame: a batch of the kernel has at most 64 KiB.
+pub(crate) const FRAME_BYTES_MAX: usize = PACKET_AT + (64 << 10);
+
+/// The receiver of the packet; `None` for a frame without a whole IP header.
+pub(crate) fn destination(frame: &[u8]) -> Option<Ipv4Addr> {
+    let octets: [u8; 4] = frame.get(PACKET_AT + 16..PACKET_AT + 20)?.try_into().ok()?;
+    Some(octets.into())
+}
+
+/// The IP packet of a frame that has a [`destination`].
+pub(crate) fn packet(frame: &[u8]) -> &[u8] {
+    &frame[PACKET_AT..]
+}
+
+/// Computes the TCP or UDP checksum, if the kernel left that to the device.
+pub(crate) fn complete_checksum(frame: &mut [u8]) {
+    const NEEDS_CHECKSUM: u8 = 1;
+    let field = |at: usize| usize::from(u16::from_ne_bytes([frame[at], frame[at + 1]]));
+    let start = OFFLOAD_BYTES + field(6);
+    let at = start + field(8);
+    if frame[0] & NEEDS_CHECKSUM == 0 || at + 2 > frame.len() {
+        return;
+    }
+    // The field already has the sum of the pseudo-header.
+    let word = |pair: &[u8]| u64::from(pair[0]) << 8 | u64::from(*pair.get(1).unwrap_or(&0));
+    let sum: u64 = frame[start..].chunks(2).map(word).sum();
+    // Never 0, which means "no checksum" in UDP.
+    let checksum = 0xffff - sum % 0xffff;
+    frame[at..at + 2].copy_from_slice(&checksum.to_be_bytes()[6..]);
+}

@@ -1,0 +1,299 @@
+//! The router: a thread that reads the frames of nodes, applies the rule of their link, and passes them on.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    io,
+    net::{Ipv4Addr, SocketAddrV4},
+    os::fd::OwnedFd,
+    panic::{self, AssertUnwindSafe},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    thread,
+    time::Instant,
+};
+
+use rustix::{
+    event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll},
+    io::Errno,
+    net::{RecvFlags, SendFlags, recv, send, sendto},
+};
+use trellis_domain::NodeName;
+
+use crate::{
+    Counters, NetworkError, NetworkState,
+    frame::{self, FRAME_BYTES_MAX},
+    shaper::{Fate, Shaper},
+    sys,
+};
+
+/// The memory for packets that are held back. Further ones count as lost by overload.
+const HELD_BYTES_MAX: usize = 256 << 20;
+/// The number of frames that are read from one node before the next one has its turn.
+const BATCH_MAX: usize = 32;
+
+/// The way to a receiver.
+#[derive(Debug, Clone)]
+pub(crate) enum Exit {
+    /// A packet socket, which takes frames as they are.
+    Wire(Arc<OwnedFd>),
+    /// A raw IP socket, which takes single packets with their checksums.
+    Raw(Arc<OwnedFd>),
+}
+
+/// A handle to the thread, which ends when this is dropped.
+#[derive(Debug)]
+pub(crate) struct Router(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    tables: Mutex<Tables>,
+    /// Makes the thread read the tables again.
+    wake: OwnedFd,
+}
+
+/// The sender and the receiver, as positions in [`Tables::names`].
+type Link = (usize, usize);
+
+#[derive(Debug, Default)]
+struct Tables {
+    names: Vec<NodeName>,
+    /// The packet sockets with the frames of each sender.
+    wires: Vec<(usize, Arc<OwnedFd>)>,
+    routes: HashMap<Ipv4Addr, (usize, Exit)>,
+    state: NetworkState,
+    links: HashMap<Link, Shaper>,
+    /// Frames by the time at which they are due, and by their arrival.
+    held: BTreeMap<(Instant, u64), (Link, Vec<u8>)>,
+    held_bytes: usize,
+    arrivals: u64,
+    overload: u64,
+    random: fastrand::Rng,
+    /// Why the thread has ended, or must end.
+    end: Option<String>,
+}
+
+impl Router {
+    pub(crate) fn start() -> io::Result<Self> {
+        let shared = Arc::new(Shared {
+            tables: Mutex::default(),
+            wake: eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?,
+        });
+        let router = Self(Arc::clone(&shared));
+        let thread = thread::Builder::new().name("trellis-router".to_owned());
+        thread.spawn(move || {
+            let end = match panic::catch_unwind(AssertUnwindSafe(|| shared.run())) {
+                Ok(Ok(())) => return,
+                Ok(Err(error)) => error.to_string(),
+                Err(_) => "its thread panicked".to_owned(),
+            };
+            shared.tables().end = Some(end);
+        })?;
+        Ok(router)
+    }
+
+    /// Reads the frames that `node` sends from `wire`.
+    pub(crate) fn add_wire(&self, node: &NodeName, wire: Arc<OwnedFd>) {
+        self.change(|tables| {
+            let node = tables.position(node);
+            tables.wires.push((node, wire));
+        });
+    }
+
+    pub(crate) fn remove_wire(&self, wire: &Arc<OwnedFd>) {
+        self.change(|tables| {
+            tables.overload += sys::take_drops(&**wire);
+            tables.wires.retain(|(_, other)| !Arc::ptr_eq(wire, other));
+        });
+    }
+
+    /// Passes packets for `address`, which belongs to `node`, to `exit`.
+    pub(crate) fn add_route(&self, address: Ipv4Addr, node: &NodeName, exit: Exit) {
+        self.change(|tables| {
+            let node = tables.position(node);
+            tables.routes.insert(address, (node, exit));
+        });
+    }
+
+    pub(crate) fn remove_route(&self, address: Ipv4Addr) {
+        self.change(|tables| drop(tables.routes.remove(&address)));
+    }
+
+    pub(crate) fn apply(&self, state: &NetworkState) -> Result<(), NetworkError> {
+        self.change(|tables| tables.apply(state));
+        self.0.tables().check_running()
+    }
+
+    pub(crate) fn counters(&self) -> Result<Counters, NetworkError> {
+        let mut tables = self.0.tables();
+        tables.check_running()?;
+        let drops = tables.wires.iter().map(|(_, it)| sys::take_drops(&**it));
+        tables.overload += drops.sum::<u64>();
+        let mut counters = Counters::default();
+        counters.overload = tables.overload;
+        for ((from, to), shaper) in &tables.links {
+            counters.add_link(&tables.names[*from], &tables.names[*to], &shaper.counters);
+        }
+        Ok(counters)
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Tables)) {
+        change(&mut self.0.tables());
+        // It fails only if the thread was woken already.
+        let _ = rustix::io::write(&self.0.wake, &1_u64.to_ne_bytes());
+    }
+}
+
+impl Drop for Router {
+    fn drop(&mut self) {
+        self.change(|tables| tables.end = Some("it was stopped".to_owned()));
+    }
+}
+
+impl Shared {
+    fn tables(&self) -> MutexGuard<'_, Tables> {
+        self.tables.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn run(&self) -> io::Result<()> {
+        let mut buffer = vec![0; FRAME_BYTES_MAX];
+        loop {
+            let wires = match &*self.tables() {
+                Tables { end: Some(_), .. } => return Ok(()),
+                tables => tables.wires.clone(),
+            };
+            self.forward_until_woken(&wires, &mut buffer)?;
+        }
+    }
+
+    fn forward_until_woken(
+        &self,
+        wires: &[(usize, Arc<OwnedFd>)],
+        buffer: &mut [u8],
+    ) -> io::Result<()> {
+        let sockets = wires.iter().map(|(_, wire)| &**wire).chain([&self.wake]);
+        let mut polled: Vec<PollFd<'_>> =
+            sockets.map(|it| PollFd::new(it, PollFlags::IN)).collect();
+        let mut next_due = self.tables().forward_due();
+        loop {
+            let left = next_due.map(|due| due.saturating_duration_since(Instant::now()));
+            let left = left.and_then(|left| Timespec::try_from(left).ok());
+            match poll(&mut polled, left.as_ref()) {
+                Err(Errno::INTR) => continue,
+                result => result?,
+            };
+            if !polled[wires.len()].revents().is_empty() {
+                rustix::io::read(&self.wake, &mut [0; 8])?;
+                return Ok(());
+            }
+            let mut tables = self.tables();
+            // Before new frames, which must not overtake them.
+            tables.forward_due();
+            for ((sender, wire), polled) in wires.iter().zip(&polled) {
+                if !polled.revents().is_empty() {
+                    tables.receive(*sender, wire, buffer)?;
+                }
+            }
+            next_due = tables.forward_due();
+        }
+    }
+}
+
+impl Tables {
+    fn position(&mut self, node: &NodeName) -> usize {
+        let known = self.names.iter().position(|name| name == node);
+        known.unwrap_or_else(|| {
+            self.names.push(node.clone());
+            self.names.len() - 1
+        })
+    }
+
+    fn check_running(&self) -> Result<(), NetworkError> {
+        self.end.clone().map_or(Ok(()), |reason| {
+            let part = "the router".to_owned();
+            Err(NetworkError::Failed { part, reason })
+        })
+    }
+
+    /// Frames that an earlier rule holds back are passed on at once, or dropped if their link is cut now.
+    fn apply(&mut self, state: &NetworkState) {
+        self.state = state.clone();
+        let (now, mut changed) = (Instant::now(), Vec::new());
+        for (link, shaper) in &mut self.links {
+            if shaper.set_rule(state.rule(&self.names[link.0], &self.names[link.1]), now) {
+                changed.push(*link);
+            }
+        }
+        for (due, (link, mut frame)) in std::mem::take(&mut self.held) {
+            if !changed.contains(&link) {
+                self.held.insert(due, (link, frame));
+                continue;
+            }
+            self.held_bytes -= frame.len();
+            if !self.links[&link].rule().is_cut {
+                self.forward(&mut frame);
+            }
+        }
+    }
+
+    fn receive(&mut self, sender: usize, wire: &OwnedFd, buffer: &mut [u8]) -> io::Result<()> {
+        for _ in 0..BATCH_MAX {
+            match recv(wire, &mut *buffer, RecvFlags::DONTWAIT) {
+                Ok((length, _)) => self.route(sender, &mut buffer[..length]),
+                Err(Errno::AGAIN | Errno::INTR) => break,
+                // A batch of a kind that the header cannot describe.
+                Err(Errno::INVAL) => self.overload += 1,
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(())
+    }
+
+    fn route(&mut self, sender: usize, frame: &mut [u8]) {
+        let route = frame::destination(frame).and_then(|address| self.routes.get(&address));
+        let Some(&(receiver, _)) = route else { return };
+        let (link, now) = ((sender, receiver), Instant::now());
+        let shaper = self.links.entry(link).or_insert_with(|| {
+            let rule = self.state.rule(&self.names[sender], &self.names[receiver]);
+            Shaper::new(rule, now)
+        });
+        match shaper.admit(frame::packet(frame).len(), now, &mut self.random) {
+            Fate::Forward => self.forward(frame),
+            Fate::Drop => {}
+            Fate::ForwardAt(_) if self.held_bytes > HELD_BYTES_MAX => self.overload += 1,
+            Fate::ForwardAt(due) => {
+                self.held_bytes += frame.len();
+                self.arrivals += 1;
+                let key = (due, self.arrivals);
+                self.held.insert(key, (link, frame.to_vec()));
+            }
+        }
+    }
+
+    /// Passes on the frames that are due. Returns when the next one is.
+    fn forward_due(&mut self) -> Option<Instant> {
+        loop {
+            let next = self.held.first_entry()?;
+            if next.key().0 > Instant::now() {
+                return Some(next.key().0);
+            }
+            let (_, mut frame) = next.remove();
+            self.held_bytes -= frame.len();
+            self.forward(&mut frame);
+        }
+    }
+
+    fn forward(&mut self, frame: &mut [u8]) {
+        let Some(address) = frame::destination(frame) else {
+            return;
+        };
+        let sent = match self.routes.get(&address) {
+            None => return,
+            Some((_, Exit::Wire(wire))) => send(wire, frame, SendFlags::DONTWAIT),
+            Some((_, Exit::Raw(socket))) => {
+                frame::complete_checksum(frame);
+                let address = SocketAddrV4::new(address, 0);
+                sendto(socket, frame::packet(frame), SendFlags::DONTWAIT, &address)
+            }
+        };
+        self.overload += u64::from(sent.is_err());
+    }
+}

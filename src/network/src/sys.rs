@@ -1,0 +1,112 @@
+//! All `unsafe` code of this crate: the entry of its child processes, and system calls without a safe wrapper.
+
+#![expect(unsafe_code, reason = "each block gives its own")]
+
+use std::{
+    env,
+    ffi::{CString, c_int},
+    io,
+    os::{
+        fd::{AsFd, AsRawFd as _, OwnedFd},
+        unix::process::CommandExt as _,
+    },
+    process::{self, Command},
+    sync::Arc,
+};
+
+use rustix::thread::{UnshareFlags, move_into_link_name_space, unshare_unsafe};
+
+use crate::{helper, keeper};
+
+/// The variable that makes this program a child process of this crate.
+pub(crate) const ROLE: &str = "__TRELLIS_NETWORK";
+
+// The harness may be any program, such as a test binary, so its copies take their role before `main`.
+// SAFETY: `.init_array` holds pointers to C functions, which may ignore their arguments. The C library is initialised by then.
+#[unsafe(link_section = ".init_array")]
+#[used]
+static BEFORE_MAIN: extern "C" fn() = before_main;
+
+extern "C" fn before_main() {
+    let served = match env::var(ROLE).as_deref() {
+        Ok(keeper::ROLE) => keeper::serve(),
+        Ok(helper::ROUTE) => helper::serve(),
+        Ok(helper::GATE) => helper::close_gate(),
+        _ => return,
+    };
+    if let Err(error) = &served {
+        let _ = io::Write::write_all(&mut io::stderr(), format!("{error}\n").as_bytes());
+    }
+    process::exit(served.is_err().into());
+}
+
+/// Moves this process into new namespaces of the kinds user, mount or network.
+pub(crate) fn unshare(kinds: UnshareFlags) -> io::Result<()> {
+    let namespaces = UnshareFlags::NEWUSER | UnshareFlags::NEWNS | UnshareFlags::NEWNET;
+    // SAFETY: only unsharing the table of descriptors is unsafe, and that flag is removed.
+    Ok(unsafe { unshare_unsafe(kinds & namespaces) }?)
+}
+
+/// Makes the process of `command` enter `namespaces` in order, and then `folder`, since a mount namespace resets the working directory.
+pub(crate) fn enter_before_exec(
+    command: &mut Command,
+    namespaces: Vec<Arc<OwnedFd>>,
+    folder: CString,
+) {
+    let enter = move || {
+        for namespace in &namespaces {
+            move_into_link_name_space(namespace.as_fd(), None)?;
+        }
+        Ok(rustix::process::chdir(folder.as_c_str())?)
+    };
+    // SAFETY: between fork and exec only async-signal-safe calls are allowed. The closure makes only system calls (setns, chdir): it takes no lock and allocates nothing.
+    unsafe {
+        command.pre_exec(enter);
+    }
+}
+
+/// Makes the packet socket `socket` exchange the IPv4 frames of the device `index`, each with the header that describes its offloads.
+pub(crate) fn bind_wire(socket: impl AsFd, index: u32) -> io::Result<()> {
+    const PACKET_VNET_HDR: c_int = 15;
+    let (socket, on): (_, c_int) = (socket.as_fd().as_raw_fd(), 1);
+    // SAFETY: the pointer and the length describe `on`, which outlives the call.
+    check(unsafe {
+        let value = (&raw const on).cast();
+        libc::setsockopt(socket, libc::SOL_PACKET, PACKET_VNET_HDR, value, size(&on))
+    })?;
+    let address = libc::sockaddr_ll {
+        sll_family: libc::AF_PACKET.try_into().map_err(io::Error::other)?,
+        sll_protocol: 0x0800_u16.to_be(),
+        sll_ifindex: index.try_into().map_err(io::Error::other)?,
+        sll_hatype: 0,
+        sll_pkttype: 0,
+        sll_halen: 0,
+        sll_addr: [0; 8],
+    };
+    // SAFETY: the pointer and the length describe `address`, which outlives the call.
+    check(unsafe { libc::bind(socket, (&raw const address).cast(), size(&address)) })
+}
+
+/// The number of frames that the kernel dropped since the last call, because the buffer of the packet socket was full.
+pub(crate) fn take_drops(socket: impl AsFd) -> u64 {
+    const PACKET_STATISTICS: c_int = 6;
+    let (socket, mut received_and_dropped) = (socket.as_fd().as_raw_fd(), [0_u32; 2]);
+    let mut length = size(&received_and_dropped);
+    // SAFETY: the kernel writes at most `length` bytes, and any bytes are valid numbers. After an error they stay 0.
+    unsafe {
+        let (value, length) = ((&raw mut received_and_dropped).cast(), &raw mut length);
+        libc::getsockopt(socket, libc::SOL_PACKET, PACKET_STATISTICS, value, length);
+    }
+    received_and_dropped[1].into()
+}
+
+fn size<T>(value: &T) -> libc::socklen_t {
+    size_of_val(value).try_into().expect("the value is small")
+}
+
+fn check(result: c_int) -> io::Result<()> {
+    match result {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
+    }
+}

@@ -1,0 +1,297 @@
+//! Real packets between network namespaces, through the router.
+
+use std::{
+    fs,
+    io::{self, Read as _, Write as _},
+    net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket},
+    process::Command,
+    sync::Arc,
+    thread,
+    time::{Duration, Instant},
+};
+
+use socket2::{Domain, Socket, Type};
+use trellis_domain::NodeName;
+use trellis_network::{
+    Disk, Host, Impairment, LocalNetwork, Namespaces, NetworkControl as _, NetworkFault,
+};
+
+/// Longer than any wait on a busy machine.
+const SOON: Duration = Duration::from_secs(30);
+
+struct Fixture {
+    namespaces: Arc<Namespaces>,
+    network: LocalNetwork,
+    a: Arc<Host>,
+    b: Arc<Host>,
+}
+
+fn node(name: &str) -> NodeName {
+    name.parse().unwrap()
+}
+
+/// Two nodes, A and B; `None` where namespaces are denied.
+fn fixture() -> Option<Fixture> {
+    let created = Namespaces::create().and_then(|namespaces| {
+        let network = LocalNetwork::create(&namespaces)?;
+        Ok(Fixture {
+            a: network.add(&node("A"))?,
+            b: network.add(&node("B"))?,
+            network,
+            namespaces,
+        })
+    });
+    if let Err(error) = &created {
+        assert!(std::env::var_os("CI").is_none(), "{error:?}");
+        let skipped = format!("skipped: {error}; {}\n", Namespaces::REMEDY);
+        io::stderr().write_all(skipped.as_bytes()).unwrap();
+    }
+    created.ok()
+}
+
+impl Fixture {
+    async fn apply(&self, faults: impl IntoIterator<Item = NetworkFault>) {
+        let state = faults.into_iter().collect();
+        self.network.apply(&state).await.unwrap();
+    }
+
+    /// Waits until the router has seen `count` packets from A to B.
+    async fn counters_after(&self, count: u64) -> trellis_network::LinkCounters {
+        let deadline = Instant::now() + SOON;
+        loop {
+            let counters = self.network.counters().await.unwrap();
+            let link = counters.link(&node("A"), &node("B"));
+            if link.sent >= count {
+                return link;
+            }
+            assert!(Instant::now() < deadline, "{counters:?}");
+            thread::yield_now();
+        }
+    }
+
+    /// The output of a shell script that runs as a node.
+    fn shell(&self, script: &str) -> String {
+        let mut shell = Command::new("sh");
+        self.namespaces.enter(&mut shell, Some(&self.a)).unwrap();
+        let output = shell.args(["-c", script]).output().unwrap();
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    }
+}
+
+fn bind(socket: Socket, address: impl Into<SocketAddr>) -> Socket {
+    socket.bind(&address.into().into()).unwrap();
+    socket.set_read_timeout(Some(SOON)).unwrap();
+    socket
+}
+
+fn udp(host: &Host) -> UdpSocket {
+    let socket = host.socket(Domain::IPV4, Type::DGRAM).unwrap();
+    bind(socket, (host.address(), 0)).into()
+}
+
+fn listen(host: &Host, port: u16) -> TcpListener {
+    let socket = host.socket(Domain::IPV4, Type::STREAM).unwrap();
+    let socket = bind(socket, (host.address(), port));
+    socket.listen(8).unwrap();
+    socket.into()
+}
+
+fn connect(host: &Host, address: SocketAddr) -> io::Result<TcpStream> {
+    let socket = host.socket(Domain::IPV4, Type::STREAM)?;
+    socket.connect_timeout(&address.into(), SOON)?;
+    socket.set_read_timeout(Some(SOON))?;
+    Ok(socket.into())
+}
+
+fn send(from: &UdpSocket, to: &UdpSocket, text: &str) {
+    let to = to.local_addr().unwrap();
+    from.send_to(text.as_bytes(), to).unwrap();
+}
+
+fn receive(socket: &UdpSocket) -> String {
+    let mut buffer = vec![0; 1 << 16];
+    let length = socket.recv(&mut buffer).unwrap();
+    String::from_utf8_lossy(&buffer[..length]).into_owned()
+}
+
+/// Sends `bytes` through a connection, and checks that all arrive.
+fn transfer(mut from: TcpStream, mut to: TcpStream, bytes: usize) {
+    let sent: Vec<u8> = (0..=250).cycle().take(bytes).collect();
+    let mut received = vec![0; bytes];
+    thread::scope(|scope| {
+        scope.spawn(|| from.write_all(&sent).unwrap());
+        to.read_exact(&mut received).unwrap();
+    });
+    assert!(sent == received);
+}
+
+fn impair(impairment: Impairment) -> NetworkFault {
+    NetworkFault::Impair(node("A"), impairment)
+}
+
+fn delay(delay: Duration) -> NetworkFault {
+    let jitter = Duration::ZERO;
+    impair(Impairment::Delay { delay, jitter })
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cut_drops_one_direction_until_it_is_healed() {
+    let Some(net) = fixture() else { return };
+    let (a, b) = (udp(&net.a), udp(&net.b));
+    let (from, to) = (node("A"), node("B"));
+    net.apply([NetworkFault::Cut { from, to }]).await;
+    send(&a, &b, "dropped");
+    send(&b, &a, "the other way");
+    assert_eq!(receive(&a), "the other way");
+    assert_eq!(net.counters_after(1).await.to_string(), "1 sent, 1 cut");
+    net.apply([]).await;
+    let fragmented = "x".repeat(20_000);
+    send(&a, &b, &fragmented);
+    assert_eq!(receive(&b), fragmented);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_isolation_applies_to_a_node_that_is_added_later() {
+    let Some(net) = fixture() else { return };
+    net.apply([NetworkFault::Isolate(node("A"))]).await;
+    let late = net.network.add(&node("C")).unwrap();
+    let (a, b, c) = (udp(&net.a), udp(&net.b), udp(&late));
+    send(&c, &a, "dropped");
+    send(&c, &b, "passed");
+    assert_eq!(receive(&b), "passed");
+    let counters = net.network.counters().await.unwrap();
+    assert_eq!(counters.link(&node("C"), &node("A")).cut, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tcp_stays_intact_under_every_impairment() {
+    let Some(net) = fixture() else { return };
+    let listener = listen(&net.b, 0);
+    let loss = impair(Impairment::Loss("2 %".parse().unwrap()));
+    let rate = impair(Impairment::Rate("80 Mbit/s".parse().unwrap()));
+    for fault in [
+        None,
+        Some(delay(Duration::from_millis(2))),
+        Some(loss),
+        Some(rate),
+    ] {
+        net.apply(fault.clone()).await;
+        let client = connect(&net.a, listener.local_addr().unwrap()).unwrap();
+        let (server, peer) = listener.accept().unwrap();
+        assert_eq!(peer.ip(), net.a.address());
+        let before = net.counters_after(0).await;
+        transfer(client, server, 2 << 20);
+        let during = net.counters_after(0).await.since(&before);
+        let Some(fault) = fault else { continue };
+        assert!(fault.touched(&during) > 0, "{fault}: {during}");
+        let is_batched = during.sent < (2 << 20) / 1_500;
+        assert_eq!(is_batched, during.delayed > 0, "{fault}: {during}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_delay_holds_a_packet_back_and_healing_releases_it() {
+    let Some(net) = fixture() else { return };
+    let (a, b) = (udp(&net.a), udp(&net.b));
+    net.apply([delay(Duration::from_millis(200))]).await;
+    let sent = Instant::now();
+    send(&a, &b, "late");
+    assert_eq!(receive(&b), "late");
+    assert!(sent.elapsed() >= Duration::from_millis(200));
+    net.apply([delay(Duration::from_mins(1))]).await;
+    send(&a, &b, "held");
+    assert_eq!(net.counters_after(2).await.delayed, 2);
+    net.apply([]).await;
+    assert_eq!(receive(&b), "held");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_harness_reaches_an_isolated_node_at_its_own_address() {
+    let Some(net) = fixture() else { return };
+    net.apply([NetworkFault::Isolate(node("A"))]).await;
+    let publish = |kind| {
+        let socket = Socket::new(Domain::IPV4, kind, None).unwrap();
+        let socket = bind(socket, (net.a.address(), 0));
+        let address = socket.local_addr().unwrap().as_socket().unwrap();
+        net.a.publish(socket).unwrap();
+        address
+    };
+    let address = publish(Type::STREAM);
+    let closed = TcpStream::connect(address).and_then(|mut stream| stream.read(&mut [0]));
+    assert_eq!(closed.unwrap_err().kind(), io::ErrorKind::ConnectionReset);
+    let listener = listen(&net.a, address.port());
+    let client = TcpStream::connect(address).unwrap();
+    let (server, peer) = listener.accept().unwrap();
+    assert_eq!(peer.ip(), Ipv4Addr::LOCALHOST);
+    transfer(client, server, 1 << 20);
+
+    let address = publish(Type::DGRAM);
+    let server: UdpSocket = bind(net.a.socket(Domain::IPV4, Type::DGRAM).unwrap(), address).into();
+    let client = Socket::new(Domain::IPV4, Type::DGRAM, None).unwrap();
+    let client: UdpSocket = bind(client, (Ipv4Addr::LOCALHOST, 0)).into();
+    send(&client, &server, "question");
+    let (_, asker) = server.recv_from(&mut [0; 16]).unwrap();
+    server.send_to(b"answer", asker).unwrap();
+    assert_eq!(receive(&client), "answer");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_reach_declared_addresses_outside_and_no_others() {
+    let Some(net) = fixture() else { return };
+    for (name, ip) in [("localhost", "127.0.0.1"), ("127.9.9.9", "127.9.9.9")] {
+        let outside = TcpListener::bind((ip, 0)).unwrap();
+        let address = outside.local_addr().unwrap();
+        assert!(connect(&net.a, address).is_err());
+        net.network.reach(name, address.port()).await.unwrap();
+        let late = net.network.add(&node("C")).unwrap();
+        for host in [&net.a, &late] {
+            let client = connect(host, address).unwrap();
+            transfer(client, outside.accept().unwrap().0, 100);
+        }
+    }
+    let host = fs::read_to_string("/etc/hosts").unwrap();
+    assert_eq!(
+        net.shell("cat /etc/hosts"),
+        host + "\n127.0.0.1 localhost\n"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_keeps_its_user_and_its_working_directory() {
+    let Some(net) = fixture() else { return };
+    let user = rustix::process::geteuid().as_raw();
+    let folder = std::env::current_dir().unwrap();
+    let expected = format!("{user}\n{}\n", folder.display());
+    assert_eq!(net.shell("id -u; pwd -P"), expected);
+    let devices = net.shell("cat /proc/net/dev");
+    assert!(devices.contains(" wire:"), "{devices}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_disk_is_limited_filled_and_freed() {
+    let Some(net) = fixture() else { return };
+    let home = tempfile::tempdir().unwrap();
+    let mut disk = Disk::mount(&net.namespaces, home.path()).unwrap();
+    let write = |name: &str, mebibytes: u32| {
+        let (file, bytes) = (home.path().join(name), mebibytes << 20);
+        let script = format!(
+            "head -c {bytes} /dev/zero 2>&- >{} && echo ok",
+            file.display()
+        );
+        net.shell(&script) == "ok\n"
+    };
+    disk.fill().unwrap();
+    assert!(!write("a", 1));
+    disk.free().unwrap();
+    assert!(write("a", 20));
+    let error = disk.limit(8 << 20).unwrap_err().to_string();
+    assert!(error.contains("holds 20 MiB to 8 MiB: choose a"), "{error}");
+    disk.limit(24 << 20).unwrap();
+    disk.fill().unwrap();
+    assert!(!write("b", 1));
+    disk.free().unwrap();
+    assert!(write("b", 4) && !write("c", 1));
+    assert!(disk.free().is_err());
+    assert_eq!(fs::read(disk.path().join("b")).unwrap().len(), 4 << 20);
+    assert_eq!(fs::read_dir(home.path()).unwrap().count(), 0);
+}
