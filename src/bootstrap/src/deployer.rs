@@ -10,11 +10,11 @@ use std::{
 
 use async_trait::async_trait;
 use cfgsync_core::ArtifactFile;
-use trellis_domain::{CapabilitySet, EndpointName, NodeName, OwnedNode};
+use trellis_domain::{CapabilitySet, EndpointName, NodeName, OwnedNode, Permit};
 
 use crate::{
-    AbandonedRun, Address, NodeAction, NodeCommand, NodeOperations, NodePort, PortSpec,
-    ProviderError, ReapError, ReapReport, RunLedger,
+    AbandonedRun, Address, DiskChange, FaultSupport, NetworkControl, NodeAction, NodeCommand,
+    NodeOperations, NodePort, PortSpec, ProviderError, ReapError, ReapReport, RunLedger,
 };
 
 /// Creates clusters of owned nodes on one kind of backend.
@@ -41,6 +41,17 @@ pub trait Deployer: Send + Sync + 'static {
     /// # Errors
     /// The missing part, such as an engine that does not run or a privilege, and how to get it.
     async fn check(&self) -> Result<(), ProviderError>;
+
+    /// The same backend for one scenario whose faults need `support`. All its clusters share one network, and its [`Deployer::check`] also tries that support.
+    ///
+    /// # Errors
+    /// A backend that cannot have such faults.
+    fn with_faults(&self, _support: &FaultSupport) -> Result<Arc<dyn Deployer>, ProviderError> {
+        Err(ProviderError::Backend {
+            backend: self.name(),
+            detail: "it supports neither network faults nor disk faults".to_owned(),
+        })
+    }
 
     /// Removes all resources of a killed run on this backend, found by its ledger and by the labels of the backend. May be called again. The caller removes the ledger.
     ///
@@ -179,6 +190,19 @@ pub trait NodeControl: NodeOperations {
     /// Another process that listens on a port of the started node, and so answers in its place. Only backends whose nodes share an address with other processes have this problem.
     async fn foreign_listener(&self, _node: &NodeName) -> Option<ForeignListener> {
         None
+    }
+
+    /// The links between its nodes, if it was opened by a deployer [for network faults](Deployer::with_faults).
+    fn network(&self) -> Option<Arc<dyn NetworkControl>> {
+        None
+    }
+
+    /// Changes the disk of a node, in any state, and confirms the change.
+    ///
+    /// # Errors
+    /// A cluster that was not opened by a deployer [for disk faults](Deployer::with_faults), or a size below the data of the node.
+    async fn change_disk(&self, permit: &Permit, _change: DiskChange) -> Result<(), ProviderError> {
+        Err(self.unsupported(permit))
     }
 
     /// Stops all nodes and keeps their files; nothing can be started afterwards. When it returns, the logs are complete, and [`NodeControl::exited`] returns at once for nodes that had ended by themselves.

@@ -12,13 +12,13 @@ use cfgsync_core::Registry;
 use futures::{StreamExt, TryStreamExt, stream};
 use tracing::warn;
 use trellis_domain::{
-    Capability, CapabilitySet, Endpoint, EndpointName, ManagedNode, NodeInventory, NodeName,
-    NodeSighting, Origin, OwnedNode, UnknownNode,
+    Capability, CapabilitySet, Endpoint, EndpointName, ManagedNode, NodeHandle, NodeInventory,
+    NodeName, NodeSighting, Origin, OwnedNode, UnknownNode,
 };
 
 use crate::{
     Address, Application, BootstrapError, ClusterRequest, Deployer, Instance, NodeAction,
-    NodeCommand, NodeControl, NodePlan, PeerPlan, Placement,
+    NodeCommand, NodeControl, NodePlan, PeerPlan, Placement, ProviderError,
     node_files::{NodeFiles, NodeRecord},
 };
 
@@ -87,6 +87,21 @@ impl Fleet {
     /// Sets the borrowed peers of all managed nodes.
     pub(crate) fn set_borrowed_peers(&self, peers: Vec<PeerPlan>) {
         self.registry.deployment().set_borrowed_peers(peers);
+    }
+
+    /// Lets nodes with a network of their own reach the borrowed ones among `nodes`.
+    pub(crate) async fn reach_borrowed(&self, nodes: &[NodeHandle]) -> Result<(), ProviderError> {
+        let Some(network) = self.control.network() else {
+            return Ok(());
+        };
+        let borrowed = nodes.iter().filter(|node| !node.is_managed());
+        for endpoint in borrowed.flat_map(|node| &node.endpoints) {
+            // The host of the URL, which is what peers are told.
+            if let Some(host) = endpoint.url().expose().host_str() {
+                network.reach(host, endpoint.address().port()).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Reserves ports and folders for `nodes` and registers them, without starting them. `founding` nodes form the cluster.

@@ -13,6 +13,7 @@ mod delegate;
 mod deployer;
 mod discovery;
 mod error;
+mod faults;
 mod fleet;
 mod identity;
 mod join;
@@ -45,6 +46,7 @@ pub use deployer::{
 };
 pub use discovery::Missing;
 pub use error::BootstrapError;
+pub use faults::{DiskChange, FaultSupport};
 pub use fleet::Fleet;
 pub use join::{JoinRequest, join};
 pub use ledger::{
@@ -62,6 +64,9 @@ pub use shared_inventory::SharedInventory;
 
 /// The type of a node's files, so that an application needs no other crate.
 pub use cfgsync_core::{ArtifactFile, FileMode};
+
+/// The port to the links between nodes.
+pub use trellis_network::NetworkControl;
 
 pub use readable::in_one_line;
 /// For [`delegate_application!`].

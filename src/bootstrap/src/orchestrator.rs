@@ -249,6 +249,7 @@ impl Attempt<'_> {
         };
         let nodes: Vec<NodeHandle> = inventory.snapshot().nodes().cloned().collect();
         fleet.set_borrowed_peers(borrowed_peers(&nodes, &self.request.app.ports()));
+        fleet.reach_borrowed(&nodes).await?;
         let known: Vec<NodeName> = nodes.iter().map(|node| node.name().clone()).collect();
         let waves = start_waves(self.request.spec.sources.managed(), &known)?;
         let last = waves.len().saturating_sub(1);

@@ -4,6 +4,7 @@ use std::fmt;
 
 use thiserror::Error;
 use trellis_domain::{NodeName, Operation};
+use trellis_network::NetworkError;
 
 use crate::{DynError, in_one_line};
 
@@ -71,6 +72,9 @@ pub enum ProviderError {
         /// The remaining resources.
         left: Vec<String>,
     },
+    /// A network for faults that cannot be set up.
+    #[error(transparent)]
+    Network(#[from] NetworkError),
 }
 
 impl ProviderError {

@@ -36,6 +36,8 @@ pub enum Operation {
     RestoreData,
     /// Cut, delay or limit its network.
     DisturbNetwork,
+    /// Limit, fill or free its disk.
+    LimitDisk,
 }
 
 impl Operation {
@@ -49,7 +51,8 @@ impl Operation {
             Self::PatchConfig => Capability::ConfigPatch,
             Self::ReadLogs => Capability::Logs,
             Self::SaveData | Self::RestoreData => Capability::Snapshot,
-            Self::DisturbNetwork => Capability::NetworkFault,
+            // Both need a node that was started for them, which a borrowed one never is.
+            Self::DisturbNetwork | Self::LimitDisk => Capability::NetworkFault,
         }
     }
 
@@ -82,6 +85,7 @@ impl fmt::Display for Operation {
             Self::SaveData => "save the data of",
             Self::RestoreData => "restore the data of",
             Self::DisturbNetwork => "disturb the network of",
+            Self::LimitDisk => "change the disk of",
         })
     }
 }

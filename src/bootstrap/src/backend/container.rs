@@ -12,7 +12,8 @@ use trellis_domain::{EndpointName, NodeName};
 
 use super::{NodeLock, NodeProcess};
 use crate::{
-    Address, ArtifactFile, DynError, Instance, NodeCommand, NodePort, Placement, PortSpec,
+    Address, ArtifactFile, DynError, Instance, NetworkControl, NodeCommand, NodePort, Placement,
+    PortSpec,
 };
 
 /// The resources of one cluster, such as a project or a namespace.
@@ -24,6 +25,11 @@ pub trait ContainerCluster: Send + Sync + 'static {
     /// Describes a new node, without creating anything.
     fn node(&self, name: &NodeName, ports: &[PortSpec])
     -> Result<Arc<dyn ContainerNode>, DynError>;
+
+    /// The links between its nodes, if they have helpers.
+    fn network(&self) -> Option<Arc<dyn NetworkControl>> {
+        None
+    }
 
     /// Adds files about the whole cluster to the folder with the collected configurations.
     async fn collect(&self, _folder: &Path) -> Result<(), DynError> {

@@ -16,8 +16,8 @@ use super::{
     ContainerCluster, ContainerNode, NodeLock, NodeRun, PlacedNodes, Signal, StartRequest,
 };
 use crate::{
-    ArtifactFile, DynError, ExitReport, Instance, LogTail, NodeAction, NodeCommand, NodeControl,
-    NodeOperations, Placement, PortSpec, ProviderError, StopReport,
+    ArtifactFile, DynError, ExitReport, Instance, LogTail, NetworkControl, NodeAction, NodeCommand,
+    NodeControl, NodeOperations, Placement, PortSpec, ProviderError, StopReport,
 };
 
 /// The [`NodeControl`] of a [`ContainerCluster`].
@@ -220,6 +220,10 @@ impl NodeControl for ContainerControl {
             // An unknown node never ends.
             Err(_) => std::future::pending().await,
         }
+    }
+
+    fn network(&self) -> Option<Arc<dyn NetworkControl>> {
+        self.cluster.network()
     }
 
     fn log_error(&self, name: &NodeName) -> Option<String> {
