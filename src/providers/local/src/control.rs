@@ -1,14 +1,18 @@
 //! Controls the nodes of one cluster on this machine, and removes the cluster. `reap` does the latter for killed runs.
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{
+    path::Path,
+    sync::{Arc, MutexGuard, PoisonError},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use tokio::{sync::Mutex, task::spawn_blocking};
 use tracing::warn;
 use trellis_bootstrap::{
-    ArtifactFile, ClusterRequest, DynError, ExitReport, ForeignListener, Instance, LogTail,
-    NodeAction, NodeCommand, NodeControl, NodeOperations, Placement, PortSpec, ProviderError,
-    StopReport,
+    ArtifactFile, ClusterRequest, DiskChange, DynError, ExitReport, ForeignListener, Instance,
+    LogTail, NetworkControl, NodeAction, NodeCommand, NodeControl, NodeOperations, Placement,
+    PortSpec, ProviderError, StopReport,
     backend::{LedgerEntry, NodeLock, PlacedNodes, node_log},
     in_one_line,
 };
@@ -25,6 +29,7 @@ use crate::{
     node::{KILLED_WITHIN, Node},
     ports::PortPool,
     reap::{FOLDER, PROCESSES},
+    sandbox::Sandbox,
     spawner::Spawner,
     survivors,
 };
@@ -39,6 +44,8 @@ pub(crate) struct LocalControl {
     copies: Arc<Copies>,
     pool: Arc<PortPool>,
     spawner: Spawner,
+    /// The namespaces, if faults need them. Released by the teardown.
+    sandbox: std::sync::Mutex<Option<Arc<Sandbox>>>,
     nodes: PlacedNodes<Node>,
     /// Whether the cluster is removed; locked during the removal.
     removed: Mutex<bool>,
@@ -50,6 +57,7 @@ impl LocalControl {
         request: ClusterRequest,
         pool: Arc<PortPool>,
         spawner: Spawner,
+        sandbox: Option<Arc<Sandbox>>,
     ) -> Result<Self, ProviderError> {
         let (ledger, run) = (&request.ledger, request.ledger.run());
         let root = std::path::absolute(&request.folder).unwrap_or(request.folder);
@@ -73,6 +81,7 @@ impl LocalControl {
             processes_entry: LedgerEntry::record(ledger, BACKEND, PROCESSES, &request.network)?,
             pool,
             spawner,
+            sandbox: sandbox.into(),
             nodes: PlacedNodes::default(),
             removed: Mutex::new(false),
         })
@@ -112,6 +121,26 @@ impl LocalControl {
             Err(error) => left.push(format!("cannot search for remaining processes: {error}")),
         }
         left
+    }
+
+    fn sandbox(&self) -> MutexGuard<'_, Option<Arc<Sandbox>>> {
+        self.sandbox.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Ends the relays and frees the disks, also if a report keeps the cluster.
+    async fn release_namespaces(&self) {
+        let Some(sandbox) = self.sandbox().take() else {
+            return;
+        };
+        let nodes = self.nodes.all();
+        let release = move || {
+            for node in nodes {
+                node.leave_sandbox();
+            }
+            drop(sandbox);
+        };
+        // The kernel takes a moment for each, and releases them anyway when the harness ends.
+        let _ = spawn_blocking(release).await;
     }
 
     async fn remove_folder(&self) -> Vec<String> {
@@ -161,7 +190,7 @@ impl NodeOperations for LocalControl {
 
     async fn save_data(&self, permit: &Permit, label: &str) -> Result<(), ProviderError> {
         let (copies, label) = (self.copies.clone(), label.to_owned());
-        let save = move |node: &Node| copies.save(&node.name, &label, &node.folder.data());
+        let save = move |node: &Node| copies.save(&node.name, &label, &node.data());
         let action = NodeAction::Operate(permit.operation());
         self.while_stopped(action, permit.name(), save).await
     }
@@ -173,7 +202,7 @@ impl NodeOperations for LocalControl {
         source: &NodeName,
     ) -> Result<(), ProviderError> {
         let (copies, label, source) = (self.copies.clone(), label.to_owned(), source.clone());
-        let restore = move |node: &Node| copies.restore(&label, &source, &node.folder.data());
+        let restore = move |node: &Node| copies.restore(&label, &source, &node.data());
         let action = NodeAction::Operate(permit.operation());
         self.while_stopped(action, permit.name(), restore).await
     }
@@ -191,8 +220,9 @@ impl NodeControl for LocalControl {
         let label = self.label.clone().node(name);
         let node = Node::new(name.clone(), self.folder.node(name), label);
         self.nodes.insert(name, node)?;
-        let (pool, ports) = (self.pool.clone(), ports.to_vec());
+        let (pool, ports, sandbox) = (self.pool.clone(), ports.to_vec(), self.sandbox().clone());
         let placed = self.while_stopped(NodeAction::Place, name, move |node| {
+            node.create(sandbox.as_deref())?;
             node.place(&pool, &ports)
         });
         placed.await.inspect_err(|_| self.nodes.remove(name))
@@ -250,6 +280,22 @@ impl NodeControl for LocalControl {
         node.foreign_listener().await
     }
 
+    fn network(&self) -> Option<Arc<dyn NetworkControl>> {
+        Some(Arc::new(self.sandbox().as_ref()?.network.clone()?))
+    }
+
+    async fn change_disk(&self, permit: &Permit, change: DiskChange) -> Result<(), ProviderError> {
+        let change = move |node: &Node| {
+            let changed = node
+                .sandbox()
+                .and_then(|sandbox| sandbox.change_disk(change));
+            let unprepared = "it was started without support for disk faults; a step in Rust must declare Operation::LimitDisk";
+            Ok(changed.ok_or(unprepared)??)
+        };
+        let change = |node: Arc<Node>, _| async move { node.blocking(change).await };
+        self.nodes.operate(permit, change).await
+    }
+
     async fn halt(&self) -> Result<(), ProviderError> {
         ProviderError::check_nothing_left(self.end_processes().await)
     }
@@ -267,6 +313,7 @@ impl NodeControl for LocalControl {
         let mut removed = self.removed.lock().await;
         if !*removed {
             let mut left = self.processes_entry.release(self.end_processes().await);
+            self.release_namespaces().await;
             left.extend(self.folder_entry.release(self.remove_folder().await));
             ProviderError::check_nothing_left(left)?;
             *removed = true;

@@ -8,7 +8,7 @@ use std::{
 use trellis_bootstrap::{DynError, backend::SavedCopies};
 use trellis_domain::NodeName;
 
-use crate::files::{copy_folder, remove_folder, replace_folder};
+use crate::files::{copy_folder, remove_contents, remove_folder, replace_folder};
 
 /// The copies of one cluster, in numbered folders.
 #[derive(Debug)]
@@ -46,6 +46,11 @@ impl Copies {
         data: &Path,
     ) -> Result<(), DynError> {
         let copy = self.saved.find(label, source)?;
+        if data.starts_with("/proc") {
+            // The root of a disk cannot be renamed.
+            remove_contents(data, "")?;
+            return Ok(copy_folder(&copy, data)?);
+        }
         Ok(replace_folder(data, |to| copy_folder(&copy, to))?)
     }
 }

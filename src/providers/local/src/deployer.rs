@@ -1,15 +1,22 @@
 //! The deployer for processes on this machine.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::{
+    panic::AssertUnwindSafe,
+    sync::{Arc, Mutex, PoisonError},
+};
 
 use async_trait::async_trait;
+use tokio::sync::OnceCell;
 use trellis_bootstrap::{
-    AbandonedRun, ClusterRequest, Deployer, NodeControl, PortAccess, ProviderError, ReapError,
-    ReapReport,
+    AbandonedRun, ClusterRequest, Deployer, FaultSupport, NetworkControl as _, NodeControl,
+    PortAccess, ProviderError, ReapError, ReapReport,
 };
 use trellis_domain::{Capability, CapabilitySet};
 
-use crate::{LocalConfig, control::LocalControl, ports::PortPool, reap::reap, spawner::Spawner};
+use crate::{
+    LocalConfig, control::LocalControl, ports::PortPool, reap::reap, sandbox::Sandbox,
+    spawner::Spawner,
+};
 
 /// The name of this backend.
 pub(crate) const BACKEND: &str = "local";
@@ -21,7 +28,10 @@ pub(crate) const BACKEND: &str = "local";
 pub struct LocalDeployer {
     pool: Arc<PortPool>,
     /// Created with the first cluster.
-    spawner: Mutex<Option<Spawner>>,
+    spawner: Arc<Mutex<Option<Spawner>>>,
+    faults: FaultSupport,
+    /// Created with the first cluster, if faults need it. A panic leaves it empty.
+    sandbox: AssertUnwindSafe<OnceCell<Arc<Sandbox>>>,
 }
 
 impl LocalDeployer {
@@ -29,8 +39,27 @@ impl LocalDeployer {
     pub fn new(config: LocalConfig) -> Self {
         Self {
             pool: Arc::new(PortPool::new(config.host, config.ports)),
-            spawner: Mutex::new(None),
+            spawner: Arc::default(),
+            faults: FaultSupport::default(),
+            sandbox: AssertUnwindSafe(OnceCell::new()),
         }
+    }
+
+    async fn sandbox(&self) -> Result<Option<Arc<Sandbox>>, ProviderError> {
+        if !self.faults.is_needed() {
+            return Ok(None);
+        }
+        let create = async || {
+            let faults = self.faults.clone();
+            let sandbox = blocking(move || Sandbox::create(faults)).await?;
+            if let Some(network) = &sandbox.network {
+                for (host, port) in &self.faults.outside {
+                    network.reach(host, *port).await?;
+                }
+            }
+            Ok::<_, ProviderError>(Arc::new(sandbox))
+        };
+        Ok(Some(self.sandbox.get_or_try_init(create).await?.clone()))
     }
 
     fn spawner(&self) -> Result<Spawner, ProviderError> {
@@ -42,6 +71,13 @@ impl LocalDeployer {
             Spawner::new().map_err(|error| unusable(format!("cannot create a thread: {error}")))?;
         Ok(spawner.insert(started).clone())
     }
+}
+
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, ProviderError> + Send + 'static,
+) -> Result<T, ProviderError> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|error| unusable(format!("cannot open a cluster: {error}")))?
 }
 
 /// The error of an unusable backend.
@@ -59,18 +95,32 @@ impl Deployer for LocalDeployer {
     }
 
     fn port_access(&self) -> PortAccess {
-        PortAccess::Local
+        if self.faults.network {
+            PortAccess::Proxy
+        } else {
+            PortAccess::Local
+        }
     }
 
     fn capabilities(&self) -> CapabilitySet {
-        Capability::ALL
-            .into_iter()
-            .filter(|capability| *capability != Capability::NetworkFault)
-            .collect()
+        Capability::ALL.into_iter().collect()
     }
 
     async fn check(&self) -> Result<(), ProviderError> {
-        Ok(())
+        if !self.faults.is_needed() {
+            return Ok(());
+        }
+        let faults = self.faults.clone();
+        blocking(move || Sandbox::check(faults)).await
+    }
+
+    fn with_faults(&self, support: &FaultSupport) -> Result<Arc<dyn Deployer>, ProviderError> {
+        Ok(Arc::new(Self {
+            pool: self.pool.clone(),
+            spawner: self.spawner.clone(),
+            faults: support.clone(),
+            sandbox: AssertUnwindSafe(OnceCell::new()),
+        }))
     }
 
     async fn reap(&self, run: &AbandonedRun) -> Result<ReapReport, ReapError> {
@@ -83,11 +133,8 @@ impl Deployer for LocalDeployer {
 
     async fn open(&self, request: ClusterRequest) -> Result<Arc<dyn NodeControl>, ProviderError> {
         let (pool, spawner) = (self.pool.clone(), self.spawner()?);
-        let opening =
-            tokio::task::spawn_blocking(move || LocalControl::open(request, pool, spawner));
-        let control = opening
-            .await
-            .map_err(|error| unusable(format!("cannot open a cluster: {error}")))??;
+        let sandbox = self.sandbox().await?;
+        let control = blocking(move || LocalControl::open(request, pool, spawner, sandbox)).await?;
         Ok(Arc::new(control))
     }
 }

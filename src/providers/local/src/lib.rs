@@ -1,8 +1,8 @@
 //! The local backend: owned nodes as processes on this machine.
 //!
-//! Readiness, peers and permissions are decided in `trellis-bootstrap` and `trellis-runtime`. Network faults are not supported yet.
+//! Readiness, peers and permissions are decided in `trellis-bootstrap` and `trellis-runtime`.
 //!
-//! Suggested reading order: [`LocalDeployer`], `control` (the cluster), `node` (one node), `process` and `spawner` (the process of a node), `label`, `members` and `survivors` (all processes of a node), `ports` and `listeners`, `reap` (killed runs).
+//! Suggested reading order: [`LocalDeployer`], `control` (the cluster), `node` (one node), `process` and `spawner` (the process of a node), `label`, `members` and `survivors` (all processes of a node), `ports` and `listeners`, `sandbox` (namespaces for faults), `reap` (killed runs).
 //!
 //! Linux only: it uses the parent-death signal, process descriptors and `/proc`.
 
@@ -24,6 +24,7 @@ mod ports;
 mod process;
 mod procfs;
 mod reap;
+mod sandbox;
 mod spawner;
 mod survivors;
 

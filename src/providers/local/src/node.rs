@@ -7,6 +7,7 @@ mod exit;
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
+    path::PathBuf,
     process::{Command, ExitStatus},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
@@ -36,6 +37,7 @@ use crate::{
     members::{self, Transition},
     ports::{HeldPort, PortPool, has_listener},
     process::{Process, Watched},
+    sandbox::{NodeSandbox, Sandbox},
     spawner::Spawner,
 };
 
@@ -61,6 +63,7 @@ struct State {
     ports: BTreeMap<EndpointName, HeldPort>,
     /// The TCP ports at the last start.
     tcp_ports: Vec<TcpPort>,
+    sandbox: Option<Arc<NodeSandbox>>,
     command: Option<NodeCommand>,
     starts: u32,
     process: Option<Arc<Process>>,
@@ -94,9 +97,44 @@ impl Node {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Creates the folders and reserves ports; replaces earlier ones. Blocks.
-    pub(crate) fn place(&self, pool: &PortPool, ports: &[PortSpec]) -> Result<Placement, DynError> {
+    /// Creates its folders, and its namespaces in `sandbox`. Blocks.
+    pub(crate) fn create(&self, sandbox: Option<&Sandbox>) -> Result<(), DynError> {
         self.folder.create()?;
+        let own = sandbox.map(|sandbox| sandbox.add(&self.name, &self.folder.data()));
+        self.state().sandbox = own.transpose()?.map(Arc::new);
+        Ok(())
+    }
+
+    pub(crate) fn sandbox(&self) -> Option<Arc<NodeSandbox>> {
+        self.state().sandbox.clone()
+    }
+
+    /// Releases its namespaces. Blocks.
+    pub(crate) fn leave_sandbox(&self) {
+        self.state().sandbox = None;
+    }
+
+    /// Its data folder, as a path for the harness.
+    pub(crate) fn data(&self) -> PathBuf {
+        let on_disk = self.sandbox().and_then(|sandbox| sandbox.data());
+        on_disk.unwrap_or_else(|| self.folder.data())
+    }
+
+    /// Reserves ports; replaces earlier ones. Blocks.
+    pub(crate) fn place(&self, pool: &PortPool, ports: &[PortSpec]) -> Result<Placement, DynError> {
+        let published = self.sandbox().and_then(|it| it.publish(pool, ports));
+        Ok(Placement {
+            ports: published.unwrap_or_else(|| self.reserve(pool, ports))?,
+            config_dir: self.folder.config(),
+            data_dir: self.folder.data(),
+        })
+    }
+
+    fn reserve(
+        &self,
+        pool: &PortPool,
+        ports: &[PortSpec],
+    ) -> Result<BTreeMap<EndpointName, NodePort>, DynError> {
         let mut held = BTreeMap::new();
         let mut placed = BTreeMap::new();
         for spec in ports {
@@ -113,11 +151,7 @@ impl Node {
         }
         // The old ports are released after the new ones are reserved, so that none is reused.
         self.state().ports = held;
-        Ok(Placement {
-            ports: placed,
-            config_dir: self.folder.config(),
-            data_dir: self.folder.data(),
-        })
+        Ok(placed)
     }
 
     /// Releases the ports of a stopped node.
@@ -220,7 +254,12 @@ impl Node {
     fn assemble(&self, command: &NodeCommand, number: u32) -> Result<Command, DynError> {
         let path = self.folder.log_file();
         let log = node_log::open(path, number).at(path)?;
-        Ok(environment::assemble(command, &self.folder, &self.label, &log).at(path)?)
+        let mut command =
+            environment::assemble(command, &self.folder, &self.label, &log).at(path)?;
+        if let Some(sandbox) = self.sandbox() {
+            sandbox.enter(&mut command)?;
+        }
+        Ok(command)
     }
 
     /// Requests the end of the node, and kills it after `grace`.

@@ -33,6 +33,11 @@ impl PortPool {
         }
     }
 
+    /// A pool with the same range at another address.
+    pub(crate) fn at(&self, host: IpAddr) -> Self {
+        Self::new(host, self.range.clone())
+    }
+
     pub(crate) fn host(&self) -> IpAddr {
         self.host
     }
@@ -113,6 +118,11 @@ impl HeldPort {
 
     pub(crate) fn number(&self) -> u16 {
         self.address.port()
+    }
+
+    /// The socket of a port that was just reserved.
+    pub(crate) fn into_socket(self) -> Socket {
+        self.holder.expect("the port was not released")
     }
 
     /// Its address, if it is a TCP port.
