@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use bollard::{Docker, models::NetworkCreateRequest};
 use tokio::sync::Mutex;
 use trellis_bootstrap::{
-    ClusterRequest, DynError, PortSpec, ProviderError,
+    ClusterRequest, DynError, NetworkControl, PortSpec, ProviderError,
     backend::{ContainerCluster, ContainerNode, LedgerEntry, SavedCopies},
 };
 use trellis_domain::NodeName;
@@ -15,6 +15,7 @@ use crate::{
     DockerConfig,
     engine::{self, BACKEND, PROJECT, labels, unusable},
     export,
+    helper::Helpers,
     image::Images,
     node::{Cluster, Node},
     removal::Removal,
@@ -33,6 +34,7 @@ impl DockerCluster {
         docker: Docker,
         images: Arc<Images>,
         config: DockerConfig,
+        helpers: Option<Helpers>,
     ) -> Result<Self, ProviderError> {
         let project = engine::project(&request.network);
         let entry = LedgerEntry::record(&request.ledger, BACKEND, "project", &project)?;
@@ -46,6 +48,7 @@ impl DockerCluster {
             copies: SavedCopies::default(),
             created: Mutex::default(),
             reaches: request.reaches,
+            helpers,
         };
         let opened = Self {
             cluster: Arc::new(cluster),
@@ -94,6 +97,10 @@ impl ContainerCluster for DockerCluster {
         Ok(Arc::new(Node::new(self.cluster.clone(), name, ports)))
     }
 
+    fn network(&self) -> Option<Arc<dyn NetworkControl>> {
+        Some(Arc::new(self.cluster.helpers.as_ref()?.network.clone()))
+    }
+
     /// Writes a Compose file.
     async fn collect(&self, folder: &Path) -> Result<(), DynError> {
         let created = self.cluster.created.lock().await;
@@ -105,6 +112,9 @@ impl ContainerCluster for DockerCluster {
     }
 
     async fn remove(&self) -> Vec<String> {
+        if let Some(helpers) = &self.cluster.helpers {
+            helpers.remove(self.name()).await;
+        }
         let removal = Removal::run(&self.cluster.docker, PROJECT, self.name()).await;
         self.entry.release(removal.left)
     }

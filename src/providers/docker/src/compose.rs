@@ -4,6 +4,7 @@ mod attach;
 mod cluster;
 mod command;
 mod endpoints;
+mod helpers;
 mod isolation;
 mod model;
 mod operations;

@@ -37,6 +37,8 @@ pub(crate) struct Container {
     name: String,
     /// The published ports.
     ports: Vec<PublishedPort>,
+    /// The container of its network helper, which publishes them, if it has one.
+    pub(crate) helper: Option<String>,
     pub(crate) run: NodeRun,
 }
 
@@ -102,12 +104,14 @@ impl Container {
         node: NodeName,
         name: String,
         ports: Vec<PublishedPort>,
+        helper: Option<String>,
         log: PathBuf,
     ) -> Arc<Self> {
         Arc::new(Self {
             docker,
             name,
             ports,
+            helper,
             run: NodeRun::new(node, log),
         })
     }
@@ -131,7 +135,8 @@ impl Container {
         self.run.begin(self.to_string()).await?;
         // Ends with the container, which is ended by the teardown.
         tokio::spawn(self.clone().watch());
-        let seen = self.inspect().await;
+        let publisher = self.helper.as_ref().unwrap_or(&self.name);
+        let seen = self.docker.inspect_container(publisher, None).await;
         let seen = seen.map_err(failed(format!("cannot inspect {self}")))?;
         Ok(Instance {
             label: self.to_string(),

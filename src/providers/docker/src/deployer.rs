@@ -6,8 +6,8 @@ use async_trait::async_trait;
 use bollard::Docker;
 use tokio::sync::OnceCell;
 use trellis_bootstrap::{
-    AbandonedRun, ClusterRequest, Deployer, NodeControl, ProviderError, ReapError, ReapReport,
-    backend::ContainerControl,
+    AbandonedRun, ClusterRequest, Deployer, FaultSupport, NodeControl, ProviderError, ReapError,
+    ReapReport, backend::ContainerControl,
 };
 use trellis_domain::{Capability, CapabilitySet};
 
@@ -15,6 +15,7 @@ use crate::{
     DockerConfig,
     cluster::DockerCluster,
     engine::{self, BACKEND, RUN, unusable},
+    helper::Helpers,
     image::{self, Images},
     removal::Removal,
 };
@@ -27,6 +28,8 @@ pub struct DockerDeployer {
     config: DockerConfig,
     images: Arc<Images>,
     docker: OnceCell<Docker>,
+    /// Set for a scenario with network faults.
+    helpers: Option<Helpers>,
 }
 
 impl DockerDeployer {
@@ -36,6 +39,7 @@ impl DockerDeployer {
             images: Arc::new(Images::new(config.build_images, None)),
             config,
             docker: OnceCell::new(),
+            helpers: None,
         }
     }
 
@@ -51,10 +55,7 @@ impl Deployer for DockerDeployer {
     }
 
     fn capabilities(&self) -> CapabilitySet {
-        Capability::ALL
-            .into_iter()
-            .filter(|capability| *capability != Capability::NetworkFault)
-            .collect()
+        Capability::ALL.into_iter().collect()
     }
 
     fn needs_program(&self, has_image: bool) -> bool {
@@ -62,7 +63,20 @@ impl Deployer for DockerDeployer {
     }
 
     async fn check(&self) -> Result<(), ProviderError> {
-        self.docker().await.map(drop)
+        let docker = self.docker().await?;
+        match &self.helpers {
+            Some(helpers) => helpers.check(docker).await,
+            None => Ok(()),
+        }
+    }
+
+    fn with_faults(&self, support: &FaultSupport) -> Result<Arc<dyn Deployer>, ProviderError> {
+        Ok(Arc::new(Self {
+            config: self.config.clone(),
+            images: self.images.clone(),
+            docker: self.docker.clone(),
+            helpers: Some(Helpers::new(support, self.images.clone())?),
+        }))
     }
 
     async fn reap(&self, run: &AbandonedRun) -> Result<ReapReport, ReapError> {
@@ -84,7 +98,8 @@ impl Deployer for DockerDeployer {
     async fn open(&self, request: ClusterRequest) -> Result<Arc<dyn NodeControl>, ProviderError> {
         let docker = self.docker().await?.clone();
         let (images, config) = (self.images.clone(), self.config.clone());
-        let cluster = DockerCluster::open(request, docker, images, config).await?;
+        let cluster =
+            DockerCluster::open(request, docker, images, config, self.helpers.clone()).await?;
         Ok(Arc::new(ContainerControl::new(cluster)))
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Readiness, peers and permissions are decided in `trellis-bootstrap` and `trellis-runtime`.
 //!
-//! Suggested order of reading: [`DockerDeployer`], `cluster` (a Compose project), `node` (creates the container of a node), `container` (runs and watches it), `image` (builds images from programs), `removal` (removes all resources).
+//! Suggested order of reading: [`DockerDeployer`], `cluster` (a Compose project), `node` (creates the container of a node), `container` (runs and watches it), `image` (builds images from programs), `helper` (network faults), `removal` (removes all resources).
 //!
 //! `bollard` is used without `testcontainers`, which cannot add files between creation and start, kill a container, or restart it with other files.
 
@@ -14,6 +14,7 @@ mod deployer;
 mod engine;
 mod export;
 mod files;
+mod helper;
 mod image;
 mod node;
 mod removal;

@@ -2,6 +2,8 @@
 //!
 //! Each start creates a new container with the current files. The data is on a volume.
 
+mod network;
+
 use std::{
     collections::{BTreeMap, HashMap},
     net::Ipv4Addr,
@@ -15,11 +17,11 @@ use bollard::{
     Docker,
     models::{
         ContainerCreateBody, EndpointSettings, HostConfig, Mount, MountType, MountVolumeOptions,
-        NetworkConnectRequest, NetworkingConfig, PortBinding,
+        NetworkingConfig, PortBinding,
     },
     query_parameters::{CreateContainerOptions, RemoveContainerOptions, RemoveVolumeOptions},
 };
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OnceCell};
 use trellis_bootstrap::{
     DynError, Instance, NodeCommand, NodePort, Placement, PortSpec,
     backend::{
@@ -32,9 +34,10 @@ use trellis_domain::{EndpointName, NodeName, RunId};
 use crate::{
     DockerConfig,
     container::{Container, PublishedPort},
-    engine::{SERVICE, failed, is_missing, labels, project},
+    engine::{SERVICE, failed, is_missing, labels},
     export::Created,
     files::{CONFIG, DATA, HOME, Owner, copy_data, upload},
+    helper::Helpers,
     image::{ContainerProgram, Images, pull},
 };
 
@@ -53,6 +56,8 @@ pub(crate) struct Cluster {
     pub(crate) created: Mutex<BTreeMap<NodeName, Created>>,
     /// The other clusters whose networks the containers join.
     pub(crate) reaches: Vec<String>,
+    /// Set for a scenario with network faults.
+    pub(crate) helpers: Option<Helpers>,
 }
 
 /// A placed node.
@@ -64,6 +69,8 @@ pub(crate) struct Node {
     container: Arc<Container>,
     ports: BTreeMap<EndpointName, NodePort>,
     published: Vec<PublishedPort>,
+    /// Set when its network helper runs.
+    helper: OnceCell<()>,
 }
 
 impl Cluster {
@@ -134,6 +141,10 @@ impl Node {
             name.clone(),
             format!("{}-{host}-1", cluster.project),
             published.clone(),
+            cluster
+                .helpers
+                .as_ref()
+                .map(|_| format!("{}-{host}_network", cluster.project)),
             log_file(&cluster.logs, name),
         );
         Self {
@@ -143,6 +154,7 @@ impl Node {
             container,
             ports,
             published,
+            helper: OnceCell::new(),
         }
     }
 
@@ -167,18 +179,8 @@ impl Node {
             .lock()
             .await
             .insert(self.name.clone(), created);
-        self.create_container(self.container.name(), body).await?;
+        Box::pin(self.create_in_network(body)).await?;
         let (docker, container) = (&self.cluster.docker, self.container.name());
-        for other in &self.cluster.reaches {
-            let request = NetworkConnectRequest {
-                container: container.to_owned(),
-                endpoint_config: None,
-            };
-            let joined = docker
-                .connect_network(&network_of(&project(other)), request)
-                .await;
-            joined.map_err(failed("cannot join the network of another cluster"))?;
-        }
         let uploaded = async {
             let owner = Owner::of(docker, container).await?;
             upload(docker, container, &files, owner).await

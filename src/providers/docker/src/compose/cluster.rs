@@ -14,8 +14,8 @@ use bollard::{
 use serde_json::Value;
 use tokio::sync::OnceCell;
 use trellis_bootstrap::{
-    ArtifactFile, ClusterRequest, DynError, Instance, NodeAction, NodePort, Placement, PortSpec,
-    Probe, ProviderError,
+    ArtifactFile, ClusterRequest, DynError, Instance, NetworkControl, NodeAction, NodePort,
+    Placement, PortSpec, Probe, ProviderError,
     backend::{ContainerCluster, ContainerNode, LedgerEntry, NodeLock, NodeProcess, StartRequest},
     log_file,
 };
@@ -24,12 +24,14 @@ use trellis_domain::{NodeName, Operation};
 use super::{
     command,
     endpoints::{container_endpoint, ports},
+    helpers::helper_of,
     model::ServiceContainer,
     services::readiness,
 };
 use crate::{
     container::Container,
     engine::{BACKEND, PROJECT, unusable},
+    helper::Helpers,
     removal::Removal,
 };
 
@@ -50,6 +52,7 @@ struct ProjectCopy {
     /// The model of the copy, for the standard input of Compose.
     model: Vec<u8>,
     builds: bool,
+    helpers: Option<Helpers>,
     services: BTreeMap<NodeName, Service>,
     created: OnceCell<Result<(), String>>,
     started: OnceCell<Result<BTreeMap<NodeName, Instance>, Failure>>,
@@ -74,6 +77,7 @@ impl ComposeCluster {
         project: String,
         model: &Value,
         containers: &[ServiceContainer],
+        helpers: Option<Helpers>,
     ) -> Result<Self, ProviderError> {
         let mut services = BTreeMap::new();
         for it in containers {
@@ -86,8 +90,18 @@ impl ComposeCluster {
             let ports = ports.map_err(|error| unusable(format!("port of {}: {error}", it.name)))?;
             let name = format!("{project}-{}", it.suffix);
             let log = log_file(&request.logs, &it.name);
+            let helper = helpers
+                .as_ref()
+                .map(|_| format!("{project}-{}-1", helper_of(it.name.as_str())));
             let service = Service {
-                container: Container::new(docker.clone(), it.name.clone(), name, ports, log),
+                container: Container::new(
+                    docker.clone(),
+                    it.name.clone(),
+                    name,
+                    ports,
+                    helper,
+                    log,
+                ),
                 is_node: it.is_node,
             };
             services.insert(it.name.clone(), service);
@@ -99,6 +113,7 @@ impl ComposeCluster {
             project,
             model: model.to_string().into_bytes(),
             builds: all.any(|(_, service)| service["build"].is_object()),
+            helpers,
             services,
             created: OnceCell::new(),
             started: OnceCell::new(),
@@ -137,6 +152,14 @@ impl ProjectCopy {
             let state = found.state.clone().unwrap_or_default();
             if state.status == Some(Status::CREATED) {
                 continue;
+            }
+            if let Some((helpers, helper)) =
+                self.helpers.as_ref().zip(service.container.helper.as_ref())
+            {
+                let connected = helpers
+                    .connect(&self.docker, &self.project, helper, name)
+                    .await;
+                connected.map_err(|error| failed(readable::in_one_line(&*error)))?;
             }
             let followed = service.container.follow().await;
             let instance = followed.map_err(|error| failed(readable::in_one_line(&*error)))?;
@@ -187,6 +210,10 @@ impl ContainerCluster for ComposeCluster {
         }))
     }
 
+    fn network(&self) -> Option<Arc<dyn NetworkControl>> {
+        Some(Arc::new(self.copy.helpers.as_ref()?.network.clone()))
+    }
+
     async fn halt(&self) -> Vec<String> {
         let mut ends = Vec::new();
         for Service { container, .. } in self.copy.services.values().filter(|it| !it.is_node) {
@@ -203,6 +230,9 @@ impl ContainerCluster for ComposeCluster {
     }
 
     async fn remove(&self) -> Vec<String> {
+        if let Some(helpers) = &self.copy.helpers {
+            helpers.remove(self.name()).await;
+        }
         let mut removal = Removal::run(&self.copy.docker, PROJECT, self.name()).await;
         // The engine may still execute requests of a cancelled command.
         if !self.copy.created.initialized() || !self.copy.started.initialized() {
@@ -294,7 +324,8 @@ mod tests {
             suffix: "web-1".to_owned(),
             ports: Vec::new(),
         };
-        let cluster = ComposeCluster::open(request, docker, "shop".into(), &Value::Null, &[web]);
+        let cluster =
+            ComposeCluster::open(request, docker, "shop".into(), &Value::Null, &[web], None);
         let cluster = cluster.unwrap();
         cluster.copy.created.set(Ok(())).unwrap();
         let control = ContainerControl::new(cluster);

@@ -11,7 +11,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 use trellis_bootstrap::{
     AbandonedRun, Application, ClusterFileError, ClusterFiles, ClusterRequest, Deployer,
-    DescribedCluster, DynError, NodeControl, ProviderError, ReapError, ReapReport,
+    DescribedCluster, DynError, FaultSupport, NodeControl, ProviderError, ReapError, ReapReport,
     backend::ContainerControl,
 };
 use trellis_domain::{Capability, CapabilitySet};
@@ -20,10 +20,11 @@ use super::{
     ComposeServices, PROVIDER,
     cluster::ComposeCluster,
     command::{self, CommandError},
+    helpers::{add_helpers, obstacles},
     isolation::{isolate, shared},
     model::{Model, ServiceContainer},
 };
-use crate::engine;
+use crate::{engine, helper::Helpers, image::Images};
 
 /// Reads Compose files as clusters of scenarios.
 #[derive(Debug, Default)]
@@ -72,10 +73,14 @@ impl ClusterFiles for ComposeFiles {
 }
 
 /// A project as described by its files. Each cluster is a copy with its own name.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct ComposeProject {
     model: Value,
     containers: Vec<ServiceContainer>,
+    /// Builds the image of network helpers.
+    images: Arc<Images>,
+    /// Set for a scenario with network faults.
+    helpers: Option<Helpers>,
 }
 
 impl ComposeProject {
@@ -90,7 +95,12 @@ impl ComposeProject {
             return Err(message.into());
         }
         let containers = Model::deserialize(&model)?.containers()?;
-        Ok(Self { model, containers })
+        Ok(Self {
+            model,
+            containers,
+            images: Arc::default(),
+            helpers: None,
+        })
     }
 }
 
@@ -105,11 +115,30 @@ impl Deployer for ComposeProject {
         CapabilitySet::BORROWED
             .with(Capability::Lifecycle)
             .with(Capability::Pause)
+            .with(Capability::NetworkFault)
             .with(Capability::Logs)
     }
 
     async fn check(&self) -> Result<(), ProviderError> {
-        engine::connect().await.map(drop)
+        let docker = engine::connect().await?;
+        match &self.helpers {
+            Some(helpers) => helpers.check(&docker).await,
+            None => Ok(()),
+        }
+    }
+
+    fn with_faults(&self, support: &FaultSupport) -> Result<Arc<dyn Deployer>, ProviderError> {
+        let helpers = Some(Helpers::new(support, self.images.clone())?);
+        match &obstacles(&self.model)[..] {
+            [] => Ok(Arc::new(Self {
+                helpers,
+                ..self.clone()
+            })),
+            found => Err(engine::unusable(format!(
+                "the Compose project cannot have network faults: {}",
+                found.join("; ")
+            ))),
+        }
     }
 
     /// Nothing: its ledger entries belong to the Docker backend, which removes them.
@@ -120,8 +149,21 @@ impl Deployer for ComposeProject {
     async fn open(&self, request: ClusterRequest) -> Result<Arc<dyn NodeControl>, ProviderError> {
         let docker = engine::connect().await?;
         let project = engine::project(&request.network);
-        let model = isolate(self.model.clone(), &project, request.ledger.run());
-        let cluster = ComposeCluster::open(request, docker, project, &model, &self.containers)?;
+        let mut model = isolate(self.model.clone(), &project, request.ledger.run());
+        if let Some(helpers) = &self.helpers {
+            let built = helpers.program().await;
+            let (program, variables) =
+                built.map_err(|error| engine::unusable(error.to_string()))?;
+            add_helpers(&mut model, &program, &variables);
+        }
+        let cluster = ComposeCluster::open(
+            request,
+            docker,
+            project,
+            &model,
+            &self.containers,
+            self.helpers.clone(),
+        )?;
         Ok(Arc::new(ContainerControl::new(cluster)))
     }
 }
