@@ -13,6 +13,7 @@ use std::{
 use trellis_bootstrap::{ArtifactFile, FileMode, ProviderError, known_runs};
 use trellis_domain::{Capability, Operation};
 
+pub use crate::network::*;
 use crate::{
     Backend, SOON, TestCluster, TestNode,
     cluster::{answers_within, serve},
@@ -29,11 +30,7 @@ pub async fn nodes_have_their_files_and_can_be_reached(backend: Backend) {
     backend.deployer.check().await.unwrap();
     for capability in Capability::ALL {
         let is_offered = backend.deployer.capabilities().contains(capability);
-        assert_eq!(
-            is_offered,
-            capability != Capability::NetworkFault,
-            "{capability}"
-        );
+        assert!(is_offered, "{capability}");
     }
     let cluster = TestCluster::new(backend).await;
     let files = [

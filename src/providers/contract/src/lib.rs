@@ -1,4 +1,4 @@
-//! Tests that every deployer must pass: place, configure, launch, stop, kill, pause, restart with the same data, save and restore, logs, exit reports, teardown, and reap after the harness was killed.
+//! Tests that every deployer must pass: place, configure, launch, stop, kill, pause, restart with the same data, save and restore, logs, exit reports, network faults, teardown, and reap after the harness was killed.
 //!
 //! Each backend has a file in `tests` that calls [`contract_tests!`] and contains tests for this backend only.
 //!
@@ -6,6 +6,7 @@
 
 mod cluster;
 pub mod contract;
+mod network;
 mod program;
 
 pub use cluster::{
@@ -31,6 +32,8 @@ macro_rules! contract_tests {
             configuration_is_collected_without_secrets,
             an_operation_in_the_wrong_state_is_rejected,
             a_teardown_interrupts_a_stop_and_can_be_repeated,
+            an_isolation_holds_across_a_restart_until_it_is_healed,
+            a_delay_and_a_cut_apply_to_their_directions,
             a_reap_removes_all_resources_of_a_killed_harness,
         );
     };

@@ -1,11 +1,12 @@
 //! The test program: a node that executes requests, or a harness that is killed by a test.
 
-use std::{env, fs, path::Path, path::PathBuf, process::ExitCode, sync::Arc};
+use std::{env, fs, path::Path, path::PathBuf, process::ExitCode, sync::Arc, time::Duration};
 
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     net::{TcpListener, TcpStream},
     signal::unix::{SignalKind, signal},
+    time::timeout,
 };
 use trellis_bootstrap::{
     ArtifactFile, Deployer, NodeControl, ProviderError, RunLedger, in_one_line,
@@ -90,6 +91,10 @@ async fn answer(mut stream: TcpStream, config: &Path, data: &Path) -> std::io::R
             "said".to_owned()
         }
         ["ask", address, request] => ask(address, request).await?,
+        ["try", address] => match timeout(Duration::from_secs(1), ask(address, "ping")).await {
+            Ok(answer) => answer.unwrap_or_else(|error| error.to_string()),
+            Err(_) => "timed out".to_owned(),
+        },
         ["end", code] => {
             stream.write_all(b"ended").await?;
             stream.shutdown().await?;

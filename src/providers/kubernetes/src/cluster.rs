@@ -13,11 +13,12 @@ use kube::{Client, ResourceExt as _, api::PostParams, runtime::wait::await_condi
 use tokio::{sync::Semaphore, time::timeout};
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
-    ClusterRequest, DynError, PortSpec, ProviderError,
+    ClusterRequest, DynError, NetworkControl, PortSpec, ProviderError,
     backend::{ContainerCluster, ContainerNode, SavedCopies},
 };
 use trellis_docker::Images;
 use trellis_domain::NodeName;
+use trellis_network::HelperNetwork;
 
 use crate::{
     KubernetesConfig,
@@ -46,6 +47,7 @@ impl KubernetesCluster {
         client: Client,
         images: Arc<Images>,
         config: &KubernetesConfig,
+        network: Option<HelperNetwork>,
     ) -> Result<Self, ProviderError> {
         let namespace = if api::is_inside() {
             // Runs that start in the same second have the same name there, because each is process 1.
@@ -64,6 +66,7 @@ impl KubernetesCluster {
                 client,
                 images,
                 additions,
+                network,
                 namespace,
                 claim_size: config.claim_size().map(str::to_owned),
                 requests: Semaphore::new(REQUESTS_MAX),
@@ -137,7 +140,14 @@ impl ContainerCluster for KubernetesCluster {
         Ok(Arc::new(Node::new(self.cluster.clone(), name, ports)))
     }
 
+    fn network(&self) -> Option<Arc<dyn NetworkControl>> {
+        Some(Arc::new(self.cluster.network.clone()?))
+    }
+
     async fn remove(&self) -> Vec<String> {
+        if let Some(network) = &self.cluster.network {
+            network.remove(&format!("{}/", self.name())).await;
+        }
         self.cluster.end.cancel();
         self.namespace.remove().await
     }

@@ -4,17 +4,18 @@ use std::{env, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use trellis_bootstrap::{
-    AbandonedRun, ClusterRequest, Deployer, NodeControl, PortAccess, ProviderError, ReapError,
-    ReapReport, backend::ContainerControl,
+    AbandonedRun, ClusterRequest, Deployer, FaultSupport, NodeControl, PortAccess, ProviderError,
+    ReapError, ReapReport, backend::ContainerControl,
 };
 use trellis_docker::Images;
 use trellis_domain::{Capability, CapabilitySet};
+use trellis_network::HelperNetwork;
 
 use crate::{
     KubernetesConfig,
     api::{BACKEND, HEARTBEAT_EVERY, JOB_IMAGES, connect, is_inside, unusable},
     cluster::KubernetesCluster,
-    namespace,
+    helper, namespace,
 };
 
 /// Runs nodes as pods of the cluster in the kubeconfig.
@@ -24,6 +25,8 @@ use crate::{
 pub struct KubernetesDeployer {
     config: KubernetesConfig,
     images: Arc<Images>,
+    /// Set for a scenario with network faults.
+    network: Option<HelperNetwork>,
 }
 
 impl KubernetesDeployer {
@@ -33,7 +36,11 @@ impl KubernetesDeployer {
         let prebuilt = serde_json::from_str(&prebuilt).unwrap_or_default();
         let images = Images::new(config.build_images, config.registry.clone());
         let images = Arc::new(images.with_prebuilt(prebuilt));
-        Self { config, images }
+        Self {
+            config,
+            images,
+            network: None,
+        }
     }
 }
 
@@ -49,7 +56,6 @@ impl Deployer for KubernetesDeployer {
 
     fn capabilities(&self) -> CapabilitySet {
         let all: CapabilitySet = Capability::ALL.into_iter().collect();
-        let all = all.without(Capability::NetworkFault);
         if self.config.claim_size().is_some() {
             return all;
         }
@@ -65,7 +71,23 @@ impl Deployer for KubernetesDeployer {
     async fn check(&self) -> Result<(), ProviderError> {
         self.config.additions()?;
         self.config.limits()?;
-        connect(self.config.context.as_deref()).await.map(drop)
+        let client = connect(self.config.context.as_deref()).await?;
+        if self.network.is_some() {
+            helper::check(client).await?;
+        }
+        Ok(())
+    }
+
+    fn with_faults(&self, support: &FaultSupport) -> Result<Arc<dyn Deployer>, ProviderError> {
+        if support.disks {
+            let local = "it does not support disk faults; run the scenario with `--on local`";
+            return Err(unusable(local.to_owned()));
+        }
+        Ok(Arc::new(Self {
+            config: self.config.clone(),
+            images: self.images.clone(),
+            network: Some(HelperNetwork::default()),
+        }))
     }
 
     async fn reap(&self, run: &AbandonedRun) -> Result<ReapReport, ReapError> {
@@ -102,8 +124,14 @@ impl Deployer for KubernetesDeployer {
     async fn open(&self, request: ClusterRequest) -> Result<Arc<dyn NodeControl>, ProviderError> {
         let client = connect(self.config.context.as_deref()).await?;
 
-        let cluster =
-            KubernetesCluster::open(request, client, self.images.clone(), &self.config).await?;
+        let cluster = KubernetesCluster::open(
+            request,
+            client,
+            self.images.clone(),
+            &self.config,
+            self.network.clone(),
+        )
+        .await?;
         Ok(Arc::new(ContainerControl::new(cluster)))
     }
 }

@@ -11,6 +11,7 @@ mod config;
 mod data;
 mod deployer;
 mod forward;
+mod helper;
 mod job;
 mod log;
 mod manifest;

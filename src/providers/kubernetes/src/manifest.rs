@@ -90,8 +90,6 @@ pub(crate) fn pod(
     let mounts: Vec<Value> = folders
         .map(|(number, folder)| json!({ "name": format!("volume-{number}"), "mountPath": folder }))
         .collect();
-    // A built image without a registry must not be pulled from a public one.
-    let is_local = program.is_built && !program.image.contains('/');
     let mut pod = json!({
         "metadata": { "name": name, "labels": host.map(|host| json!({ NODE: host })) },
         "spec": {
@@ -108,7 +106,7 @@ pub(crate) fn pod(
             "containers": [{
                 "name": CONTAINER,
                 "image": program.image,
-                "imagePullPolicy": if is_local { "Never" } else { "IfNotPresent" },
+                "imagePullPolicy": pull_policy(&program),
                 "command": program.entrypoint.as_deref().map(|program| [literal(program)]),
                 "workingDir": program.is_built.then_some(HOME),
                 "args": container.args.iter().map(|arg| literal(arg)).collect::<Vec<_>>(),
@@ -120,6 +118,12 @@ pub(crate) fn pod(
     });
     merge(&mut pod, additions);
     serde_json::from_value(pod)
+}
+
+/// A built image without a registry must not be pulled from a public one.
+pub(crate) fn pull_policy(program: &ContainerProgram) -> &'static str {
+    let is_local = program.is_built && !program.image.contains('/');
+    if is_local { "Never" } else { "IfNotPresent" }
 }
 
 /// Kubernetes replaces `$(NAME)` in arguments and variables.

@@ -32,11 +32,13 @@ use trellis_bootstrap::{
 };
 use trellis_docker::{ContainerProgram, Images};
 use trellis_domain::{EndpointName, NodeName};
+use trellis_network::HelperNetwork;
 
 use crate::{
     api::{self, failed},
     data::SavedData,
     forward::{Target as _, forward},
+    helper::Helper,
     manifest::{self, CONFIG, Container, DATA, claimed},
     pod::NodePod,
     pods::Pods,
@@ -51,6 +53,8 @@ pub(crate) struct Cluster {
     pub(crate) images: Arc<Images>,
     /// The fields that are added to each pod.
     pub(crate) additions: Value,
+    /// Set for a scenario with network faults.
+    pub(crate) network: Option<HelperNetwork>,
     pub(crate) namespace: String,
     /// The size of volume claims, if nodes have them.
     pub(crate) claim_size: Option<String>,
@@ -157,6 +161,8 @@ impl Node {
     pub(crate) fn new(cluster: Arc<Cluster>, name: &NodeName, ports: &[PortSpec]) -> Self {
         let host = host_name(name);
         let run = NodeRun::new(name.clone(), log_file(&cluster.logs, name));
+        let helper = cluster.network.as_ref();
+        let helper = helper.map(|network| Helper::new(network, &cluster.namespace, name));
         let state = State {
             starts: 0,
             claim: host.clone(),
@@ -168,7 +174,13 @@ impl Node {
             host,
             specs: ports.to_vec(),
             ports: OnceLock::new(),
-            pod: NodePod::new(cluster.api(), cluster.pods.clone(), cluster.shell(), run),
+            pod: NodePod::new(
+                cluster.api(),
+                cluster.pods.clone(),
+                cluster.shell(),
+                helper,
+                run,
+            ),
             cluster,
             state: Mutex::new(state),
         }
@@ -288,9 +300,17 @@ impl ContainerNode for Node {
             volumes: BTreeMap::from([(CONFIG, files), (DATA, data)]),
         };
         let host = Some(&*self.host);
-        let pod = self.cluster.pod(&name, host, container)?;
+        let mut pod = self.cluster.pod(&name, host, container)?;
+        if let Some(helper) = &self.pod.helper {
+            helper
+                .add_to(&mut pod, &self.cluster.images, number > 1)
+                .await?;
+        }
         self.cluster.create(&pod).await?;
         self.pod.follow(&name).await?;
+        let mut ports = self.ports.get().into_iter().flat_map(BTreeMap::values);
+        let service = ports.find_map(|port| port.address.host.parse().ok());
+        self.pod.connect_helper(service).await?;
         if number > 1 {
             self.remove_pod(&self.pod_name(number - 1)).await;
         }

@@ -4,7 +4,7 @@
 
 use std::{
     io,
-    net::IpAddr,
+    net::{IpAddr, Ipv4Addr},
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
@@ -29,6 +29,7 @@ use trellis_bootstrap::{
 use crate::{
     api::{self, CONTAINER, explain, failed, is_missing},
     forward::Target,
+    helper::Helper,
     log,
     pods::{PodState, Pods},
 };
@@ -36,12 +37,14 @@ use crate::{
 /// The maximum time until the API server knows that a container has ended.
 const REPORTED_WITHIN: Duration = Duration::from_secs(10);
 
-/// Finds the first process of the container, which has no parent in the pod, and reports that before a signal is sent.
+/// Finds the first process of the container, which has no parent in the pod, and reports that before a signal is sent. A network helper is not part of the node.
 const FIND: &str = r#"
+helper=
 for file in /proc/[0-9]*/status; do
     pid=${file#/proc/}; pid=${pid%/status}
     while read -r key value; do
-        if [ "$key$value" = PPid:0 ] && [ "$pid" != 1 ] && [ "$pid" != $$ ]; then
+        [ "$key$value" != Name:trellis-network ] || helper=$pid
+        if [ "$key$value" = PPid:0 ] && [ "$pid" != 1 ] && [ "$pid" != $$ ] && [ "$pid" != "$helper" ]; then
             first="$first $pid"
         fi
     done <"$file"
@@ -57,11 +60,12 @@ const CONFIRM: &str = r#"
 read -r began rest </proc/uptime
 while :; do
     kill "-$signal" -1
+    [ -z "$helper" ] || kill -CONT "$helper"
     left=
     for file in /proc/[0-9]*/task/*/status; do
         pid=${file#/proc/}; pid=${pid%%/*}
         while read -r key state rest; do
-            case $key$state in State:$wrong) [ "$pid" = 1 ] || [ "$pid" = $$ ] || left=$pid ;; esac
+            case $key$state in State:$wrong) [ "$pid" = 1 ] || [ "$pid" = $$ ] || [ "$pid" = "$helper" ] || left=$pid ;; esac
         done <"$file"
     done 2>/dev/null
     [ "$left" ] || exit 0
@@ -79,17 +83,25 @@ pub(crate) struct NodePod {
     pods: Pods,
     /// The container that sends signals.
     shell: &'static str,
+    pub(crate) helper: Option<Helper>,
     /// The name of the current pod.
     name: Mutex<String>,
     pub(crate) run: NodeRun,
 }
 
 impl NodePod {
-    pub(crate) fn new(api: Api<Pod>, pods: Pods, shell: &'static str, run: NodeRun) -> Arc<Self> {
+    pub(crate) fn new(
+        api: Api<Pod>,
+        pods: Pods,
+        shell: &'static str,
+        helper: Option<Helper>,
+        run: NodeRun,
+    ) -> Arc<Self> {
         Arc::new(Self {
             api,
             pods,
             shell,
+            helper,
             name: Mutex::default(),
             run,
         })
@@ -110,11 +122,29 @@ impl NodePod {
         Ok(())
     }
 
+    /// Gives the helper of the current pod its rules, unless the node ends first.
+    pub(crate) async fn connect_helper(&self, service: Option<Ipv4Addr>) -> Result<(), DynError> {
+        let (Some(helper), pod) = (&self.helper, self.name()) else {
+            return Ok(());
+        };
+        tokio::select! {
+            connected = helper.connect(&self.api, &pod, service) => connected,
+            _ = self.pods.ended(&pod) => Ok(()),
+        }
+    }
+
+    async fn disconnect_helper(&self) {
+        if let Some(helper) = &self.helper {
+            helper.disconnect().await;
+        }
+    }
+
     /// Waits for the end of the pod, then reports it.
     async fn watch(self: Arc<Self>, name: String) {
         let (this, pod) = (self.clone(), name.clone());
         let log = tokio::spawn(async move { this.write_log(&pod).await });
         let end = self.until_ended(&name).await;
+        self.disconnect_helper().await;
         self.run.finish(end, log).await;
     }
 
@@ -256,6 +286,10 @@ impl NodeProcess for NodePod {
             let deleted = api::delete(&self.api, &pod).await;
             deleted.map_err(failed("cannot delete its pod"))?;
             return Ok(true);
+        }
+        if matches!(signal, Signal::Kill) {
+            // The signal also ends the helper, which must not count as its failure.
+            self.disconnect_helper().await;
         }
         let script = match signal {
             Signal::Stop => "kill -TERM $first; kill -CONT -1",

@@ -126,7 +126,11 @@ fn role(name: &str) -> ClusterRole {
     let rules = [
         rule("", &["namespaces"], &["create", "get", "patch", "delete"]),
         rule("", &["pods"], &["create", "get", "list", "watch", "delete"]),
-        rule("", &["pods/exec", "pods/portforward"], &["create", "get"]),
+        rule(
+            "",
+            &["pods/attach", "pods/exec", "pods/portforward"],
+            &["create", "get"],
+        ),
         rule("", &["pods/log"], &["get"]),
         rule("", &["secrets"], &["create", "delete"]),
         rule(

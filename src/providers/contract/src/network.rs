@@ -1,0 +1,106 @@
+//! The tests of network faults for all backends.
+
+#![expect(clippy::missing_panics_doc, reason = "they are tests")]
+
+use std::time::{Duration, Instant};
+
+use trellis_bootstrap::FaultSupport;
+use trellis_domain::Operation;
+use trellis_network::{Impairment, NetworkFault, NetworkState};
+
+use crate::{Backend, SOON, TestCluster, TestNode, node, permit};
+
+/// The cluster of a backend with network faults, with three nodes; `None` where the machine denies them.
+async fn cluster(backend: Backend) -> Option<(TestCluster, [TestNode; 3])> {
+    let mut support = FaultSupport::default();
+    support.add(Operation::DisturbNetwork);
+    let deployer = backend.deployer.with_faults(&support).unwrap();
+    let backend = Backend {
+        deployer,
+        ..backend
+    };
+    if !backend.is_available().await {
+        return None;
+    }
+    let cluster = TestCluster::new(backend).await;
+    let launch = |name| cluster.launch(name, &[], "obedient");
+    let nodes = tokio::join!(launch("NODE_1"), launch("NODE_2"), launch("NODE_3"));
+    Some((cluster, nodes.into()))
+}
+
+async fn apply(cluster: &TestCluster, faults: impl IntoIterator<Item = NetworkFault>) {
+    let (network, state) = (cluster.control.network(), NetworkState::from_iter(faults));
+    network.unwrap().apply(&state).await.unwrap();
+}
+
+/// Waits until `from` gets an answer of `to`.
+async fn assert_reaches(from: &TestNode, to: &TestNode) {
+    let (request, deadline) = (format!("try {}", to.peer_address), Instant::now() + SOON);
+    while from.ask(&request).await != "pong" {
+        assert!(Instant::now() < deadline, "no answer to {request}");
+    }
+}
+
+/// The packets must be lost, not refused.
+async fn assert_cut(from: &TestNode, to: &TestNode) {
+    let request = format!("try {}", to.peer_address);
+    assert_eq!(from.ask(&request).await, "timed out");
+}
+
+/// The harness reaches the node all the time.
+pub async fn an_isolation_holds_across_a_restart_until_it_is_healed(backend: Backend) {
+    let Some((cluster, [one, two, three])) = cluster(backend).await else {
+        return;
+    };
+    assert_reaches(&one, &two).await;
+    apply(&cluster, [NetworkFault::Isolate(node("NODE_1"))]).await;
+    assert_cut(&one, &two).await;
+    assert_reaches(&two, &three).await;
+    let kill = permit("NODE_1", Operation::Kill);
+    cluster.control.kill(&kill).await.unwrap();
+    let one = cluster.start("NODE_1", &one).await;
+    assert_cut(&one, &three).await;
+    assert_cut(&three, &one).await;
+    let counters = cluster.control.network().unwrap().counters().await.unwrap();
+    let cut = |from, to| counters.link(&node(from), &node(to)).cut;
+    assert!(
+        cut("NODE_1", "NODE_2") > 0 && cut("NODE_1", "NODE_3") > 0,
+        "{counters:?}"
+    );
+    assert!(
+        cut("NODE_3", "NODE_1") > 0 && cut("NODE_2", "NODE_3") == 0,
+        "{counters:?}"
+    );
+    apply(&cluster, []).await;
+    assert_reaches(&one, &two).await;
+    assert_reaches(&three, &one).await;
+    cluster.control.teardown().await.unwrap();
+}
+
+/// A cut of the answers is as good as one of the requests.
+pub async fn a_delay_and_a_cut_apply_to_their_directions(backend: Backend) {
+    let Some((cluster, [one, two, three])) = cluster(backend).await else {
+        return;
+    };
+    assert_reaches(&one, &two).await;
+    assert_reaches(&one, &three).await;
+    let (delay, jitter) = (Duration::from_millis(100), Duration::ZERO);
+    let slow = NetworkFault::Impair(node("NODE_2"), Impairment::Delay { delay, jitter });
+    let (from, to) = (node("NODE_3"), node("NODE_1"));
+    apply(&cluster, [slow, NetworkFault::Cut { from, to }]).await;
+    let begun = Instant::now();
+    assert_eq!(
+        one.ask(&format!("ask {} ping", two.peer_address)).await,
+        "pong"
+    );
+    // The handshake and the request are a round trip each.
+    assert!(begun.elapsed() >= 4 * delay, "{:?}", begun.elapsed());
+    assert_cut(&one, &three).await;
+    let counters = cluster.control.network().unwrap().counters().await.unwrap();
+    let cut = |from, to| counters.link(&node(from), &node(to)).cut;
+    assert!(
+        cut("NODE_3", "NODE_1") > 0 && cut("NODE_1", "NODE_3") == 0,
+        "{counters:?}"
+    );
+    cluster.control.teardown().await.unwrap();
+}
