@@ -94,12 +94,11 @@ async fn refusals_name_node_operation_and_requirement() {
         ),
         "{resumed}"
     );
-    let disturbed = cluster.permit(&a, Operation::DisturbNetwork).unwrap_err();
+    let isolation = trellis::network::NetworkFault::Isolate(a);
+    let disturbed = trellis_runtime::Fault::inject(&isolation, &cluster).await;
     assert!(
-        disturbed
-            .to_string()
-            .contains("it would need the capability network fault"),
-        "{disturbed}"
+        matches!(disturbed, Err(OperationError::NoNetwork)),
+        "{disturbed:?}"
     );
     cluster.release().await.unwrap();
     test_folder.assert_clean();

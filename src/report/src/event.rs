@@ -8,12 +8,15 @@
 //! - **Cut-off lines**: a line is written whole. Only a kill can leave a last line without a line break; readers ignore that line.
 //! - **Versions**: readers ignore fields that they do not know, and read an unknown `type` as [`Event::Unknown`]. A change that they could not ignore raises [`EVENTS_VERSION`].
 
+mod links;
 mod masking;
 
 use std::{fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use trellis_domain::{Evidence, NodeName};
+
+pub use links::LinkRecord;
 
 use crate::Fact;
 
@@ -300,6 +303,30 @@ pub enum ClusterEvent {
         /// The reason.
         error: String,
     },
+    /// A network fault is in effect.
+    FaultInjected {
+        /// The fault, such as `isolation of NODE_1`.
+        fault: String,
+    },
+    /// A network fault was healed or replaced, or lasted until the end of its cluster.
+    FaultEnded {
+        /// The fault.
+        fault: String,
+        /// What it did to the packets on its links.
+        effect: String,
+    },
+    /// A fault had no effect, or the router or a helper failed.
+    FaultFailed {
+        /// The reason.
+        error: String,
+    },
+    /// The packets on each link since the start of the cluster.
+    Links {
+        /// The links that carried any.
+        links: Vec<LinkRecord>,
+        /// The packets that the router lost because it could not keep up.
+        overload: u64,
+    },
     /// An event of a later version.
     #[serde(other)]
     Unknown,
@@ -350,6 +377,10 @@ impl fmt::Display for ClusterEvent {
                 lines(f, log)
             }
             Self::NotKept { subject, error } => write!(f, "cannot keep {subject}: {error}"),
+            Self::FaultInjected { fault } => write!(f, "began: {fault}"),
+            Self::FaultEnded { fault, effect } => write!(f, "ended: {fault}; {effect}"),
+            Self::FaultFailed { error } => f.write_str(error),
+            Self::Links { links, overload } => links::describe(f, links, *overload),
             Self::Unknown => f.write_str("an event of a later version"),
         }
     }

@@ -149,7 +149,12 @@ impl Mark {
         let is_pass = matches!(event, ClusterEvent::Passed { .. });
         let is_harmless = matches!(
             event,
-            ClusterEvent::Operation { .. } | ClusterEvent::Note { .. } | ClusterEvent::Unknown
+            ClusterEvent::Operation { .. }
+                | ClusterEvent::Note { .. }
+                | ClusterEvent::FaultInjected { .. }
+                | ClusterEvent::FaultEnded { .. }
+                | ClusterEvent::Links { .. }
+                | ClusterEvent::Unknown
         );
         Self {
             at_us,
@@ -185,6 +190,7 @@ impl PageAttempt {
         let state = match kind {
             "node" => Some(("Nodes", "state")),
             "leader" => Some(("Leader", "leader")),
+            "network" => Some(("Network", "faults")),
             _ => None,
         };
         if let Some((title, field)) = state {

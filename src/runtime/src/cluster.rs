@@ -23,6 +23,7 @@ use trellis_report::ClusterEvent;
 
 use crate::{
     Journal, NodeSources, OperationError, OperationHook, Tasks,
+    faults::Links,
     logs::NodeLogs,
     monitor::watch_exits,
     recording::{record_changes, record_nodes},
@@ -53,6 +54,8 @@ pub(crate) struct Inner {
     pub(crate) tasks: Tasks,
     pub(crate) journal: Journal,
     logs: NodeLogs,
+    /// Its network, if it was started with support for faults.
+    pub(crate) links: Option<Arc<Links>>,
     /// Cloned by each start that runs in the background.
     pub(crate) pending_starts: Arc<()>,
     pub(crate) hooks: Mutex<Vec<Weak<dyn OperationHook>>>,
@@ -102,6 +105,9 @@ impl Cluster {
         for unknown in &bootstrapped.unknown {
             journal.note(format!("unknown: {unknown}"));
         }
+        let fleet = bootstrapped.fleet.as_ref();
+        let network = fleet.and_then(|fleet| fleet.control().network());
+        let links = network.map(|network| Links::new(network, journal.clone()));
         let cluster = Self {
             inner: Arc::new(Inner {
                 id,
@@ -117,6 +123,7 @@ impl Cluster {
                 tasks,
                 journal,
                 logs,
+                links,
                 pending_starts: Arc::default(),
                 hooks: Mutex::default(),
             }),
@@ -259,6 +266,12 @@ impl Cluster {
 
     /// Stops all managed nodes and reads their logs to the end, which completes [`Journal::incidents`]. Nothing can be started afterwards. Files remain until [`Cluster::release`].
     pub async fn halt(&self) {
+        // The tasks are cancelled after an interruption, and after an earlier call.
+        if let Some(links) = &self.inner.links
+            && !self.inner.tasks.token().is_cancelled()
+        {
+            links.finish().await;
+        }
         end(&self.inner.tasks).await;
         record_nodes(&self.inner.inventory, &self.inner.journal);
         let Some(fleet) = &self.inner.fleet else {

@@ -5,6 +5,7 @@ use std::fmt;
 use thiserror::Error;
 use trellis_bootstrap::{BootstrapError, LogTail, ProviderError, in_one_line};
 use trellis_domain::{NodeName, Operation, Refusal, UnknownNode};
+use trellis_network::{InvalidFault, NetworkError};
 
 /// A failed or rejected operation.
 #[derive(Debug, Error)]
@@ -51,6 +52,25 @@ pub enum OperationError {
     /// Operations on several nodes failed.
     #[error("{} nodes failed:{}", .0.len(), Lines(.0))]
     Several(Vec<OperationError>),
+    /// A fault that cannot be injected or healed as it is written.
+    #[error(transparent)]
+    Invalid(#[from] InvalidFault),
+    /// A fault without an effect.
+    #[error("the {fault} had no effect: {seen}")]
+    Unconfirmed {
+        /// The fault.
+        fault: String,
+        /// What was seen instead, and what to try.
+        seen: String,
+    },
+    /// The router or a helper failed.
+    #[error(transparent)]
+    Network(#[from] NetworkError),
+    /// The nodes were started without a network for faults.
+    #[error(
+        "the cluster was started without support for network faults; `trellis up` needs --network-faults, and a step or workload in Rust must declare Operation::DisturbNetwork"
+    )]
+    NoNetwork,
 }
 
 impl OperationError {

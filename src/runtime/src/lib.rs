@@ -5,6 +5,7 @@
 
 mod cluster;
 mod error;
+mod faults;
 mod hooks;
 mod join;
 mod journal;
@@ -19,6 +20,7 @@ mod tasks;
 
 pub use cluster::Cluster;
 pub use error::OperationError;
+pub use faults::{Fault, FullDisk, Kill, Pause, Restart};
 pub use hooks::OperationHook;
 pub use journal::{Journal, JournalEntry};
 pub use logs::LogDigest;

@@ -231,7 +231,7 @@ impl Cluster {
     }
 
     /// The owned nodes that the node of `permit` belongs to.
-    fn fleet(&self, permit: &Permit) -> Result<&Fleet, OperationError> {
+    pub(crate) fn fleet(&self, permit: &Permit) -> Result<&Fleet, OperationError> {
         self.inner
             .fleet
             .as_deref()
@@ -299,7 +299,7 @@ impl Cluster {
     }
 
     /// Records a completed operation.
-    fn record_operation(&self, permit: &Permit, took: Duration, result: &str) {
+    pub(crate) fn record_operation(&self, permit: &Permit, took: Duration, result: &str) {
         self.inner.journal.record(ClusterEvent::Operation {
             operation: permit.operation().to_string(),
             node: permit.name().clone(),

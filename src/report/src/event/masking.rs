@@ -66,6 +66,7 @@ impl ClusterEvent {
     fn mask(&mut self) {
         match self {
             Self::Note { text }
+            | Self::FaultFailed { error: text }
             | Self::Operation {
                 operation: _,
                 node: _,
@@ -93,7 +94,17 @@ impl ClusterEvent {
             } => log_lines.iter_mut().chain([status]).for_each(mask),
             Self::Alarm { node: _, lines } => lines.iter_mut().for_each(mask),
             Self::NotKept { subject, error } => [subject, error].into_iter().for_each(mask),
-            Self::Unknown => {}
+            // Only names of nodes, and numbers.
+            Self::FaultInjected { fault: _ }
+            | Self::FaultEnded {
+                fault: _,
+                effect: _,
+            }
+            | Self::Links {
+                links: _,
+                overload: _,
+            }
+            | Self::Unknown => {}
         }
     }
 }

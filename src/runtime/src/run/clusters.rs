@@ -7,10 +7,10 @@ use std::{
 
 use futures::{FutureExt as _, future::BoxFuture};
 use trellis_bootstrap::{
-    Application, BootstrapError, BootstrapRequest, ClusterRequest, Deployer, PlannedOperation,
-    RunLedger, in_one_line,
+    Application, BootstrapError, BootstrapRequest, ClusterRequest, Deployer, FaultSupport,
+    PlannedOperation, ProviderError, RunLedger, in_one_line,
 };
-use trellis_domain::{ManagedNode, NodeHandle, ScenarioSources, ScenarioSpec};
+use trellis_domain::{ManagedNode, NodeHandle, NodeName, ScenarioSources, ScenarioSpec};
 
 use super::Run;
 use crate::{Cluster, Journal};
@@ -31,6 +31,12 @@ impl Dependency {
             app,
             dependencies,
         }
+    }
+
+    /// The names of its node and of those of its own dependencies.
+    pub fn nodes(&self) -> Vec<NodeName> {
+        let others = self.dependencies.iter().flat_map(Self::nodes);
+        others.chain(self.name.to_uppercase().parse()).collect()
     }
 }
 
@@ -53,8 +59,12 @@ pub struct ClusterPlan {
     pub reaches: Vec<String>,
     /// Operations that are checked before the cluster is handed over.
     pub operations: Vec<PlannedOperation>,
+    /// What its faults need, in addition to those among the operations.
+    pub faults: FaultSupport,
     /// Replaces the backend of the run.
     pub deployer: Option<Arc<dyn Deployer>>,
+    /// The backend with the network for faults, which its dependencies must be in too.
+    fault_deployer: Option<Arc<dyn Deployer>>,
     /// Replaces the ledger of the run.
     pub ledger: Option<Arc<RunLedger>>,
 }
@@ -71,7 +81,9 @@ impl ClusterPlan {
             logs: folder.join("nodes"),
             reaches: Vec::new(),
             operations: Vec::new(),
+            faults: FaultSupport::default(),
             deployer: None,
+            fault_deployer: None,
             ledger: None,
         }
     }
@@ -101,6 +113,8 @@ impl ClusterPlan {
         );
         Ok(Self {
             dependencies,
+            deployer: self.fault_deployer.clone(),
+            fault_deployer: self.fault_deployer.clone(),
             ledger: self.ledger.clone(),
             ..Self::new(id, spec, app, &folder)
         })
@@ -146,6 +160,7 @@ impl Run {
         mut plan: ClusterPlan,
         journal: &Journal,
     ) -> Result<(), BootstrapError> {
+        self.prepare_faults(&mut plan)?;
         // Borrowed nodes have their own.
         if !plan.dependencies.is_empty() && !plan.spec.sources.managed().is_empty() {
             let nodes = self.boot_dependencies(owned, &mut plan, journal).await?;
@@ -172,6 +187,19 @@ impl Run {
         };
         let cluster = Cluster::boot(request, journal.clone()).await?;
         owned.clusters.push((cluster, plan.logs));
+        Ok(())
+    }
+
+    /// Gives `plan` a backend that supports its faults, if it has any.
+    fn prepare_faults(&self, plan: &mut ClusterPlan) -> Result<(), ProviderError> {
+        for planned in &plan.operations {
+            plan.faults.add(planned.operation);
+        }
+        if plan.faults.is_needed() && !plan.spec.sources.managed().is_empty() {
+            let deployer = plan.deployer.as_ref().unwrap_or(&self.request.deployer);
+            plan.deployer = Some(deployer.with_faults(&plan.faults)?);
+            plan.fault_deployer = plan.deployer.clone().filter(|_| plan.faults.network);
+        }
         Ok(())
     }
 

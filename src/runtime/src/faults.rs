@@ -1,0 +1,38 @@
+//! Faults: each is injected, confirmed and healed. A new fault is one file here.
+
+mod disk;
+mod links;
+mod network;
+mod process;
+
+use std::fmt;
+
+use async_trait::async_trait;
+
+pub use disk::FullDisk;
+pub(crate) use links::Links;
+pub use process::{Kill, Pause, Restart};
+
+use crate::{Cluster, OperationError};
+
+/// A fault of a running cluster. Its [`Display`](fmt::Display) is its name in reports.
+#[async_trait]
+pub trait Fault: fmt::Display + Send + Sync + 'static {
+    /// Causes it.
+    ///
+    /// # Errors
+    /// A refusal, or a failure of the backend.
+    async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError>;
+
+    /// Checks that it has had an effect. Call it last before [`Fault::heal`].
+    ///
+    /// # Errors
+    /// [`OperationError::Unconfirmed`], or a failure of the backend.
+    async fn confirm(&self, cluster: &Cluster) -> Result<(), OperationError>;
+
+    /// Ends it.
+    ///
+    /// # Errors
+    /// A refusal, a failure of the backend, or a node that does not become ready.
+    async fn heal(&self, cluster: &Cluster) -> Result<(), OperationError>;
+}

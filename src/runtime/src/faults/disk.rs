@@ -1,0 +1,74 @@
+//! Faults of the disk with the data folder of a node.
+
+use std::{fmt, time::Instant};
+
+use async_trait::async_trait;
+use trellis_bootstrap::DiskChange;
+use trellis_domain::{NodeName, Operation};
+
+use crate::{Cluster, Fault, OperationError};
+
+/// Takes all free space of the disk of a node; healing gives it back.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FullDisk(NodeName);
+
+impl FullDisk {
+    /// The fault of `node`.
+    pub fn of(node: NodeName) -> Self {
+        Self(node)
+    }
+}
+
+impl fmt::Display for FullDisk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "full disk of {}", self.0)
+    }
+}
+
+#[async_trait]
+impl Fault for FullDisk {
+    async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
+        let result = "no space is left";
+        cluster.change_disk(&self.0, DiskChange::Fill, result).await
+    }
+
+    /// The node may have deleted files meanwhile, so their space is taken too.
+    async fn confirm(&self, cluster: &Cluster) -> Result<(), OperationError> {
+        self.inject(cluster).await
+    }
+
+    async fn heal(&self, cluster: &Cluster) -> Result<(), OperationError> {
+        let result = "its space is free again";
+        cluster.change_disk(&self.0, DiskChange::Free, result).await
+    }
+}
+
+impl Cluster {
+    /// Sets the size of the disk of a node.
+    ///
+    /// # Errors
+    /// A refusal, a cluster that was started without such disks, or a size below the data of the node.
+    pub async fn limit_disk(&self, name: &NodeName, mebibytes: u32) -> Result<(), OperationError> {
+        let change = DiskChange::Limit(u64::from(mebibytes) << 20);
+        let result = format!("{mebibytes} MiB");
+        self.change_disk(name, change, &result).await
+    }
+
+    async fn change_disk(
+        &self,
+        name: &NodeName,
+        change: DiskChange,
+        result: &str,
+    ) -> Result<(), OperationError> {
+        let (permit, begun) = (self.permit(name, Operation::LimitDisk)?, Instant::now());
+        let changed = self.fleet(&permit)?.control().change_disk(&permit, change);
+        changed.await.map_err(|source| OperationError::Provider {
+            operation: permit.operation(),
+            node: name.clone(),
+            log: None,
+            source: Box::new(source),
+        })?;
+        self.record_operation(&permit, begun.elapsed(), result);
+        Ok(())
+    }
+}

@@ -1,0 +1,259 @@
+//! The links of a running cluster: their active faults, and the record of their counters.
+
+use std::{
+    fmt::Write as _,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use serde_json::{Map, Value};
+use tokio::{
+    sync::{Mutex, watch},
+    time::{Instant, sleep},
+};
+use trellis_bootstrap::in_one_line;
+use trellis_network::{Counters, InvalidFault, LinkCounters, NetworkControl, NetworkFault};
+use trellis_report::{ClusterEvent, Fact, LinkRecord};
+
+use crate::{Journal, OperationError, Tasks};
+
+/// The time between two samples of the counters.
+const SAMPLE_EVERY: Duration = Duration::from_millis(500);
+/// How long a fault that has touched no packet yet is kept, so that the verdict on a short one does not depend on the moment of a heartbeat.
+const TOUCHED_WITHIN: Duration = Duration::from_secs(2);
+/// The time between two samples during that wait.
+const CONFIRM_EVERY: Duration = Duration::from_millis(50);
+/// The number of links whose counters are recorded over time. All links are recorded after each fault.
+const CHARTED_MAX: usize = 24;
+
+/// The network of a cluster that was started with support for faults.
+pub(crate) struct Links {
+    pub(super) control: Arc<dyn NetworkControl>,
+    journal: Journal,
+    /// Locked during a change.
+    active: Mutex<Vec<Active>>,
+    faults: watch::Sender<Vec<NetworkFault>>,
+    latest: watch::Sender<Counters>,
+    /// Set by the first fault.
+    is_sampled: OnceLock<()>,
+}
+
+struct Active {
+    fault: NetworkFault,
+    /// The same with the dependencies that it spares.
+    applied: NetworkFault,
+    /// The counters of its links at its start.
+    before: LinkCounters,
+}
+
+impl Active {
+    fn counters(&self, counters: &Counters) -> LinkCounters {
+        self.applied.counters(counters).since(&self.before)
+    }
+
+    fn is_confirmed(&self, counters: &Counters) -> bool {
+        self.fault.touched(&self.counters(counters)) > 0
+    }
+
+    fn unconfirmed(&self, counters: &Counters) -> OperationError {
+        let counters = self.counters(counters);
+        let seen = match counters.sent {
+            0 => "no packet was sent on its links; check that the nodes are connected, and give them work during the fault".to_owned(),
+            _ => format!("it touched none of the packets on its links ({counters}); send more, or make it stronger"),
+        };
+        let fault = self.fault.to_string();
+        OperationError::Unconfirmed { fault, seen }
+    }
+}
+
+impl Links {
+    pub(crate) fn new(control: Arc<dyn NetworkControl>, journal: Journal) -> Arc<Self> {
+        Arc::new(Self {
+            control,
+            journal,
+            active: Mutex::default(),
+            faults: watch::Sender::default(),
+            latest: watch::Sender::default(),
+            is_sampled: OnceLock::new(),
+        })
+    }
+
+    pub(super) fn watch(&self) -> watch::Receiver<Vec<NetworkFault>> {
+        self.faults.subscribe()
+    }
+
+    /// Adds a fault. An impairment that it replaces is confirmed first.
+    pub(super) async fn inject(
+        self: &Arc<Self>,
+        fault: &NetworkFault,
+        applied: NetworkFault,
+        tasks: &Tasks,
+    ) -> Result<(), OperationError> {
+        if self.faults.borrow().contains(fault) {
+            return Err(InvalidFault::new(format!("the {fault} is active already")).into());
+        }
+        let confirmed = self.confirm(|earlier| fault.replaces(earlier)).await;
+        let mut active = self.active.lock().await;
+        let counters = self.sample().await?;
+        let replaced = active.extract_if(.., |it| fault.replaces(&it.fault));
+        self.record_ends(replaced.collect(), &counters);
+        active.push(Active {
+            fault: fault.clone(),
+            before: applied.counters(&counters),
+            applied,
+        });
+        self.apply(&active).await?;
+        let fault = fault.to_string();
+        self.journal.record(ClusterEvent::FaultInjected { fault });
+        if self.is_sampled.set(()).is_ok() {
+            tasks.spawn("network counters", Arc::clone(self).keep_sampling());
+        }
+        confirmed
+    }
+
+    /// Waits briefly until each selected fault has touched a packet.
+    pub(super) async fn confirm(
+        &self,
+        is_selected: impl Fn(&NetworkFault) -> bool,
+    ) -> Result<(), OperationError> {
+        let deadline = Instant::now() + TOUCHED_WITHIN;
+        loop {
+            let counters = self.sample().await?;
+            let active = self.active.lock().await;
+            let mut selected = active.iter().filter(|it| is_selected(&it.fault));
+            let Some(idle) = selected.find(|it| !it.is_confirmed(&counters)) else {
+                return Ok(());
+            };
+            if Instant::now() >= deadline {
+                return Err(idle.unconfirmed(&counters));
+            }
+            drop(active);
+            sleep(CONFIRM_EVERY).await;
+        }
+    }
+
+    /// Ends the selected faults at once.
+    pub(super) async fn heal(
+        &self,
+        is_selected: impl Fn(&NetworkFault) -> bool,
+    ) -> Result<(), OperationError> {
+        let mut active = self.active.lock().await;
+        let healed: Vec<Active> = active.extract_if(.., |it| is_selected(&it.fault)).collect();
+        if healed.is_empty() {
+            return Err(InvalidFault::new("there is no network fault to heal").into());
+        }
+        self.apply(&active).await?;
+        let counters = self.sample().await?;
+        self.record_ends(healed, &counters);
+        self.record_links(&counters);
+        Ok(())
+    }
+
+    /// Judges the faults that are still active, and completes the record. The rules stay until the nodes are gone.
+    pub(crate) async fn finish(&self) {
+        if let Err(error) = self.confirm(|_| true).await {
+            self.fail(&error);
+        }
+        let left = std::mem::take(&mut *self.active.lock().await);
+        if self.is_sampled.get().is_some() {
+            let counters = self.latest.borrow().clone();
+            self.record_ends(left, &counters);
+            self.record_links(&counters);
+        }
+    }
+
+    pub(super) fn describe(&self, links_max: usize) -> Option<String> {
+        self.is_sampled.get()?;
+        let faults: Vec<String> = self
+            .faults
+            .borrow()
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        let mut text = match &faults[..] {
+            [] => "network: healed".to_owned(),
+            faults => format!("network: {}", faults.join("; ")),
+        };
+        let counters = self.latest.borrow();
+        let mut links: Vec<_> = counters.links().collect();
+        links.sort_by_key(|(.., link)| !link.is_affected());
+        // Writing to a string cannot fail.
+        for (from, to, link) in links.iter().take(links_max) {
+            let _ = write!(text, "\n  {from} -> {to}: {link}");
+        }
+        if links.len() > links_max {
+            let _ = write!(text, "\n  and {} more links", links.len() - links_max);
+        }
+        if counters.overload() > 0 {
+            let lost = counters.overload();
+            let _ = write!(text, "\n  the router lost {lost} packets by overload");
+        }
+        Some(text)
+    }
+
+    async fn apply(&self, active: &[Active]) -> Result<(), OperationError> {
+        let state = active.iter().map(|it| it.applied.clone()).collect();
+        self.control.apply(&state).await?;
+        let faults: Vec<NetworkFault> = active.iter().map(|it| it.fault.clone()).collect();
+        let names: Vec<String> = faults.iter().map(ToString::to_string).collect();
+        let shown = (!names.is_empty()).then(|| names.join("; "));
+        let fact = Fact::new("network", None, serde_json::json!({ "faults": shown }));
+        self.journal.observe(|| vec![fact]);
+        self.faults.send_replace(faults);
+        Ok(())
+    }
+
+    async fn sample(&self) -> Result<Counters, OperationError> {
+        let counters = self.control.counters().await?;
+        self.latest.send_replace(counters.clone());
+        Ok(counters)
+    }
+
+    async fn keep_sampling(self: Arc<Self>) {
+        loop {
+            sleep(SAMPLE_EVERY).await;
+            match self.sample().await {
+                Ok(counters) => self.journal.observe(|| charted(&counters)),
+                Err(error) => return self.fail(&error),
+            }
+        }
+    }
+
+    fn fail(&self, error: &OperationError) {
+        let error = in_one_line(error);
+        self.journal
+            .record_incident(ClusterEvent::FaultFailed { error });
+    }
+
+    fn record_ends(&self, ended: Vec<Active>, counters: &Counters) {
+        for it in ended {
+            self.journal.record(ClusterEvent::FaultEnded {
+                fault: it.fault.to_string(),
+                effect: format!("packets on its links: {}", it.counters(counters)),
+            });
+        }
+    }
+
+    fn record_links(&self, counters: &Counters) {
+        self.journal.observe(|| charted(counters));
+        let links = counters
+            .links()
+            .map(|(from, to, link)| LinkRecord::new(from.clone(), to.clone(), link.named()));
+        self.journal.record(ClusterEvent::Links {
+            links: links.collect(),
+            overload: counters.overload(),
+        });
+    }
+}
+
+/// The effects of faults on links. `sent` is left out, so that a fact changes only during a fault.
+fn charted(counters: &Counters) -> Vec<Fact> {
+    let affected = counters.links().filter(|(.., link)| link.is_affected());
+    let facts = affected.take(CHARTED_MAX).map(|(from, to, link)| {
+        let effects = link.named().into_iter().skip(1).filter(|it| it.1 > 0);
+        let effects = effects.map(|(name, count)| (name.to_owned(), Value::from(count)));
+        let effects: Map<String, Value> = effects.collect();
+        Fact::new("packets", Some(&format!("{from} -> {to}")), effects)
+    });
+    facts.collect()
+}

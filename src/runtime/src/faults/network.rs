@@ -1,0 +1,81 @@
+//! Faults of the network: who may cause them, and what a cluster offers for them.
+
+use async_trait::async_trait;
+use tokio::sync::watch;
+use trellis_domain::{NodeName, Operation};
+use trellis_network::NetworkFault;
+
+use super::Links;
+use crate::{Cluster, Fault, OperationError};
+
+#[async_trait]
+impl Fault for NetworkFault {
+    async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
+        let links = cluster.links()?;
+        let dependencies = cluster.dependency_nodes().await;
+        for node in self.nodes() {
+            if !dependencies.contains(node) {
+                cluster.permit(node, Operation::DisturbNetwork)?;
+            }
+        }
+        let nodes = cluster.inventory().snapshot();
+        let managed = nodes.nodes().filter(|node| node.is_managed());
+        self.check(&managed.map(|it| it.name().clone()).collect::<Vec<_>>())?;
+        // A dependency that a partition does not name is in all of its groups.
+        let mut applied = self.clone();
+        if let Self::Partition(groups) = &mut applied {
+            let named = self.nodes();
+            for node in dependencies.iter().filter(|node| !named.contains(node)) {
+                for group in &mut *groups {
+                    group.insert(node.clone());
+                }
+            }
+        }
+        links.inject(self, applied, cluster.tasks()).await
+    }
+
+    async fn confirm(&self, cluster: &Cluster) -> Result<(), OperationError> {
+        cluster.links()?.confirm(|fault| fault == self).await
+    }
+
+    async fn heal(&self, cluster: &Cluster) -> Result<(), OperationError> {
+        cluster.links()?.heal(|fault| fault == self).await
+    }
+}
+
+impl Cluster {
+    /// Confirms all network faults, and heals them at once, confirmed or not.
+    ///
+    /// # Errors
+    /// No active fault, a fault that touched no packet, or a router that has ended.
+    pub async fn heal_network(&self) -> Result<(), OperationError> {
+        let links = self.links()?;
+        let confirmed = links.confirm(|_| true).await;
+        links.heal(|_| true).await.and(confirmed)
+    }
+
+    /// Watches the active network faults, oldest first. There are never any in a cluster that was started without them.
+    pub fn network_faults(&self) -> watch::Receiver<Vec<NetworkFault>> {
+        let links = self.inner.links.as_ref();
+        links.map_or_else(|| watch::channel(Vec::new()).1, |links| links.watch())
+    }
+
+    /// The active network faults and the recent counters of at most `links_max` links, as lines of text. `None` if there never was a fault.
+    pub fn describe_network(&self, links_max: usize) -> Option<String> {
+        self.inner.links.as_ref()?.describe(links_max)
+    }
+
+    /// The nodes of its dependencies that network faults can name.
+    pub async fn dependency_nodes(&self) -> Vec<NodeName> {
+        let Some(links) = &self.inner.links else {
+            return Vec::new();
+        };
+        let mut nodes = links.control.nodes().await;
+        nodes.retain(|node| self.node(node).is_err());
+        nodes
+    }
+
+    fn links(&self) -> Result<&std::sync::Arc<Links>, OperationError> {
+        self.inner.links.as_ref().ok_or(OperationError::NoNetwork)
+    }
+}
