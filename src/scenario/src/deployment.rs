@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
-use trellis_bootstrap::{Deployer, Progress, Silent};
+use trellis_bootstrap::{Deployer, FaultSupport, Progress, Silent};
 use trellis_runtime::{Cluster, ClusterPlan, OwnedCluster, Run, RunRequest, SingleScenario};
 use trellis_settings::RunSettings;
 
@@ -81,6 +81,13 @@ impl Deployment {
         };
         let dependencies = scenario.app.dependencies()?;
         let out = settings.out.as_ref().unwrap_or(&scenario.target_dir);
+        let mut faults = FaultSupport::default();
+        for planned in &scenario.plan.operations {
+            faults.add(planned.operation);
+        }
+        if faults.is_needed() {
+            deployer.with_faults(&faults)?.check().await?;
+        }
         let mut request = RunRequest::new(deployer, out.clone(), settings.state_folder());
         request.starts_nodes = !scenario.spec.sources.managed().is_empty();
         request.attach.clone_from(&scenario.providers);

@@ -1,5 +1,7 @@
 //! Scenario files: the Rust API as TOML, for an application given by name or file.
 
+mod network;
+
 use std::{
     collections::BTreeMap,
     ops::Range,
@@ -14,6 +16,7 @@ use trellis_settings::{
     parse_versioned_toml, process_variable, read_text,
 };
 
+use self::network::NetworkTable;
 use crate::{
     AllSubmitted, Always, Convergence, Faults, Finally, Kills, Latency, Liveness, NothingLost,
     Pauses, Query, Reads, Requests, Restarts, Scenario, ScenarioApp, ScenarioBuilder, Shape,
@@ -88,6 +91,7 @@ enum WorkloadTable {
         #[serde(default)]
         sparing: Vec<String>,
     },
+    Network(NetworkTable),
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -271,6 +275,7 @@ impl WorkloadTable {
                 every,
                 sparing,
             } => scenario.workload(Pauses::every(every, lasting).sparing(sparing)),
+            Self::Network(table) => table.add_to(scenario),
         }
     }
 }

@@ -55,9 +55,11 @@ pub use publishing::Publishing;
 pub use runner::{Failure, Load, Report, Runner, ScenarioFailed};
 pub use scenario::{InvalidScenario, Scenario, ScenarioBuilder};
 pub use topology::{Shape, Topology};
+pub use trellis_network::{Impairment, Loss, NetworkFault, Rate};
+pub use trellis_runtime::{Fault, FullDisk};
 pub use trellis_sessions::{Needs, ScenarioApp, StepError, StepResult, Waiter, chain, kv};
 pub use values::NodeValues;
 pub use workload::{Context, Expectation, Plan, Workload};
 pub use workloads::{
-    Faults, Kills, Pauses, Reads, Requests, Restarts, Transfers, Writes, keep_mining,
+    Faults, Kills, NetworkFaults, Pauses, Reads, Requests, Restarts, Transfers, Writes, keep_mining,
 };

@@ -7,6 +7,7 @@ use trellis_bootstrap::AttachProvider;
 use trellis_domain::{
     AttachSpec, Credential, ExternalNode, ManagedNode, ScenarioSources, ScenarioSpec,
 };
+use trellis_runtime::Dependency;
 use trellis_sessions::AppRegistry;
 
 use crate::{
@@ -194,6 +195,13 @@ impl ScenarioBuilder {
         if let Some(file) = app.and_then(|app| app.file.as_ref()) {
             plan.file = Arc::clone(file.file());
         }
+        // An error is reported by the deployment.
+        let dependencies = app.and_then(|app| app.dependencies().ok());
+        plan.dependencies = dependencies
+            .iter()
+            .flatten()
+            .flat_map(Dependency::nodes)
+            .collect();
         let sources = self.sources(nodes, &mut plan);
         self.load.plan(&mut plan);
         let Some(app) = self.app else {

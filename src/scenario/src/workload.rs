@@ -76,6 +76,8 @@ pub trait Expectation: fmt::Display + Send + Sync + 'static {
 pub struct Plan {
     /// The nodes that the cluster begins with.
     pub nodes: Vec<NodeName>,
+    /// The nodes of the dependencies of the application.
+    pub(crate) dependencies: Vec<NodeName>,
     /// The options of the chain, for applications that have one.
     pub chain: ChainOptions,
     /// The application file.
@@ -95,6 +97,7 @@ impl Plan {
     pub fn new(nodes: Vec<NodeName>, chain: ChainOptions, has_kv: bool, has_chain: bool) -> Self {
         Self {
             nodes,
+            dependencies: Vec::new(),
             chain,
             file: Arc::clone(without_file().file()),
             run_for: Duration::ZERO,

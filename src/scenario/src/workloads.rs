@@ -3,6 +3,7 @@
 mod delivery;
 mod faults;
 mod mining;
+mod network;
 mod reads;
 mod requests;
 mod schedule;
@@ -12,6 +13,7 @@ mod writes;
 
 pub use faults::{Faults, Kills, Pauses, Restarts};
 pub use mining::keep_mining;
+pub use network::NetworkFaults;
 pub use reads::Reads;
 pub use requests::Requests;
 pub use transfers::Transfers;

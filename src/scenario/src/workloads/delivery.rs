@@ -109,17 +109,26 @@ impl Delivery {
     async fn follow(&self, context: &Context) -> Infallible {
         let mut inventory = context.cluster.inventory().watch();
         let mut leases = context.arbiter.active();
+        let mut network = context.cluster.network_faults();
         let mut operations = Operations::new(context.cluster.journal());
         let mut has_changed = false;
         loop {
             let has_lease = *leases.borrow_and_update() > 0;
-            let continues = has_lease || has_disturbed_node(&inventory.borrow_and_update());
+            // A slow or lossy link should still carry the load.
+            let has_cut = network
+                .borrow_and_update()
+                .iter()
+                .any(|it| it.impairment().is_none());
+            let continues =
+                has_lease || has_cut || has_disturbed_node(&inventory.borrow_and_update());
             if continues || has_changed {
                 self.disturb(operations.longest_new(), continues);
             }
             let changed = tokio::select! {
                 changed = inventory.changed() => changed,
                 changed = leases.changed() => changed,
+                // A cluster without a network for faults has no sender.
+                Ok(()) = network.changed() => Ok(()),
             };
             changed.expect("the context owns both senders");
             has_changed = true;

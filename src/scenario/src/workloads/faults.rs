@@ -1,10 +1,14 @@
-//! Faults: restarts, kills and pauses of nodes at random times.
+//! Faults at random times: restarts, kills and pauses of nodes, and faults of their links.
 
 use std::{fmt, ops::Range, time::Duration};
 
 use async_trait::async_trait;
+use futures::future::join_all;
 use trellis_domain::{NodeName, Operation, Ownership};
-use trellis_runtime::{Cluster, OperationError};
+use trellis_network::NetworkFault;
+use trellis_runtime::{Fault, Kill, OperationError, Pause, Restart};
+
+use super::network::LinkFault;
 
 use crate::{Context, Plan, StepResult, Workload, arbiter::Lease, workload::random_duration};
 
@@ -23,21 +27,21 @@ pub enum Pauses {}
 impl Restarts {
     /// Restarts a random node at random intervals.
     pub fn every(interval: Range<Duration>) -> Faults {
-        Faults::new(Fault::Restart, interval)
+        Faults::new(Kind::Restart, interval)
     }
 }
 
 impl Kills {
     /// Kills and starts a random node at random intervals.
     pub fn every(interval: Range<Duration>) -> Faults {
-        Faults::new(Fault::Kill, interval)
+        Faults::new(Kind::Kill, interval)
     }
 }
 
 impl Pauses {
     /// Pauses a random node for `lasting`, at random intervals.
     pub fn every(interval: Range<Duration>, lasting: Duration) -> Faults {
-        Faults::new(Fault::Pause(lasting), interval)
+        Faults::new(Kind::Pause(lasting), interval)
     }
 }
 
@@ -46,23 +50,24 @@ impl Pauses {
 /// A fault takes a node that no other fault holds, or waits for one.
 #[derive(Debug, Clone)]
 pub struct Faults {
-    fault: Fault,
+    kind: Kind,
     interval: Range<Duration>,
     spared: Vec<String>,
     is_for_all: bool,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Fault {
+#[derive(Debug, Clone)]
+pub(super) enum Kind {
     Restart,
     Kill,
     Pause(Duration),
+    Network(LinkFault, Duration),
 }
 
 impl Faults {
-    fn new(fault: Fault, interval: Range<Duration>) -> Self {
+    pub(super) fn new(kind: Kind, interval: Range<Duration>) -> Self {
         Self {
-            fault,
+            kind,
             interval,
             spared: Vec::new(),
             is_for_all: false,
@@ -92,10 +97,11 @@ impl Faults {
 
 impl fmt::Display for Faults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let fault = match self.fault {
-            Fault::Restart => "restarts",
-            Fault::Kill => "kills",
-            Fault::Pause(_) => "pauses",
+        let fault: &dyn fmt::Display = match &self.kind {
+            Kind::Restart => &"restarts",
+            Kind::Kill => &"kills",
+            Kind::Pause(_) => &"pauses",
+            Kind::Network(fault, _) => fault,
         };
         let nodes = if self.is_for_all { " of all nodes" } else { "" };
         let Range { start, end } = &self.interval;
@@ -125,10 +131,17 @@ impl Workload for Faults {
         } else if nodes.is_empty() {
             plan.refuse(format!("{self}: all nodes are spared"));
         }
-        let operations: &[Operation] = match self.fault {
-            Fault::Restart => &[Operation::Restart],
-            Fault::Kill => &[Operation::Kill, Operation::Start],
-            Fault::Pause(_) => &[Operation::Pause, Operation::Resume],
+        let operations: &[Operation] = match &self.kind {
+            Kind::Restart => &[Operation::Restart],
+            Kind::Kill => &[Operation::Kill, Operation::Start],
+            Kind::Pause(_) => &[Operation::Pause, Operation::Resume],
+            Kind::Network(fault, lasting) => {
+                let is_narrowed = !self.spared.is_empty() || self.is_for_all;
+                if let Err(mistake) = fault.check(plan, *lasting, is_narrowed) {
+                    plan.refuse(format!("{self}: {mistake}"));
+                }
+                &[Operation::DisturbNetwork]
+            }
         };
         for operation in operations {
             plan.require_operation(self, *operation, &nodes);
@@ -156,7 +169,11 @@ impl Workload for Faults {
             } else {
                 &context.interrupt
             };
-            let lease = self.lease(context, &nodes, preferred);
+            let fixed = match &self.kind {
+                Kind::Network(fault, _) => fault.for_cluster(&nodes, &mut random),
+                _ => None,
+            };
+            let lease = self.lease(context, &nodes, preferred, fixed.as_ref());
             let Some(lease) = end.run_until_cancelled(lease).await else {
                 break;
             };
@@ -165,7 +182,12 @@ impl Workload for Faults {
                     format!("{self}: other faults held its nodes until the workloads stopped");
                 context.cluster.journal().note(text);
             }
-            self.inject(context, lease).await?;
+            let faults = match fixed {
+                Some(fault) => vec![Box::new(fault) as _],
+                None => lease.nodes().iter().map(|it| self.fault_of(it)).collect(),
+            };
+            self.cause(context, &faults).await?;
+            drop(lease);
             has_happened = true;
         }
         Ok(())
@@ -173,45 +195,53 @@ impl Workload for Faults {
 }
 
 impl Faults {
-    async fn lease(&self, context: &Context, nodes: &[NodeName], preferred: usize) -> Lease {
-        if self.is_for_all {
+    async fn lease(
+        &self,
+        context: &Context,
+        nodes: &[NodeName],
+        preferred: usize,
+        fixed: Option<&NetworkFault>,
+    ) -> Lease {
+        if let Some(fault) = fixed {
+            let nodes: Vec<NodeName> = fault.nodes().into_iter().cloned().collect();
+            context.arbiter.all_of(&nodes).await
+        } else if self.is_for_all {
             context.arbiter.all_of(nodes).await
         } else {
             context.arbiter.one_of(nodes, preferred).await
         }
     }
 
-    async fn inject(&self, context: &Context, lease: Lease) -> StepResult {
-        let nodes = lease.nodes();
-        let on_all = |operation| {
-            let apply = move |cluster, node| apply(cluster, node, operation);
-            context.cluster.on_all(nodes, apply)
-        };
-        match self.fault {
-            Fault::Restart => on_all(Operation::Stop).await?,
-            Fault::Kill => on_all(Operation::Kill).await?,
-            Fault::Pause(lasting) => {
-                on_all(Operation::Pause).await?;
-                context.pause(lasting).await;
-                on_all(Operation::Resume).await?;
-                return Ok(());
-            }
-        };
-        on_all(Operation::Start).await?;
-        Ok(())
+    fn fault_of(&self, node: &NodeName) -> Box<dyn Fault> {
+        let node = node.clone();
+        match &self.kind {
+            Kind::Restart => Box::new(Restart::of(node)),
+            Kind::Kill => Box::new(Kill::of(node)),
+            Kind::Pause(_) => Box::new(Pause::of(node)),
+            Kind::Network(fault, _) => Box::new(fault.for_node(node)),
+        }
+    }
+
+    /// Injects `faults` together, keeps them for their time, confirms them and heals them.
+    async fn cause(&self, context: &Context, faults: &[Box<dyn Fault>]) -> StepResult {
+        let cluster = &context.cluster;
+        all(join_all(faults.iter().map(|it| it.inject(cluster))).await)?;
+        if let Kind::Pause(lasting) | Kind::Network(_, lasting) = self.kind {
+            context.pause(lasting).await;
+        }
+        let confirmed = join_all(faults.iter().map(|it| it.confirm(cluster)));
+        let confirmed = context.interrupt.run_until_cancelled(confirmed).await;
+        all(join_all(faults.iter().map(|it| it.heal(cluster))).await)?;
+        Ok(all(confirmed.unwrap_or_default())?)
     }
 }
 
-async fn apply(
-    cluster: Cluster,
-    node: NodeName,
-    operation: Operation,
-) -> Result<(), OperationError> {
-    match operation {
-        Operation::Stop => cluster.stop(&node).await.map(drop),
-        Operation::Kill => cluster.kill(&node).await,
-        Operation::Pause => cluster.pause(&node).await,
-        Operation::Resume => cluster.resume(&node).await,
-        _ => cluster.start(&node).await.map(drop),
+/// Fails with all failures among `results`.
+fn all(results: Vec<Result<(), OperationError>>) -> Result<(), OperationError> {
+    let mut failures: Vec<_> = results.into_iter().filter_map(Result::err).collect();
+    match failures.len() {
+        0 => Ok(()),
+        1 => Err(failures.remove(0)),
+        _ => Err(OperationError::Several(failures)),
     }
 }
