@@ -8,6 +8,7 @@ mod convert;
 mod definitions;
 mod described;
 mod descriptions;
+mod faults;
 mod files;
 mod lines;
 mod load;

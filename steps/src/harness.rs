@@ -5,6 +5,7 @@
 mod empty;
 mod evidence;
 mod execute;
+mod faults;
 mod hooks;
 mod missing;
 mod options;
@@ -87,6 +88,8 @@ enum HarnessError {
     },
     #[error(transparent)]
     Run(#[from] RunError),
+    #[error("cannot inject the faults of {0}")]
+    Faults(String, #[source] trellis_bootstrap::ProviderError),
     #[error("there are no features in {}", .0.display())]
     NoFeatures(PathBuf),
     #[error("cannot read the folder of applications {}; correct --apps, or `apps` in the settings", .0.display())]

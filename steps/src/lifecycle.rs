@@ -17,13 +17,12 @@ use crate::{
 
 /// The effects of a phrase that starts a new or a stopped node by name.
 fn starts(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    match step.get(0)? {
-        NodeRef::Named(name) => Ok(vec![
-            Effect::Starts(name.clone()),
-            Effect::Does(Operation::Start, NodeRef::Named(name)),
-        ]),
-        role => Ok(vec![Effect::Does(Operation::Start, role)]),
-    }
+    let node: NodeRef = step.get(0)?;
+    let named = node.name().cloned().map(Effect::Starts);
+    Ok(named
+        .into_iter()
+        .chain([Effect::Does(Operation::Start, node)])
+        .collect())
 }
 
 effects! {
@@ -57,9 +56,9 @@ effects! {
 /// Starts a node and waits until it is ready. A stopped node keeps its data and peers; a new one joins the cluster, or founds it. Fails if the node is already running, exits, or misses the readiness deadline (30 seconds by default).
 #[when(expr = "I start {node}")]
 async fn start(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    let name = match node {
-        NodeRef::Named(name) => name,
-        role => world.resolve(&role).await?,
+    let name = match node.name() {
+        Some(name) => name.clone(),
+        None => world.resolve(&node).await?,
     };
     start_nodes(world, slice::from_ref(&name)).await?;
     await_online(world, &name).await

@@ -132,20 +132,23 @@ impl FromStr for Percent {
     }
 }
 
+/// The name that stands for `the isolated node`. A new variant would break programs that match on [`NodeRef`].
+const ISOLATED: &str = "the.isolated.node";
+
 /// A node, by its name (`node "NODE_1"`, `node NODE_1`, `NODE_1`) or by the role it has now.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "node",
-    regex = "(?:node )?(?:\"[^\"]*\"|[A-Z][A-Z0-9_]*)|the leader|the former leader|a follower"
+    regex = "(?:node )?(?:\"[^\"]*\"|[A-Z][A-Z0-9_]*)|the leader|the former leader|a follower|the isolated node"
 )]
 pub enum NodeRef {
-    /// The node of this name.
+    /// The node of this name, or the one that a step isolated last; [`NodeRef::name`] tells them apart.
     Named(NodeName),
     /// The node that a quorum agrees is the leader.
     Leader,
     /// The node that was the leader when a step last named the leader.
     FormerLeader,
-    /// The first running node that is not the leader.
+    /// The first running node that is not the leader; the isolated node only if there is no other.
     Follower,
 }
 
@@ -157,6 +160,7 @@ impl FromStr for NodeRef {
             "the leader" => Ok(Self::Leader),
             "the former leader" => Ok(Self::FormerLeader),
             "a follower" => Ok(Self::Follower),
+            "the isolated node" => ISOLATED.parse().map(Self::Named),
             other => {
                 let name = other.strip_prefix("node ").unwrap_or(other);
                 name.trim_matches('"').parse().map(Self::Named)
@@ -169,9 +173,14 @@ impl NodeRef {
     /// The node's name, unless the reference is a role.
     pub fn name(&self) -> Option<&NodeName> {
         match self {
-            Self::Named(name) => Some(name),
+            Self::Named(name) if !self.is_isolated() => Some(name),
             _ => None,
         }
+    }
+
+    /// Whether it is `the isolated node`.
+    pub(crate) fn is_isolated(&self) -> bool {
+        matches!(self, Self::Named(name) if name.as_str() == ISOLATED)
     }
 
     /// The node's name, for steps that come before the cluster runs.
@@ -190,6 +199,7 @@ impl NodeRef {
 impl fmt::Display for NodeRef {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            _ if self.is_isolated() => f.write_str("the isolated node"),
             Self::Named(name) => name.fmt(f),
             Self::Leader => f.write_str("the leader"),
             Self::FormerLeader => f.write_str("the former leader"),

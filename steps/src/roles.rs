@@ -12,6 +12,10 @@ use crate::{Extension, NodeRef, StepError, StepResult, TrellisWorld, kv};
 /// How long a phrase with a role waits for a leader; much longer than an election.
 const LEADER_WITHIN: Duration = Duration::from_secs(15);
 
+/// The error for `the isolated node` without one.
+pub(crate) const NONE_ISOLATED: &str =
+    "there is no isolated node: no earlier step is `I isolate {node}`";
+
 /// The last leader that a phrase named.
 #[derive(Default)]
 pub(crate) struct FormerLeader(Mutex<Option<NodeName>>);
@@ -26,6 +30,10 @@ impl TrellisWorld {
     pub async fn resolve(&self, node: &NodeRef) -> StepResult<NodeName> {
         let former = || self.session::<FormerLeader>(kv::SUBJECT.name);
         match node {
+            _ if node.is_isolated() => {
+                let isolated = self.isolated_node().cloned();
+                isolated.ok_or_else(|| StepError::new(NONE_ISOLATED))
+            }
             NodeRef::Named(name) => Ok(self.cluster()?.node(name)?.name().clone()),
             NodeRef::Leader => {
                 let leader = self.kv()?.leader(LEADER_WITHIN).await?;
@@ -35,7 +43,8 @@ impl TrellisWorld {
             NodeRef::Follower => {
                 let leader = self.kv()?.leader(LEADER_WITHIN).await?;
                 let running = self.cluster()?.running();
-                let follower = running.iter().find(|node| *node.name() != leader);
+                let others = running.iter().filter(|node| *node.name() != leader);
+                let follower = others.min_by_key(|node| Some(node.name()) == self.isolated_node());
                 follower.map(|node| node.name().clone()).ok_or_else(|| {
                     StepError::new(format!(
                         "there is no follower: only the leader {leader} is running"

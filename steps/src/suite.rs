@@ -10,7 +10,7 @@ use std::{
 
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
-use trellis_bootstrap::{DescribedCluster, PlannedOperation, Progress};
+use trellis_bootstrap::{DescribedCluster, FaultSupport, PlannedOperation, Progress};
 use trellis_domain::{AppName, AttachSpec, Credential, NodeName};
 use trellis_runtime::Run;
 use trellis_sessions::FindError;
@@ -31,6 +31,8 @@ pub(crate) struct ScenarioPlan {
     pub(crate) nodes: BTreeSet<NodeName>,
     /// The operations of its steps on named nodes.
     pub(crate) operations: Vec<PlannedOperation>,
+    /// What the backend must prepare for its faults.
+    pub(crate) faults: FaultSupport,
     /// The clusters that files describe, by the text that names the files.
     pub(crate) described: BTreeMap<String, DescribedCluster>,
     /// The programs that it would run and this machine does not have.

@@ -14,6 +14,8 @@ use std::{
 pub struct Program {
     name: PathBuf,
     install: String,
+    /// Whether it is a permission; then `install` has the reason and the remedy.
+    is_denied: bool,
 }
 
 impl Program {
@@ -22,6 +24,15 @@ impl Program {
         Self {
             name: name.into(),
             install: install.into(),
+            is_denied: false,
+        }
+    }
+
+    /// Something other than a program that this machine denies, such as namespaces. `advice` has the reason and the remedy.
+    pub fn denied(subject: &str, advice: String) -> Self {
+        Self {
+            is_denied: true,
+            ..Self::named(subject, advice)
         }
     }
 
@@ -38,7 +49,22 @@ impl Program {
 
     /// The message if it is missing.
     pub fn missing_message(&self) -> String {
-        format!("{} is not on this machine", self.name.display())
+        let problem = if self.is_denied {
+            "is denied"
+        } else {
+            "is not on this machine"
+        };
+        format!("{} {problem}", self.name.display())
+    }
+
+    /// How to get it, as the end of a message.
+    pub fn advice(&self) -> String {
+        let label = if self.is_denied {
+            ""
+        } else {
+            "to install it: "
+        };
+        format!("{label}{}", self.install)
     }
 
     /// The command that installs it.

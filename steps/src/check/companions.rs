@@ -7,7 +7,7 @@ use super::{definitions::Definition, plan::Planner};
 /// The companions of the phrases in a source file. Register them next to the steps, with `submit!`.
 pub(crate) struct Companions {
     pub(crate) file: &'static str,
-    /// The beginning of a phrase, and the position and the beginning of the step that it needs.
+    /// The beginning of a phrase, and the position and the beginning of the step that it needs; `|` separates alternatives.
     pub(crate) needs: &'static [(&'static str, Position, &'static str)],
 }
 
@@ -39,12 +39,14 @@ impl Planner<'_> {
                     Position::Anywhere => (steps, "in its scenario"),
                 };
                 // A step of another crate may be a composite one that runs the companion.
-                let is_there = others
-                    .iter()
-                    .any(|(other, _)| other.expression.starts_with(needed) || !other.is_shipped());
+                let is_there = others.iter().any(|(other, _)| {
+                    let mut alternatives = needed.split('|');
+                    alternatives.any(|it| other.expression.starts_with(it)) || !other.is_shipped()
+                });
                 (!is_there).then_some((needed, place))
             });
             if let Some((needed, place)) = lacking {
+                let needed = needed.replace('|', "` or `");
                 let message = format!("{:?} needs a step `{needed}` {place}", step.value);
                 let help = "add that step, or remove this one".to_owned();
                 self.problem(step, message, Some(help));

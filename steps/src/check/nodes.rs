@@ -36,7 +36,10 @@ impl Planner<'_> {
     }
 
     pub(super) fn mention(&mut self, node: &NodeRef, step: &Step) {
-        let NodeRef::Named(name) = node else {
+        if node.is_isolated() {
+            return self.check_isolated(step);
+        }
+        let Some(name) = node.name() else {
             return self.check_leaders(step);
         };
         if self.uncertain || self.borrowed.is_attached() || self.knows(name) {
@@ -50,6 +53,7 @@ impl Planner<'_> {
     }
 
     pub(super) fn operate_on_all(&mut self, operation: Operation, step: &Step) {
+        self.plan.faults.add(operation);
         self.require_managed(operation, step);
         if let Some(message) = self.incapable(operation, "the managed nodes") {
             self.problem(step, message, None);
@@ -60,8 +64,11 @@ impl Planner<'_> {
     }
 
     pub(super) fn operate(&mut self, operation: Operation, node: &NodeRef, step: &Step) {
+        if self.plan_fault(operation, node, step) {
+            return;
+        }
         self.mention(node, step);
-        let NodeRef::Named(name) = node else {
+        let Some(name) = node.name() else {
             let refused = self.refused_for_all(operation, node);
             if let Some(message) = refused.or_else(|| self.incapable(operation, &node.to_string()))
             {

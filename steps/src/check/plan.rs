@@ -54,7 +54,9 @@ pub(super) struct Planner<'a> {
     pub(super) down: BTreeSet<NodeName>,
     pub(super) capacity: Option<usize>,
     /// Nodes that were configured before they were declared, with the step.
-    configured: Vec<(NodeName, Step)>,
+    pub(super) configured: Vec<(NodeName, Step)>,
+    /// Whether a step has isolated a node.
+    pub(super) has_isolated: bool,
     /// The names that its steps have defined.
     pub(super) names: Names,
     pub(super) overrides: Overrides,
@@ -85,6 +87,7 @@ pub(crate) fn plan(
         down: BTreeSet::new(),
         capacity: None,
         configured: Vec::new(),
+        has_isolated: false,
         names: Names::default(),
         overrides: Overrides::default(),
         lacks: Vec::new(),
@@ -132,6 +135,7 @@ impl Planner<'_> {
                 self.problem(step, format!("malformed step: {message}"), Some(help));
             }
         }
+        self.check_network(&definition.expression, step);
         Some(definition)
     }
 

@@ -11,7 +11,7 @@ use trellis_scenario::Publishing;
 use trellis_settings::Settings;
 
 use super::{
-    EXIT_INTERRUPTED, EXIT_RED, EXIT_REFUSED, Harness, HarnessError, RemoteRun, missing,
+    EXIT_INTERRUPTED, EXIT_RED, EXIT_REFUSED, Harness, HarnessError, RemoteRun, faults, missing,
     options::HarnessOptions, prepare::Backend, recording::Recording, run, screen::Screen,
     signals::Signals, summary, tracker::Outcome,
 };
@@ -43,7 +43,7 @@ impl Harness {
         let begun = Instant::now();
         let settings = Arc::new(settings);
         let selection = options.selection(&self.features);
-        let checked = self.check(options, &selection, &settings, &backend)?;
+        let mut checked = self.check(options, &selection, &settings, &backend)?;
         let is_empty = checked.scenarios() == 0 && checked.problems.is_empty();
         if checked.problems.is_empty() && !options.allows_unmatched(&selection) {
             self.require_matches(options, &selection, &checked, &settings, &backend)?;
@@ -61,6 +61,15 @@ impl Harness {
             screen.totals("no scenario was selected\n0 passed, 0 failed, 0 skipped");
             return Ok(ExitCode::SUCCESS);
         }
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .enable_all()
+            .build()
+            .map_err(HarnessError::Runtime)?;
+        runtime.block_on(faults::check(
+            &mut checked.plans,
+            &backend.deployer,
+            options,
+        ))?;
         if options.dry_run {
             screen.line(format_args!(
                 "checked {} ({}) in {} ms; nothing was started",
@@ -95,12 +104,13 @@ impl Harness {
                 print: options.print,
             }));
         }
-        self.run(options, settings, screen, checked, backend)
+        self.run(runtime, options, settings, screen, checked, backend)
     }
 
     /// Runs the checked features and prints the summary.
     fn run(
         mut self,
+        runtime: tokio::runtime::Runtime,
         options: &HarnessOptions,
         settings: Arc<Settings>,
         screen: &Screen,
@@ -110,10 +120,6 @@ impl Harness {
         let allows_empty = options.allows_empty(&options.selection(&self.features));
         let publisher = self.publisher.take();
         let plans = std::mem::take(&mut checked.plans);
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .enable_all()
-            .build()
-            .map_err(HarnessError::Runtime)?;
         let context = runtime.block_on(self.prepare(options, settings, screen, backend, plans))?;
         let run = &context.suite.run;
         let mut recording = Recording::begin(Arc::clone(run), &checked.features, screen.clone());

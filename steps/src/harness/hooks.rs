@@ -12,6 +12,9 @@ use trellis_runtime::{Cluster, Journal};
 
 use crate::{ScenarioKey, ScenarioRef, Suite, TrellisWorld, serial::SERIAL, world::describe_nodes};
 
+/// The number of links in a failure report.
+const LINKS_MAX: usize = 6;
+
 /// One attempt of a scenario.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct AttemptKey {
@@ -147,6 +150,15 @@ impl Context {
         // The node states after the last step, before they are stopped.
         let nodes = world.cluster.as_ref().map(describe_nodes);
         let incidents = world.halt().await;
+        // After the halt, which reads the counters once more.
+        let network = world
+            .cluster
+            .as_ref()
+            .and_then(|it| it.describe_network(LINKS_MAX));
+        let nodes = nodes
+            .into_iter()
+            .chain(network)
+            .reduce(|a, b| format!("{a}\n{b}"));
         let passed = passed && started.is_ok() && incidents.is_empty();
         // A flaky scenario needs its evidence, too.
         let keep = self.keep || !passed || attempt > 1;

@@ -87,10 +87,10 @@ pub(crate) fn left(ledger: &RunLedger, screen: &Screen) -> Result<(), LedgerErro
 pub(crate) fn missing(plans: &HashMap<ScenarioKey, ScenarioPlan>, screen: &Screen) {
     for (program, count) in missing::count(plans) {
         screen.line(format_args!(
-            "skipped: {}, because {}; to install it: {}",
+            "skipped: {}, because {}; {}",
             counted(count, "scenario"),
             program.missing_message(),
-            program.install()
+            program.advice()
         ));
     }
 }

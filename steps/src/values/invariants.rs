@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use cucumber::{given, then};
+use cucumber::{codegen::submit, given, then};
 use futures::future::{BoxFuture, FutureExt as _, join_all, pending};
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{Claim, Comparison, Guard, SILENCE_MAX};
@@ -16,9 +16,28 @@ use super::{
     parameters::{ConditionText, NodesRef, ValueText},
     watched::claim,
 };
-use crate::{Extension, NodeRef, Passed, StepError, TrellisWorld, Verdict, Within, effects};
+use crate::{
+    Extension, NodeRef, Passed, StepError, TrellisWorld, Verdict, Within,
+    check::{Companions, Position},
+    effects,
+};
+
+submit!(Companions {
+    file: file!(),
+    needs: &[(
+        "nodes may be silent",
+        Position::Later,
+        "from now on|for {duration}"
+    )],
+});
 
 effects! {
+    "nodes may be silent for {duration}" => |step| {
+        if step.get::<Within>(0)?.is_zero() {
+            return Err("every node is silent between two polls; allow more than 0 seconds".to_owned());
+        }
+        Ok(Vec::new())
+    },
     "for {duration}, {nodes} has/have {condition}" => always_has,
     "from now on, {nodes} has/have {condition}" => has,
     "from now on, {value} never falls on any node" => reads,

@@ -15,7 +15,7 @@ parameter!(NodesRef, ValueText, ConditionText, RequestText);
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "nodes",
-    regex = "every node|no node|(?:exactly|at least|at most) \\d+ nodes?|a majority of the nodes|(?:node )?(?:\"[^\"]*\"|[A-Z][A-Z0-9_]*)|the leader|the former leader|a follower"
+    regex = "every node|no node|(?:exactly|at least|at most) \\d+ nodes?|a majority of the nodes|(?:node )?(?:\"[^\"]*\"|[A-Z][A-Z0-9_]*)|the leader|the former leader|a follower|the isolated node"
 )]
 pub(crate) struct NodesRef(String);
 

@@ -2,11 +2,15 @@
 
 use std::sync::Arc;
 
+use trellis_bootstrap::FaultSupport;
 use trellis_domain::{NodeName, ScenarioSpec};
 use trellis_runtime::{Cluster, ClusterPlan};
 use trellis_scenario::Monitoring;
 
-use crate::{StepError, StepResult, TrellisWorld, cluster::ALREADY_RUNNING};
+use crate::{
+    StepError, StepResult, TrellisWorld, cluster::ALREADY_RUNNING, disks::DiskSizes,
+    network::host_and_port,
+};
 
 impl TrellisWorld {
     /// Brings up a cluster that begins with the managed nodes `names`, and shows its inventory.
@@ -36,6 +40,7 @@ impl TrellisWorld {
         plan.dependencies = app.inner.dependencies()?;
         plan.logs = self.nodes_folder();
         plan.operations.clone_from(&self.plan.operations);
+        plan.faults = self.fault_support()?;
         plan.ledger = Some(Arc::clone(&self.ledger));
         if let Some((_, described)) = &self.draft.described {
             plan.deployer = Some(Arc::clone(&described.deployer));
@@ -58,6 +63,19 @@ impl TrellisWorld {
             .progress
             .note(&format!("{}\n{}", self.title, describe_nodes(&cluster)));
         Ok(())
+    }
+
+    /// What the backend must prepare for the faults of the next cluster.
+    fn fault_support(&mut self) -> StepResult<FaultSupport> {
+        let mut faults = self.plan.faults.clone();
+        faults.disk_bytes = std::mem::take(&mut self.extension_mut::<DiskSizes>().0);
+        faults.disks |= !faults.disk_bytes.is_empty();
+        if faults.network {
+            let peers = self.draft.chain.initial_peers.iter();
+            let peers = peers.map(|peer| host_and_port(peer).map_err(StepError::new));
+            faults.outside = peers.collect::<StepResult<_>>()?;
+        }
+        Ok(faults)
     }
 
     /// Releases a cluster whose nodes were all stopped, so that the scenario can have another one. Its logs are kept apart.

@@ -1,0 +1,59 @@
+//! Network and disk faults in a plan.
+
+use cucumber::gherkin::Step;
+use trellis_domain::{NodeName, Operation};
+
+use super::plan::Planner;
+use crate::{
+    NodeRef,
+    network::{Groups, ISOLATE, PARTITION},
+};
+
+impl Planner<'_> {
+    /// Notes what `operation` needs of the backend. Returns whether that is all: `node` is a dependency, or gets its disk before the cluster starts.
+    pub(super) fn plan_fault(&mut self, operation: Operation, node: &NodeRef, step: &Step) -> bool {
+        self.plan.faults.add(operation);
+        let Some(name) = node.name().filter(|name| !self.knows(name)) else {
+            return false;
+        };
+        match operation {
+            Operation::DisturbNetwork => self.is_dependency(name),
+            Operation::LimitDisk if self.managed.is_empty() => {
+                self.configured.push((name.clone(), step.clone()));
+                true
+            }
+            _ => false,
+        }
+    }
+
+    /// Follows a step whose effects were applied.
+    pub(super) fn check_network(&mut self, expression: &str, step: &Step) {
+        self.has_isolated |= expression == ISOLATE;
+        if expression != PARTITION || self.uncertain {
+            return;
+        }
+        let Ok(groups) = Groups::of(step) else { return };
+        // A role is known only in the running cluster, which checks again.
+        let named = |node: NodeRef| Some((node.clone(), node.name()?.clone()));
+        let Some(names) = groups.nodes().map(named).collect::<Option<Vec<_>>>() else {
+            return;
+        };
+        let members: Vec<NodeName> = self.managed.iter().cloned().collect();
+        if let Err(error) = groups.partition(&names, &members).check(&members) {
+            self.problem(step, error.to_string(), None);
+        }
+    }
+
+    pub(super) fn check_isolated(&mut self, step: &Step) {
+        if !self.has_isolated && !self.uncertain {
+            self.problem(step, crate::roles::NONE_ISOLATED.to_owned(), None);
+        }
+    }
+
+    fn is_dependency(&self, name: &NodeName) -> bool {
+        let app = self.app_facts().and_then(|app| app.registered.as_ref());
+        let dependencies = app.and_then(|app| app.inner.dependencies().ok());
+        let mut dependencies = dependencies.iter().flatten();
+        dependencies.any(|dependency| dependency.nodes().contains(name))
+    }
+}
