@@ -15,7 +15,8 @@ use trellis_bootstrap::LogTail;
 use trellis_domain::{ClusterName, NodeName};
 
 use crate::{
-    Action, ActionReport, ClientError, ClusterStatus, KnownClusters, Released, known_clusters,
+    Action, ActionReport, ClientError, ClusterStatus, KnownClusters, NetworkAction, Released,
+    known_clusters,
     registry::{
         RUN_LINK, check_cluster_version, check_ledgers, check_supervisor, control_socket,
         run_folder,
@@ -106,6 +107,15 @@ impl ClusterClient {
     /// A refusal or failure, or a supervisor that does not answer.
     pub async fn act(&self, node: &NodeName, action: &Action) -> Result<ActionReport, ClientError> {
         let request = self.http.post(format!("http://supervisor/nodes/{node}"));
+        self.send(request.json(action)).await
+    }
+
+    /// Executes `action`, and returns the faults and the links as text.
+    ///
+    /// # Errors
+    /// As for [`ClusterClient::act`].
+    pub async fn network(&self, action: &NetworkAction) -> Result<String, ClientError> {
+        let request = self.http.post("http://supervisor/network");
         self.send(request.json(action)).await
     }
 

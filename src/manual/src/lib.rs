@@ -14,7 +14,9 @@ mod supervisor;
 
 pub use client::ClusterClient;
 pub use error::{ClientError, UpError};
-pub use messages::{Action, ActionReport, ClusterStatus, NodeStatus, Phase, Released};
+pub use messages::{
+    Action, ActionReport, ClusterStatus, NetworkAction, NodeStatus, Phase, Released,
+};
 pub use provider::UpClusters;
 pub use registry::{KnownClusters, check_cluster_version, known_clusters, remove_leftovers};
 pub use spec::{SpecError, UpSpec};

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use trellis_domain::{AppName, CapabilitySet, ClusterName, Endpoint, NodeName, Operation};
+use trellis_network::NetworkFault;
 
 /// An operation on a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +52,19 @@ impl Action {
             Self::RestoreData { .. } => Operation::RestoreData,
         }
     }
+}
+
+/// A request about the links between nodes. Its answer describes the faults and the links.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum NetworkAction {
+    /// Change nothing.
+    Show,
+    /// Add a fault.
+    Inject(NetworkFault),
+    /// Confirm and end all faults.
+    Heal,
 }
 
 /// The result of an [`Action`].

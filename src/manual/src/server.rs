@@ -16,13 +16,15 @@ use trellis_domain::{
     AppName, CapabilitySet, ClusterName, NodeHandle, NodeName, NodeState, Ownership,
 };
 use trellis_report::inventory_table;
-use trellis_runtime::{Cluster, OperationError};
+use trellis_runtime::{Cluster, Fault as _, OperationError};
 
-use crate::{Action, ActionReport, ClusterStatus, NodeStatus, Phase, Released};
+use crate::{Action, ActionReport, ClusterStatus, NetworkAction, NodeStatus, Phase, Released};
 
 /// The number of shown log lines of a node that ended by itself.
 const LAST_LINES: usize = 5;
 const LOG_LINES_MAX: usize = 10_000;
+/// The number of shown links.
+const LINKS_MAX: usize = 100;
 
 /// The state of the handlers.
 pub(crate) struct Supervisor {
@@ -48,6 +50,7 @@ pub(crate) fn router(supervisor: Arc<Supervisor>) -> Router {
         .route("/status", get(status))
         .route("/nodes/{node}", post(act))
         .route("/nodes/{node}/log", get(log))
+        .route("/network", post(network))
         .route("/down", post(down))
         .with_state(supervisor)
 }
@@ -156,16 +159,48 @@ async fn act(
         _ => String::new(),
     };
     supervisor.note_request(&headers, &format!("{operation} {node}{changes}"));
-    let (sender, result) = oneshot::channel();
-    let task = {
-        let cluster = cluster.clone();
-        async move {
-            // The client may be gone.
-            let _ = sender.send(execute(&cluster, &node, action).await);
+    let work = |cluster: Cluster| async move { execute(&cluster, &node, action).await };
+    complete(&supervisor, &cluster, &operation.to_string(), work).await
+}
+
+async fn network(
+    State(supervisor): Shared,
+    headers: HeaderMap,
+    Json(action): Json<NetworkAction>,
+) -> ApiResult<String> {
+    let cluster = supervisor.cluster()?;
+    match &action {
+        NetworkAction::Show => {}
+        NetworkAction::Inject(fault) => supervisor.note_request(&headers, &fault.to_string()),
+        NetworkAction::Heal => supervisor.note_request(&headers, "heal the network"),
+    }
+    let work = |cluster: Cluster| async move {
+        match action {
+            NetworkAction::Show => {}
+            NetworkAction::Inject(fault) => fault.inject(&cluster).await?,
+            NetworkAction::Heal => cluster.heal_network().await?,
         }
+        let described = cluster.describe_network(LINKS_MAX);
+        Ok(described.unwrap_or_else(|| "network: no fault so far".to_owned()))
     };
-    // A task of the cluster, so that it does not stop halfway when the client goes away.
-    cluster.tasks().spawn(operation.to_string(), task);
+    complete(&supervisor, &cluster, "network", work).await
+}
+
+/// Runs `work` as a task of the cluster, so that it does not stop halfway when the client goes away.
+async fn complete<T, F>(
+    supervisor: &Supervisor,
+    cluster: &Cluster,
+    name: &str,
+    work: impl FnOnce(Cluster) -> F,
+) -> ApiResult<T>
+where
+    T: Send + 'static,
+    F: Future<Output = Result<T, OperationError>> + Send + 'static,
+{
+    let ((sender, result), work) = (oneshot::channel(), work(cluster.clone()));
+    // The client may be gone.
+    let task = async move { drop(sender.send(work.await)) };
+    cluster.tasks().spawn(name, task);
     match result.await {
         Ok(Ok(done)) => Ok(Json(done)),
         Ok(Err(error)) => {

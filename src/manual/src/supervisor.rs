@@ -12,7 +12,8 @@ use std::{
 use tokio::{net::UnixListener, sync::watch, task::JoinHandle, time::timeout};
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
-    Application, AttachProvider, BootstrapError, Deployer, Progress, RunLedger, in_one_line,
+    Application, AttachProvider, BootstrapError, Deployer, FaultSupport, Progress, RunLedger,
+    in_one_line,
 };
 use trellis_domain::{ClusterName, NodeName, Ownership, RunId, ScenarioSpec};
 use trellis_report::inventory_table;
@@ -62,6 +63,8 @@ pub struct UpOptions {
     pub out: Option<PathBuf>,
     /// The applications that start before the cluster.
     pub dependencies: Vec<Dependency>,
+    /// What its later faults need.
+    pub faults: FaultSupport,
     /// Called when the cluster is ready, to start its observers.
     pub on_ready: Option<OnReady>,
 }
@@ -195,7 +198,15 @@ async fn supervise(
             request.progress.note(&in_one_line(&error));
         }
     };
-    let booted = boot(request, options.dependencies, folder, run, record.journal()).await;
+    let booted = boot(
+        request,
+        options.dependencies,
+        options.faults,
+        folder,
+        run,
+        record.journal(),
+    )
+    .await;
     let Some(owned) = booted.inspect_err(|error| finish(&[in_one_line(error)], false))? else {
         finish(&[], true);
         return Ok(None);
@@ -258,6 +269,7 @@ async fn keep(request: &UpRequest, owned: &OwnedCluster, supervisor: &Supervisor
 async fn boot(
     request: &UpRequest,
     dependencies: Vec<Dependency>,
+    faults: FaultSupport,
     folder: &Path,
     run: &Arc<Run>,
     journal: Journal,
@@ -266,7 +278,7 @@ async fn boot(
     let (id, app) = (run.ledger().run().to_string(), Arc::clone(&request.app));
     let mut plan = ClusterPlan::new(id, request.spec.clone(), app, folder);
     plan.logs.clone_from(&logs);
-    plan.dependencies = dependencies;
+    (plan.dependencies, plan.faults) = (dependencies, faults);
     // A task of its own, so that a panic in an application is an error.
     match tokio::spawn(Arc::clone(run).boot(plan, journal)).await? {
         Ok(cluster) => Ok(Some(cluster)),

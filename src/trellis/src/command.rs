@@ -11,6 +11,7 @@ mod init;
 #[cfg(feature = "kubernetes")]
 mod inside;
 mod legacy;
+mod network;
 mod node;
 mod run;
 mod signals;
@@ -41,7 +42,7 @@ const OUT: &str = "target/trellis";
 /// The commands that are not in the list of `--help`.
 const MORE: &str = "\
 During or after a run: history
-With a cluster that is up: status, logs, start, stop, restart, down
+With a cluster that is up: status, logs, start, stop, restart, network, down
 With nodes of a public chain: sync-check";
 
 /// Tests clusters of real nodes with Gherkin features.
@@ -83,6 +84,8 @@ enum Command {
     Stop(node::StopArguments),
     #[command(hide = true)]
     Restart(node::RestartArguments),
+    #[command(hide = true)]
+    Network(network::Arguments),
     /// Ends a cluster: stops the nodes that it started, and removes their files. Borrowed nodes are not affected.
     ///
     /// If the supervisor of the cluster was killed, this removes its leftovers.
@@ -123,7 +126,7 @@ impl StateArguments {
 #[derive(Debug, Args)]
 struct ClusterArguments {
     /// Name of the cluster; needed if several are up
-    #[arg(short, long, value_name = "NAME")]
+    #[arg(short, long, value_name = "NAME", global = true)]
     cluster: Option<ClusterName>,
 }
 
@@ -191,6 +194,7 @@ impl Trellis {
             Command::Start(arguments) => node::start(&state, &arguments),
             Command::Stop(arguments) => node::stop(&state, &arguments),
             Command::Restart(arguments) => node::restart(&state, &arguments),
+            Command::Network(arguments) => network::run(&state, arguments),
             Command::History(arguments) => history::run(&state, &arguments),
             Command::Clean(arguments) => clean::run(&self, &state, &arguments),
             Command::SyncCheck(arguments) => sync_check::run(&self, &state, &arguments),

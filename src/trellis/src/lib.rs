@@ -42,6 +42,7 @@ pub use trellis_domain::{
 pub use trellis_kubernetes::{KubernetesConfig, KubernetesDeployer, KubernetesProvider};
 pub use trellis_local::{LocalConfig, LocalDeployer};
 pub use trellis_manual::UpClusters;
+pub use trellis_network as network;
 pub use trellis_observation as observation;
 pub use trellis_runtime::{self as runtime, Cluster};
 pub use trellis_scenario::{self as scenario, kv};

@@ -44,6 +44,9 @@ pub(crate) struct Arguments {
     /// Name of the cluster [default: the one in the file, else the name of the file]
     #[arg(long, value_name = "NAME")]
     pub(super) name: Option<ClusterName>,
+    /// Starts the nodes so that `trellis network` can disturb their links
+    #[arg(long)]
+    pub(super) network_faults: bool,
     /// Prints only errors
     #[arg(short, long)]
     pub(super) quiet: bool,
@@ -80,9 +83,10 @@ pub(super) fn prepare(
     if !scenario.sources.managed().is_empty() {
         super::require_programs(&app, &*deployer)?;
     }
-    let (application, options) =
+    let (application, mut options) =
         deploy(app.clone(), &scenario, settings.clone(), observes_borrowed)
             .map_err(|error| Failure::usage(error.to_string()))?;
+    options.faults.network = arguments.network_faults;
     let name = arguments.name.clone().map_or_else(|| spec.name(), Ok)?;
     let folder = settings.state_folder();
     let mut attach = crate::backends::attach_providers(&settings);

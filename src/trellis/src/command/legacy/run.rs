@@ -121,6 +121,7 @@ fn keep(
         on: arguments.on.clone(),
         nodes: None,
         name: options.name.clone(),
+        network_faults: false,
         quiet: options.quiet,
     };
     let mut up = up::prepare(trellis, state, &call, options.records())?;
