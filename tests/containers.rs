@@ -196,6 +196,64 @@ fn a_compose_project_needs_only_a_feature() {
 }
 
 #[test]
+fn services_of_a_compose_project_can_be_cut_off() {
+    if !has_docker() {
+        return;
+    }
+    let trellis = shop();
+    let built = Command::new(trellis.path("base-image")).status();
+    assert!(built.unwrap().success());
+    // The health check of `web` asks `api`, which asks `db`.
+    let steps = r#"Given the cluster of the compose file "compose.yaml"
+        When the links of "db" have 20 ms delay
+        And I restart "api"
+        Then "web-2" answers GET / with 200 within 30 seconds
+        And "api" answers GET /cgi-bin/stock with 200 within 30 seconds
+        When I isolate "db"
+        And I restart "db"
+        Then "api" answers GET /cgi-bin/stock with 200 within 3 seconds"#;
+    trellis.write_scenario(steps);
+    let cut_off = trellis.call(&["test", "features/a.feature"]);
+    cut_off.assert(
+        1,
+        &[
+            "a.feature:10)",
+            "network: delay of 20ms",
+            "api -> db:",
+            " cut",
+        ],
+    );
+    let healed =
+        "And I heal the network\nThen \"api\" answers GET /cgi-bin/stock with 200 within 30";
+    let last = "Then \"api\" answers GET /cgi-bin/stock with 200 within 3";
+    trellis.write_scenario(&steps.replace(last, healed));
+    trellis
+        .call(&["test", "features/a.feature"])
+        .assert(0, &["1 passed"]);
+    trellis.assert_clean();
+}
+
+#[test]
+fn a_scenario_fails_when_a_network_helper_dies() {
+    if !has_docker() {
+        return;
+    }
+    let trellis = TrellisCommand::new(env!("CARGO_BIN_EXE_trellis-command"));
+    trellis.ok(&["init", "devchain"]);
+    // Only the helper of this run has the name of its folder.
+    trellis.write("kill.sh", "docker kill \"$(docker ps -q -f \"name=$(basename \"$(realpath target/trellis/latest)\")-.*node-2_network\")\"");
+    trellis.write_scenario(
+        "Given a cluster of 2 nodes\nWhen I isolate NODE_1\nAnd I run \"sh kill.sh\" on NODE_1",
+    );
+    let failed = trellis.call(&["test", "--on", "docker", "features/a.feature"]);
+    failed.assert(1, &["the network helper of NODE_2 failed: it has ended"]);
+    trellis.write_scenario("Given a cluster of 1 node\nWhen I fill the disk of NODE_1");
+    let refused = trellis.call(&["test", "--on", "docker", "features/a.feature"]);
+    refused.assert(2, &["does not support disk faults", "--on local"]);
+    trellis.assert_clean();
+}
+
+#[test]
 fn steps_are_checked_with_the_services_of_the_file() {
     if !has_docker() {
         return;

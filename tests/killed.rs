@@ -1,5 +1,6 @@
 //! Kills a harness at random moments, also while it removes a cluster, and checks that `trellis clean` removes everything.
 //!
+//! Further rounds kill it during a network fault.
 //! With the feature `docker`, the same is done with containers, next to a project that must not be affected.
 //! This program is also the harness, if [`HARNESS`] is in its environment.
 //! `TRELLIS_TEST_KILLS=50` sets the number of kills; `TRELLIS_TEST_SEED` repeats a run.
@@ -24,6 +25,9 @@ use trellis::systems::openraft::OpenRaftPort;
 #[cfg(feature = "docker")]
 #[path = "killed/neighbour.rs"]
 mod neighbour;
+
+#[path = "killed/network.rs"]
+mod network;
 
 /// Set in the environment of the harness.
 const HARNESS: &str = "TRELLIS_TEST_IS_HARNESS";
@@ -60,6 +64,9 @@ fn main() -> ExitCode {
     println!("{rounds} rounds with TRELLIS_TEST_SEED={seed}");
     let mut random = fastrand::Rng::with_seed(seed);
     kill_rounds("local", rounds, &mut random);
+    if test_support::machine::has_namespaces() {
+        network::kill_rounds(rounds, &mut random);
+    }
     #[cfg(feature = "docker")]
     if test_support::machine::has_docker() {
         let neighbour = neighbour::Neighbour::start();

@@ -6,6 +6,8 @@ use std::{
     process::Command,
 };
 
+use trellis::network::{LocalNetwork, Namespaces};
+
 /// Whether the command line `probe` succeeds.
 ///
 /// # Panics
@@ -14,9 +16,7 @@ pub fn has(probe: &[&str], install: &str) -> bool {
     let output = Command::new(probe[0]).args(&probe[1..]).output();
     let succeeds = output.is_ok_and(|output| output.status.success());
     if !succeeds {
-        let reason = format!("`{}` fails; try: {install}", probe.join(" "));
-        assert!(env::var_os("CI").is_none(), "{reason}");
-        let _ = io::stderr().write_all(format!("skipped: {reason}\n").as_bytes());
+        skip(&format!("`{}` fails; try: {install}", probe.join(" ")));
     }
     succeeds
 }
@@ -35,4 +35,22 @@ pub fn has_docker() -> bool {
 /// Whether etcd is installed.
 pub fn has_etcd() -> bool {
     has(&["etcd", "--version"], "apt-get install etcd-server")
+}
+
+/// Whether nodes can have the namespaces of network and disk faults.
+///
+/// # Panics
+/// They cannot, in CI.
+pub fn has_namespaces() -> bool {
+    let node = "TRIAL".parse().expect("it is a node name");
+    let created = Namespaces::create().and_then(|it| LocalNetwork::create(&it)?.add(&node));
+    if let Err(error) = &created {
+        skip(&format!("{error}; try: {}", Namespaces::REMEDY));
+    }
+    created.is_ok()
+}
+
+fn skip(reason: &str) {
+    assert!(env::var_os("CI").is_none(), "{reason}");
+    let _ = io::stderr().write_all(format!("skipped: {reason}\n").as_bytes());
 }

@@ -1,6 +1,7 @@
 //! The `trellis` command as users install it, in empty folders.
 
 mod clusters;
+mod faults;
 mod invariants;
 mod keys;
 mod output;
