@@ -238,6 +238,13 @@ fn blocked(of: &GenerationStatus, reason: &BlockedReason) -> String {
     format!("{reason}; {}", reason.advice(&of.table.view_type))
 }
 
+fn withheld(table: &ViewTable) -> String {
+    let (view_type, generation) = (&table.view_type, table.generation);
+    format!(
+        "the stream has removed events that the served views may have and these lack; projection cutover {view_type} {generation} to serve these anyway, or projection retire {view_type} {generation}"
+    )
+}
+
 /// One report for each generation, whose shards may be at different checkpoints.
 fn generations(status: &NodeStatus) -> Vec<GenerationReport> {
     let mut reports: BTreeMap<&ViewTable, GenerationReport> = BTreeMap::new();
@@ -246,7 +253,10 @@ fn generations(status: &NodeStatus) -> Vec<GenerationReport> {
         .iter()
         .filter(|of| of.role != Role::Check)
     {
-        let next = report(of);
+        let mut next = report(of);
+        if status.withheld.contains(&of.table) {
+            next.blocked.get_or_insert_with(|| withheld(&of.table));
+        }
         let Some(known) = reports.get_mut(&of.table) else {
             reports.insert(&of.table, next);
             continue;

@@ -6,6 +6,7 @@
 mod control;
 mod members;
 mod pending;
+mod planning;
 mod reading;
 mod status;
 mod verify;

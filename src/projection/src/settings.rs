@@ -221,7 +221,7 @@ impl Settings {
             key: error.path().to_string(),
             reason: error.inner().to_string(),
         })?;
-        earlier.apply(&mut settings);
+        earlier.apply(&mut settings)?;
         if settings.node.is_empty() {
             let host = variables.get("HOSTNAME").map(String::as_str);
             let plain = |sign: char| if is_plain(sign) { sign } else { '-' };

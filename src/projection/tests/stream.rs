@@ -15,7 +15,12 @@ use group::{
     nats::{STREAM, subject},
     poll, stop, until,
 };
-use projection::{decisions::Decision, node::NodeState, stream::BlockedReason};
+use projection::{
+    decisions::Decision,
+    health::Health,
+    node::{NodeState, Role},
+    stream::BlockedReason,
+};
 
 /// The naive design: all events up to the checkpoint count as duplicates.
 #[derive(Default)]
@@ -292,5 +297,74 @@ async fn a_gap_can_be_accepted_when_the_stream_is_empty() {
     }
     let last = group.publish(21).await;
     until(&node, |status| status.has_reached(last)).await;
+    stop(node).await;
+}
+
+#[tokio::test]
+async fn views_that_passed_over_a_gap_replace_the_served_ones_only_by_command() {
+    let Some(group) = Group::new().await else {
+        return;
+    };
+    group.publish_all(1..=20).await;
+    let node = group.start("a", "").await;
+    until(&node, |status| status.has_reached(20)).await;
+    let stream = group.context.get_stream(&*STREAM).await.unwrap();
+    stream.purge().sequence(20).await.unwrap();
+    let projection = || "kind".into();
+    let rebuild = |from| Decision::Rebuild {
+        projection: projection(),
+        from,
+    };
+    node.decide(rebuild(1)).await.unwrap();
+    let accept = Decision::AcceptGap {
+        projection: projection(),
+    };
+    node.decide(accept).await.unwrap();
+
+    let health = Health::new(&group::read(&group.settings("a", "")), node.status());
+    let has = |count: u64| {
+        let kinds = dump(&node.store()).remove("kind :Deposited").unwrap();
+        kinds.contains(&format!(r#""count":{count}}}"#))
+    };
+    poll("the report says why kind@2 is not served", async || {
+        assert!(has(20), "{:?}", dump(&node.store()));
+        let mut generations = health.report().generations.into_iter();
+        let reason = generations.find(|it| it.projection == "kind@2")?.blocked?;
+        reason.contains("projection cutover kind 2").then_some(())
+    })
+    .await;
+    let serve = Decision::Serve {
+        projection: projection(),
+        generation: 2,
+    };
+    node.decide(serve).await.unwrap();
+    poll("kind@2 is served", async || has(1).then_some(())).await;
+
+    // An operator who names the first event needs no second command.
+    group.publish(21).await;
+    node.decide(rebuild(20)).await.unwrap();
+    until(&node, |status| {
+        let mut generations = status.generations.iter();
+        generations.any(|it| it.table == group::table("kind", 3) && it.role == Role::Served)
+    })
+    .await;
+    stop(node).await;
+}
+
+#[tokio::test]
+async fn the_token_shard_stands_only_for_the_numbers_of_the_shards() {
+    let Some(group) = Group::new().await else {
+        return;
+    };
+    for token in ["0", "audit", "2", "1", "01", "+1"] {
+        let event = event("a-1", "1").into();
+        let sent = group.context.publish(subject(format!("{token}.x")), event);
+        sent.await.unwrap().await.unwrap();
+    }
+    let more = format!("shards: 2\nsubjects: ['{}']", subject("{shard}.>"));
+    let node = group.start("a", &more).await;
+    until(&node, |status| status.has_reached(6)).await;
+    let kinds = dump(&node.store()).remove("kind :Deposited").unwrap();
+    assert!(kinds.contains(r#""count":2}"#), "{kinds}");
     stop(node).await;
 }

@@ -13,7 +13,7 @@ use crate::{
     decisions::{Decision, ViewPlan},
     health::Report,
     http::Quarantined,
-    node::Verified,
+    node::{Role, Verified},
     query::Answer,
     types::ViewType,
 };
@@ -181,7 +181,8 @@ impl Target {
             Decision::Serve { generation, .. } => format!("{name}@{generation} is served"),
             Decision::Retire { generation, .. } => format!("{name}@{generation} is being removed"),
             Decision::AcceptGap { .. } => {
-                format!("{name} continues without events before {}", plan.gap)
+                let gap = plan.gap;
+                format!("{name} continues without events before {gap} that the stream has removed")
             }
         })?;
         Ok(ExitCode::SUCCESS)
@@ -218,6 +219,10 @@ async fn status(target: &Target, json: bool) -> Outcome {
             of.quarantined,
             of.shards,
         ))?;
+        // That of a served generation is among the problems.
+        if let Some(reason) = of.blocked.as_ref().filter(|_| of.role != Role::Served) {
+            print(&format!("{}: {reason}", of.projection))?;
+        }
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -186,6 +186,8 @@ impl Generation {
     pub(super) fn examine(&mut self, facts: &StreamState) {
         let (gap, source) = (self.gap, self.options.source.clone());
         let table = self.projection.table.clone();
+        // A verification reports the reason to whoever asked for it.
+        let is_logged = self.role != Role::Check;
         for share in self.idle_mut() {
             if share
                 .blocked
@@ -195,7 +197,10 @@ impl Generation {
                 continue;
             }
             let blocked = share.examine(facts, &source, gap).err();
-            if let Some(reason) = blocked.as_ref().filter(|_| blocked != share.blocked) {
+            if let Some(reason) = blocked
+                .as_ref()
+                .filter(|_| is_logged && blocked != share.blocked)
+            {
                 let advice = reason.advice(&table.view_type);
                 tracing::error!(projection = %table, %reason, advice, "not updated");
             }

@@ -76,6 +76,13 @@ impl Arguments {
             Ok(arguments) => arguments,
             Err(error) if is_unknown(refused) && !is_unknown(&error) => error.exit(),
             Err(error) if error.kind() == ErrorKind::DisplayHelp => error.exit(),
+            // Only the earlier parser knows the flag whose value is wrong.
+            Err(error)
+                if error.kind() == ErrorKind::ValueValidation
+                    && refused.kind() == ErrorKind::UnknownArgument =>
+            {
+                error.exit()
+            }
             Err(_) => refused.exit(),
         }
     }

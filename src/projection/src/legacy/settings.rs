@@ -67,6 +67,26 @@ pub(crate) struct Earlier {
     ignored: BTreeSet<&'static str>,
     /// The group, if it follows from `leases`.
     group: Option<String>,
+    shards: Option<u64>,
+    /// Which events are read, if the subjects have `{shard}`.
+    pub(crate) shard_token: Option<ShardToken>,
+}
+
+/// The token `{shard}` of the subjects. The server takes it for `*`, so the node leaves out the events of other values.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) struct ShardToken {
+    position: usize,
+    shards: u64,
+}
+
+impl ShardToken {
+    /// Whether `subject` has the number of a shard in the place of the token.
+    pub(crate) fn matches(self, subject: &str) -> bool {
+        subject.split('.').nth(self.position).is_some_and(|token| {
+            let is_plain = token == "0" || !token.starts_with(['0', '+']);
+            is_plain && token.parse().is_ok_and(|shard: u64| shard < self.shards)
+        })
+    }
 }
 
 /// Renames the keys of one source. Each is renamed by itself, so that a variable overrides the file under either name.
@@ -87,7 +107,14 @@ impl Earlier {
     /// Takes the earlier settings out of `values`.
     pub(crate) fn take(values: &mut Map<String, Value>) -> Result<Self, SettingsError> {
         let mut earlier = Self {
-            gas_max: values.remove("gas_max").map(gas_max).transpose()?,
+            gas_max: values
+                .remove("gas_max")
+                .map(|value| number("gas_max", &value))
+                .transpose()?,
+            shards: values
+                .get("shards")
+                .map(|value| number("shards", value))
+                .transpose()?,
             without_http: take_none(values, "http_listen"),
             ..Self::default()
         };
@@ -106,11 +133,25 @@ impl Earlier {
     }
 
     /// Completes `settings`. Every node reads the subjects of all shards.
-    pub(crate) fn apply(self, settings: &mut Settings) {
-        for subject in &mut settings.subjects {
-            *subject = subject.replace(SHARD_TOKEN, "*");
+    pub(crate) fn apply(mut self, settings: &mut Settings) -> Result<(), SettingsError> {
+        let subjects = &mut settings.subjects;
+        if subjects.iter().any(|it| it.contains(SHARD_TOKEN)) {
+            let place = |subject: &String| subject.split('.').position(|it| it == SHARD_TOKEN);
+            let position = place(&subjects[0])
+                .filter(|first| subjects.iter().all(|it| place(it) == Some(*first)))
+                .ok_or_else(|| {
+                    let reason = format!("all must have {SHARD_TOKEN} as the same token, or none");
+                    invalid("subjects", reason)
+                })?;
+            let shards = self.shards.unwrap_or(1);
+            self.shard_token = Some(ShardToken { position, shards });
+            self.ignored.remove("shards");
+            for subject in subjects {
+                *subject = subject.replace(SHARD_TOKEN, "*");
+            }
         }
         settings.earlier = self;
+        Ok(())
     }
 
     /// The one warning about everything that has no effect. It has no values, which may be secret.
@@ -132,9 +173,9 @@ fn take_none(values: &mut Map<String, Value>, key: &str) -> bool {
     values.get(key).is_some_and(|value| value == "none") && values.remove(key).is_some()
 }
 
-fn gas_max(value: Value) -> Result<u64, SettingsError> {
+fn number(key: &str, value: &Value) -> Result<u64, SettingsError> {
     let number = value.as_u64().or_else(|| value.as_str()?.parse().ok());
-    number.ok_or_else(|| invalid("gas_max", format!("expected a whole number, not {value}")))
+    number.ok_or_else(|| invalid(key, format!("expected a whole number, not {value}")))
 }
 
 fn invalid(key: &str, reason: String) -> SettingsError {

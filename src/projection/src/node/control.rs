@@ -11,7 +11,6 @@ use super::{
     Node, NodeState, Role,
     members::{ANNOUNCED_EVERY, MEMBER_PREFIX, Member, PRUNED_AFTER, owners},
     pending::PendingPlans,
-    plan_key,
     reading::Readers,
 };
 use crate::{
@@ -19,7 +18,6 @@ use crate::{
     fold::{Assignment, Input},
     manifest::Projection,
     program::Program,
-    settings::Cutover,
     shards::{ShardId, ShardSet},
     stream::StreamError,
     types::{ViewTable, ViewType},
@@ -172,7 +170,7 @@ impl Node {
         self.status.send_modify(|status| {
             status.connected = connected;
             if let Ok(facts) = &facts {
-                status.stream_last = facts.last;
+                status.record(facts);
             }
         });
     }
@@ -187,49 +185,6 @@ impl Node {
         {
             tracing::debug!(%error, key, "cannot remove a member");
         }
-    }
-
-    /// Takes the decisions that need no operator: generations for new programs, cutover and retirement.
-    async fn plan(&self) {
-        let plans = self.plans();
-        for projection in self.manifest.projections() {
-            let view_type = &projection.table.view_type;
-            let (plan, revision) = match plans.get(view_type) {
-                None => (Some(ViewPlan::first(projection)), 0),
-                Some((plan, revision)) => {
-                    let next = || self.next_plan(view_type, plan);
-                    (plan.with(projection).or_else(next), *revision)
-                }
-            };
-            let Some(plan) = plan else { continue };
-            let key = plan_key(view_type);
-            match self.bucket.update(&key, &plan, revision).await {
-                Ok(true) => {
-                    let newest = plan.generations.len();
-                    tracing::info!(%view_type, served = plan.served, newest, "new plan");
-                }
-                // Another node has changed the plan first.
-                Ok(false) => {}
-                Err(error) => tracing::warn!(%error, "cannot store a plan"),
-            }
-        }
-    }
-
-    /// Serves the newest generation as soon as it is complete, and retires old ones after `keep_old`.
-    fn next_plan(&self, view_type: &ViewType, plan: &ViewPlan) -> Option<ViewPlan> {
-        let mut next = plan.clone();
-        let newest = plan.generations.iter().next_back();
-        let newest = newest.filter(|(number, generation)| {
-            **number > plan.served && generation.state == GenerationState::Kept
-        });
-        if let Some((number, _)) = newest
-            && self.settings.cutover == Cutover::Automatic
-            && self.is_complete(&ViewTable::new(view_type, *number))
-        {
-            next.serve(*number);
-        }
-        next.retire_old(self.settings.keep_old.as_secs());
-        (next != *plan).then_some(next)
     }
 
     /// Sends the assignment to the fold thread, if it has changed.
@@ -333,8 +288,7 @@ impl Node {
             Err(error) => return self.retry_later(state, &error),
         };
         state.retry_at = None;
-        self.status
-            .send_modify(|status| status.stream_last = facts.last);
+        self.status.send_modify(|status| status.record(&facts));
         let (answer, answered) = oneshot::channel();
         self.fold.send(Input::Attach(facts, answer));
         if let Ok(feeds) = answered.await {

@@ -123,12 +123,16 @@ impl Node {
                     let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(queue_bytes);
                     let room = Arc::clone(&room).acquire_many_owned(bytes).await;
                     let room = room.expect("the queue is never closed");
-                    let pending = received.events.last().map(|event| event.pending);
-                    if let Some(pending) = pending {
+                    let mut events = received.events;
+                    if let Some(last) = events.last() {
+                        let (end, pending) = ((last.sequence, last.published), last.pending);
+                        if let Some(token) = self.settings.earlier.shard_token {
+                            events.retain(|event| token.matches(&event.subject));
+                        }
                         self.fold.send(Input::Chunk(Chunk {
                             feed: feed.id,
-                            events: received.events,
-                            end: None,
+                            events,
+                            end: Some(end),
                             pending,
                             _room: Some(room),
                         }));

@@ -1,13 +1,13 @@
 //! The status of a node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
     shards::ShardSet,
     storage::{Snapshot, StorageError},
-    stream::{BlockedReason, Interruption},
+    stream::{BlockedReason, Interruption, StreamState},
     types::ViewTable,
 };
 
@@ -34,6 +34,10 @@ pub struct NodeStatus {
     pub generations: Vec<GenerationStatus>,
     /// Whether the subscriptions must change.
     pub(crate) attach: bool,
+    /// The first event that the stream still has, once that is known.
+    pub(crate) stream_first: Option<u64>,
+    /// New generations that have caught up, but may lack events of the served one.
+    pub(crate) withheld: BTreeSet<ViewTable>,
 }
 
 /// The state of a node.
@@ -120,6 +124,11 @@ impl NodeStatus {
             }
         }
         Ok(status)
+    }
+
+    pub(super) fn record(&mut self, stream: &StreamState) {
+        self.stream_first = Some(stream.first);
+        self.stream_last = stream.last;
     }
 
     /// The entries of one generation.

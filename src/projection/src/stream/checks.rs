@@ -67,7 +67,9 @@ impl BlockedReason {
             Self::QuarantineFull { .. } => format!(
                 "deploy a program that can apply them, projection drop {view_type} SEQUENCE to continue without some, or raise quarantine_events_max"
             ),
-            _ => format!("projection rebuild {view_type}"),
+            _ => format!(
+                "projection rebuild {view_type} to replace the views with those of the events that the stream has now"
+            ),
         }
     }
 

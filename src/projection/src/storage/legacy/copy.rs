@@ -135,6 +135,12 @@ fn convert(
         None if fault == Fault::Waiting => fetch(sequence, old.published, target)?,
         body => body,
     };
+    if body.is_none() && fault == Fault::Waiting {
+        tracing::warn!(
+            sequence,
+            "a waiting event is lost: store format 1 did not keep one of its size, and the stream has removed it"
+        );
+    }
     if body.is_none() {
         reason.push_str("; store format 1 did not keep an event of this size");
     }

@@ -35,7 +35,7 @@ pub(super) enum MigrationError {
     #[error("{} is shard {shard}; move it to the folder shard-{shard}", file.display())]
     Misplaced { file: PathBuf, shard: usize },
     #[error(
-        "the views were built with other values of stream, subjects, multi_tenant, default_tenant or subject_tenant_token; start with the values of the earlier release, and write * for {{shard}}"
+        "the views were built with other values of stream, subjects, multi_tenant, default_tenant or subject_tenant_token; start with the values of the earlier release"
     )]
     OtherSource,
     #[error(
