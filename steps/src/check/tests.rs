@@ -251,6 +251,7 @@ fn no_phrase_is_ambiguous() {
             .replace("{int}", "3")
             .replace("{float}", "0.5")
             .replace("{percent}", "99.9 %")
+            .replace("{rate}", "1 Mbit/s")
             .replace("{node}", "NODE_1")
             .replace("{touched}", "reconfigured")
             .replace("{nodes}", "every node")

@@ -4,7 +4,7 @@ use std::{fmt::Write as _, fs, path::Path};
 
 use super::{assert_steps, trellis};
 
-const SAMPLES: [(&str, &str); 13] = [
+const SAMPLES: [(&str, &str); 14] = [
     ("amount", "exactly 3"),
     ("condition", "metric up = 1"),
     ("count", "3"),
@@ -14,6 +14,7 @@ const SAMPLES: [(&str, &str); 13] = [
     ("node", "NODE_1"),
     ("nodes", "every node"),
     ("percent", "99 %"),
+    ("rate", "1 Mbit/s"),
     ("request", "GET /"),
     ("string", "\"NODE_1\""),
     ("touched", "reconfigured"),
