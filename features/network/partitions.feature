@@ -46,6 +46,6 @@ Feature: Raft survives partitions
   Scenario: Writes pass slow, lossy and narrow links
     When the links of NODE_1 have 5 ms delay with 2 ms jitter
     And the links of NODE_2 lose 5 % of packets
-    And the links of NODE_3 carry at most 5 Mbit/s
+    And the links of NODE_3 carry at most 500 kbit/s
     And I write 50 keys
     Then every node has every acknowledged write within 60 seconds

@@ -117,7 +117,7 @@ async fn cut(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult
     world.disturb(NetworkFault::Cut { from, to }).await
 }
 
-/// Holds back each packet to and from the node, so a round trip takes twice the delay longer. At most 60 seconds. It replaces an earlier delay of the same links.
+/// Holds back each packet to and from the node, so a round trip takes twice the delay longer. At most 60 seconds. It replaces an earlier delay of the same node.
 #[when(expr = "the links of {node} have {duration} delay")]
 async fn have_delay(world: &mut TrellisWorld, node: NodeRef, mean: Within) -> StepResult {
     let impairment = delay(mean, Duration::ZERO).map_err(StepError::new)?;
@@ -136,14 +136,14 @@ async fn have_jitter(
     world.impair(&node, impairment).await
 }
 
-/// Drops packets to and from the node at random. It replaces an earlier loss of the same links. The scenario fails if none was dropped.
+/// Drops packets to and from the node at random. It replaces an earlier loss of the same node. The scenario fails if none was dropped.
 #[when(expr = "the links of {node} lose {percent} of packets")]
 async fn lose(world: &mut TrellisWorld, node: NodeRef, share: Percent) -> StepResult {
     let loss = Loss::from_percent(share.0)?;
     world.impair(&node, Impairment::Loss(loss)).await
 }
 
-/// Limits the bandwidth of each link to and from the node. A link queues packets for 100 ms and drops further ones. It replaces an earlier limit of the same links.
+/// Limits the bandwidth of each link to and from the node. A link queues packets for 100 ms and drops further ones. It replaces an earlier limit of the same node. The scenario fails if no packet was held back for 1 ms.
 #[when(expr = "the links of {node} carry at most {rate}")]
 async fn carry(world: &mut TrellisWorld, node: NodeRef, rate: RateText) -> StepResult {
     world.impair(&node, Impairment::Rate(rate.0)).await

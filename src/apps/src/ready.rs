@@ -1,10 +1,11 @@
 //! The readiness probes of an application file. They run outside the node.
 
-use std::{fs, path::Path, time::Duration};
+use std::{fs, io, net::SocketAddr, path::Path, time::Duration};
 
 use tokio::{io::AsyncReadExt as _, net::TcpStream, time::timeout};
 use trellis_bootstrap::{DynError, PortAccess, Probe, log_file};
 use trellis_domain::Endpoint;
+use trellis_network::connect_past_relay;
 
 use crate::{
     client::NodeClient,
@@ -82,7 +83,19 @@ impl Ready {
         let endpoint = |port: &str| node.required_endpoint(port);
         let (is_ready, seen) = match self {
             Self::Answers(request, condition) => {
-                let answer = client.send(request, variables, ANSWER_WITHIN).await?;
+                let answer = client.send(request, variables, ANSWER_WITHIN).await;
+                // The relay only reports a reset.
+                if answer.is_err()
+                    && let Some(port) = request.port()
+                    && let Some(Err(_)) = past_relay(endpoint(port)?).await
+                {
+                    let address = endpoint(port)?.address();
+                    return Err(format!(
+                        "nothing listens on {address}; with network faults, a node must listen on {{{{ node.{port}.listen }}}} or on all addresses"
+                    )
+                    .into());
+                }
+                let answer = answer?;
                 let holds = match condition {
                     Some(condition) => {
                         let condition: Condition =
@@ -130,7 +143,13 @@ async fn connects(endpoint: &Endpoint, access: PortAccess) -> bool {
     };
     let address = endpoint.address();
     let address = (address.host(), address.port());
-    let Ok(Ok(mut stream)) = timeout(ANSWER_WITHIN, TcpStream::connect(address)).await else {
+    let connecting = async {
+        match past_relay(endpoint).await {
+            Some(connected) => connected,
+            None => TcpStream::connect(address).await,
+        }
+    };
+    let Ok(Ok(mut stream)) = timeout(ANSWER_WITHIN, connecting).await else {
         return false;
     };
     match timeout(open_for, stream.read(&mut [0])).await {
@@ -138,6 +157,15 @@ async fn connects(endpoint: &Endpoint, access: PortAccess) -> bool {
         Err(_) => true,
         Ok(read) => read.is_ok_and(|bytes| bytes > 0),
     }
+}
+
+async fn past_relay(endpoint: &Endpoint) -> Option<io::Result<TcpStream>> {
+    let address = endpoint.address();
+    connect_past_relay(SocketAddr::new(
+        address.host().parse().ok()?,
+        address.port(),
+    ))
+    .await
 }
 
 /// Whether the port is bound: by the socket table for local nodes, otherwise by connecting. A remote UDP port cannot be checked and counts as bound.

@@ -113,13 +113,21 @@ impl OptIns {
     }
 }
 
+fn opt_in(operation: Operation, needs: Capability, node: &NodeName) -> String {
+    match operation {
+        Operation::DisturbNetwork => "no opt-in allows network faults on it".to_owned(),
+        _ => format!("it would need an opt-in for {needs} that names {node} in the feature"),
+    }
+}
+
 /// A rejected operation.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Refusal {
     /// The node is borrowed.
     #[error(
-        "refused to {operation} {node}: it is borrowed ({origins}), and borrowed nodes are only queried and submitted to; it would need an opt-in for {needs} that names {node} in the feature"
+        "refused to {operation} {node}: it is borrowed ({origins}), and borrowed nodes are only queried and submitted to; {remedy}",
+        remedy = opt_in(*operation, *needs, node)
     )]
     Borrowed {
         /// The node.

@@ -17,7 +17,7 @@ pub struct LinkCounters {
     pub lost: u64,
     /// Held back by a delay.
     pub delayed: u64,
-    /// Held back by a rate limit.
+    /// Held back by a rate limit for at least 1 ms.
     pub paced: u64,
     /// Dropped because the queue of a rate limit was full.
     pub overflowed: u64,
@@ -47,7 +47,9 @@ impl LinkCounters {
         self.combine(earlier, u64::saturating_sub)
     }
 
-    pub(crate) fn plus(&self, other: &Self) -> Self {
+    /// The sum of both.
+    #[must_use]
+    pub fn plus(&self, other: &Self) -> Self {
         self.combine(other, u64::saturating_add)
     }
 

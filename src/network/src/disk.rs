@@ -53,12 +53,20 @@ impl Disk {
         format!("/proc/self/fd/{}/.", self.root.as_raw_fd()).into()
     }
 
-    /// Sets its size, which also frees it. Blocks.
+    /// Sets its size. A disk that was filled stays full. Blocks.
     ///
     /// # Errors
     /// A size below its content.
     pub fn limit(&mut self, bytes: u64) -> Result<(), NetworkError> {
-        self.ballast = None;
+        let was_filled = self.ballast.take().is_some();
+        let resized = self.set_size(bytes);
+        if was_filled {
+            self.fill()?;
+        }
+        resized
+    }
+
+    fn set_size(&mut self, bytes: u64) -> Result<(), NetworkError> {
         let used = self.used_bytes().during("read the size of the disk")?;
         let action = format!(
             "limit a disk that holds {} MiB to {} MiB",

@@ -61,7 +61,7 @@ pub enum Impairment {
     Rate(Rate),
 }
 
-/// The active faults, oldest first. Where two impairments of one kind meet, the later one applies.
+/// The active faults, oldest first. Where two impairments of one kind meet, the stronger one applies.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkState(Vec<NetworkFault>);
 
@@ -69,7 +69,7 @@ impl NetworkState {
     /// The rule of the link from `from` to `to`.
     pub fn rule(&self, from: &NodeName, to: &NodeName) -> Rule {
         let mut rule = Rule::default();
-        for fault in self.0.iter().filter(|fault| fault.affects(from, to)) {
+        for fault in self.0.iter().filter(|it| self.governs(it, from, to)) {
             match fault.impairment() {
                 None => rule.is_cut = true,
                 Some(Impairment::Delay { delay, jitter }) => {
@@ -80,6 +80,18 @@ impl NetworkState {
             }
         }
         rule
+    }
+
+    /// The sum of `counters` over the links of `fault`, except those where a stronger impairment of its kind applies.
+    pub fn counters_of(&self, fault: &NetworkFault, counters: &Counters) -> LinkCounters {
+        let links = counters.links();
+        let governed = links.filter(|(from, to, _)| self.governs(fault, from, to));
+        governed.fold(LinkCounters::default(), |sum, (.., link)| sum.plus(link))
+    }
+
+    fn governs(&self, fault: &NetworkFault, from: &NodeName, to: &NodeName) -> bool {
+        let mut rivals = self.0.iter().filter(|other| other.affects(from, to));
+        fault.affects(from, to) && !rivals.any(|other| other.is_stronger_than(fault))
     }
 
     /// Whether no fault is active.
@@ -157,13 +169,6 @@ impl NetworkFault {
         Err(InvalidFault(problem))
     }
 
-    /// The counters of its links in `counters`, added up.
-    pub fn counters(&self, counters: &Counters) -> LinkCounters {
-        let links = counters.links();
-        let own = links.filter(|(from, to, _)| self.affects(from, to));
-        own.fold(LinkCounters::default(), |sum, (.., link)| sum.plus(link))
-    }
-
     /// How many packets of `counters` were dropped or held back in the way of this fault.
     pub fn touched(&self, counters: &LinkCounters) -> u64 {
         match self.impairment() {
@@ -171,6 +176,23 @@ impl NetworkFault {
             Some(Impairment::Delay { .. }) => counters.delayed,
             Some(Impairment::Loss(_)) => counters.lost,
             Some(Impairment::Rate(_)) => counters.paced + counters.overflowed,
+        }
+    }
+
+    /// Only impairments of one kind can be compared.
+    fn is_stronger_than(&self, other: &Self) -> bool {
+        use Impairment::{Delay, Loss, Rate};
+        match (self.impairment(), other.impairment()) {
+            (
+                Some(Delay { delay, jitter }),
+                Some(Delay {
+                    delay: d,
+                    jitter: j,
+                }),
+            ) => (delay, jitter) > (d, j),
+            (Some(Loss(own)), Some(Loss(other))) => own > other,
+            (Some(Rate(own)), Some(Rate(other))) => own < other,
+            _ => false,
         }
     }
 
@@ -275,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn impairments_of_other_kinds_add_up_and_the_later_of_one_kind_applies() {
+    fn impairments_of_other_kinds_add_up_and_the_stronger_of_one_kind_applies() {
         let delay = |name, millis| {
             let (delay, jitter) = (Duration::from_millis(millis), Duration::ZERO);
             NetworkFault::Impair(node(name), Impairment::Delay { delay, jitter })
@@ -283,11 +305,21 @@ mod tests {
         let loss = NetworkFault::Impair(node('A'), Impairment::Loss("5".parse().unwrap()));
         assert!(delay('A', 2).replaces(&delay('A', 1)));
         assert!(!delay('B', 2).replaces(&delay('A', 1)) && !loss.replaces(&delay('A', 1)));
-        let state = NetworkState::from_iter([delay('A', 10), loss, delay('B', 20)]);
+        let state = NetworkState::from_iter([delay('B', 20), delay('A', 10), loss]);
         let rule = state.rule(&node('A'), &node('B'));
         assert!(rule.delay.as_millis() == 20 && rule.loss.is_some() && !rule.is_cut);
         assert_eq!(state.rule(&node('C'), &node('A')).delay.as_millis(), 10);
         assert!(state.rule(&node('C'), &node('D')).is_clear());
+        let loss = |text: &str| Impairment::Loss(text.parse().unwrap());
+        let rate = |text: &str| Impairment::Rate(text.parse().unwrap());
+        for (strong, weak) in [(loss("9"), loss("1")), (rate("1 Mbit/s"), rate("9 Mbit/s"))] {
+            let faults =
+                [('A', strong), ('B', weak)].map(|it| NetworkFault::Impair(node(it.0), it.1));
+            let [both, alone] = [&faults[..], &faults[..1]].map(|faults| {
+                NetworkState::from_iter(faults.to_vec()).rule(&node('A'), &node('B'))
+            });
+            assert_eq!(both, alone);
+        }
     }
 
     #[test]

@@ -28,4 +28,5 @@ pub use fault::{Impairment, InvalidFault, NetworkFault, NetworkState};
 pub use helpers::{HelperMode, HelperNetwork, HelperStream};
 pub use local::{Host, LocalNetwork};
 pub use namespaces::Namespaces;
+pub use relay::connect_past_relay;
 pub use rule::{Loss, Rate, Rule};

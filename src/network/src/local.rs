@@ -230,7 +230,13 @@ impl Host {
             socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into())?;
             Ok(socket)
         };
-        let published = self.relay(socket, Arc::new(open));
+        let open: relay::Open = Arc::new(open);
+        if let Ok(Some(address)) = socket.local_addr().map(|it| it.as_socket())
+            && socket.r#type().is_ok_and(|kind| kind == Type::STREAM)
+        {
+            relay::publish(address, &open);
+        }
+        let published = self.relay(socket, open);
         published.during(format!("relay a port of {}", self.node))
     }
 

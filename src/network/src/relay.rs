@@ -1,10 +1,10 @@
 //! Relays carry TCP connections and UDP datagrams into a network namespace or out of it. They bypass the router, so no rule applies to them.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeMap, HashMap},
     io,
     net::SocketAddr,
-    sync::{Arc, Weak},
+    sync::{Arc, Mutex, PoisonError, Weak},
     time::Duration,
 };
 
@@ -27,7 +27,11 @@ const CLIENTS_MAX: usize = 1_024;
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// Opens an unconnected socket on the far side. May block.
-pub(crate) type Open = Arc<dyn Fn(Domain, Type) -> io::Result<Socket> + Send + Sync>;
+pub(crate) type Open = Arc<Opener>;
+type Opener = dyn Fn(Domain, Type) -> io::Result<Socket> + Send + Sync;
+
+/// The ports of nodes that this process relays. Their addresses are unique on the machine.
+static PUBLISHED: Mutex<BTreeMap<SocketAddr, Weak<Opener>>> = Mutex::new(BTreeMap::new());
 
 /// A relay of one port. Dropping it ends it and its connections.
 pub(crate) type Relay = AbortOnDropHandle<()>;
@@ -44,6 +48,29 @@ pub(crate) fn start(near: Socket, target: SocketAddr, open: Open) -> io::Result<
         tokio::spawn(forward_datagrams(near, target, open))
     };
     Ok(AbortOnDropHandle::new(task))
+}
+
+/// Makes `address` known to [`connect_past_relay`] for as long as `open` lives.
+pub(crate) fn publish(address: SocketAddr, open: &Open) {
+    let mut published = PUBLISHED.lock().unwrap_or_else(PoisonError::into_inner);
+    published.retain(|_, open| open.strong_count() > 0);
+    published.insert(address, Arc::downgrade(open));
+}
+
+/// Connects to the node itself if this process relays `address`; `None` otherwise.
+///
+/// A relay accepts before it knows whether the node listens, so only this connection shows that.
+pub async fn connect_past_relay(address: SocketAddr) -> Option<io::Result<TcpStream>> {
+    let open = {
+        let published = PUBLISHED.lock().unwrap_or_else(PoisonError::into_inner);
+        published.get(&address)?.upgrade()?
+    };
+    Some(connect_far(open, address).await)
+}
+
+async fn connect_far(open: Open, target: SocketAddr) -> io::Result<TcpStream> {
+    let far = far_socket(open, target, Type::STREAM).await?;
+    TcpSocket::from_std_stream(far.into()).connect(target).await
 }
 
 async fn far_socket(open: Open, target: SocketAddr, kind: Type) -> io::Result<Socket> {
@@ -71,9 +98,7 @@ async fn accept(listener: TcpListener, target: SocketAddr, open: Open) {
 }
 
 async fn connect(near: &mut TcpStream, target: SocketAddr, open: Open) -> io::Result<()> {
-    let far = far_socket(open, target, Type::STREAM).await?;
-    let far = TcpSocket::from_std_stream(far.into());
-    let mut far = far.connect(target).await?;
+    let mut far = connect_far(open, target).await?;
     // An answer in several parts would wait for delayed acknowledgements.
     near.set_nodelay(true)?;
     far.set_nodelay(true)?;

@@ -30,7 +30,7 @@ impl Rule {
 }
 
 /// A share of packets, above 0 and up to 100 %.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Loss {
     per_million: u32,
@@ -85,7 +85,7 @@ impl fmt::Display for Loss {
 }
 
 /// A bandwidth, from 1 kbit/s to 100 Gbit/s. It counts whole IP packets.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Rate {
     bits_per_second: u64,

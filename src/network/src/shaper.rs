@@ -8,6 +8,8 @@ use crate::{LinkCounters, Rule};
 const QUEUE_MAX: Duration = Duration::from_millis(100);
 /// A slow link still queues this much, because TCP needs several packets in flight.
 const QUEUE_BYTES_MIN: usize = 6_000;
+/// A packet that a rate limit holds back for less is no evidence of the limit.
+const PACED_FROM: Duration = Duration::from_millis(1);
 
 /// The fate of a packet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,7 +77,7 @@ impl Shaper {
             }
             self.free_at = self.free_at.max(now) + rate.time_for(bytes);
             due = self.free_at;
-            counters.paced += 1;
+            counters.paced += u64::from(due >= now + PACED_FROM);
         }
         if !rule.delay.is_zero() {
             due += rule.delay.saturating_sub(rule.jitter) + rule.jitter.mul_f64(2.0 * random.f64());
@@ -166,5 +168,14 @@ mod tests {
         assert!(times.windows(2).all(|two| two[1].1 == two[0].1 + ms(10)));
         assert!(times.iter().all(|(sent, at)| *at <= *sent + ms(110)));
         assert_eq!(counters.to_string(), "1000 sent, 110 paced, 890 overflowed");
+    }
+
+    #[test]
+    fn a_rate_limit_far_above_the_load_counts_no_packet() {
+        let rule = Rule {
+            rate: "100 Mbit/s".parse().ok(),
+            ..Rule::default()
+        };
+        assert_eq!(send(rule, 100, ms(1)).0.to_string(), "100 sent");
     }
 }

@@ -286,8 +286,8 @@ async fn a_disk_is_limited_filled_and_freed() {
     assert!(write("a", 20));
     let error = disk.limit(8 << 20).unwrap_err().to_string();
     assert!(error.contains("holds 20 MiB to 8 MiB: choose a"), "{error}");
-    disk.limit(24 << 20).unwrap();
     disk.fill().unwrap();
+    disk.limit(24 << 20).unwrap();
     assert!(!write("b", 1));
     disk.free().unwrap();
     assert!(write("b", 4) && !write("c", 1));

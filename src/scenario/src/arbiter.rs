@@ -12,7 +12,7 @@ use trellis_domain::NodeName;
 #[derive(Debug, Default)]
 pub(crate) struct Arbiter {
     locks: Mutex<HashMap<NodeName, Arc<NodeLock<()>>>>,
-    /// The number of leases.
+    /// The number of leases that are [disruptive](Lease::mark_disruptive).
     active: watch::Sender<usize>,
 }
 
@@ -22,6 +22,7 @@ pub(crate) struct Lease {
     nodes: Vec<NodeName>,
     _guards: Vec<OwnedMutexGuard<()>>,
     active: watch::Sender<usize>,
+    is_disruptive: bool,
 }
 
 impl Arbiter {
@@ -47,7 +48,7 @@ impl Arbiter {
         self.lease(nodes.into_iter().cloned().collect(), guards)
     }
 
-    /// Watches the number of faults that hold nodes.
+    /// Watches the number of disruptive faults that hold nodes.
     pub(crate) fn active(&self) -> watch::Receiver<usize> {
         self.active.subscribe()
     }
@@ -58,11 +59,11 @@ impl Arbiter {
     }
 
     fn lease(&self, nodes: Vec<NodeName>, guards: Vec<OwnedMutexGuard<()>>) -> Lease {
-        self.active.send_modify(|active| *active += 1);
         Lease {
             nodes,
             _guards: guards,
             active: self.active.clone(),
+            is_disruptive: false,
         }
     }
 }
@@ -71,11 +72,20 @@ impl Lease {
     pub(crate) fn nodes(&self) -> &[NodeName] {
         &self.nodes
     }
+
+    /// Declares that its fault explains failures of workloads.
+    pub(crate) fn mark_disruptive(&mut self) {
+        if !std::mem::replace(&mut self.is_disruptive, true) {
+            self.active.send_modify(|active| *active += 1);
+        }
+    }
 }
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        self.active.send_modify(|active| *active -= 1);
+        if self.is_disruptive {
+            self.active.send_modify(|active| *active -= 1);
+        }
     }
 }
 
@@ -94,12 +104,13 @@ mod tests {
     #[tokio::test]
     async fn a_fault_takes_a_free_node_or_waits_for_its_preferred_one() {
         let (arbiter, nodes) = (Arbiter::default(), names(&["A", "B"]));
-        let first = arbiter.one_of(&nodes, 1).await;
+        let mut first = arbiter.one_of(&nodes, 1).await;
+        first.mark_disruptive();
         let second = arbiter.one_of(&nodes, 1).await;
         assert_eq!([first.nodes(), second.nodes()], [&nodes[1..], &nodes[..1]]);
         let mut third = pin!(arbiter.one_of(&nodes, 1));
         assert!(third.as_mut().now_or_never().is_none());
-        assert_eq!(*arbiter.active().borrow(), 2);
+        assert_eq!(*arbiter.active().borrow(), 1);
         drop((first, second));
         assert_eq!(*arbiter.active().borrow(), 0);
         assert_eq!(third.await.nodes(), &nodes[1..]);

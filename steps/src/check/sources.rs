@@ -244,9 +244,13 @@ impl Planner<'_> {
         let refused = self.borrowed.is_whole_cluster()
             && self.borrowed.opt_ins.is_empty()
             && !CapabilitySet::BORROWED.contains(needs);
+        let remedy = match operation {
+            Operation::DisturbNetwork => "no opt-in allows network faults on them".to_owned(),
+            _ => format!("it would need an opt-in for {needs} that names a node"),
+        };
         refused.then(|| {
             format!(
-                "refused to {operation} {node}: all nodes of the scenario are borrowed; it would need an opt-in for {needs} that names a node"
+                "refused to {operation} {node}: all nodes of the scenario are borrowed; {remedy}"
             )
         })
     }

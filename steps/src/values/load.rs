@@ -84,7 +84,7 @@ fn checked_rate(rate: Count) -> Result<u32, String> {
     rate.ok_or_else(|| "expected at least 1 request a second".to_owned())
 }
 
-/// Sends the request to all running nodes in turn until the scenario ends, whether or not earlier ones were answered. The step itself waits for the first success, for 10 seconds at most. The scenario fails in the end if more than half of the requests failed or could not be sent, unless `the slowest of` states a lower share. Failures while a node is stopped, paused or starting do not count. For example `I keep sending GET /health 20 times a second`.
+/// Sends the request to all running nodes in turn until the scenario ends, whether or not earlier ones were answered. The step itself waits for the first success, for 10 seconds at most. The scenario fails in the end if more than half of the requests failed or could not be sent, unless `the slowest of` states a lower share. Failures on any node do not count while one is stopped, paused or starting, or while a link is cut; a delay, loss or rate limit excuses none. For example `I keep sending GET /health 20 times a second`.
 #[when(expr = "I keep sending {request} {count} times a second")]
 async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Count) -> StepResult {
     let load = world.load()?;

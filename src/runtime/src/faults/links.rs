@@ -12,7 +12,9 @@ use tokio::{
     time::{Instant, sleep},
 };
 use trellis_bootstrap::in_one_line;
-use trellis_network::{Counters, InvalidFault, LinkCounters, NetworkControl, NetworkFault};
+use trellis_network::{
+    Counters, InvalidFault, LinkCounters, NetworkControl, NetworkFault, NetworkState,
+};
 use trellis_report::{ClusterEvent, Fact, LinkRecord};
 
 use crate::{Journal, OperationError, Tasks};
@@ -30,7 +32,7 @@ const CHARTED_MAX: usize = 24;
 pub(crate) struct Links {
     pub(super) control: Arc<dyn NetworkControl>,
     journal: Journal,
-    /// Locked during a change.
+    /// Locked during a change and a sample.
     active: Mutex<Vec<Active>>,
     faults: watch::Sender<Vec<NetworkFault>>,
     latest: watch::Sender<Counters>,
@@ -42,23 +44,23 @@ struct Active {
     fault: NetworkFault,
     /// The same with the dependencies that it spares.
     applied: NetworkFault,
-    /// The counters of its links at its start.
-    before: LinkCounters,
+    /// The packets of its links while it governed them, up to the latest sample.
+    packets: LinkCounters,
+    /// Whether a stronger impairment has taken packets of its links.
+    is_outdone: bool,
 }
 
 impl Active {
-    fn counters(&self, counters: &Counters) -> LinkCounters {
-        self.applied.counters(counters).since(&self.before)
+    fn is_confirmed(&self) -> bool {
+        self.fault.touched(&self.packets) > 0
     }
 
-    fn is_confirmed(&self, counters: &Counters) -> bool {
-        self.fault.touched(&self.counters(counters)) > 0
-    }
-
-    fn unconfirmed(&self, counters: &Counters) -> OperationError {
-        let counters = self.counters(counters);
+    fn unconfirmed(&self) -> OperationError {
+        let counters = self.packets;
         let seen = match counters.sent {
+            0 if self.is_outdone => "a stronger fault of its kind applied to its links".to_owned(),
             0 => "no packet was sent on its links; check that the nodes are connected, and give them work during the fault".to_owned(),
+            sent if sent == counters.cut => format!("another fault cut all packets on its links ({counters})"),
             _ => format!("it touched none of the packets on its links ({counters}); send more, or make it stronger"),
         };
         let fault = self.fault.to_string();
@@ -94,13 +96,14 @@ impl Links {
         }
         let confirmed = self.confirm(|earlier| fault.replaces(earlier)).await;
         let mut active = self.active.lock().await;
-        let counters = self.sample().await?;
+        self.sample(&mut active).await?;
         let replaced = active.extract_if(.., |it| fault.replaces(&it.fault));
-        self.record_ends(replaced.collect(), &counters);
+        self.record_ends(replaced.collect());
         active.push(Active {
             fault: fault.clone(),
-            before: applied.counters(&counters),
             applied,
+            packets: LinkCounters::default(),
+            is_outdone: false,
         });
         self.apply(&active).await?;
         let fault = fault.to_string();
@@ -108,7 +111,7 @@ impl Links {
         if self.is_sampled.set(()).is_ok() {
             tasks.spawn("network counters", Arc::clone(self).keep_sampling());
         }
-        confirmed
+        confirmed.map_err(|error| ended(error, "the new fault has replaced it"))
     }
 
     /// Waits briefly until each selected fault has touched a packet.
@@ -118,14 +121,14 @@ impl Links {
     ) -> Result<(), OperationError> {
         let deadline = Instant::now() + TOUCHED_WITHIN;
         loop {
-            let counters = self.sample().await?;
-            let active = self.active.lock().await;
+            let mut active = self.active.lock().await;
+            self.sample(&mut active).await?;
             let mut selected = active.iter().filter(|it| is_selected(&it.fault));
-            let Some(idle) = selected.find(|it| !it.is_confirmed(&counters)) else {
+            let Some(idle) = selected.find(|it| !it.is_confirmed()) else {
                 return Ok(());
             };
             if Instant::now() >= deadline {
-                return Err(idle.unconfirmed(&counters));
+                return Err(idle.unconfirmed());
             }
             drop(active);
             sleep(CONFIRM_EVERY).await;
@@ -138,14 +141,14 @@ impl Links {
         is_selected: impl Fn(&NetworkFault) -> bool,
     ) -> Result<(), OperationError> {
         let mut active = self.active.lock().await;
+        self.sample(&mut active).await?;
         let healed: Vec<Active> = active.extract_if(.., |it| is_selected(&it.fault)).collect();
         if healed.is_empty() {
             return Err(InvalidFault::new("there is no network fault to heal").into());
         }
         self.apply(&active).await?;
-        let counters = self.sample().await?;
-        self.record_ends(healed, &counters);
-        self.record_links(&counters);
+        self.record_ends(healed);
+        self.record_links();
         Ok(())
     }
 
@@ -156,9 +159,8 @@ impl Links {
         }
         let left = std::mem::take(&mut *self.active.lock().await);
         if self.is_sampled.get().is_some() {
-            let counters = self.latest.borrow().clone();
-            self.record_ends(left, &counters);
-            self.record_links(&counters);
+            self.record_ends(left);
+            self.record_links();
         }
     }
 
@@ -192,8 +194,7 @@ impl Links {
     }
 
     async fn apply(&self, active: &[Active]) -> Result<(), OperationError> {
-        let state = active.iter().map(|it| it.applied.clone()).collect();
-        self.control.apply(&state).await?;
+        self.control.apply(&state_of(active)).await?;
         let faults: Vec<NetworkFault> = active.iter().map(|it| it.fault.clone()).collect();
         let names: Vec<String> = faults.iter().map(ToString::to_string).collect();
         let shown = (!names.is_empty()).then(|| names.join("; "));
@@ -203,17 +204,25 @@ impl Links {
         Ok(())
     }
 
-    async fn sample(&self) -> Result<Counters, OperationError> {
+    /// Reads the counters, and credits their increase to the `active` faults.
+    async fn sample(&self, active: &mut [Active]) -> Result<(), OperationError> {
         let counters = self.control.counters().await?;
-        self.latest.send_replace(counters.clone());
-        Ok(counters)
+        let (state, earlier) = (state_of(active), self.latest.send_replace(counters.clone()));
+        for it in active {
+            let [now, before] = [&counters, &earlier].map(|of| state.counters_of(&it.applied, of));
+            it.packets = it.packets.plus(&now.since(&before));
+            let alone = NetworkState::default();
+            let all = [&counters, &earlier].map(|of| alone.counters_of(&it.applied, of).sent);
+            it.is_outdone |= all[0].saturating_sub(all[1]) > now.since(&before).sent;
+        }
+        Ok(())
     }
 
     async fn keep_sampling(self: Arc<Self>) {
         loop {
             sleep(SAMPLE_EVERY).await;
-            match self.sample().await {
-                Ok(counters) => self.journal.observe(|| charted(&counters)),
+            match self.sample(&mut self.active.lock().await).await {
+                Ok(()) => self.journal.observe(|| charted(&self.latest.borrow())),
                 Err(error) => return self.fail(&error),
             }
         }
@@ -225,17 +234,18 @@ impl Links {
             .record_incident(ClusterEvent::FaultFailed { error });
     }
 
-    fn record_ends(&self, ended: Vec<Active>, counters: &Counters) {
+    fn record_ends(&self, ended: Vec<Active>) {
         for it in ended {
             self.journal.record(ClusterEvent::FaultEnded {
                 fault: it.fault.to_string(),
-                effect: format!("packets on its links: {}", it.counters(counters)),
+                effect: format!("packets on its links: {}", it.packets),
             });
         }
     }
 
-    fn record_links(&self, counters: &Counters) {
-        self.journal.observe(|| charted(counters));
+    fn record_links(&self) {
+        let counters = self.latest.borrow().clone();
+        self.journal.observe(|| charted(&counters));
         let links = counters
             .links()
             .map(|(from, to, link)| LinkRecord::new(from.clone(), to.clone(), link.named()));
@@ -244,6 +254,18 @@ impl Links {
             overload: counters.overload(),
         });
     }
+}
+
+/// Adds what became of a fault that had no effect, since the failed operation did change the network.
+pub(super) fn ended(mut error: OperationError, how: &str) -> OperationError {
+    if let OperationError::Unconfirmed { seen, .. } = &mut error {
+        *seen = format!("{seen} ({how})");
+    }
+    error
+}
+
+fn state_of(active: &[Active]) -> NetworkState {
+    active.iter().map(|it| it.applied.clone()).collect()
 }
 
 /// The effects of faults on links. `sent` is left out, so that a fact changes only during a fault.

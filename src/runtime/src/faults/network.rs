@@ -5,7 +5,7 @@ use tokio::sync::watch;
 use trellis_domain::{NodeName, Operation};
 use trellis_network::NetworkFault;
 
-use super::Links;
+use super::{Links, links::ended};
 use crate::{Cluster, Fault, OperationError};
 
 #[async_trait]
@@ -51,7 +51,8 @@ impl Cluster {
     pub async fn heal_network(&self) -> Result<(), OperationError> {
         let links = self.links()?;
         let confirmed = links.confirm(|_| true).await;
-        links.heal(|_| true).await.and(confirmed)
+        links.heal(|_| true).await?;
+        confirmed.map_err(|error| ended(error, "the network is healed"))
     }
 
     /// Watches the active network faults, oldest first. There are never any in a cluster that was started without them.

@@ -105,7 +105,7 @@ impl Delivery {
         state.recovered = Some(now + RECOVERY);
     }
 
-    /// Steps change the inventory, and fault workloads also hold a lease.
+    /// Steps change the inventory, and workloads that end or pause nodes also hold a lease.
     async fn follow(&self, context: &Context) -> Infallible {
         let mut inventory = context.cluster.inventory().watch();
         let mut leases = context.arbiter.active();
@@ -125,13 +125,12 @@ impl Delivery {
                 self.disturb(operations.longest_new(), continues);
             }
             let changed = tokio::select! {
-                changed = inventory.changed() => changed,
-                changed = leases.changed() => changed,
+                changed = inventory.changed() => changed.map(|()| true),
+                changed = leases.changed() => changed.map(|()| true),
                 // A cluster without a network for faults has no sender.
-                Ok(()) = network.changed() => Ok(()),
+                Ok(()) = network.changed() => Ok(has_cut),
             };
-            changed.expect("the context owns both senders");
-            has_changed = true;
+            has_changed = changed.expect("the context owns both senders");
         }
     }
 

@@ -174,9 +174,13 @@ impl Workload for Faults {
                 _ => None,
             };
             let lease = self.lease(context, &nodes, preferred, fixed.as_ref());
-            let Some(lease) = end.run_until_cancelled(lease).await else {
+            let Some(mut lease) = end.run_until_cancelled(lease).await else {
                 break;
             };
+            // Whether a fault of the network explains failures depends on its kind.
+            if !matches!(self.kind, Kind::Network(..)) {
+                lease.mark_disruptive();
+            }
             if context.stop.is_cancelled() {
                 let text =
                     format!("{self}: other faults held its nodes until the workloads stopped");

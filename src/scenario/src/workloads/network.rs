@@ -60,7 +60,10 @@ impl LinkFault {
         let checked = match self {
             _ if lasting.is_zero() => return Err("it must last for more than 0s".to_owned()),
             Self::Halves | Self::Fixed(_) if is_narrowed => {
-                return Err("only a fault of a random node can spare nodes or take all".to_owned());
+                return Err(
+                    "only a fault of a random node can spare nodes or take all; remove `sparing`"
+                        .to_owned(),
+                );
             }
             Self::Halves if plan.nodes.len() < 2 => {
                 return Err("a partition needs at least 2 nodes".to_owned());

@@ -11,7 +11,7 @@ use super::{ClusterArguments, StateArguments, block_on, console::print_result, e
 
 /// Cuts, delays or limits links of a cluster that was started with `trellis up --network-faults`.
 ///
-/// Faults add up until they are healed. Without a command, it shows them and the packets of each link.
+/// Faults last until they are healed; of two delays, losses or limits on one link, the stronger applies. Without a command, it shows them and the packets of each link.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     #[command(subcommand)]

@@ -71,9 +71,13 @@ fn a_fault_that_another_one_hides_fails_the_scenario() {
     let Some(trellis) = with_devchain() else {
         return;
     };
-    let steps = "Given a cluster of 2 nodes\nWhen I isolate NODE_1\nAnd the links of NODE_1 lose 50 % of packets\nAnd I heal the network";
+    trellis.write("apps/caller.toml", CALLER);
+    let steps = "Given the application is \"caller\"\nAnd a cluster of 1 node\nWhen the links of NODE_1 have 9 ms delay\nAnd the links of CHAIN have 1 ms delay";
+    let message = "the delay of 1ms on the links of CHAIN had no effect: a stronger fault";
+    assert_steps(&trellis, steps, 1, &[message]);
+    let steps = "Given the application is \"devchain\"\nAnd a cluster of 2 nodes\nWhen I isolate NODE_1\nAnd the links of NODE_1 lose 50 % of packets\nAnd I heal the network";
     let parts = [
-        "the loss of 50 % on the links of NODE_1 had no effect",
+        "the loss of 50 % on the links of NODE_1 had no effect: another fault cut",
         "network: healed",
         "NODE_1 -> NODE_2:",
         " cut",
@@ -85,6 +89,23 @@ fn a_fault_that_another_one_hides_fails_the_scenario() {
     assert!(
         page.contains(r#""packets cut":{"NODE_1 -> NODE_2":"#) && page.contains(r#""Network":"#)
     );
+}
+
+#[test]
+fn a_relay_does_not_make_a_node_ready() {
+    for (probe, seen) in [
+        ("tcp http", "port http does not accept connections"),
+        ("GET /", "must listen on {{ node.http.listen }}"),
+    ] {
+        let file = format!(
+            "program = \"sleep\"\nargs = [\"600\"]\nenv = {{ UNUSED = \"{{{{ node.http.listen }}}}\" }}\nports = {{ http = 80 }}\nready = [\"{probe}\"]"
+        );
+        let Some(trellis) = with_app(&file) else {
+            return;
+        };
+        let steps = "Given nodes must be ready within 1 second\nAnd a cluster of 2 nodes\nWhen I isolate NODE_1";
+        assert_steps(&trellis, steps, 1, &[seen]);
+    }
 }
 
 #[test]
@@ -277,6 +298,33 @@ fn an_interruption_during_a_fault_leaves_nothing() {
 }
 
 #[test]
+fn a_cut_excuses_failed_requests_and_a_delay_does_not() {
+    let Some(trellis) = with_devchain() else {
+        return;
+    };
+    trellis.write("apps/caller.toml", CALLER);
+    // Only the first request succeeds.
+    let once = trellis.path("once");
+    let requests = format!(
+        "type = 'requests', request = 'run mkdir {}', per_second = 2",
+        once.display()
+    );
+    for (keys, code) in [
+        ("fault = 'isolate'", 0),
+        ("fault = 'delay', delay = '1ms'", 1),
+    ] {
+        let fault = format!("type = 'network', every = '100ms', lasting = '5s', {keys}");
+        let workloads = format!("workload = [{{ {requests} }}, {{ {fault} }}]");
+        let file = format!("app = 'caller'\nnodes = 1\nrun_for = '3s'\n{workloads}");
+        trellis.write("faults.toml", &file);
+        trellis
+            .call(&["run", "faults.toml"])
+            .assert(code, &["1 request"]);
+        fs::remove_dir(&once).unwrap();
+    }
+}
+
+#[test]
 fn scenario_files_have_network_faults() {
     let Some(trellis) = with_devchain() else {
         return;
@@ -298,8 +346,8 @@ fn scenario_files_have_network_faults() {
             "cut from NODE_2 to NODE_1",
         ),
         (
-            "fault = 'rate', node = 'NODE_1', rate = '1 MB/s'",
-            "limit of 8 Mbit/s on the links of NODE_1",
+            "fault = 'rate', node = 'NODE_1', rate = '10 kB/s'",
+            "limit of 80 kbit/s on the links of NODE_1",
         ),
     ] {
         run(keys).assert(0, &[]);
