@@ -17,6 +17,8 @@ use trellis::{
     scenario::{DeployScenario as _, NetworkFaults, Scenario, Topology},
 };
 
+/// The file that `trellis init etcd` writes.
+const ETCD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../src/systems/apps/etcd.toml");
 const ROUNDS: usize = 5;
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -24,8 +26,13 @@ const SECOND: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy)]
 struct Pair<'a>(Option<[&'a Host; 2]>);
 
+fn main() -> StepResult {
+    trellis::systems::serve_as_node();
+    measure()
+}
+
 #[tokio::main]
-async fn main() -> StepResult {
+async fn measure() -> StepResult {
     let network = LocalNetwork::create(&Namespaces::create()?)?;
     let (a, b) = (network.add(&"A".parse()?)?, network.add(&"B".parse()?)?);
     let (bare, routed) = (Pair(None), Pair(Some([&a, &b])));
@@ -39,7 +46,6 @@ async fn main() -> StepResult {
     println!(
         "round trip ms: loopback {plain:.3}, router {through:.3}, added {added:.3} (goal < 0.2)"
     );
-    println!("lost by overload: {}", network.counters().await?.overload());
 
     let impair = async |impairment| {
         let fault = NetworkFault::Impair("A".parse()?, impairment);
@@ -62,16 +68,18 @@ async fn main() -> StepResult {
         impair(Impairment::Rate(format!("{megabits} Mbit/s").parse()?)).await?;
         accuracy("rate Mbit/s", megabits, routed.throughput(5 * SECOND) / 1e6);
     }
-    for nodes in [3, 30] {
+    println!("lost by overload: {}", network.counters().await?.overload());
+    // 30 etcd nodes overload a small machine, also without namespaces.
+    for (name, app, nodes) in [("etcd", ETCD, 3), ("openraft-kv", "openraft-kv", 30)] {
         let mut times = [Vec::new(), Vec::new()];
         // The random election timeout of etcd needs more rounds.
         for round in 0..6 * ROUNDS {
-            times[round % 2].push(boot_seconds(nodes, round % 2 == 1).await?);
+            times[round % 2].push(boot_seconds(app, nodes, round % 2 == 1).await?);
         }
         let [plain, routed] = times.map(median);
         let ratio = routed / plain;
         println!(
-            "boot of {nodes} etcd nodes, s: plain {plain:.2}, namespaces {routed:.2}, ratio {ratio:.2} (goal <= 1.25)"
+            "boot of {nodes} {name} nodes, s: plain {plain:.2}, namespaces {routed:.2}, ratio {ratio:.2} (goal <= 1.25)"
         );
     }
     Ok(())
@@ -93,10 +101,10 @@ fn medians(measure: impl Fn() -> [f64; 2]) -> [f64; 2] {
 }
 
 /// The time until all nodes are ready, including the check of the backend.
-async fn boot_seconds(nodes: usize, has_faults: bool) -> StepResult<f64> {
+async fn boot_seconds(app: &str, nodes: usize, has_faults: bool) -> StepResult<f64> {
     let mut scenario = Scenario::builder("boot")
         .topology(Topology::full_mesh(nodes))
-        .application(trellis::applications().find("etcd")?)
+        .application(trellis::applications().find(app)?)
         .run_for(Duration::from_millis(10));
     if has_faults {
         let soon = Duration::from_millis(1);
