@@ -13,7 +13,7 @@ use tokio::{net::TcpListener, time::timeout};
 use super::{
     limits::ServerLimits,
     refusal::Refusal,
-    router::{Backend, Settings, router},
+    router::{Backend, Settings, payload, router},
 };
 use crate::{
     ArtifactFile, BearerToken, Deployment, DynCfgsyncError, NodeRegistration, RegisterError,
@@ -80,12 +80,11 @@ where
             let cause = readable::in_one_line(&*error.into());
             Refusal::failed("make the files of", &node.identifier, &cause)
         })?;
-        let schema_version = SCHEMA_VERSION;
-        Ok(Json(Payload {
-            schema_version,
+        let ready = Payload {
+            schema_version: SCHEMA_VERSION,
             files,
-        })
-        .into_response())
+        };
+        Ok(payload(&ready, &ready.files))
     }
 
     fn overview(&self) -> Response {

@@ -2,7 +2,7 @@
 
 use axum::{
     Json,
-    extract::{FromRequest as _, Request},
+    extract::{DefaultBodyLimit, FromRequest as _, Request},
     http::{HeaderMap, StatusCode, header},
 };
 use tokio::time::timeout;
@@ -25,9 +25,11 @@ pub fn decode_registration(
 /// The registration of an authorized request.
 pub(super) async fn receive(
     settings: &Settings,
-    request: Request,
+    mut request: Request,
 ) -> Result<NodeRegistration, Refusal> {
     authorize(settings, request.headers())?;
+    // As a layer, the limit would cost each request another boxed service.
+    DefaultBodyLimit::max(settings.limits.body_bytes_max).apply(&mut request);
     let within = settings.limits.read_within;
     let Ok(body) = timeout(within, Json::from_request(request, &())).await else {
         let message = format!("the body did not arrive within {within:?}");

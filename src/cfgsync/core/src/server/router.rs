@@ -10,11 +10,12 @@ use std::{
 
 use axum::{
     Router,
-    extract::{DefaultBodyLimit, Request, State},
-    http::{HeaderMap, Method, StatusCode, Uri},
+    extract::{Request, State},
+    http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header},
     response::{IntoResponse as _, Response},
     routing::{get, post},
 };
+use serde::Serialize;
 
 use super::{
     limits::ServerLimits,
@@ -22,7 +23,7 @@ use super::{
     refusal::Refusal,
     request::{authorize, receive},
 };
-use crate::{BearerToken, NodeRegistration};
+use crate::{ArtifactFile, BearerToken, NodeRegistration};
 
 /// Keeps the registrations of a server and provides its files.
 pub(super) trait Backend: Send + Sync + 'static {
@@ -58,7 +59,6 @@ pub(super) fn router<B: Backend>(backend: B, settings: Settings) -> Router {
         .route("/healthz", get(async || "ok\n"))
         .method_not_allowed_fallback(async |method, uri| unknown_method(&method, &uri))
         .fallback(async |uri| unknown_path(&uri))
-        .layer(DefaultBodyLimit::max(settings.limits.body_bytes_max))
         .with_state(Arc::new((backend, settings)))
 }
 
@@ -94,6 +94,19 @@ async fn registrations<B: Backend>(
 ) -> Result<Response, Refusal> {
     let (backend, settings) = &**server;
     authorize(settings, &headers).map(|()| backend.overview())
+}
+
+/// The response with the `files` of a node. `Json` would start with a small buffer and copy it several times.
+pub(super) fn payload(payload: &impl Serialize, files: &[ArtifactFile]) -> Response {
+    /// More than the members around the content of a file usually take.
+    const FRAME_BYTES: usize = 256;
+    let bytes = files.iter().map(|file| file.content.len() + FRAME_BYTES);
+    let mut body = Vec::with_capacity(bytes.sum());
+    let json = HeaderValue::from_static("application/json");
+    match serde_json::to_writer(&mut body, payload) {
+        Ok(()) => ([(header::CONTENT_TYPE, json)], body).into_response(),
+        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
+    }
 }
 
 fn unknown_method(method: &Method, uri: &Uri) -> Refusal {

@@ -17,7 +17,7 @@ use tokio::{sync::watch, time::sleep};
 
 use super::{
     refusal::Refusal,
-    router::{Backend, Settings},
+    router::{Backend, Settings, payload},
 };
 use crate::{ConfigResolution, NodeConfigSource, NodeRegistration, NotReady};
 
@@ -59,7 +59,9 @@ impl Backend for SourceBackend {
             () = self.shutdown() => None,
         };
         let not_ready = match resolution {
-            Some(ConfigResolution::Ready(payload)) => return Ok(Json(&*payload).into_response()),
+            Some(ConfigResolution::Ready(ready)) => {
+                return Ok(payload(&*ready, ready.files.iter().as_slice()));
+            }
             Some(ConfigResolution::Missing(message)) => return Err(Refusal::unknown_node(message)),
             Some(ConfigResolution::NotReady(not_ready)) => not_ready,
             None => last.unwrap_or_else(|| self.unfinished()),
