@@ -79,6 +79,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "readable",
             "trellis-bootstrap",
             "trellis-domain",
+            "trellis-network",
             "trellis-observation",
             "trellis-settings",
         ],
