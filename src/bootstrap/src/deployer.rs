@@ -15,6 +15,7 @@ use trellis_domain::{CapabilitySet, EndpointName, NodeName, OwnedNode, Permit};
 use crate::{
     AbandonedRun, Address, DiskChange, FaultSupport, NetworkControl, NodeAction, NodeCommand,
     NodeOperations, NodePort, PortSpec, ProviderError, ReapError, ReapReport, RunLedger,
+    Shutdown,
 };
 
 /// Creates clusters of owned nodes on one kind of backend.
@@ -171,7 +172,34 @@ pub trait NodeControl: NodeOperations {
         artifacts: &[ArtifactFile],
     ) -> Result<(), ProviderError>;
 
-    /// Starts the node's process for the first time.
+    /// Puts `files` into the data folder of a stopped node, at the latest with its next start. They replace files of the same path, and the node can change them.
+    ///
+    /// # Errors
+    /// A path outside of the data folder, or a folder that cannot be written.
+    async fn write_data(
+        &self,
+        node: &NodeName,
+        _files: &[ArtifactFile],
+    ) -> Result<(), ProviderError> {
+        Err(NodeAction::Configure.failed(node, "its backend cannot write to its data folder"))
+    }
+
+    /// Sets the signal of [`NodeOperations::stop`], and makes [`NodeControl::halt`] stop the node instead of killing it.
+    ///
+    /// # Errors
+    /// A backend that cannot choose the signal.
+    fn set_shutdown(
+        &self,
+        node: &NodeName,
+        shutdown: Option<Shutdown>,
+    ) -> Result<(), ProviderError> {
+        let unsupported = "its backend cannot choose how it is stopped";
+        shutdown.map_or(Ok(()), |_| {
+            Err(NodeAction::Configure.failed(node, unsupported))
+        })
+    }
+
+    /// Starts the node's process for the first time, or a stopped node with another command, which later starts use too.
     ///
     /// # Errors
     /// The program cannot be run. If it starts and ends at once, use [`NodeControl::exited`].

@@ -30,6 +30,7 @@ mod progress;
 mod provider_error;
 mod reap;
 mod shared_inventory;
+mod shutdown;
 
 pub use alarm_pattern::AlarmPatternError;
 pub use application::{
@@ -61,6 +62,7 @@ pub use progress::{Progress, Silent};
 pub use provider_error::{NodeAction, ProviderError};
 pub use reap::{ReapError, ReapReport};
 pub use shared_inventory::SharedInventory;
+pub use shutdown::{Shutdown, StopSignal, UnknownSignal};
 
 /// The type of a node's files, so that an application needs no other crate.
 pub use cfgsync_core::{ArtifactFile, FileMode};

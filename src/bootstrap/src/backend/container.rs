@@ -62,6 +62,11 @@ pub trait ContainerNode: Send + Sync + 'static {
         Ok(())
     }
 
+    /// Puts `files` into its data folder with its next start, once. They replace files of the same path, and belong to the user of the node, which can change them.
+    fn write_data(&self, _files: &[ArtifactFile]) -> Result<(), DynError> {
+        Err("its backend cannot write to its data folder".into())
+    }
+
     /// Starts it; fails if it is running.
     async fn start(
         self: Arc<Self>,
@@ -87,9 +92,9 @@ pub trait ContainerNode: Send + Sync + 'static {
 
 /// The parameters of a start of a node.
 pub struct StartRequest {
-    /// Whether it is the first start.
+    /// Whether it is the first start with this command.
     pub is_launch: bool,
-    /// The command of the first start.
+    /// The command of the last launch.
     pub command: NodeCommand,
     /// The current configuration files.
     pub files: Vec<ArtifactFile>,

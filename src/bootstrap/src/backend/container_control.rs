@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     ArtifactFile, DynError, ExitReport, Instance, LogTail, NetworkControl, NodeAction, NodeCommand,
-    NodeControl, NodeOperations, Placement, PortSpec, ProviderError, StopReport,
+    NodeControl, NodeOperations, Placement, PortSpec, ProviderError, Shutdown, StopReport,
 };
 
 /// The [`NodeControl`] of a [`ContainerCluster`].
@@ -186,16 +186,33 @@ impl NodeControl for ContainerControl {
         name: &NodeName,
         files: &[ArtifactFile],
     ) -> Result<(), ProviderError> {
-        if let Some(outside) = files.iter().find(|file| file.relative_path().is_none()) {
-            let (node, path) = (name.clone(), outside.path.clone());
-            return Err(ProviderError::PathEscape { node, path });
-        }
+        check_paths(name, files)?;
         let store = |node: Arc<Node>, _| async move {
             node.backend.check_files(files)?;
             node.config().files = files.to_vec();
             Ok(())
         };
         self.nodes.locked(NodeAction::Configure, name, store).await
+    }
+
+    async fn write_data(
+        &self,
+        name: &NodeName,
+        files: &[ArtifactFile],
+    ) -> Result<(), ProviderError> {
+        check_paths(name, files)?;
+        let store = |node: Arc<Node>, _| async move { node.backend.write_data(files) };
+        self.nodes.locked(NodeAction::Configure, name, store).await
+    }
+
+    fn set_shutdown(
+        &self,
+        name: &NodeName,
+        shutdown: Option<Shutdown>,
+    ) -> Result<(), ProviderError> {
+        let node = self.nodes.find(NodeAction::Configure, name)?;
+        node.run().set_shutdown(shutdown);
+        Ok(())
     }
 
     async fn launch(
@@ -268,6 +285,14 @@ impl Drop for ContainerControl {
             warn!(%cluster, "a cluster was dropped without a teardown; remove it with `trellis clean`");
         }
     }
+}
+
+fn check_paths(node: &NodeName, files: &[ArtifactFile]) -> Result<(), ProviderError> {
+    let outside = files.iter().find(|file| file.relative_path().is_none());
+    outside.map_or(Ok(()), |outside| {
+        let (node, path) = (node.clone(), outside.path.clone());
+        Err(ProviderError::PathEscape { node, path })
+    })
 }
 
 /// Writes the files without secrets to `folder`.

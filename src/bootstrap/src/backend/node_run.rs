@@ -21,7 +21,7 @@ use super::{
     exit_status::{crash, describe},
     node_log::{self, CopiedLog},
 };
-use crate::{DynError, ExitReport, LogTail, StopReport, in_one_line};
+use crate::{DynError, ExitReport, LogTail, Shutdown, StopReport, StopSignal, in_one_line};
 
 /// The maximum time until a killed node has ended and its log is complete.
 const KILLED_WITHIN: Duration = Duration::from_mins(1);
@@ -96,6 +96,7 @@ pub struct NodeRun {
     /// Whether its end was requested. Locked while a signal is sent, so that the end is not evaluated earlier.
     is_end_requested: Mutex<bool>,
     phase: watch::Sender<Phase>,
+    shutdown: watch::Sender<Option<Shutdown>>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -123,6 +124,7 @@ impl NodeRun {
             log_error: OnceLock::new(),
             is_end_requested: Mutex::new(false),
             phase: watch::Sender::default(),
+            shutdown: watch::Sender::default(),
         }
     }
 
@@ -139,6 +141,15 @@ impl NodeRun {
     /// Why its log file is incomplete, if it is.
     pub(super) fn log_error(&self) -> Option<String> {
         self.log_error.get().cloned()
+    }
+
+    /// The signal for [`Signal::Stop`], if the application sets one.
+    pub fn stop_signal(&self) -> Option<StopSignal> {
+        self.shutdown.borrow().and_then(|shutdown| shutdown.signal)
+    }
+
+    pub(super) fn set_shutdown(&self, shutdown: Option<Shutdown>) {
+        self.shutdown.send_replace(shutdown);
     }
 
     /// Whether it was started and has not ended.
@@ -226,11 +237,17 @@ impl NodeRun {
         self.confirm_end().await.map(drop)
     }
 
-    /// Kills the node if it runs.
+    /// Ends the node if it runs: by its [`Shutdown`] if it has one, and by a kill.
     ///
     /// # Errors
     /// It still runs.
     pub async fn end(&self, process: &dyn NodeProcess) -> Result<(), DynError> {
+        let shutdown = *self.shutdown.borrow();
+        if let Some(shutdown) = shutdown
+            && matches!(self.request_end(process, Signal::Stop).await, Ok(true))
+        {
+            let _ = tokio::time::timeout(shutdown.grace, self.ended()).await;
+        }
         if self.is_running() {
             self.request_end(process, Signal::Kill).await?;
             self.wait_after_kill().await?;
