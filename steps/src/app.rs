@@ -1,10 +1,14 @@
 //! An application of the registry, as steps see it.
 
-use std::{fmt, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    sync::Arc,
+};
 
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::Application;
-use trellis_domain::AppName;
+use trellis_domain::{AppName, KindName};
 use trellis_sessions::{ScenarioApp, chain::ChainApp, kv::ReplicatedKv};
 
 use crate::{Port, Program, chain::ChainPort, kv::KvPort, values::FilePort};
@@ -15,6 +19,8 @@ pub struct SuiteApp {
     pub(crate) inner: ScenarioApp,
     /// Whether scenarios get it only by its name, never as the default.
     pub(crate) must_be_named: bool,
+    /// The programs that each kind needs and this machine lacks; set for the check.
+    pub(crate) missing_of_kinds: BTreeMap<KindName, BTreeSet<Program>>,
 }
 
 impl fmt::Debug for SuiteApp {
@@ -28,6 +34,7 @@ impl From<ScenarioApp> for SuiteApp {
         Self {
             inner,
             must_be_named: false,
+            missing_of_kinds: BTreeMap::new(),
         }
     }
 }

@@ -10,6 +10,7 @@ mod described;
 mod descriptions;
 mod faults;
 mod files;
+mod kinds;
 mod lines;
 mod load;
 mod names;

@@ -7,8 +7,8 @@ use std::{
 
 use trellis_bootstrap::DescribedCluster;
 use trellis_domain::{
-    AppName, AttachSpec, Credential, ExternalNode, ManagedNode, NodeName, OptIns, ReadinessPolicy,
-    ScenarioSources, ScenarioSpec, UnknownIdentity,
+    AppName, AttachSpec, Credential, ExternalNode, ManagedNode, NodeKinds, NodeName, OptIns,
+    ReadinessPolicy, ScenarioSources, ScenarioSpec, UnknownIdentity,
 };
 use trellis_sessions::chain::{ChainOptions, WalletRegistry};
 
@@ -46,6 +46,8 @@ pub struct Draft {
     pub overrides: BTreeMap<String, String>,
     /// Configuration overrides of single nodes.
     pub node_overrides: BTreeMap<NodeName, BTreeMap<String, String>>,
+    /// The kinds with which nodes first start.
+    pub(crate) kinds: NodeKinds,
     /// The peers that are named for single nodes.
     pub connections: BTreeMap<NodeName, BTreeSet<NodeName>>,
     /// The options of the chain.
@@ -99,6 +101,7 @@ impl Draft {
         Self {
             capacity: None,
             node_overrides: BTreeMap::new(),
+            kinds: NodeKinds::new(),
             connections: BTreeMap::new(),
             wallets: WalletRegistry::default(),
             begin_from: None,

@@ -10,7 +10,7 @@ pub use trellis_sessions::kv::*;
 
 use crate::{
     Extension, Port, StepError, StepResult, Subject, SuiteApp, TrellisWorld,
-    cluster::require_reachable, roles::FormerLeader,
+    cluster::require_reachable,
 };
 
 mod keys;
@@ -35,7 +35,6 @@ impl Port for KvPort {
 
     fn connect(&self, world: &mut TrellisWorld, cluster: &Cluster) {
         world.add_session(KvSession::new(Arc::clone(&self.0), cluster.clone()));
-        world.add_session(FormerLeader::default());
     }
 }
 
@@ -74,7 +73,7 @@ pub(crate) fn require(app: &SuiteApp, features: &[KvFeature]) -> StepResult {
 /// The nodes of a claim about all running nodes. Fails if there are none, since any claim would pass, and if one is unreachable.
 fn running_nodes(world: &TrellisWorld) -> StepResult<Vec<NodeHandle>> {
     require_reachable(world.cluster()?)?;
-    let running = world.cluster()?.running();
+    let running = world.kv()?.running();
     if running.is_empty() {
         return Err(StepError::new("no node is running"));
     }

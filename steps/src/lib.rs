@@ -14,6 +14,7 @@ mod effect;
 mod extension;
 mod external;
 mod harness;
+mod kinds;
 #[doc(hidden)]
 pub mod kv;
 #[doc(hidden)]

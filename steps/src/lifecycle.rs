@@ -15,8 +15,21 @@ use crate::{
     effects,
 };
 
+/// The phrases that also accept the node of a dependency.
+pub(crate) const ON_DEPENDENCIES: [&str; 9] = [
+    "I start {node}",
+    "I stop {node}",
+    "I kill {node}",
+    "I pause {node}",
+    "I resume {node}",
+    "I restart {node}",
+    "{node} is running",
+    "{node} is stopped",
+    "{node} is paused",
+];
+
 /// The effects of a phrase that starts a new or a stopped node by name.
-fn starts(step: &StepArguments) -> Result<Vec<Effect>, String> {
+pub(crate) fn starts(step: &StepArguments) -> Result<Vec<Effect>, String> {
     let node: NodeRef = step.get(0)?;
     let named = node.name().cloned().map(Effect::Starts);
     Ok(named
@@ -56,6 +69,10 @@ effects! {
 /// Starts a node and waits until it is ready. A stopped node keeps its data and peers; a new one joins the cluster, or founds it. Fails if the node is already running, exits, or misses the readiness deadline (30 seconds by default).
 #[when(expr = "I start {node}")]
 async fn start(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
+    if let Some((cluster, name)) = node.name().and_then(|name| world.dependency(name)) {
+        world.interruptible(cluster.start(&name)).await??;
+        return Ok(());
+    }
     let name = match node.name() {
         Some(name) => name.clone(),
         None => world.resolve(&node).await?,
@@ -69,6 +86,9 @@ async fn start_or_join(cluster: &Cluster, draft: &Draft, node: &ManagedNode) -> 
     if cluster.node(&node.name).is_ok() {
         cluster.start_as(node).await?;
         return Ok(());
+    }
+    if let Some(kind) = draft.kinds.get(&node.name) {
+        cluster.assign_kind(&node.name, kind)?;
     }
     let ready_within = draft.start_within.unwrap_or(cluster.spec().ready_within);
     let data = draft.begin_from.as_ref();
@@ -141,9 +161,12 @@ async fn stop_nodes(world: &TrellisWorld, nodes: &[NodeName]) -> StepResult {
     Ok(())
 }
 
-/// Stops a node gracefully and waits for its exit; after 5 seconds it is killed. Fails if the node is already down.
+/// Stops a node gracefully and waits for its exit; after 5 seconds, or the time in `stop` of its file, it is killed. Fails if the node is already down. Like the other steps on one node, it also accepts the node of an application in `needs`, such as `DB`.
 #[when(expr = "I stop {node}")]
 async fn stop(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
+    if let Some((cluster, name)) = node.name().and_then(|name| world.dependency(name)) {
+        return Ok(stop_one(cluster, name).await?);
+    }
     let name = world.resolve(&node).await?;
     stop_nodes(world, &[name]).await
 }
@@ -151,31 +174,29 @@ async fn stop(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// Kills a node and waits for its exit. Fails if the node is already down.
 #[when(expr = "I kill {node}")]
 async fn kill(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    let name = world.resolve(&node).await?;
-    Ok(world.cluster()?.kill(&name).await?)
+    let (cluster, name) = world.locate(&node).await?;
+    Ok(cluster.kill(&name).await?)
 }
 
 /// Freezes a running node: it keeps its connections and answers nothing. Waits until it is frozen.
 #[when(expr = "I pause {node}")]
 async fn pause(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    let name = world.resolve(&node).await?;
-    Ok(world.cluster()?.pause(&name).await?)
+    let (cluster, name) = world.locate(&node).await?;
+    Ok(cluster.pause(&name).await?)
 }
 
 /// Resumes a node, which must be paused. Does not wait for the node to answer.
 #[when(expr = "I resume {node}")]
 async fn resume(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    let name = world.resolve(&node).await?;
-    Ok(world.cluster()?.resume(&name).await?)
+    let (cluster, name) = world.locate(&node).await?;
+    Ok(cluster.resume(&name).await?)
 }
 
 /// Stops a node unless it is down, starts it with the same data, and waits until it is ready (up to 30 seconds by default).
 #[when(expr = "I restart {node}")]
 async fn restart(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    let name = world.resolve(&node).await?;
-    world
-        .interruptible(world.cluster()?.restart(&name))
-        .await??;
+    let (cluster, name) = world.locate(&node).await?;
+    world.interruptible(cluster.restart(&name)).await??;
     Ok(())
 }
 
@@ -277,8 +298,8 @@ async fn restore(
 #[then(expr = "{node} is running")]
 async fn is_running(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let node = expect_state(world, &node, &NodeState::Running).await?;
-    let probes = Probes::of(world.cluster()?);
-    world.passed(probes.confirm_running(&[node]).await?)
+    let (cluster, _) = world.locate(&NodeRef::Named(node.name().clone())).await?;
+    world.passed(Probes::of(&cluster).confirm_running(&[node]).await?)
 }
 
 /// Fails unless a step stopped or killed the node and did not start it again; it does not wait. A node that ended by itself is not stopped.
@@ -338,8 +359,8 @@ pub(crate) async fn expect_state(
     node: &NodeRef,
     expected: &NodeState,
 ) -> StepResult<NodeHandle> {
-    let name = world.resolve(node).await?;
-    let node = world.cluster()?.node(&name)?;
+    let (cluster, name) = world.locate(node).await?;
+    let node = cluster.node(&name)?;
     let state = &node.state;
     if state == expected {
         return Ok(node);

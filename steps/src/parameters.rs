@@ -7,7 +7,7 @@ use std::{fmt, ops::Deref, str::FromStr, time::Duration};
 use cucumber::Parameter;
 use trellis_domain::{NameError, NodeName};
 
-use crate::{StepError, StepResult};
+use crate::{StepError, StepResult, roles::RoleRef};
 
 /// A parameter type that the check before a run must know. Register it with [`parameter!`](crate::parameter).
 pub struct ParameterType {
@@ -132,21 +132,21 @@ impl FromStr for Percent {
     }
 }
 
-/// The name that stands for `the isolated node`. A new variant would break programs that match on [`NodeRef`].
+/// The name that stands for `the isolated node`; other roles are written alike. A new variant would break programs that match on [`NodeRef`].
 const ISOLATED: &str = "the.isolated.node";
 
-/// A node, by its name (`node "NODE_1"`, `node NODE_1`, `NODE_1`) or by the role it has now.
+/// A node, by its name (`node "NODE_1"`, `node NODE_1`, `NODE_1`) or by the role it has now. `the primary node` is the one node with that role of the application file, `a replica node` the first one that has it, and `the former primary node` is like `the former leader`. A kind can stand in the place of a role.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "node",
-    regex = "(?:node )?(?:\"[^\"]*\"|[A-Z][A-Z0-9_]*)|the leader|the former leader|a follower|the isolated node"
+    regex = "(?:node )?(?:\"[^\"]*\"|[A-Z][A-Z0-9_]*)|the leader|the former leader|a follower|(?:the former|the|an?) [a-z][a-z0-9_-]* node"
 )]
 pub enum NodeRef {
-    /// The node of this name, or the one that a step isolated last; [`NodeRef::name`] tells them apart.
+    /// The node of this name, the one that a step isolated last, or one with a role of its file; [`NodeRef::name`] tells them apart.
     Named(NodeName),
     /// The node that a quorum agrees is the leader.
     Leader,
-    /// The node that was the leader when a step last named the leader.
+    /// The node that was the leader when a step last named the leader; if that one has led ever since, the one named before it.
     FormerLeader,
     /// The first running node that is not the leader; the isolated node only if there is no other.
     Follower,
@@ -157,10 +157,12 @@ impl FromStr for NodeRef {
 
     fn from_str(text: &str) -> Result<Self, NameError> {
         match text {
-            "the leader" => Ok(Self::Leader),
-            "the former leader" => Ok(Self::FormerLeader),
+            "the leader" | "the leader node" => Ok(Self::Leader),
+            "the former leader" | "the former leader node" => Ok(Self::FormerLeader),
             "a follower" => Ok(Self::Follower),
-            "the isolated node" => ISOLATED.parse().map(Self::Named),
+            _ if RoleRef::of(text.split(' ')).is_some() => {
+                text.replace(' ', ".").parse().map(Self::Named)
+            }
             other => {
                 let name = other.strip_prefix("node ").unwrap_or(other);
                 name.trim_matches('"').parse().map(Self::Named)
@@ -173,7 +175,15 @@ impl NodeRef {
     /// The node's name, unless the reference is a role.
     pub fn name(&self) -> Option<&NodeName> {
         match self {
-            Self::Named(name) if !self.is_isolated() => Some(name),
+            Self::Named(name) if RoleRef::of(name.as_str().split('.')).is_none() => Some(name),
+            _ => None,
+        }
+    }
+
+    /// The role or kind of its application file by which it refers to a node.
+    pub(crate) fn role(&self) -> Option<RoleRef<'_>> {
+        match self {
+            Self::Named(name) if !self.is_isolated() => RoleRef::of(name.as_str().split('.')),
             _ => None,
         }
     }
@@ -199,7 +209,9 @@ impl NodeRef {
 impl fmt::Display for NodeRef {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            _ if self.is_isolated() => f.write_str("the isolated node"),
+            Self::Named(name) if self.name().is_none() => {
+                f.write_str(&name.as_str().replace('.', " "))
+            }
             Self::Named(name) => name.fmt(f),
             Self::Leader => f.write_str("the leader"),
             Self::FormerLeader => f.write_str("the former leader"),

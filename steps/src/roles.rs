@@ -1,48 +1,87 @@
 //! Roles: finds the node that a phrase names, or that has the role which it names.
 
 use std::{
-    sync::{Mutex, PoisonError},
+    collections::BTreeMap,
+    sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
-use trellis_domain::NodeName;
+use trellis_apps::{Claim, Quantifier};
+use trellis_domain::{KindName, NodeHandle, NodeName};
+use trellis_runtime::Cluster;
+use trellis_scenario::NodeValues;
 
-use crate::{Extension, NodeRef, StepError, StepResult, TrellisWorld, kv};
+use crate::{Extension, Needs, NodeRef, StepError, StepResult, TrellisWorld};
 
-/// How long a phrase with a role waits for a leader; much longer than an election.
-const LEADER_WITHIN: Duration = Duration::from_secs(15);
+/// How long a phrase with a role waits for a node that has it; much longer than an election.
+const FOUND_WITHIN: Duration = Duration::from_secs(15);
+const LEADER: &str = "leader";
 
 /// The error for `the isolated node` without one.
 pub(crate) const NONE_ISOLATED: &str =
     "there is no isolated node: no earlier step is `I isolate {node}`";
 
-/// The last leader that a phrase named.
-#[derive(Default)]
-pub(crate) struct FormerLeader(Mutex<Option<NodeName>>);
+/// A node by a role or a kind of its application file: `the primary node`, `the former primary node`, `a replica node`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct RoleRef<'a> {
+    article: Article,
+    pub(crate) word: &'a str,
+}
 
-impl Extension for FormerLeader {}
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Article {
+    The,
+    TheFormer,
+    Any,
+}
+
+impl<'a> RoleRef<'a> {
+    /// The reference that these `words` are.
+    pub(crate) fn of(words: impl Iterator<Item = &'a str>) -> Option<Self> {
+        let (article, word) = match words.collect::<Vec<_>>()[..] {
+            ["the", word, "node"] => (Article::The, word),
+            ["the", "former", word, "node"] => (Article::TheFormer, word),
+            ["a" | "an", word, "node"] => (Article::Any, word),
+            _ => return None,
+        };
+        Some(Self { article, word })
+    }
+
+    /// Whether it is the one node that has the role now.
+    pub(crate) fn is_holder(&self) -> bool {
+        self.article == Article::The
+    }
+}
+
+/// For each role, the last two different nodes that phrases named by it, the later one first.
+#[derive(Default)]
+pub(crate) struct Holders(Mutex<BTreeMap<String, LastHolders>>);
+
+type LastHolders = (NodeHandle, Option<NodeName>);
+
+impl Extension for Holders {}
 
 impl TrellisWorld {
-    /// Resolves a node reference to a name. Waits for a leader if it is a role.
+    /// Resolves a node reference to a name. Waits for a node that has the role, if it is one.
     ///
     /// # Errors
     /// An unknown name, with the known ones; or a role that no node has in time, with the last view.
     pub async fn resolve(&self, node: &NodeRef) -> StepResult<NodeName> {
-        let former = || self.session::<FormerLeader>(kv::SUBJECT.name);
         match node {
             _ if node.is_isolated() => {
                 let isolated = self.isolated_node().cloned();
                 isolated.ok_or_else(|| StepError::new(NONE_ISOLATED))
             }
+            _ if let Some(role) = node.role() => self.resolve_role(role).await,
             NodeRef::Named(name) => Ok(self.cluster()?.node(name)?.name().clone()),
             NodeRef::Leader => {
-                let leader = self.kv()?.leader(LEADER_WITHIN).await?;
-                former()?.set(&leader);
+                let leader = self.kv()?.leader(FOUND_WITHIN).await?;
+                self.note_holder(LEADER, &leader)?;
                 Ok(leader)
             }
             NodeRef::Follower => {
-                let leader = self.kv()?.leader(LEADER_WITHIN).await?;
-                let running = self.cluster()?.running();
+                let leader = self.kv()?.leader(FOUND_WITHIN).await?;
+                let running = self.kv()?.running();
                 let others = running.iter().filter(|node| *node.name() != leader);
                 let follower = others.min_by_key(|node| Some(node.name()) == self.isolated_node());
                 follower.map(|node| node.name().clone()).ok_or_else(|| {
@@ -51,22 +90,115 @@ impl TrellisWorld {
                     ))
                 })
             }
-            NodeRef::FormerLeader => former()?.get().ok_or_else(|| {
-                StepError::new("there is no former leader: no earlier step named the leader")
-            }),
+            NodeRef::FormerLeader => {
+                let leader = self.kv()?.latest().leader;
+                self.former(LEADER, async |node| Some(node) == leader).await
+            }
         }
     }
-}
 
-impl FormerLeader {
-    fn set(&self, leader: &NodeName) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(leader.clone());
+    /// Like [`TrellisWorld::resolve`], also for the node of a dependency. Returns its cluster, too.
+    pub(crate) async fn locate(&self, node: &NodeRef) -> StepResult<(Cluster, NodeName)> {
+        if let Some(found) = node.name().and_then(|name| self.dependency(name)) {
+            return Ok(found);
+        }
+        Ok((self.cluster()?.clone(), self.resolve(node).await?))
     }
 
-    fn get(&self) -> Option<NodeName> {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+    /// The cluster of the dependency whose node is `name`. The scenario's own nodes take precedence.
+    pub(crate) fn dependency(&self, name: &NodeName) -> Option<(Cluster, NodeName)> {
+        let owned = self.owned.as_ref();
+        let owned = owned.filter(|owned| owned.cluster().node(name).is_err())?;
+        let cluster = owned.all().find(|cluster| cluster.node(name).is_ok())?;
+        Some((cluster.clone(), name.clone()))
+    }
+
+    async fn resolve_role(&self, role: RoleRef<'_>) -> StepResult<NodeName> {
+        let RoleRef { article, word } = role;
+        let values = self.session::<NodeValues>("role")?;
+        let claim = |nodes| Claim::role(values.file(), word, nodes);
+        let nodes = match article {
+            Article::The => Quantifier::Exactly(1),
+            Article::Any => Quantifier::AtLeast(1),
+            Article::TheFormer => {
+                let has_it = async |node| match claim(Quantifier::Node(node)) {
+                    Some(mut claim) => values.watcher().prove(&mut claim).await.is_ok(),
+                    None => false,
+                };
+                return self.former(word, has_it).await;
+            }
+        };
+        let node = match claim(nodes) {
+            Some(claim) => self.holder(values, claim).await?,
+            None => self.of_kind(&word.parse()?, article)?,
+        };
+        if article == Article::The {
+            self.note_holder(word, &node)?;
+        }
+        Ok(node)
+    }
+
+    async fn holder(&self, values: &NodeValues, mut claim: Claim) -> StepResult<NodeName> {
+        let (goal, readings) = (claim.to_string(), claim.readings().to_vec());
+        let seen = || values.watcher().describe(&readings);
+        let wait = values.watcher().wait_until(&mut claim, FOUND_WITHIN);
+        let view = self.watched(Needs::AnyNode, &goal, FOUND_WITHIN, seen, wait);
+        let view = view.await??;
+        Ok(claim.leader_in(&view).expect("a node has the role"))
+    }
+
+    /// The only node of `kind`, or the first running one.
+    fn of_kind(&self, kind: &KindName, article: Article) -> StepResult<NodeName> {
+        let (cluster, mut nodes) = (self.cluster()?, self.nodes_of_kind(kind)?);
+        if article == Article::Any {
+            nodes.retain(|name| cluster.node(name).is_ok_and(|it| it.state.is_running()));
+            nodes.truncate(1);
+        }
+        match &nodes[..] {
+            [node] => Ok(node.clone()),
+            [] => Err(StepError::new(format!("no {kind} node is running"))),
+            several => Err(StepError::new(format!(
+                "the cluster has {} {kind} nodes; write `a {kind} node`, or name one",
+                several.len()
+            ))),
+        }
+    }
+
+    fn note_holder(&self, role: &str, node: &NodeName) -> StepResult {
+        let node = self.cluster()?.node(node)?;
+        let mut holders = self.holders()?;
+        let earlier = holders.remove(role).and_then(|(last, earlier)| {
+            let is_other = last.name() != node.name();
+            is_other.then(|| last.name().clone()).or(earlier)
+        });
+        holders.insert(role.to_owned(), (node, earlier));
+        Ok(())
+    }
+
+    /// The last node that a step named by `role`; the one before it if that `has_it` still, and was not restarted.
+    async fn former(
+        &self,
+        role: &str,
+        has_it: impl AsyncFnOnce(NodeName) -> bool,
+    ) -> StepResult<NodeName> {
+        let holders = self.holders()?.get(role).cloned();
+        let (last, earlier) = holders.ok_or_else(|| {
+            StepError::new(format!(
+                "there is no former {role}: no earlier step named the {role}"
+            ))
+        })?;
+        let now = self.cluster()?.node(last.name())?;
+        let is_untouched = now.state.is_running()
+            && now.incarnation == last.incarnation
+            && self.isolated_node() != Some(now.name());
+        match earlier {
+            Some(earlier) if is_untouched && has_it(now.name().clone()).await => Ok(earlier),
+            _ => Ok(now.name().clone()),
+        }
+    }
+
+    fn holders(&self) -> StepResult<MutexGuard<'_, BTreeMap<String, LastHolders>>> {
+        let holders = self.session::<Holders>("role")?.0.lock();
+        Ok(holders.unwrap_or_else(PoisonError::into_inner))
     }
 }

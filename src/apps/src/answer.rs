@@ -132,13 +132,21 @@ impl Received {
             return Err(unreadable(problem.clone()));
         }
         if let Some(filter) = &request.filter {
-            let filtered = filter.apply(self.body(), self.text_form, within).await;
+            let form = if request.is_text {
+                TextForm::String
+            } else {
+                self.text_form
+            };
+            let filtered = filter.apply(self.body(), form, within).await;
             return filtered.map_err(|problem| RequestError::Filter {
                 request: request.text().to_owned(),
                 problem,
             });
         }
         let text = self.body();
+        if request.is_text {
+            return Ok(text.trim().into());
+        }
         match json::read(text) {
             Ok(value) => Ok(value),
             Err(JsonError::Unreadable(problem)) => Err(unreadable(problem)),

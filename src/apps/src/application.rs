@@ -1,12 +1,13 @@
 //! The [`Application`] that an application file describes.
 
+mod files;
+mod provision;
 #[cfg(test)]
 mod tests;
 
 use std::{
-    collections::BTreeMap,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -16,21 +17,25 @@ use minijinja::{Value, value::Serde};
 use reqwest::Client;
 use serde::Serialize;
 use trellis_bootstrap::{
-    Application, ArtifactFile, DynError, FileMode, LogAlarms, NodeCommand, NodePlan, PeerPlan,
-    PortAccess, PortSpec, Probe, SelfDescription,
+    Application, ArtifactFile, DynError, LogAlarms, NodeCommand, NodePlan, PeerPlan, PortAccess,
+    PortSpec, Probe, Provisioning, SelfDescription,
 };
 use trellis_domain::{
     AppName, Capability, CapabilitySet, NetworkIdentity, NodeHandle, NodeName, PeerId,
 };
 use trellis_settings::TomlError;
 
+use self::files::Folder;
+pub(crate) use self::files::{locate, render_words};
 use crate::{
     AppFile,
     client::NodeClient,
+    cluster::{ClusterState, needed_variable, node_variable},
     file::Content,
     json::json_text,
-    template::{self, Variables, rendered},
+    template::{Variables, rendered},
     value::ValueRef,
+    variables,
 };
 
 /// The deadline for an identity request.
@@ -45,12 +50,9 @@ pub struct FileApp {
     logs: Option<PathBuf>,
     /// The access to the ports of managed nodes.
     access: PortAccess,
-    /// The value of `needs` in templates.
-    needs: Variables,
     /// Values that replace those of the file.
     values: Variables,
-    /// The variables that each node's files were last rendered with; its command uses the same.
-    last_variables: Arc<Mutex<BTreeMap<NodeName, Variables>>>,
+    cluster: Arc<ClusterState>,
 }
 
 impl FileApp {
@@ -69,14 +71,14 @@ impl FileApp {
 
     /// The application of a checked file.
     pub fn new(file: AppFile) -> Self {
+        let file = Arc::new(file);
         Self {
-            file: Arc::new(file),
+            cluster: ClusterState::new(&file, Vec::new()),
+            file,
             http: node_http::client(),
             logs: None,
             access: PortAccess::Proxy,
-            needs: Variables::new(),
             values: Variables::new(),
-            last_variables: Arc::default(),
         }
     }
 
@@ -94,11 +96,8 @@ impl FileApp {
     /// Adds the nodes of the applications in `needs`, by their names in the file.
     #[must_use]
     pub fn with_needs(&self, needed: impl IntoIterator<Item = (String, NodeHandle)>) -> Self {
-        let needed = needed.into_iter();
         Self {
-            needs: needed
-                .map(|(name, node)| (name, template::of_needed(&node)))
-                .collect(),
+            cluster: ClusterState::new(&self.file, needed.into_iter().collect()),
             ..self.clone()
         }
     }
@@ -117,7 +116,7 @@ impl FileApp {
         Self {
             access,
             logs: Some(logs.to_owned()),
-            last_variables: Arc::default(),
+            cluster: ClusterState::new(&self.file, self.cluster.needs.clone()),
             ..self.clone()
         }
     }
@@ -131,42 +130,75 @@ impl FileApp {
         variables.insert("cluster".to_owned(), Value::from(cluster));
         match self.file.files.get(path) {
             Some(Content::Template(text)) => rendered(text, &variables),
-            Some(Content::Bytes(bytes)) => Ok(String::from_utf8(bytes.clone())?),
+            Some(Content::Bytes(bytes, _)) => Ok(String::from_utf8(bytes.clone())?),
             None => Err(format!("the application {} has no such file", self.file.name).into()),
         }
     }
 
     /// The client of `node`.
     pub fn client(&self, node: &NodeHandle) -> NodeClient {
-        NodeClient::new(Arc::clone(&self.file), self.http.clone(), node)
+        let cluster = node.context.get();
+        let cluster = cluster.unwrap_or_else(|| Arc::clone(&self.cluster));
+        NodeClient::new(&self.file, cluster, &self.http, node)
     }
 
-    /// The template variables of `node`.
-    fn variables(&self, node: &NodePlan, peers: &[PeerPlan]) -> Variables {
-        let mut variables = self.file.variables(Some(&node.name), &self.values);
+    /// The file of the kind of a managed node.
+    fn file_of(&self, node: &NodeName) -> &Arc<AppFile> {
+        self.file.of_kind(self.cluster.traits(node).kind.as_ref())
+    }
+
+    /// The template variables of `node`. Without `has_outputs`, the `init` of other nodes may not have run yet.
+    fn variables(&self, node: &NodePlan, peers: &[PeerPlan], has_outputs: bool) -> Variables {
+        let file = self.file_of(&node.name);
+        let mut variables = file.variables(Some(&node.name), &self.values);
         // A borrowed node may be known by one of its ports only.
-        let peers = peers
-            .iter()
-            .filter(|peer| peer.addresses.len() == node.ports.len());
+        let is_complete =
+            |it: &&PeerPlan| it.index.is_some() || it.addresses.len() == node.ports.len();
+        let peers = peers.iter().filter(is_complete);
         let mut nodes: Vec<PeerPlan> = peers.cloned().chain([node.as_peer()]).collect();
         nodes.sort_by_key(|node| (node.index.is_none(), node.index));
-        let nodes: Vec<Value> = nodes.iter().map(template::of_peer).collect();
-        variables.insert("node".to_owned(), template::of_plan(node));
-        variables.insert("nodes".to_owned(), Value::from(nodes));
+        let nodes = nodes.iter().map(|peer| {
+            let mut traits = self.cluster.traits(&peer.name);
+            traits.outputs.retain(|_, _| has_outputs);
+            (traits.kind.clone(), variables::of_peer(peer, &traits))
+        });
+        variables.extend(variables::of_cluster(
+            &nodes.collect::<Vec<_>>(),
+            self.file.kinds(),
+        ));
+        let needs = self.cluster.needs.iter();
+        let needs = needs.map(|(name, node)| (name, needed_variable(node)));
+        let own = variables::of_plan(node, &self.cluster.traits(&node.name));
+        variables.insert("node".to_owned(), own);
         variables.insert("cluster".to_owned(), Value::from(node.network.as_str()));
-        variables.insert("needs".to_owned(), Value::from(self.needs.clone()));
+        variables.insert("needs".to_owned(), variables::table(needs));
+        if self.logs.is_some() {
+            variables.extend(self.cluster.tls_variable());
+        }
         variables
     }
 
-    fn last_variables(&self) -> MutexGuard<'_, BTreeMap<NodeName, Variables>> {
-        self.last_variables
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+    /// The variables with which the files of `node` were last rendered.
+    fn configured_variables(&self, node: &NodePlan) -> Variables {
+        let configured = self
+            .cluster
+            .with_node(&node.name, |it| it.configured.clone());
+        configured.map_or_else(
+            || self.variables(node, &[], true),
+            |(_, variables)| variables,
+        )
+    }
+
+    fn tls_files(&self, node: &NodePlan) -> Result<Vec<ArtifactFile>, DynError> {
+        // Without a cluster, the files are samples.
+        let tls = self.logs.as_ref().map(|_| self.cluster.tls());
+        let tls = tls.transpose()?.flatten();
+        tls.map_or(Ok(Vec::new()), |tls| tls.files_of(node))
     }
 
     async fn value_of(&self, node: &NodeHandle, value: &ValueRef) -> Result<String, DynError> {
-        let request = self.file.request_for(value)?;
         let client = self.client(node);
+        let request = client.file.request_for(value)?;
         let answer = client
             .send(&request, &Variables::new(), ANSWER_WITHIN)
             .await?;
@@ -180,7 +212,7 @@ impl FileApp {
 
 /// The template variable `nodes` for commands, with the addresses that the harness uses.
 pub fn nodes_variable<'a>(nodes: impl IntoIterator<Item = &'a NodeHandle>) -> Variables {
-    let nodes: Vec<Value> = nodes.into_iter().map(template::of_handle).collect();
+    let nodes: Vec<Value> = nodes.into_iter().map(node_variable).collect();
     Variables::from([("nodes".to_owned(), Value::from(nodes))])
 }
 
@@ -192,34 +224,27 @@ impl Application for FileApp {
 
     fn capabilities(&self) -> CapabilitySet {
         let all: CapabilitySet = Capability::ALL.into_iter().collect();
-        match self.config_artifact() {
-            Some(_) => all,
-            None => all.without(Capability::ConfigPatch),
+        let mut files = self.file.with_kinds();
+        if files.any(|(_, file)| file.config_artifact().is_some()) {
+            all
+        } else {
+            all.without(Capability::ConfigPatch)
         }
     }
 
     fn ports(&self) -> Vec<PortSpec> {
-        if self.file.ports.is_empty() {
-            // The inventory identifies nodes by their addresses.
-            return vec![PortSpec::tcp("unused", "tcp")];
-        }
-        self.file.ports.clone()
+        self.file.port_specs()
     }
 
     fn command(&self, node: &NodePlan) -> NodeCommand {
-        let variables = self.last_variables().get(&node.name).cloned();
-        let variables = variables.unwrap_or_else(|| self.variables(node, &[]));
-        // `artifacts` has rendered them for this node before.
-        let text = |text: &String| template::render(text, &variables).unwrap_or_default();
-        let env = self.file.env.iter();
-        NodeCommand {
-            program: self.file.program.clone(),
-            image: self.file.image.clone(),
-            args: self.file.args.iter().map(text).collect(),
-            env: env
-                .map(|(name, value)| (name.clone(), text(value)))
-                .collect(),
-        }
+        let file = self.file_of(&node.name);
+        let command = file.render_command(&self.configured_variables(node));
+        // `artifacts` has rendered it for this node before, and has reported an error.
+        command.unwrap_or_else(|_| NodeCommand {
+            program: file.program.clone(),
+            image: file.image.clone(),
+            ..NodeCommand::default()
+        })
     }
 
     fn artifacts(
@@ -227,43 +252,24 @@ impl Application for FileApp {
         node: &NodePlan,
         peers: &[PeerPlan],
     ) -> Result<Vec<ArtifactFile>, DynError> {
-        self.file.check_secrets()?;
-        let variables = self.variables(node, peers);
-        self.last_variables()
-            .insert(node.name.clone(), variables.clone());
-        for text in self.file.args.iter().chain(self.file.env.values()) {
-            rendered(text, &variables)?;
-        }
-        let mut files = Vec::new();
-        for (path, content) in &self.file.files {
-            files.push(match content {
-                Content::Bytes(bytes) => ArtifactFile::new(path, bytes.clone()),
-                Content::Template(text) => {
-                    let file = ArtifactFile::new(path, rendered(text, &variables)?);
-                    let is_secret = text.contains("secrets");
-                    file.with_mode(if is_secret {
-                        FileMode::PRIVATE
-                    } else {
-                        FileMode::PUBLIC
-                    })
-                }
-            });
-        }
-        Ok(files)
+        let file = self.file_of(&node.name);
+        file.check_secrets()?;
+        let variables = self.variables(node, peers, true);
+        let configured = Some((node.clone(), variables.clone()));
+        self.cluster
+            .with_node(&node.name, |node| node.configured = configured);
+        file.render_command(&variables)?;
+        let files = file.render_files(node, &variables, Folder::Files);
+        let tls = self.tls_files(node)?.into_iter().map(Ok);
+        files.into_iter().chain(tls).collect()
     }
 
-    /// The only YAML or JSON file that is a template.
     fn config_artifact(&self) -> Option<&str> {
-        let is_config = |path: &&String| {
-            [".yaml", ".yml", ".json"]
-                .iter()
-                .any(|end| path.ends_with(end))
-        };
-        let files = self.file.files.iter();
-        let templates = files.filter(|(_, content)| matches!(content, Content::Template(_)));
-        let mut configs = templates.map(|(path, _)| path).filter(is_config);
-        let first = configs.next()?;
-        configs.next().is_none().then_some(first)
+        self.file.config_artifact()
+    }
+
+    fn provisioning(&self) -> Option<Arc<dyn Provisioning>> {
+        Some(Arc::new(self.clone()))
     }
 
     fn log_alarms(&self) -> LogAlarms {
@@ -286,7 +292,7 @@ impl Application for FileApp {
         } else {
             PortAccess::Proxy
         };
-        let probes = self
+        let probes = client
             .file
             .ready
             .iter()
@@ -298,11 +304,12 @@ impl Application for FileApp {
     }
 
     async fn identify(&self, node: &NodeHandle) -> Result<SelfDescription, DynError> {
-        let network = match &self.file.network_identity {
+        let file = self.file.of_kind(node.kind.as_ref());
+        let network = match &file.network_identity {
             Some(value) => Some(self.value_of(node, value).await?),
             None => None,
         };
-        let peer_id = match &self.file.node_identity {
+        let peer_id = match &file.node_identity {
             // A node id is unique only within its network.
             Some(value) => {
                 let id = self.value_of(node, value).await?;

@@ -11,7 +11,7 @@ use std::{collections::BTreeMap, fmt, time::Duration};
 
 use bigdecimal::BigDecimal;
 use serde_json::Value;
-use trellis_domain::NodeName;
+use trellis_domain::{KindName, NodeHandle, NodeName};
 
 pub(crate) use self::{
     evaluate::{Finding, Reason, Truth},
@@ -20,6 +20,7 @@ pub(crate) use self::{
 use crate::{
     AppFile,
     condition::Condition,
+    file::LEADER,
     quantifier::Quantifier,
     request::Request,
     template::{self, Variables},
@@ -35,6 +36,9 @@ pub struct Claim {
     readings: Vec<Reading>,
     /// How many nodes the cluster has, stopped ones included.
     pub(crate) cluster: usize,
+    /// The kinds of the nodes that it is about; `None` for all nodes.
+    pub(crate) kinds: Option<Vec<Option<KindName>>>,
+    excepted: Option<NodeName>,
     pub(crate) reported: Reported,
     /// The first or highest value of each node, with its incarnation, for comparisons over time.
     baselines: BTreeMap<NodeName, (u32, BigDecimal)>,
@@ -44,8 +48,8 @@ pub struct Claim {
 enum Kind {
     /// One condition for each reading.
     Has(Quantifier, Vec<Condition>),
-    /// One node meets the condition, a template that can use `node.name`.
-    Leads(String),
+    /// Nodes meet the condition of a role, a template that can use `node.name`.
+    Role(Quantifier, String),
     /// The expected status; `None` accepts any success.
     Answers(Quantifier, Option<i32>),
     Compares(Comparison),
@@ -75,6 +79,8 @@ impl Claim {
             kind,
             readings,
             cluster,
+            kinds: None,
+            excepted: None,
             reported: Reported::default(),
             baselines: BTreeMap::new(),
         }
@@ -102,12 +108,47 @@ impl Claim {
 
     /// Exactly one node meets `roles.leader`; `None` if the file does not define that role.
     pub fn leads(file: &AppFile) -> Option<Self> {
-        let template = file.leader.clone()?;
+        let mut claim = Self::role(file, LEADER, Quantifier::Exactly(1))?;
+        if let Kind::Role(_, template) = &claim.kind {
+            claim.text = format!("one node to lead ({template})");
+        }
+        Some(claim)
+    }
+
+    /// `nodes` have `role`, among those whose kind defines it; `None` if none does. [`Claim::leader_in`] finds the first of them.
+    pub fn role(file: &AppFile, role: &str, nodes: Quantifier) -> Option<Self> {
+        let files = file.with_kinds();
+        let defining = files.filter_map(|(kind, it)| Some((kind.cloned(), it.roles.get(role)?)));
+        let (kinds, templates): (Vec<_>, Vec<_>) = defining.unzip();
+        let template = (*templates.first()?).clone();
         // The template was validated with the file, and refers to the same value for every node.
         let condition = leader_condition("NODE_1", &template)?;
-        let text = format!("one node to lead ({template})");
+        let text = format!("{nodes} to have the role {role} ({template})");
         let readings = vec![reading(file, &condition.value).ok()?];
-        Some(Self::new(text, Kind::Leads(template), readings, 0))
+        Some(Self {
+            kinds: Some(kinds),
+            ..Self::new(text, Kind::Role(nodes, template), readings, 0)
+        })
+    }
+
+    /// The same claim about the nodes of `kind` only, if there is one.
+    #[must_use]
+    pub fn among(self, kind: Option<KindName>) -> Self {
+        let Some(kind) = kind else { return self };
+        Self {
+            text: format!("{}, among the {kind} nodes", self.text),
+            kinds: Some(vec![Some(kind)]),
+            // It grows to the number of those nodes.
+            cluster: 0,
+            ..self
+        }
+    }
+
+    /// The same claim about all nodes but `node`.
+    #[must_use]
+    pub fn without(self, node: NodeName) -> Self {
+        let excepted = Some(node);
+        Self { excepted, ..self }
     }
 
     /// `nodes` answer `request` with `status`, or with any success.
@@ -162,6 +203,7 @@ impl Claim {
         match &self.kind {
             Kind::Has(Quantifier::Node(name), _)
             | Kind::Answers(Quantifier::Node(name), _)
+            | Kind::Role(Quantifier::Node(name), _)
             | Kind::Compares(Comparison::RisesBy(_, Quantifier::Node(name))) => Some(name),
             _ => None,
         }
@@ -169,7 +211,12 @@ impl Claim {
 
     /// Whether it is about `node`.
     pub(crate) fn concerns(&self, node: &NodeName) -> bool {
-        self.node().is_none_or(|only| only == node)
+        self.node().is_none_or(|only| only == node) && self.excepted.as_ref() != Some(node)
+    }
+
+    /// Whether it is about the nodes of the kind of `node`.
+    pub(crate) fn concerns_kind_of(&self, node: &NodeHandle) -> bool {
+        self.kinds.as_ref().is_none_or(|it| it.contains(&node.kind))
     }
 
     /// Whether it is about the success of commands, which are not repeated for a confirmation.
@@ -186,7 +233,7 @@ impl Claim {
 
     /// The node that leads in `view`.
     pub fn leader_in(&self, view: &ValuesView) -> Option<NodeName> {
-        let Kind::Leads(template) = &self.kind else {
+        let Kind::Role(_, template) = &self.kind else {
             return None;
         };
         let mut nodes = view.nodes.iter();

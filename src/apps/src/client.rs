@@ -22,10 +22,13 @@ use crate::answer::Answer;
 use crate::{
     AppFile,
     answer::{BYTES_MAX, Received},
+    cluster::ClusterState,
     data,
-    escape::Escape,
+    escape::{self, Escape},
+    file::LEADER,
     request::{HTTP, METRICS, Request, RequestKind},
     template::{self, Variables},
+    tls::TlsSource,
 };
 
 /// A request or command that produced no answer.
@@ -92,6 +95,9 @@ pub enum RequestError {
         /// The reason.
         problem: String,
     },
+    /// The kind of the node does not have this watch or named request.
+    #[error("its kind does not have {0}")]
+    OtherKind(String),
     /// The deadline passed.
     #[error("no answer within {0:?}")]
     TimedOut(Duration),
@@ -101,15 +107,53 @@ pub enum RequestError {
 #[derive(Clone)]
 pub struct NodeClient {
     node: NodeHandle,
+    /// The file of its kind.
     pub(crate) file: Arc<AppFile>,
+    cluster: Arc<ClusterState>,
     http: Client,
 }
 
 impl NodeClient {
-    /// The client of `node`, which runs the application of `file`.
-    pub(crate) fn new(file: Arc<AppFile>, http: Client, node: &NodeHandle) -> Self {
-        let node = node.clone();
-        Self { node, file, http }
+    /// The client of `node`, which runs the application of `file` in `cluster`.
+    pub(crate) fn new(
+        file: &Arc<AppFile>,
+        cluster: Arc<ClusterState>,
+        http: &Client,
+        node: &NodeHandle,
+    ) -> Self {
+        // Borrowed nodes do not know a generated authority.
+        let is_given = matches!(file.tls, Some(TlsSource::Given { .. }));
+        let tls = (is_given || node.is_managed()).then(|| cluster.tls().ok().flatten());
+        Self {
+            http: tls.flatten().map_or(http, |tls| &tls.http).clone(),
+            node: node.clone(),
+            file: Arc::clone(file.of_kind(node.kind.as_ref())),
+            cluster,
+        }
+    }
+
+    /// Whether the kind of its node has `[client]` or `roles.leader`, and so counts in the steps about keys and leaders.
+    pub fn is_replica(&self) -> bool {
+        self.file.client.is_some() || self.file.roles.contains_key(LEADER)
+    }
+
+    /// `request` as it is sent to this node, for messages. The path of a request stays a template, because it may have a secret.
+    pub fn rendered(&self, request: &Request, variables: &Variables) -> String {
+        let request = self.own(request).unwrap_or(request);
+        let RequestKind::Command(command) = &request.kind else {
+            return request.text().to_owned();
+        };
+        let escape = escaping(request, Escape::Argument);
+        match escape.render(command, &self.variables(variables)) {
+            Ok(command) => format!("run {}", escape::joined(&escape::words(&command))),
+            Err(_) => request.text().to_owned(),
+        }
+    }
+
+    /// The form of `request` for the kind of its node.
+    fn own<'a>(&self, request: &'a Request) -> Result<&'a Request, RequestError> {
+        let own = request.for_kind(self.node.kind.as_ref());
+        own.map_err(|name| RequestError::OtherKind(name.to_owned()))
     }
 
     /// The node as it was when the client was made.
@@ -119,7 +163,7 @@ impl NodeClient {
 
     /// Sends `request`. Its templates can use `variables` in addition to those of the node.
     ///
-    /// The node has the time `within` to answer. A filter then has that time again, more for a large answer, and 10 seconds at most.
+    /// The node has the time `within` to answer, unless the file sets a limit for the request. A filter then has that time again, more for a large answer, and 10 seconds at most.
     ///
     /// # Errors
     /// No answer in time, or one that cannot be read. An error status counts as an answer.
@@ -145,6 +189,7 @@ impl NodeClient {
         variables: &Variables,
         within: Duration,
     ) -> Result<(Answer, bool), RequestError> {
+        let request = self.own(request)?;
         let received = self.send_unfiltered(request, variables, within).await?;
         let was_redirected = received.was_redirected;
         Ok((received.read(request, within).await?, was_redirected))
@@ -157,6 +202,7 @@ impl NodeClient {
         variables: &Variables,
         within: Duration,
     ) -> Result<Received, RequestError> {
+        let within = request.answer_within.unwrap_or(within);
         let answer = timeout(within, self.send_without_deadline(request, variables));
         answer.await.map_err(|_| RequestError::TimedOut(within))?
     }
@@ -172,12 +218,7 @@ impl NodeClient {
             if !text.contains('{') {
                 return Ok(text.to_owned());
             }
-            let escape = if request.escapes {
-                escape
-            } else {
-                Escape::Nothing
-            };
-            escape
+            escaping(request, escape)
                 .render(text, &variables)
                 .map_err(|error| RequestError::Template {
                     request: request.text().to_owned(),
@@ -186,7 +227,10 @@ impl NodeClient {
         };
         match &request.kind {
             RequestKind::Command(command) => {
-                command::run(&render(command, Escape::Argument)?, &self.file.folder).await
+                let input = request.input.as_ref().map(|it| render(it, Escape::Nothing));
+                let input = input.transpose()?.map(|it| data::fill_text(&it));
+                let command = render(command, Escape::Argument)?;
+                command::run(&command, input, &self.file.folder).await
             }
             RequestKind::Http {
                 method,
@@ -248,7 +292,8 @@ impl NodeClient {
         let mut variables = self
             .file
             .variables(Some(self.node.name()), &Variables::new());
-        variables.insert("node".to_owned(), template::of_handle(&self.node));
+        variables.extend(self.cluster.shared_variables());
+        variables.insert("node".to_owned(), self.cluster.node_variable(&self.node));
         variables.extend(more.clone());
         variables
     }
@@ -269,6 +314,14 @@ impl NodeClient {
         // A feature may send HTTP to a port that the file does not use for HTTP.
         let url = Url::parse(&format!("http://{}{path}", endpoint.address()));
         url.map_err(|_| RequestError::InvalidPath(path.to_owned()))
+    }
+}
+
+fn escaping(request: &Request, escape: Escape) -> Escape {
+    if request.escapes {
+        escape
+    } else {
+        Escape::Nothing
     }
 }
 

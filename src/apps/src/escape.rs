@@ -54,8 +54,23 @@ impl Escape {
 
 /// The words of a rendered command, with their values; none if its quotes are unbalanced.
 pub(crate) fn words(command: &str) -> Vec<String> {
-    let words = shlex::split(command).unwrap_or_default();
-    words.iter().map(|word| data::fill_text(word)).collect()
+    split(command).unwrap_or_default()
+}
+
+/// The same; `None` if its quotes are unbalanced.
+pub(crate) fn split(command: &str) -> Option<Vec<String>> {
+    let words = shlex::split(command)?;
+    Some(words.iter().map(|word| data::fill_text(word)).collect())
+}
+
+/// A command as a shell would take it, for messages.
+pub(crate) fn joined(words: &[String]) -> String {
+    let is_plain = |c: char| c.is_alphanumeric() || "-_=+:,./@%".contains(c);
+    let quoted = words.iter().map(|word| match shlex::try_quote(word) {
+        Ok(quoted) if word.is_empty() || !word.chars().all(is_plain) => quoted,
+        _ => word.into(),
+    });
+    quoted.collect::<Vec<_>>().join(" ")
 }
 
 fn engine(escape: fn(&str) -> String) -> Environment<'static> {

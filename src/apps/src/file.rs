@@ -1,6 +1,7 @@
 //! Application files, validated before any node starts.
 
 mod check;
+mod kinds;
 mod raw;
 mod sample;
 #[cfg(test)]
@@ -8,28 +9,36 @@ mod tests;
 mod vocabulary;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
 };
 
 use minijinja::Value;
-use trellis_bootstrap::{LogAlarms, PortSpec, Transport};
-use trellis_domain::{AppName, NodeName};
+use trellis_bootstrap::{FileMode, InitStage, LogAlarms, PortSpec, Shutdown, Transport};
+use trellis_domain::{AppName, KindName, NodeName};
 use trellis_settings::{TomlError, parse_versioned_toml, process_variable, read_text, suggest};
 
 use crate::{
     data,
+    filter::Filter,
     keys::KeyRequests,
     ready::Ready,
     replica::ReplicaField,
     request::{METRICS, Request},
     template::{self, Variables},
+    tls::TlsSource,
     value::ValueRef,
+    variables,
 };
 
 use check::Checker;
 use raw::RawFile;
 use vocabulary::{Scope, Vocabulary};
+
+/// The role of the steps about leaders.
+pub(crate) const LEADER: &str = "leader";
 
 /// An application as its file describes it.
 #[derive(Debug, Clone)]
@@ -42,19 +51,33 @@ pub struct AppFile {
     pub program: Option<PathBuf>,
     /// Runs nodes in containers.
     pub image: Option<String>,
+    /// The same as templates, if they are; `program` and `image` are then those of a sample node.
+    pub(crate) program_template: Option<String>,
+    pub(crate) image_template: Option<String>,
+    /// Whether the program is on this machine, and not among the files of the node.
+    is_installed: bool,
     /// The installation command, shown if the program is missing.
     pub install: Option<String>,
     binding: Option<BindingKey>,
-    pub(crate) args: Vec<String>,
+    pub(crate) args: Vec<Argument>,
     pub(crate) env: BTreeMap<String, String>,
     pub(crate) ports: Vec<PortSpec>,
     pub(crate) files: BTreeMap<String, Content>,
+    init: Vec<InitCommand>,
+    /// The names of the secret outputs of `init`, in all kinds.
+    pub(crate) secret_outputs: Vec<String>,
+    pub(crate) setup: Vec<Request>,
+    /// The position of `setup` in the file.
+    pub(crate) setup_origin: Option<usize>,
+    pub(crate) shutdown: Option<Shutdown>,
+    pub(crate) tls: Option<TlsSource>,
     pub(crate) ready: Vec<Ready>,
+    pub(crate) answer_within: Option<Duration>,
     /// In the order of the file.
     watch: Vec<(String, Request)>,
     requests: BTreeMap<String, Request>,
-    /// The condition for the leader, a template.
-    pub(crate) leader: Option<String>,
+    /// The condition of each role, a template.
+    pub(crate) roles: BTreeMap<String, String>,
     pub(crate) replica: BTreeMap<ReplicaField, ValueRef>,
     pub(crate) client: Option<KeyRequests>,
     pub(crate) node_identity: Option<ValueRef>,
@@ -67,6 +90,9 @@ pub struct AppFile {
     /// The files of required applications; one node of each starts first.
     pub needs: BTreeMap<String, PathBuf>,
     known: Vocabulary,
+    kinds: BTreeMap<KindName, Arc<Self>>,
+    /// For a kind: those that start before it.
+    pub(crate) after: Vec<KindName>,
 }
 
 /// The key `binding` of an application file, with its location.
@@ -94,7 +120,28 @@ impl BindingKey {
 #[derive(Debug, Clone)]
 pub(crate) enum Content {
     Template(String),
-    Bytes(Vec<u8>),
+    Bytes(Vec<u8>, FileMode),
+}
+
+/// An entry of `args`, a template.
+#[derive(Debug, Clone)]
+pub(crate) enum Argument {
+    One(String),
+    /// Any number of arguments.
+    Words(String),
+}
+
+/// An entry of `init`.
+#[derive(Debug, Clone)]
+pub(crate) struct InitCommand {
+    /// The command line, a template.
+    pub(crate) text: String,
+    /// Its program, if that is on this machine.
+    program: Option<PathBuf>,
+    pub(crate) filter: Option<Arc<Filter>>,
+    /// The name of its output.
+    pub(crate) name: Option<String>,
+    pub(crate) is_secret: bool,
 }
 
 impl AppFile {
@@ -117,7 +164,7 @@ impl AppFile {
         if raw.program.is_none() && raw.image.is_none() {
             return Err(checker.at(0..0, "set `program` or `image`"));
         }
-        checker.check(&raw)
+        checker.check_with_kinds(&raw)
     }
 
     /// Whether `file` is an application file rather than another TOML file.
@@ -130,14 +177,14 @@ impl AppFile {
     /// The defaults for an application without a file: requests and metrics use the port `http`.
     pub fn without_file(name: AppName) -> Self {
         let raw = RawFile::default();
-        let empty = Checker::new(Path::new("app"), "", &raw).check(&raw);
+        let empty = Checker::new(Path::new("app"), "", &raw).check_with_kinds(&raw);
         Self {
             name,
             ..empty.expect("an empty file is valid")
         }
     }
 
-    /// The variables of all templates: `values` and `secrets`.
+    /// The variables of all templates: `values`, `secrets` and `app`.
     /// `replaced` overrides the values of the file, but not those of the node.
     pub(crate) fn variables(&self, node: Option<&NodeName>, replaced: &Variables) -> Variables {
         let mut values = self.values.clone();
@@ -151,6 +198,7 @@ impl AppFile {
         Variables::from([
             ("values".to_owned(), Value::from(values)),
             ("secrets".to_owned(), Value::from(secrets)),
+            ("app".to_owned(), variables::of_app(&self.folder)),
         ])
     }
 
@@ -171,34 +219,44 @@ impl AppFile {
     /// # Errors
     /// An unknown watch, with the nearest known one.
     pub fn request_for(&self, value: &ValueRef) -> Result<Request, String> {
-        let named = |name: &str| self.watch.iter().find(|(known, _)| known == name);
         let name = match value {
-            ValueRef::Metric { .. } => {
-                let has_port = self.ports.iter().any(|port| {
-                    port.endpoint.as_str() == METRICS && port.transport == Transport::Tcp
-                });
-                let mut request = match named(METRICS) {
-                    Some((_, request)) => request.clone(),
-                    None => Request::metrics(has_port),
-                };
-                request.is_for_metrics = true;
-                return Ok(request);
-            }
+            ValueRef::Metric { .. } => Some(METRICS),
             ValueRef::Watched { watch, .. } => watch.as_deref(),
         };
-        let found = match name {
-            Some(name) => named(name),
-            None => self.watch.first(),
-        };
-        found.map(|(_, request)| request.clone()).ok_or_else(|| {
-            let known = self.watch.iter().map(|(name, _)| name.as_str());
-            let wanted = name.map_or("any watch".to_owned(), |name| format!("the watch {name:?}"));
-            let help = suggest(name.unwrap_or_default(), known);
+        let wanted = name.map_or("any watch".to_owned(), |name| format!("the watch {name:?}"));
+        let found = self.request_by_kind(&wanted, |file| match value {
+            ValueRef::Metric { .. } => Some(file.metrics_request()),
+            ValueRef::Watched { .. } => file.watch(name).cloned(),
+        });
+        found.ok_or_else(|| {
+            let known = self.with_kinds().flat_map(|(_, file)| &file.watch);
+            let mut known: Vec<&str> = known.map(|(name, _)| name.as_str()).collect();
+            let mut seen = BTreeSet::new();
+            known.retain(|name| seen.insert(*name));
+            let help = suggest(name.unwrap_or_default(), known.into_iter());
             format!(
                 "the application {} does not have {wanted} for {value}; {help}",
                 self.name
             )
         })
+    }
+
+    /// The watch `name`, or the first one.
+    fn watch(&self, name: Option<&str>) -> Option<&Request> {
+        let mut watches = self.watch.iter();
+        let found = watches.find(|(known, _)| name.is_none_or(|name| known == name));
+        found.map(|(_, request)| request)
+    }
+
+    fn metrics_request(&self) -> Request {
+        let mut ports = self.ports.iter();
+        let has_port =
+            ports.any(|port| port.endpoint.as_str() == METRICS && port.transport == Transport::Tcp);
+        let own = self.watch(Some(METRICS)).cloned();
+        let mut request = own.unwrap_or_else(|| Request::metrics(has_port));
+        request.is_for_metrics = true;
+        request.answer_within = request.answer_within.or(self.answer_within);
+        request
     }
 
     /// A request as features write it: `GET /path`, or one that the file names.
@@ -209,8 +267,17 @@ impl AppFile {
         if text.contains(' ') {
             return Request::parse(text);
         }
-        self.requests.get(text).cloned().ok_or_else(|| {
-            let help = suggest(text, self.requests.keys().map(String::as_str));
+        let name = format!("the request {text:?}");
+        let found = self.request_by_kind(&name, |file| file.requests.get(text).cloned());
+        found.ok_or_else(|| {
+            let known = self.with_kinds().flat_map(|(_, file)| file.requests.keys());
+            let help = suggest(
+                text,
+                known
+                    .map(String::as_str)
+                    .collect::<BTreeSet<_>>()
+                    .into_iter(),
+            );
             format!(
                 "the application {} does not name a request {text:?}; {help}",
                 self.name
@@ -242,7 +309,9 @@ impl AppFile {
         let names = names.map_err(|error| template::explain(&error))?;
         // Variables without a dot are recorded values. A file without ports leaves them to the application.
         let names = names.iter().filter(|name| name.contains('.'));
-        let mut unknown = names.filter_map(|name| self.known.unknown(name, Scope::Step));
+        let unknown = |file: &Self, name: &str| file.known.unknown(name, Scope::CommandLine);
+        let names = names.filter(|name| self.kinds.values().all(|it| unknown(it, name).is_some()));
+        let mut unknown = names.filter_map(|name| unknown(self, name));
         match unknown.next() {
             Some(unknown) if !self.ports.is_empty() => {
                 Err(format!("{}; {}", unknown.message, unknown.help))
@@ -253,7 +322,7 @@ impl AppFile {
 
     /// The values of all secrets that are set.
     pub fn secrets(&self) -> Vec<String> {
-        let variables = self.secrets.values();
+        let variables = self.with_kinds().flat_map(|(_, it)| it.secrets.values());
         variables
             .filter_map(|variable| process_variable(variable))
             .collect()
@@ -268,9 +337,11 @@ impl AppFile {
     pub fn uses_value(&self, name: &str) -> bool {
         let files = self.files.values().filter_map(|content| match content {
             Content::Template(text) => Some(text),
-            Content::Bytes(_) => None,
+            Content::Bytes(..) => None,
         });
-        let texts = files.chain(&self.args).chain(self.env.values());
+        let args = self.args.iter();
+        let args = args.map(|(Argument::One(text) | Argument::Words(text))| text);
+        let texts = files.chain(args).chain(self.env.values());
         let mut used = texts.flat_map(|text| template::variables_in(text).unwrap_or_default());
         used.any(|used| used.strip_prefix("values.") == Some(name))
     }
@@ -280,14 +351,50 @@ impl AppFile {
         self.binding.as_ref()
     }
 
-    /// Whether it has a `[client]` table.
+    /// Whether it or one of its kinds has a `[client]` table.
     pub fn has_client(&self) -> bool {
-        self.client.is_some()
+        self.with_kinds().any(|(_, file)| file.client.is_some())
     }
 
-    /// Whether it defines `roles.leader`.
+    /// Whether it or one of its kinds defines `roles.leader`.
     pub fn has_leader(&self) -> bool {
-        self.leader.is_some()
+        self.roles().any(|role| role == LEADER)
+    }
+
+    /// The time limit of its slowest watch or probe, if it sets any.
+    pub fn answer_within(&self) -> Option<Duration> {
+        let files = self.with_kinds().map(|(_, file)| file);
+        let limits = files.flat_map(|file| {
+            let watches = file.watch.iter().map(|(_, it)| it.answer_within);
+            watches.chain([file.answer_within])
+        });
+        limits.max().flatten()
+    }
+
+    /// The programs that must be on this machine to initialise and run a node without its image.
+    pub fn programs(&self) -> impl Iterator<Item = &PathBuf> {
+        let own = self.program.iter();
+        let own = own.filter(|_| self.is_installed || self.program_template.is_none());
+        own.chain(self.init.iter().filter_map(|it| it.program.as_ref()))
+    }
+
+    /// The ports of a node.
+    pub(crate) fn port_specs(&self) -> Vec<PortSpec> {
+        if self.ports.is_empty() {
+            // The inventory identifies nodes by their addresses.
+            return vec![PortSpec::tcp("unused", "tcp")];
+        }
+        self.ports.clone()
+    }
+
+    /// The commands of `init` in `stage`. Those up to the last named output come first.
+    pub(crate) fn init_commands(&self, stage: InitStage) -> &[InitCommand] {
+        let last_named = self.init.iter().rposition(|it| it.name.is_some());
+        let (early, late) = self.init.split_at(last_named.map_or(0, |it| it + 1));
+        match stage {
+            InitStage::BeforeConfiguration => early,
+            _ => late,
+        }
     }
 }
 

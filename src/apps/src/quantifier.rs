@@ -2,7 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
-use trellis_domain::NodeName;
+use trellis_domain::{KindName, NodeName};
 
 /// The nodes that must meet a condition.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,6 +37,22 @@ pub(crate) struct Tally {
 }
 
 impl Quantifier {
+    /// Splits `every sentinel node` into `every node` and the kind.
+    pub fn split_kind(text: &str) -> (String, Option<KindName>) {
+        let mut words: Vec<&str> = text.split(' ').collect();
+        let position = match words[..] {
+            ["every" | "no", _, "node"] => 1,
+            ["exactly", _, _, "node" | "nodes"] => 2,
+            ["at", "least" | "most", _, _, "node" | "nodes"] => 3,
+            ["a", "majority", "of", "the", _, "nodes"] => 4,
+            _ => return (text.to_owned(), None),
+        };
+        match words.remove(position).parse() {
+            Ok(kind) => (words.join(" "), Some(kind)),
+            Err(_) => (text.to_owned(), None),
+        }
+    }
+
     /// Whether the claim holds; `None` if that depends on nodes that did not answer.
     pub(crate) fn evaluate(&self, tally: Tally) -> Option<bool> {
         let polled = tally.yes + tally.no + tally.unknown;

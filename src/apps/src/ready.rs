@@ -15,7 +15,7 @@ use crate::{
     template::{self, Variables},
 };
 
-/// How long a probe may take.
+/// How long a probe may take, unless the file sets another limit.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// How long a connection must stay open: proxies of containers accept before the program listens, and then close.
 const OPEN_FOR: Duration = Duration::from_millis(50);
@@ -28,7 +28,7 @@ const LISTENING: &str = "0A";
 #[derive(Debug, Clone)]
 pub(crate) enum Ready {
     /// `GET /health has /ok = true`, `run check --now`: it succeeds, and the answer meets the condition.
-    Answers(Request, Option<String>),
+    Answers(Box<Request>, Option<String>),
     /// `tcp peer`: the port accepts connections.
     Connects(String),
     /// `port peer`: a process has bound the port.
@@ -57,7 +57,7 @@ impl Ready {
                 let request = Request::parse(request).map_err(|error| {
                     format!("{error}; other kinds: `tcp PORT`, `port PORT`, `log TEXT`")
                 })?;
-                Ok(Self::Answers(request, condition))
+                Ok(Self::Answers(Box::new(request), condition))
             }
         }
     }
@@ -95,7 +95,13 @@ impl Ready {
                     )
                     .into());
                 }
-                let answer = answer?;
+                let shown = client.rendered(request, variables);
+                let answer = answer.map_err(|error| {
+                    let port = request.port().and_then(|port| node.endpoint(port));
+                    let port = port.map(|it| format!(" at port {} ({})", it.name(), it.address()));
+                    let error = readable::in_one_line(&error);
+                    format!("{shown}{}: {error}", port.unwrap_or_default())
+                })?;
                 let holds = match condition {
                     Some(condition) => {
                         let condition: Condition =
@@ -105,7 +111,7 @@ impl Ready {
                     None => true,
                 };
                 let is_ready = answer.is_success && holds;
-                (is_ready, format!("{} returned {answer}", request.text()))
+                (is_ready, format!("{shown} returned {answer}"))
             }
             Self::Connects(port) => {
                 let connects = connects(endpoint(port)?, access).await;

@@ -10,7 +10,8 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::{
-    AppFile, NodeClient, ValueRef, Variables, claim::leader_condition, json, keys::as_text,
+    AppFile, NodeClient, ValueRef, Variables, claim::leader_condition, file::LEADER, json,
+    keys::as_text,
 };
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
@@ -59,7 +60,8 @@ pub struct ReplicaState {
 impl AppFile {
     /// Whether `[replica]` has this key.
     pub fn reports(&self, field: ReplicaField) -> bool {
-        self.replica.contains_key(&field)
+        let mut files = self.with_kinds();
+        files.any(|(_, file)| file.replica.contains_key(&field))
     }
 }
 
@@ -70,7 +72,7 @@ impl NodeClient {
     /// No answer, or one without a required value.
     pub async fn replica_state(&self) -> Result<ReplicaState, String> {
         let name = self.node().name();
-        let role = self.file.leader.as_ref();
+        let role = self.file.roles.get(LEADER);
         let role = role.and_then(|role| leader_condition(name.as_str(), role));
         let values = self
             .file
@@ -133,7 +135,10 @@ impl NodeClient {
         let answers = requests.into_iter().map(|(key, request)| async move {
             match self.send(&request, &Variables::new(), ANSWER_WITHIN).await {
                 Ok(answer) if answer.is_success => Ok((key, answer.value)),
-                Ok(answer) => Err(format!("{} returned {answer}", request.text())),
+                Ok(answer) => Err(format!(
+                    "{} returned {answer}",
+                    self.rendered(&request, &Variables::new())
+                )),
                 Err(error) => Err(readable::in_one_line(&error)),
             }
         });

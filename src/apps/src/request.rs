@@ -2,9 +2,11 @@
 //!
 //! `GET /health`, `GET admin:/peers | length`, `run redis-cli -p {{ node.client.port }} info`.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use crate::{data, filter::Filter};
+use trellis_domain::KindName;
+
+use crate::{Answer, data, filter::Filter, json};
 
 /// The default port.
 pub(crate) const HTTP: &str = "http";
@@ -25,7 +27,23 @@ pub struct Request {
     pub(crate) is_for_metrics: bool,
     /// Whether it goes to the port `metrics`, or else to `http`, whichever the node has.
     pub(crate) finds_metrics_port: bool,
+    /// Whether the answer is one string.
+    pub(crate) is_text: bool,
+    /// Its own time limit, which replaces that of the caller.
+    pub(crate) answer_within: Option<Duration>,
+    /// The standard input of a command.
+    pub(crate) input: Option<String>,
+    /// Set if it has a name in a file with kinds.
+    variants: Option<Box<Variants>>,
     text: String,
+}
+
+/// The forms of a named request, for each kind that has it.
+#[derive(Debug, Clone)]
+struct Variants {
+    /// Such as `the watch "status"`.
+    name: String,
+    by_kind: Vec<(Option<KindName>, Request)>,
 }
 
 #[derive(Debug, Clone)]
@@ -90,8 +108,60 @@ impl Request {
             follows_redirects: true,
             is_for_metrics: false,
             finds_metrics_port: false,
+            is_text: false,
+            answer_within: None,
+            input: None,
+            variants: None,
             text: data::fill_text(text),
         }
+    }
+
+    /// The request that is another one for each kind; `None` if no kind has it.
+    pub(crate) fn of_variants(name: &str, by_kind: Vec<(Option<KindName>, Self)>) -> Option<Self> {
+        let first = by_kind.first()?.1.clone();
+        let name = name.to_owned();
+        Some(Self {
+            variants: Some(Box::new(Variants { name, by_kind })),
+            ..first
+        })
+    }
+
+    /// Its form for the nodes of `kind`.
+    ///
+    /// # Errors
+    /// Its name, if that kind does not have it.
+    pub(crate) fn for_kind(&self, kind: Option<&KindName>) -> Result<&Self, &str> {
+        let Some(variants) = &self.variants else {
+            return Ok(self);
+        };
+        let found = variants.by_kind.iter().find(|(it, _)| it.as_ref() == kind);
+        found.map(|(_, request)| request).ok_or(&variants.name)
+    }
+
+    /// Itself and its forms for all kinds.
+    fn forms(&self) -> impl Iterator<Item = &Self> {
+        let variants = self.variants.iter().flat_map(|it| &it.by_kind);
+        std::iter::once(self).chain(variants.map(|(_, request)| request))
+    }
+
+    fn changed(mut self, change: impl Fn(&mut Self)) -> Self {
+        change(&mut self);
+        for (_, variant) in self.variants.iter_mut().flat_map(|it| &mut it.by_kind) {
+            change(variant);
+        }
+        self
+    }
+
+    /// The longest time limit that the file sets for it.
+    pub(crate) fn longest_limit(&self) -> Option<Duration> {
+        self.forms().filter_map(|it| it.answer_within).max()
+    }
+
+    /// Whether `answer` is a success that its filter does not deny by `false`, `null` or no result.
+    pub(crate) fn confirms(&self, answer: &Answer) -> bool {
+        let value = &answer.value;
+        let is_denied = value.is_null() || *value == false || json::is_missing(value);
+        answer.is_success && !(self.filter.is_some() && is_denied)
     }
 
     /// The request for the metrics of an application without a watch called `metrics`.
@@ -105,9 +175,8 @@ impl Request {
 
     /// The same request for a caller that expects `status`. An expected redirect is not followed.
     #[must_use]
-    pub fn expecting(mut self, status: i32) -> Self {
-        self.follows_redirects = !(300..400).contains(&status);
-        self
+    pub fn expecting(self, status: i32) -> Self {
+        self.changed(|it| it.follows_redirects = !(300..400).contains(&status))
     }
 
     /// A command, with its arguments.
@@ -119,30 +188,32 @@ impl Request {
         )
     }
 
-    /// The same request with a body.
+    /// The same request with a body, which is the standard input of a command.
     #[must_use]
-    pub fn with_body(mut self, text: impl Into<String>) -> Self {
-        if let RequestKind::Http { body, .. } = &mut self.kind {
-            *body = Some(text.into());
-        }
-        self
+    pub fn with_body(self, text: impl Into<String>) -> Self {
+        let text = Some(text.into());
+        self.changed(|it| match &mut it.kind {
+            RequestKind::Http { body, .. } => body.clone_from(&text),
+            RequestKind::Command(_) => it.input.clone_from(&text),
+        })
     }
 
     /// The same request with more headers.
     #[must_use]
-    pub fn with_headers(mut self, more: BTreeMap<String, String>) -> Self {
-        if let RequestKind::Http { headers, .. } = &mut self.kind {
-            headers.extend(more);
-        }
-        self
+    pub fn with_headers(self, more: BTreeMap<String, String>) -> Self {
+        self.changed(|it| {
+            if let RequestKind::Http { headers, .. } = &mut it.kind {
+                headers.extend(more.clone());
+            }
+        })
     }
 
     /// Whether it is safe to poll.
     pub(crate) fn is_repeatable(&self) -> bool {
-        match &self.kind {
+        self.forms().all(|it| match &it.kind {
             RequestKind::Http { method, .. } => method == "GET" || method == "HEAD",
             RequestKind::Command(_) => true,
-        }
+        })
     }
 
     /// The name of its port; `None` for a command.
@@ -168,7 +239,10 @@ impl Request {
                     .map(String::as_str)
                     .collect()
             }
-            RequestKind::Command(command) => vec![command],
+            RequestKind::Command(command) => {
+                let texts = std::iter::once(command).chain(&self.input);
+                texts.map(String::as_str).collect()
+            }
         }
     }
 
@@ -179,16 +253,23 @@ impl Request {
 
     /// Its identity: text, headers, body, and how the answer is read.
     pub(crate) fn key(&self) -> String {
-        let reading = (self.follows_redirects, self.is_for_metrics);
-        format!("{} {:?} {reading:?}", self.text, self.kind)
+        let reading = (self.follows_redirects, self.is_for_metrics, self.is_text);
+        let options = (reading, self.answer_within, &self.input);
+        let variants = self.variants.iter().flat_map(|it| &it.by_kind);
+        let variants: Vec<_> = variants.map(|(kind, it)| (kind, it.key())).collect();
+        format!("{} {:?} {options:?} {variants:?}", self.text, self.kind)
     }
 }
 
-/// Splits at the first ` | ` that is not a filter of a template, as in `{{ key | base64 }}`.
-fn split_filter(text: &str) -> Option<(&str, &str)> {
+/// Splits at the first ` | ` that is neither a filter of a template, as in `{{ key | base64 }}`, nor within the quotes of a command.
+pub(crate) fn split_filter(text: &str) -> Option<(&str, &str)> {
     let bars = text.match_indices(" | ");
     let mut parts = bars.map(|(at, bar)| (&text[..at], &text[at + bar.len()..]));
-    parts.find(|(call, _)| call.rfind("{{") <= call.rfind("}}"))
+    let is_command = text.trim_start().starts_with("run ");
+    parts.find(|(call, _)| {
+        let is_in_tag = call.rfind("{{") > call.rfind("}}") || call.rfind("{%") > call.rfind("%}");
+        !is_in_tag && (!is_command || shlex::split(call).is_some())
+    })
 }
 
 #[cfg(test)]
@@ -217,6 +298,13 @@ mod tests {
     fn a_filter_of_a_template_is_not_a_jq_filter() {
         let request = Request::parse("GET /{{ key | base64 }} | .a | .b").unwrap();
         assert_eq!(request.templates(), ["/{{ key | base64 }}"]);
+        assert!(request.filter.is_some());
+    }
+
+    #[test]
+    fn a_pipe_in_quotes_is_not_a_filter() {
+        let request = Request::parse("run sh -c 'a | b' | .c").unwrap();
+        assert_eq!(request.templates(), ["sh -c 'a | b'"]);
         assert!(request.filter.is_some());
     }
 

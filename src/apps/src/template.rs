@@ -1,4 +1,4 @@
-//! Jinja templates and their variables.
+//! Jinja templates.
 //!
 //! Unknown names are errors. Nothing is escaped here; see `escape`.
 
@@ -10,8 +10,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use minijinja::{
     AutoEscape, Environment, ErrorKind, UndefinedBehavior, Value, syntax::SyntaxConfig,
 };
-use trellis_bootstrap::{Address, DynError, NodePlan, PeerPlan};
-use trellis_domain::NodeHandle;
+use trellis_bootstrap::DynError;
 
 /// The variables of a template.
 pub type Variables = BTreeMap<String, Value>;
@@ -30,12 +29,6 @@ pub(crate) fn engine() -> Environment<'static> {
     engine.add_filter("base64", |text: String| BASE64_STANDARD.encode(text));
     engine
 }
-
-/// The members of a port in templates.
-pub(crate) const PORT_MEMBERS: [&str; 6] =
-    ["listen", "listen_ip", "address", "url", "host", "port"];
-/// The members of a node in templates, except its ports.
-pub(crate) const NODE_MEMBERS: [&str; 4] = ["name", "index", "data", "files"];
 
 /// Renders `text` with `variables`.
 pub(crate) fn render(text: &str, variables: &Variables) -> Result<String, minijinja::Error> {
@@ -94,79 +87,10 @@ pub(crate) fn explain(error: &minijinja::Error) -> String {
     }
 }
 
-fn table(entries: impl IntoIterator<Item = (impl Into<String>, Value)>) -> Value {
-    let entries = entries.into_iter().map(|(key, value)| (key.into(), value));
-    Value::from(entries.collect::<Variables>())
-}
-
-fn of_address(address: &Address) -> [(&'static str, Value); 4] {
-    [
-        ("address", address.to_string().into()),
-        ("url", format!("http://{address}").into()),
-        ("host", address.host.clone().into()),
-        ("port", address.port.into()),
-    ]
-}
-
-/// `node` in the files and the command of a node.
-pub(crate) fn of_plan(node: &NodePlan) -> Value {
-    let ports = node.ports.iter().map(|(name, port)| {
-        let listen = [
-            ("listen", port.listen.to_string().into()),
-            ("listen_ip", port.listen.ip().to_string().into()),
-        ];
-        let both = listen.into_iter().chain(of_address(&port.address));
-        (name.to_string(), table(both))
-    });
-    let own = [
-        ("name", node.name.as_str().into()),
-        ("index", node.index.into()),
-        ("data", node.data_dir.display().to_string().into()),
-        ("files", node.config_dir.display().to_string().into()),
-    ];
-    table(ports.chain(own.map(|(name, value)| (name.to_owned(), value))))
-}
-
-/// An entry of `nodes`.
-pub(crate) fn of_peer(node: &PeerPlan) -> Value {
-    let ports = node.addresses.iter();
-    let ports = ports.map(|(name, address)| (name.to_string(), table(of_address(address))));
-    let own = [("name".to_owned(), node.name.as_str().into())];
-    let index = node.index.map(|index| ("index".to_owned(), index.into()));
-    table(ports.chain(own).chain(index))
-}
-
-/// `node` in requests and commands, with the addresses that the harness uses.
-pub(crate) fn of_handle(node: &NodeHandle) -> Value {
-    of_running(node, false)
-}
-
-/// An entry of `needs`, with the addresses that other nodes use.
-pub(crate) fn of_needed(node: &NodeHandle) -> Value {
-    of_running(node, true)
-}
-
-fn of_running(node: &NodeHandle, for_peers: bool) -> Value {
-    let ports = node.endpoints.iter().map(|endpoint| {
-        let address = if for_peers {
-            endpoint.peer_address()
-        } else {
-            endpoint.address()
-        };
-        let address = Address {
-            host: address.host().to_owned(),
-            port: address.port(),
-            scheme: "http".into(),
-        };
-        (endpoint.name().to_string(), table(of_address(&address)))
-    });
-    let name = ("name".to_owned(), node.name().as_str().into());
-    table(ports.chain([name]))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::variables::table;
 
     #[test]
     fn unknown_names_are_errors_and_nothing_is_escaped() {

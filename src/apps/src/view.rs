@@ -18,7 +18,7 @@ use crate::{
     value::ValueRef,
 };
 
-/// How long a node may take to answer a poll.
+/// How long a node may take to answer a poll, unless its file sets another limit.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// The number of characters of a value in a message.
 const SHOWN_CHARS_MAX: usize = 300;
@@ -86,10 +86,10 @@ impl Reading {
         Self {
             key: format!("{} {variables:?}", request.key()).into(),
             label: label.unwrap_or_else(|| request.text().to_owned()),
+            answer_within: request.longest_limit().unwrap_or(ANSWER_WITHIN),
             request,
             variables,
             value,
-            answer_within: ANSWER_WITHIN,
         }
     }
 

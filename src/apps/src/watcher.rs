@@ -41,8 +41,8 @@ use crate::{
 
 /// How long an invariant may be unknown by default, if no step or fault explains it.
 pub const SILENCE_MAX: Duration = Duration::from_secs(5);
-/// How long a check may take: a request in progress, a fresh one, and its confirmation.
-const CHECK_WITHIN: Duration = ANSWER_WITHIN.saturating_mul(3);
+/// The number of requests in a check: one in progress, a fresh one, and its confirmation.
+const CHECK_REQUESTS: u32 = 3;
 
 /// A claim that did not become true, or did not stay true.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -152,7 +152,15 @@ impl Watcher {
             let refuted = feed.confirms(&mut refutation, timelines, now);
             refuted || matches!(timelines.latest(), Truth::Unknown(_))
         };
-        self.search(claim, CHECK_WITHIN, "expected", is_lost).await
+        let slowest = claim.readings().iter().map(|it| it.answer_within).max();
+        let within = slowest.unwrap_or_default().max(ANSWER_WITHIN);
+        self.search(
+            claim,
+            within.saturating_mul(CHECK_REQUESTS),
+            "expected",
+            is_lost,
+        )
+        .await
     }
 
     /// Waits until fresh answers show the claim to be true.
@@ -240,9 +248,16 @@ impl Following {
         let now = queued.map_or_else(Instant::now, |sample| sample.answered);
         let known = self.members.replace(Arc::clone(&members));
         if !known.is_some_and(|known| Arc::ptr_eq(&known, &members)) {
-            let members = members.0.iter();
-            let members = members
-                .map(|(name, (client, presence))| (name, client.node().incarnation, presence));
+            let other_kind = Presence::Absent("of another kind".to_owned());
+            let members = members.0.iter().filter_map(|(name, (client, presence))| {
+                let presence = match client.node() {
+                    node if timelines.claim().concerns_kind_of(node) => presence,
+                    _ if timelines.has(name) => &other_kind,
+                    _ => return None,
+                };
+                Some((name, client.node().incarnation, presence))
+            });
+            let members = members.collect::<Vec<_>>().into_iter();
             timelines.set_members(members, now);
         }
         if let Some(sample) = sample {

@@ -19,7 +19,7 @@ use trellis_domain::{
     NodeHandle, NodeName, PeerId,
 };
 
-use crate::{DynError, PortAccess};
+use crate::{DynError, PortAccess, Provisioning};
 
 /// One kind of node.
 ///
@@ -64,6 +64,11 @@ pub trait Application: Send + Sync + 'static {
     /// The application with the running nodes of its dependencies, by their names; `None` if it does not use their addresses.
     fn with_dependencies(&self, nodes: &[(String, NodeHandle)]) -> Option<Arc<dyn Application>> {
         let _ = nodes;
+        None
+    }
+
+    /// The kinds, initialisation and setup of its nodes, if it has any. Called on the result of [`Application::for_cluster`].
+    fn provisioning(&self) -> Option<Arc<dyn Provisioning>> {
         None
     }
 

@@ -17,7 +17,7 @@ use crate::{
     UnknownField, in_one_line,
 };
 
-/// The deadline for one probe.
+/// The default deadline for one probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The shortest pause between two probes of a node.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
@@ -27,6 +27,8 @@ const PAUSE_DIVISOR: u32 = 25;
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 /// The interval of progress reports.
 const PROGRESS_EVERY: Duration = Duration::from_millis(500);
+/// The number of characters of an answer in a progress report.
+const SEEN_CHARS_MAX: usize = 120;
 /// The number of shown log lines of a node that is not ready.
 const LOG_LINES: usize = 10;
 
@@ -187,15 +189,15 @@ impl ReadinessBarrier<'_> {
         node: &NodeHandle,
         states: &watch::Sender<ProbeStates>,
     ) -> Result<(), BootstrapError> {
-        let begun = Instant::now();
+        let (begun, within) = (Instant::now(), probe_within(self.app));
         loop {
-            let (stage, seen) = match timeout(PROBE_TIMEOUT, self.app.probe(node)).await {
+            let (stage, seen) = match timeout(within, self.app.probe(node)).await {
                 Ok(Ok(Probe::Ready)) => (Stage::Ready, "ready".to_owned()),
                 Ok(Ok(Probe::NotYet(seen))) => (Stage::Answered, seen),
                 Ok(Err(error)) => (Stage::Silent, in_one_line(&*error)),
                 Err(_) => (
                     Stage::Silent,
-                    format!("no answer to a probe within {PROBE_TIMEOUT:?}"),
+                    format!("no answer to a probe within {within:?}"),
                 ),
             };
             // Before the state changes, because that may end the wait.
@@ -254,6 +256,12 @@ impl ReadinessBarrier<'_> {
     }
 }
 
+/// The time that one probe of `app` may take.
+pub fn probe_within(app: &dyn Application) -> Duration {
+    let own = app.provisioning().and_then(|it| it.probe_within());
+    own.unwrap_or_default().max(PROBE_TIMEOUT)
+}
+
 fn initial_states(nodes: &[NodeHandle]) -> ProbeStates {
     let state = |node: &NodeHandle| ProbeState {
         is_managed: node.is_managed(),
@@ -285,8 +293,17 @@ fn verdict(policy: ReadinessPolicy, missing: usize, states: &ProbeStates) -> Rea
 fn summary(states: &ProbeStates) -> String {
     let pending = states.iter().filter(|(_, it)| it.stage != Stage::Ready);
     let pending: Vec<String> = pending
-        .map(|(node, state)| format!("{node} ({})", state.seen))
+        .map(|(node, state)| format!("{node} ({})", abridged(&state.seen)))
         .collect();
     let (ready, all) = (states.len() - pending.len(), states.len());
     format!("{ready} of {all} ready, waiting for {}", pending.join(", "))
+}
+
+/// The beginning of `text` as one line; the error at the deadline has all of it.
+fn abridged(text: &str) -> String {
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    match text.char_indices().nth(SEEN_CHARS_MAX) {
+        Some((end, _)) => format!("{} ..", &text[..end]),
+        None => text,
+    }
 }

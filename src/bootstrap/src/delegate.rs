@@ -3,6 +3,7 @@
 /// Implements the listed methods of [`Application`](crate::Application) by calling those of a field: `delegate_application!(inner: name, ports);`.
 ///
 /// A wrapper must also implement `for_cluster`, or the inner application probes its nodes without knowing their logs and backend.
+/// Without `provisioning`, it has no kinds, `init`, `setup` or `stop`.
 #[macro_export]
 macro_rules! delegate_application {
     ($field:ident: $($method:ident),+) => {
@@ -31,6 +32,11 @@ macro_rules! delegate_application {
     (@config_artifact $field:ident) => {
         fn config_artifact(&self) -> Option<&str> {
             self.$field.config_artifact()
+        }
+    };
+    (@provisioning $field:ident) => {
+        fn provisioning(&self) -> Option<::std::sync::Arc<dyn $crate::Provisioning>> {
+            self.$field.provisioning()
         }
     };
     (@log_alarms $field:ident) => {

@@ -14,8 +14,7 @@ use trellis_domain::{CapabilitySet, EndpointName, NodeName, OwnedNode, Permit};
 
 use crate::{
     AbandonedRun, Address, DiskChange, FaultSupport, NetworkControl, NodeAction, NodeCommand,
-    NodeOperations, NodePort, PortSpec, ProviderError, ReapError, ReapReport, RunLedger,
-    Shutdown,
+    NodeOperations, NodePort, PortSpec, ProviderError, ReapError, ReapReport, RunLedger, Shutdown,
 };
 
 /// Creates clusters of owned nodes on one kind of backend.
@@ -197,6 +196,19 @@ pub trait NodeControl: NodeOperations {
         shutdown.map_or(Ok(()), |_| {
             Err(NodeAction::Configure.failed(node, unsupported))
         })
+    }
+
+    /// Runs `command` to its end in the place of a stopped node, with its folders. The output goes to the existing file `output`, not to the log of the node.
+    ///
+    /// # Errors
+    /// The program cannot be run.
+    async fn run(
+        &self,
+        node: &NodeName,
+        _command: &NodeCommand,
+        _output: &Path,
+    ) -> Result<ExitReport, ProviderError> {
+        Err(NodeAction::Launch.failed(node, "its backend cannot run initialisation commands"))
     }
 
     /// Starts the node's process for the first time, or a stopped node with another command, which later starts use too.

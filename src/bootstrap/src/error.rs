@@ -4,8 +4,8 @@ use std::{fmt, path::PathBuf, time::Duration};
 
 use thiserror::Error;
 use trellis_domain::{
-    EndpointError, InventoryError, MergeError, NodeName, ReadinessPolicy, Refusal, SourcesError,
-    UnknownNode,
+    EndpointError, InventoryError, KindName, MergeError, NodeName, ReadinessPolicy, Refusal,
+    SourcesError, UnknownNode,
 };
 
 use crate::{
@@ -175,6 +175,33 @@ pub enum BootstrapError {
     /// The run was interrupted.
     #[error("interrupted while {0}")]
     Cancelled(&'static str),
+    /// A node cannot have a kind.
+    #[error("{node} cannot run as {:?}", kind.as_str())]
+    #[non_exhaustive]
+    Kind {
+        /// The node.
+        node: NodeName,
+        /// The kind.
+        kind: KindName,
+        /// The cause.
+        source: DynError,
+    },
+    /// An initialisation command failed.
+    #[error("cannot initialise {node}")]
+    #[non_exhaustive]
+    Init {
+        /// The node.
+        node: NodeName,
+        /// The command and its output.
+        source: DynError,
+    },
+    /// The setup of the ready nodes failed.
+    #[error("cannot set up the cluster")]
+    #[non_exhaustive]
+    Setup {
+        /// The request and its answer.
+        source: DynError,
+    },
     /// An application that this one needs did not start.
     #[error("{app} needs {name}")]
     #[non_exhaustive]
@@ -189,6 +216,14 @@ pub enum BootstrapError {
 }
 
 impl BootstrapError {
+    pub(crate) fn kind(node: &NodeName, kind: &KindName, source: impl Into<DynError>) -> Self {
+        Self::Kind {
+            node: node.clone(),
+            kind: kind.clone(),
+            source: source.into(),
+        }
+    }
+
     /// The error of the dependency `name` of `app`.
     pub fn dependency(app: &str, name: &str, source: impl Into<DynError>) -> Self {
         Self::Dependency {

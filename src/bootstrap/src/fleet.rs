@@ -2,10 +2,13 @@
 //!
 //! Every node registers with the cluster's cfgsync registry. Its files are made from all registrations, and the backend writes them.
 
+mod provision;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
 };
 
 use cfgsync_core::Registry;
@@ -34,6 +37,10 @@ pub struct Fleet {
     index_offset: u64,
     /// Whether nodes get their configuration and command from the harness; otherwise the backend has its own.
     configures: bool,
+    /// Whether the backend prefers the image of an application to its program.
+    uses_images: bool,
+    /// The time limit of an initialisation command.
+    init_within: Duration,
     registry: Registry<NodeFiles>,
     /// Held from reading a registration to replacing it.
     changes: Mutex<()>,
@@ -48,6 +55,7 @@ impl Fleet {
         app: Arc<dyn Application>,
         deployer: &dyn Deployer,
         request: ClusterRequest,
+        init_within: Duration,
     ) -> Result<Self, BootstrapError> {
         Ok(Self {
             capabilities: app.capabilities().intersection(deployer.capabilities()),
@@ -58,6 +66,8 @@ impl Fleet {
             },
             index_offset: 0,
             configures: deployer.capabilities().contains(Capability::ConfigPatch),
+            uses_images: !deployer.needs_program(true),
+            init_within,
             registry: Registry::new(NodeFiles::new(app)),
             changes: Mutex::default(),
         })
@@ -71,6 +81,11 @@ impl Fleet {
     /// Whether its nodes get their configuration, with their peers, from the harness.
     pub(crate) fn configures(&self) -> bool {
         self.configures
+    }
+
+    /// The time after which a stopped node is killed, if its application sets one.
+    pub fn stop_grace(&self, node: &NodeName) -> Option<Duration> {
+        self.profile(node).shutdown.map(|shutdown| shutdown.grace)
     }
 
     /// The application of the nodes.
@@ -113,11 +128,10 @@ impl Fleet {
         nodes: &[ManagedNode],
         founding: bool,
     ) -> Result<Vec<NodeSighting>, BootstrapError> {
-        let ports = self.app().ports();
         let placements: Vec<Placement> = stream::iter(nodes.to_vec())
-            .map(|spec| {
-                let ports = &ports;
-                async move { self.control.place(&spec.name, ports).await }
+            .map(|spec| async move {
+                let ports = self.profile(&spec.name).ports;
+                self.control.place(&spec.name, &ports).await
             })
             // In order, so that a node has the same index in every run.
             .buffered(PLACEMENTS_MAX)
@@ -162,7 +176,7 @@ impl Fleet {
         &self,
         node: &NodeName,
     ) -> Result<NodeSighting, BootstrapError> {
-        let ports = self.app().ports();
+        let ports = self.profile(node).ports;
         let placement = self.control.replace_ports(node, &ports).await?;
         let _change = self.change();
         let mut record = self.record(node)?;
@@ -181,6 +195,13 @@ impl Fleet {
             return Ok(self.control.launch(node, &NodeCommand::default()).await?);
         }
         self.configure(node).await?;
+        self.write_data(node).await?;
+        self.launch_configured(node).await
+    }
+
+    async fn launch_configured(&self, node: &NodeName) -> Result<Instance, BootstrapError> {
+        self.control
+            .set_shutdown(node, self.profile(node).shutdown)?;
         let mut command = self.app().command(&self.record(node)?.plan);
         // Python buffers output that does not go to a terminal, so its lines would be missing in the log.
         let unbuffered = command.env.entry("PYTHONUNBUFFERED".to_owned());

@@ -3,7 +3,7 @@
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, NodeState, Operation, OptIns, Permit};
 
 use crate::{
-    BootstrapError, Fleet, PlannedOperation, ReadinessBarrier,
+    BootstrapError, Fleet, InitStage, PlannedOperation, ReadinessBarrier,
     orchestrator::{PORT_ATTEMPTS, taken_port},
     preflight,
 };
@@ -34,7 +34,11 @@ pub async fn join(request: JoinRequest<'_>) -> Result<NodeHandle, BootstrapError
     let mut attempt = 1;
     loop {
         inventory.update(|nodes| nodes.merge(sightings))?;
+        inventory.update(|nodes| nodes.set_kind(&node.name, fleet.profile(&node.name).kind))?;
         preflight::check_operations(&inventory.snapshot(), request.planned, request.opt_ins)?;
+        if attempt == 1 {
+            initialize(&request).await?;
+        }
         let started = start(&request).await;
         let conflict = started.as_ref().err().and_then(taken_port);
         let Some((name, port)) = conflict.filter(|_| attempt < PORT_ATTEMPTS) else {
@@ -55,6 +59,21 @@ pub async fn join(request: JoinRequest<'_>) -> Result<NodeHandle, BootstrapError
         sightings = vec![fleet.replace_ports(name).await?];
         attempt += 1;
     }
+}
+
+/// Initialises the data of the node, unless it begins with saved data.
+async fn initialize(request: &JoinRequest<'_>) -> Result<(), BootstrapError> {
+    let (fleet, name) = (request.fleet, &request.node.name);
+    if let Some((_, source)) = request.data {
+        if let Some(provisioning) = fleet.provisioning() {
+            provisioning.inherit(name, source);
+        }
+        return Ok(());
+    }
+    fleet
+        .initialize(name, InitStage::BeforeConfiguration)
+        .await?;
+    fleet.initialize(name, InitStage::BeforeStart).await
 }
 
 async fn start(request: &JoinRequest<'_>) -> Result<NodeHandle, BootstrapError> {

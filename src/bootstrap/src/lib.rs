@@ -16,6 +16,7 @@ mod error;
 mod faults;
 mod fleet;
 mod identity;
+mod init;
 mod join;
 mod ledger;
 mod legacy;
@@ -28,6 +29,7 @@ mod peers;
 mod preflight;
 mod progress;
 mod provider_error;
+mod provisioning;
 mod reap;
 mod shared_inventory;
 mod shutdown;
@@ -38,7 +40,7 @@ pub use application::{
     SelfDescription, Transport,
 };
 pub use attach::{AttachError, AttachProvider, DiscoveredNode, Discovery, MissingNode};
-pub use barrier::{NodeReadiness, ReadinessBarrier};
+pub use barrier::{NodeReadiness, ReadinessBarrier, probe_within};
 pub use cluster_files::{ClusterFileError, ClusterFiles, DescribedCluster};
 pub use compatibility::{Incompatibility, UnknownField};
 pub use deployer::{
@@ -49,6 +51,7 @@ pub use discovery::Missing;
 pub use error::BootstrapError;
 pub use faults::{DiskChange, FaultSupport};
 pub use fleet::Fleet;
+pub use init::{InitOutcome, InitRunner};
 pub use join::{JoinRequest, join};
 pub use ledger::{
     AbandonedRun, KnownRuns, LedgerError, Resource, RunLedger, known_runs, newer_runs,
@@ -60,6 +63,7 @@ pub use patch::{PatchError, apply_overrides};
 pub use preflight::{PlannedOperation, PlannedRefusal, ValidationError};
 pub use progress::{Progress, Silent};
 pub use provider_error::{NodeAction, ProviderError};
+pub use provisioning::{InitStage, NodeProfile, Provisioning, assign_kind};
 pub use reap::{ReapError, ReapReport};
 pub use shared_inventory::SharedInventory;
 pub use shutdown::{Shutdown, StopSignal, UnknownSignal};

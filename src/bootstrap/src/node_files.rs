@@ -6,10 +6,11 @@ use std::{
 };
 
 use cfgsync_core::{ArtifactFile, Deployment, Nodes};
-use trellis_domain::ManagedNode;
+use trellis_domain::{ManagedNode, NodeName};
 
 use crate::{
-    Application, BootstrapError, NodePlan, PatchError, PeerPlan, apply_overrides, peers::seeds,
+    Application, BootstrapError, NodePlan, PatchError, PeerPlan, Provisioning, apply_overrides,
+    peers::seeds,
 };
 
 /// The registration of a node, with all data for its own files and those of its peers.
@@ -24,6 +25,7 @@ pub(crate) struct NodeRecord {
 /// Makes the files of nodes: those of the application, with the scenario's overrides.
 pub(crate) struct NodeFiles {
     pub(crate) app: Arc<dyn Application>,
+    pub(crate) provisioning: Option<Arc<dyn Provisioning>>,
     /// Borrowed peers, which do not register.
     borrowed_peers: Mutex<Vec<PeerPlan>>,
 }
@@ -31,6 +33,7 @@ pub(crate) struct NodeFiles {
 impl NodeFiles {
     pub(crate) fn new(app: Arc<dyn Application>) -> Self {
         Self {
+            provisioning: app.provisioning(),
             app,
             borrowed_peers: Mutex::default(),
         }
@@ -47,7 +50,7 @@ impl NodeFiles {
     }
 
     /// The peers of a node. Managed peers are those that the scenario names, or all founding nodes for a founding node, or all nodes for one that joins later. Borrowed peers are always included.
-    fn peers(&self, node: &NodeRecord, nodes: &Nodes<NodeRecord>) -> Vec<PeerPlan> {
+    pub(crate) fn peers(&self, node: &NodeRecord, nodes: &Nodes<NodeRecord>) -> Vec<PeerPlan> {
         let others = nodes
             .values()
             .filter(|other| other.plan.name != node.plan.name);
@@ -61,10 +64,15 @@ impl NodeFiles {
 
     fn patch(
         &self,
+        node: &NodeName,
         files: &mut [ArtifactFile],
         overrides: &BTreeMap<String, String>,
     ) -> Result<(), PatchError> {
-        let config = self.app.config_artifact();
+        let profile = self.provisioning.as_ref().map(|it| it.profile(node));
+        let config = match &profile {
+            Some(profile) if profile.kind.is_some() => profile.config_artifact.as_deref(),
+            _ => self.app.config_artifact(),
+        };
         let config = files.iter_mut().find(|file| Some(&*file.path) == config);
         let Some(file) = config else {
             return Err(PatchError::NoConfig {
@@ -97,7 +105,7 @@ impl Deployment for NodeFiles {
                     source,
                 })?;
         if !node.spec.overrides.is_empty() {
-            self.patch(&mut files, &node.spec.overrides)
+            self.patch(name, &mut files, &node.spec.overrides)
                 .map_err(|source| BootstrapError::Patch {
                     node: name.clone(),
                     source,

@@ -9,6 +9,7 @@ use std::{
     hash::{DefaultHasher, Hash, Hasher},
     path::PathBuf,
     sync::Arc,
+    time::Duration,
 };
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -24,9 +25,9 @@ use trellis_domain::{
 };
 
 use crate::{
-    Application, AttachProvider, BootstrapError, ClusterRequest, Deployer, Fleet, MissingNode,
-    NodeOperations, PlannedOperation, Progress, ReadinessBarrier, SharedInventory, UnknownField,
-    discovery,
+    Application, AttachProvider, BootstrapError, ClusterRequest, Deployer, Fleet, InitStage,
+    MissingNode, NodeOperations, PlannedOperation, Progress, ReadinessBarrier, SharedInventory,
+    UnknownField, discovery,
     identity::{BorrowedNode, identify_borrowed},
     is_disk_full, log_file,
     peers::borrowed_peers,
@@ -154,15 +155,20 @@ impl Attempt<'_> {
         let managed = self.deploy(&queried).await?;
         let inventory = SharedInventory::new(self.merge(managed, &queried, &borrowed.missing)?);
         self.inventory = Some(inventory.clone());
-        // All waits of nodes for each other share one deadline.
-        let since = Instant::now();
-        self.launch_in_waves(&inventory, since).await?;
+        if let Some(provisioning) = app.provisioning() {
+            provisioning.attach(&inventory);
+        }
+        let since = self.launch_in_waves(&inventory).await?;
         // Steps 7 and 8: readiness and preflight.
         let nodes: Vec<NodeHandle> = inventory.snapshot().nodes().cloned().collect();
         let (barrier, policy) = (self.barrier(&inventory), self.request.spec.readiness);
         let unknown = barrier
             .admit(&nodes, policy, borrowed.missing.len(), since)
             .await?;
+        // Nodes that join borrowed ones are part of a cluster that is set up.
+        if queried.is_empty() {
+            self.set_up(&inventory).await?;
+        }
         info!(
             nodes = inventory.snapshot().len(),
             missing = borrowed.missing.len(),
@@ -192,7 +198,8 @@ impl Attempt<'_> {
         let app = Arc::clone(&self.request.app);
         let own = cluster.network.clone();
         let opening = self.opening.lock().await;
-        let mut fleet = Fleet::open(app, &*self.request.deployer, cluster).await?;
+        let within = self.request.spec.ready_within;
+        let mut fleet = Fleet::open(app, &*self.request.deployer, cluster, within).await?;
         if !borrowed.is_empty() {
             let mut foreign = borrowed
                 .iter()
@@ -221,6 +228,11 @@ impl Attempt<'_> {
         let mut inventory = NodeInventory::adopting(spec.adopted.clone());
         let sightings = borrowed.iter().map(|queried| queried.sighting.clone());
         inventory.merge(managed.into_iter().chain(sightings))?;
+        if let Some(fleet) = &self.fleet {
+            for node in spec.sources.managed() {
+                inventory.set_kind(&node.name, fleet.profile(&node.name).kind)?;
+            }
+        }
         for name in silent(&inventory, borrowed) {
             inventory.set_state(&name, NodeState::Unreachable)?;
         }
@@ -238,24 +250,30 @@ impl Attempt<'_> {
         Ok(inventory)
     }
 
-    /// Step 6: sets the peers of the managed nodes and starts them, as concurrently as their connections allow.
+    /// Step 6: sets the peers of the managed nodes, initialises them and starts them, as concurrently as their connections and kinds allow.
+    ///
+    /// All waits share one deadline, which initialisation does not use up. Returns the time from which it counts.
     async fn launch_in_waves(
         &self,
         inventory: &SharedInventory,
-        since: Instant,
-    ) -> Result<(), BootstrapError> {
+    ) -> Result<Instant, BootstrapError> {
+        let mut since = Instant::now();
         let Some(fleet) = &self.fleet else {
-            return Ok(());
+            return Ok(since);
         };
         let nodes: Vec<NodeHandle> = inventory.snapshot().nodes().cloned().collect();
         fleet.set_borrowed_peers(borrowed_peers(&nodes, &self.request.app.ports()));
         fleet.reach_borrowed(&nodes).await?;
         let known: Vec<NodeName> = nodes.iter().map(|node| node.name().clone()).collect();
-        let waves = start_waves(self.request.spec.sources.managed(), &known)?;
+        let managed = fleet.with_start_order(self.request.spec.sources.managed());
+        let waves = start_waves(&managed, &known)?;
         let last = waves.len().saturating_sub(1);
-        let deadline = since + self.request.spec.ready_within;
+        let names: Vec<NodeName> = managed.iter().map(|node| node.name.clone()).collect();
+        since += initialize_all(fleet, &names, InitStage::BeforeConfiguration).await?;
         for (position, wave) in waves.iter().enumerate() {
             let names: Vec<NodeName> = wave.iter().map(|node| node.name.clone()).collect();
+            since += initialize_all(fleet, &names, InitStage::BeforeStart).await?;
+            let deadline = since + self.request.spec.ready_within;
             let launches = launch_all(fleet, inventory, &names);
             // A node that is not started by the deadline is not ready, which the barrier reports.
             if let Ok(launched) = timeout_at(deadline, launches).await {
@@ -270,7 +288,17 @@ impl Attempt<'_> {
                     .await?;
             }
         }
-        Ok(())
+        Ok(since)
+    }
+
+    async fn set_up(&self, inventory: &SharedInventory) -> Result<(), BootstrapError> {
+        let Some(provisioning) = self.fleet.as_ref().and_then(|fleet| fleet.provisioning()) else {
+            return Ok(());
+        };
+        let nodes: Vec<NodeHandle> = inventory.snapshot().nodes().cloned().collect();
+        let done = provisioning.set_up(&nodes, self.request.spec.ready_within);
+        done.await
+            .map_err(|source| BootstrapError::Setup { source })
     }
 
     fn barrier<'a>(&'a self, inventory: &'a SharedInventory) -> ReadinessBarrier<'a> {
@@ -326,6 +354,21 @@ fn index_offset(network: &str) -> u64 {
     let mut hasher = DefaultHasher::new();
     network.hash(&mut hasher);
     ((hasher.finish() >> 32) + 1) << 16
+}
+
+/// Initialises placed nodes concurrently. Returns the time that it took.
+async fn initialize_all(
+    fleet: &Fleet,
+    nodes: &[NodeName],
+    stage: InitStage,
+) -> Result<Duration, BootstrapError> {
+    let begun = Instant::now();
+    stream::iter(nodes.to_vec())
+        .map(|node| async move { fleet.initialize(&node, stage).await })
+        .buffer_unordered(LAUNCHES_MAX)
+        .try_collect::<()>()
+        .await?;
+    Ok(begun.elapsed())
 }
 
 /// Starts placed nodes concurrently, and records each start.

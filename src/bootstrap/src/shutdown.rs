@@ -46,7 +46,9 @@ impl FromStr for StopSignal {
     fn from_str(text: &str) -> Result<Self, UnknownSignal> {
         let name = text.strip_prefix("SIG").unwrap_or(text);
         let known = Self::NAMES.into_iter().find(|known| *known == name);
-        known.map(Self).ok_or_else(|| UnknownSignal(text.to_owned()))
+        known
+            .map(Self)
+            .ok_or_else(|| UnknownSignal(text.to_owned()))
     }
 }
 

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 
 use crate::{
-    Endpoint, MergeError, NetworkIdentity, NodeHandle, NodeName, NodeSighting, NodeState, PeerId,
-    merge::merge, name::join,
+    ClusterContext, Endpoint, KindName, MergeError, NetworkIdentity, NodeHandle, NodeName,
+    NodeSighting, NodeState, PeerId, merge::merge, name::join,
 };
 
 /// An unknown node name; the message lists the known names.
@@ -44,6 +44,7 @@ pub struct NodeInventory {
     sightings: BTreeSet<NodeSighting>,
     adopted: BTreeSet<NodeName>,
     nodes: BTreeMap<NodeName, NodeHandle>,
+    context: ClusterContext,
 }
 
 impl NodeInventory {
@@ -131,6 +132,28 @@ impl NodeInventory {
             self.version += 1;
         }
         Ok(())
+    }
+
+    /// Sets the kind of a node.
+    ///
+    /// # Errors
+    /// An unknown node.
+    pub fn set_kind(&mut self, name: &NodeName, kind: Option<KindName>) -> Result<(), UnknownNode> {
+        let node = self.node_mut(name)?;
+        if node.kind != kind {
+            node.facts_mut().kind = kind;
+            self.version += 1;
+        }
+        Ok(())
+    }
+
+    /// Links all nodes, also later ones, to the state of their application.
+    pub fn set_context(&mut self, context: ClusterContext) {
+        for node in self.nodes.values_mut() {
+            node.facts_mut().context = context.clone();
+        }
+        self.context = context;
+        self.version += 1;
     }
 
     /// Records a start of a node: its instance, one more incarnation, and the state [`NodeState::Starting`].
@@ -225,7 +248,9 @@ impl NodeInventory {
                 facts.state = before.state.clone();
                 facts.incarnation = before.incarnation;
                 facts.instance.clone_from(&before.instance);
+                facts.kind.clone_from(&before.kind);
             }
+            facts.context = self.context.clone();
             nodes.insert(name, NodeHandle::new(facts));
         }
         if nodes != self.nodes {

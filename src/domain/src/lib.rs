@@ -5,9 +5,11 @@
 //! Suggested reading order: [`NodeName`] and [`NodeIdentity`], [`Origin`] and [`Ownership`], [`Capability`], [`NodeHandle`], [`NodeInventory`], [`ScenarioSources`], [`Permit`] and [`OwnedNode`].
 
 mod capability;
+mod context;
 mod endpoint;
 mod evidence;
 mod inventory;
+mod kind;
 mod merge;
 mod name;
 mod network;
@@ -20,11 +22,13 @@ mod secret;
 mod sources;
 
 pub use capability::{Capability, CapabilitySet};
+pub use context::ClusterContext;
 pub use endpoint::{Endpoint, EndpointError, HostPort};
 pub use evidence::{Evidence, NoEvidence};
 pub use inventory::{InventoryError, NodeInventory, UnknownNode};
+pub use kind::{KindCounts, KindCountsError, NodeKinds};
 pub use merge::MergeError;
-pub use name::{AppName, ClusterName, EndpointName, NameError, NodeName, PeerId, RunId};
+pub use name::{AppName, ClusterName, EndpointName, KindName, NameError, NodeName, PeerId, RunId};
 pub use network::{NetworkIdentity, NetworkMismatch, UnknownIdentity};
 pub use node::{NoEndpoint, NodeFacts, NodeHandle, NodeIdentity, NodeSighting, NodeState};
 pub use operation::{Operation, OptIns, Permit, Refusal};

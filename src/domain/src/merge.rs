@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 
 use crate::{
-    CapabilitySet, Credential, Endpoint, HostPort, NetworkIdentity, NetworkMismatch, NodeIdentity,
-    NodeName, NodeSighting, NodeState, Origin, Ownership, PeerId, node::NodeFacts,
+    CapabilitySet, ClusterContext, Credential, Endpoint, HostPort, NetworkIdentity,
+    NetworkMismatch, NodeIdentity, NodeName, NodeSighting, NodeState, Origin, Ownership, PeerId,
+    node::NodeFacts,
 };
 
 /// Contradicting sightings.
@@ -200,6 +201,8 @@ fn join(group: &[&NodeSighting], adopted: &BTreeSet<NodeName>) -> Result<NodeFac
             .iter()
             .flat_map(|sighting| sighting.endpoints.iter().cloned())
             .collect(),
+        kind: None,
+        context: ClusterContext::default(),
         credential: credential(name, group)?,
         network,
         state: NodeState::default(),

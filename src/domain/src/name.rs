@@ -178,6 +178,11 @@ name!(
     "endpoint name"
 );
 name!(
+    /// The name of a kind of node, such as `sentinel`.
+    KindName,
+    "kind name"
+);
+name!(
     /// The name of a cluster that `trellis up` started, such as `demo`.
     ClusterName,
     "cluster name"

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::{
-    CapabilitySet, Credential, Endpoint, HostPort, NetworkIdentity, NodeName, Origin, Ownership,
-    PeerId, name::join,
+    CapabilitySet, ClusterContext, Credential, Endpoint, HostPort, KindName, NetworkIdentity,
+    NodeName, Origin, Ownership, PeerId, name::join,
 };
 
 /// The identity of a node: two sightings with the same identity are one node.
@@ -160,6 +160,10 @@ pub struct NodeFacts {
     pub incarnation: u32,
     /// Its process, container or pod, such as `pid 4711`.
     pub instance: Option<String>,
+    /// Its kind, if the scenario gave it one.
+    pub kind: Option<KindName>,
+    /// The state of its application for the cluster.
+    pub context: ClusterContext,
 }
 
 impl NodeHandle {

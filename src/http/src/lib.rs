@@ -13,6 +13,7 @@
 mod body;
 mod client;
 mod error;
+mod private_tls;
 mod proxy;
 mod rate_limit;
 mod tls;
@@ -20,4 +21,5 @@ mod tls;
 pub use body::{BodyError, body};
 pub use client::{builder, client, unix_client, without_redirects};
 pub use error::HttpError;
+pub use private_tls::{PrivateTls, TlsError};
 pub use rate_limit::RateLimit;

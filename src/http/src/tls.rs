@@ -23,7 +23,7 @@ pub(crate) fn system_config() -> ClientConfig {
         .with_no_client_auth()
 }
 
-static PROVIDER: LazyLock<Arc<CryptoProvider>> =
+pub(crate) static PROVIDER: LazyLock<Arc<CryptoProvider>> =
     LazyLock::new(|| Arc::new(ring::default_provider()));
 
 /// Verifies against the system's authorities; `None` if the system has no certificates.

@@ -13,8 +13,8 @@ use serde::{
     de::{Error, MapAccess, Unexpected, Visitor, value::MapAccessDeserializer},
 };
 use trellis_domain::{
-    AppName, ClusterName, ManagedNode, NodeName, ReadinessPolicy, ScenarioSources, ScenarioSpec,
-    SourcesError,
+    AppName, ClusterName, KindCounts, ManagedNode, NodeKinds, NodeName, ReadinessPolicy,
+    ScenarioSources, ScenarioSpec, SourcesError,
 };
 use trellis_settings::{
     ClusterSettings, CredentialError, FileVersion, Limit, LimitError, NodeSettings, Scalars,
@@ -35,6 +35,7 @@ pub struct UpSpec {
     pub on: Option<String>,
     name: Option<ClusterName>,
     nodes: Nodes,
+    kinds: Option<KindCounts>,
     attach: Option<ClusterSettings>,
     external: BTreeMap<NodeName, NodeSettings>,
     readiness: Option<Readiness>,
@@ -187,6 +188,14 @@ pub enum SpecError {
         /// The cause.
         source: SourcesError,
     },
+    /// Kinds for another number of nodes.
+    #[error("the kinds are for {kinds} nodes, but there are {nodes}")]
+    Kinds {
+        /// The sum of the numbers in `kinds`.
+        kinds: usize,
+        /// The number of nodes.
+        nodes: usize,
+    },
     /// Too many nodes.
     #[error(transparent)]
     Limit(#[from] LimitError),
@@ -215,6 +224,38 @@ impl UpSpec {
             file: file.to_owned(),
             nodes: Nodes::Numbered(count),
             ..Self::default()
+        }
+    }
+
+    /// The same with the kinds of its nodes.
+    #[must_use]
+    pub fn with_kinds(self, kinds: KindCounts) -> Self {
+        let kinds = Some(kinds);
+        Self { kinds, ..self }
+    }
+
+    /// The kinds of the nodes to start, in the order of their names.
+    ///
+    /// # Errors
+    /// Kinds for another number of nodes.
+    pub fn kinds(&self) -> Result<NodeKinds, SpecError> {
+        let nodes = self.managed()?;
+        match &self.kinds {
+            None => Ok(NodeKinds::new()),
+            Some(kinds) if kinds.nodes() == nodes.len() => {
+                Ok(kinds.assign(nodes.into_iter().map(|node| node.name)))
+            }
+            Some(kinds) => Err(SpecError::Kinds {
+                kinds: kinds.nodes(),
+                nodes: nodes.len(),
+            }),
+        }
+    }
+
+    fn managed(&self) -> Result<Vec<ManagedNode>, LimitError> {
+        match (&self.nodes, &self.kinds) {
+            (Nodes::Numbered(0), Some(kinds)) => Nodes::Numbered(kinds.nodes()).managed(),
+            (nodes, _) => nodes.managed(),
         }
     }
 
@@ -247,7 +288,7 @@ impl UpSpec {
             external.push(node.map_err(failed(name.as_str()))?);
         }
         let mut credential = None;
-        let nodes = self.nodes.managed()?;
+        let nodes = self.managed()?;
         let sources = match &self.attach {
             Some(_) if !nodes.is_empty() => return Err(SpecError::TwoSources { file }),
             Some(cluster) => {

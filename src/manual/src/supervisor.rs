@@ -15,7 +15,7 @@ use trellis_bootstrap::{
     Application, AttachProvider, BootstrapError, Deployer, FaultSupport, Progress, RunLedger,
     in_one_line,
 };
-use trellis_domain::{ClusterName, NodeName, Ownership, RunId, ScenarioSpec};
+use trellis_domain::{ClusterName, NodeKinds, NodeName, Ownership, RunId, ScenarioSpec};
 use trellis_report::inventory_table;
 use trellis_runtime::{
     Cluster, ClusterPlan, Dependency, Journal, OwnedCluster, Run, RunRequest, SingleScenario,
@@ -63,6 +63,8 @@ pub struct UpOptions {
     pub out: Option<PathBuf>,
     /// The applications that start before the cluster.
     pub dependencies: Vec<Dependency>,
+    /// The kinds of its managed nodes.
+    pub kinds: NodeKinds,
     /// What its later faults need.
     pub faults: FaultSupport,
     /// Called when the cluster is ready, to start its observers.
@@ -187,7 +189,7 @@ fn left_behind(ledger: &RunLedger) -> Option<String> {
 /// Brings the cluster up, keeps it, and releases it. `None` if its end was requested before it was ready.
 async fn supervise(
     request: &UpRequest,
-    options: UpOptions,
+    mut options: UpOptions,
     folder: &Path,
     run: &Arc<Run>,
     supervisor: &Supervisor,
@@ -198,21 +200,18 @@ async fn supervise(
             request.progress.note(&in_one_line(&error));
         }
     };
-    let booted = boot(
-        request,
-        options.dependencies,
-        options.faults,
-        folder,
-        run,
-        record.journal(),
-    )
-    .await;
+    let on_ready = options.on_ready.take();
+    let booted = boot(request, options, folder, run, record.journal()).await;
     let Some(owned) = booted.inspect_err(|error| finish(&[in_one_line(error)], false))? else {
         finish(&[], true);
         return Ok(None);
     };
-    if let Some(on_ready) = options.on_ready {
+    if let Some(on_ready) = on_ready {
         on_ready(owned.cluster());
+    }
+    let provisioning = owned.cluster().app().provisioning();
+    if let Some(access) = provisioning.and_then(|it| it.access()) {
+        request.progress.note(&access);
     }
     request
         .progress
@@ -268,8 +267,7 @@ async fn keep(request: &UpRequest, owned: &OwnedCluster, supervisor: &Supervisor
 
 async fn boot(
     request: &UpRequest,
-    dependencies: Vec<Dependency>,
-    faults: FaultSupport,
+    options: UpOptions,
     folder: &Path,
     run: &Arc<Run>,
     journal: Journal,
@@ -278,7 +276,8 @@ async fn boot(
     let (id, app) = (run.ledger().run().to_string(), Arc::clone(&request.app));
     let mut plan = ClusterPlan::new(id, request.spec.clone(), app, folder);
     plan.logs.clone_from(&logs);
-    (plan.dependencies, plan.faults) = (dependencies, faults);
+    (plan.dependencies, plan.faults) = (options.dependencies, options.faults);
+    plan.kinds = options.kinds;
     // A task of its own, so that a panic in an application is an error.
     match tokio::spawn(Arc::clone(run).boot(plan, journal)).await? {
         Ok(cluster) => Ok(Some(cluster)),

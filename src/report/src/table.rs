@@ -41,7 +41,10 @@ pub fn inventory_table(inventory: &NodeInventory) -> String {
     ];
     let row = |node: &NodeHandle| {
         vec![
-            node.name().to_string(),
+            match &node.kind {
+                Some(kind) => format!("{node} ({kind})"),
+                None => node.name().to_string(),
+            },
             list(&node.origins),
             node.ownership.to_string(),
             node.state.to_string(),

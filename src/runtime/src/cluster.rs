@@ -12,11 +12,11 @@ use tracing::warn;
 use trellis_bootstrap::{
     Application, BootstrapError, BootstrapRequest, Fleet, MissingNode, NodeOperations,
     PlannedOperation, Progress, ProviderError, ReadinessBarrier, SharedInventory, UnknownField,
-    bootstrap,
+    assign_kind, bootstrap,
 };
 use trellis_domain::{
-    Evidence, NodeHandle, NodeName, NodeState, Operation, Permit, ReadinessPolicy, ScenarioSources,
-    ScenarioSpec, UnknownNode,
+    Evidence, NodeHandle, NodeKinds, NodeName, NodeState, Operation, Permit, ReadinessPolicy,
+    ScenarioSources, ScenarioSpec, UnknownNode,
 };
 use trellis_observation::{ObservationConfig, ObservationHandle, ObservationRuntime, Observer};
 use trellis_report::ClusterEvent;
@@ -66,13 +66,21 @@ impl Cluster {
     ///
     /// # Errors
     /// See [`bootstrap`]. A failed start is cleaned up.
-    pub async fn boot(
+    pub async fn boot(request: BootstrapRequest, journal: Journal) -> Result<Self, BootstrapError> {
+        Self::boot_with_kinds(request, &NodeKinds::new(), journal).await
+    }
+
+    pub(crate) async fn boot_with_kinds(
         mut request: BootstrapRequest,
+        kinds: &NodeKinds,
         journal: Journal,
     ) -> Result<Self, BootstrapError> {
         let access = request.deployer.port_access();
         if let Some(app) = request.app.for_cluster(&request.cluster.logs, access) {
             request.app = app;
+        }
+        for (node, kind) in kinds {
+            assign_kind(&*request.app, node, kind)?;
         }
         let id = request.cluster.network.clone();
         let spec = request.spec.clone();
@@ -85,6 +93,7 @@ impl Cluster {
             spec.app
         ));
         let logs = NodeLogs::new(request.cluster.logs.clone(), app.log_alarms());
+        let logs = logs.with_kinds(app.provisioning());
         let tasks = Tasks::child_of(&request.cancel);
         if !spec.sources.managed().is_empty() {
             tasks.spawn("logs", logs.clone().follow(journal.clone()));
@@ -309,6 +318,9 @@ impl Cluster {
     /// Resources that could not be removed.
     pub async fn release(&self) -> Result<(), ProviderError> {
         end(&self.inner.tasks).await;
+        if let Some(provisioning) = self.inner.app.provisioning() {
+            provisioning.release();
+        }
         match &self.inner.fleet {
             Some(fleet) => fleet.control().teardown().await,
             None => Ok(()),

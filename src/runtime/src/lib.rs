@@ -9,6 +9,7 @@ mod faults;
 mod hooks;
 mod join;
 mod journal;
+mod kinds;
 mod logs;
 mod monitor;
 mod operations;

@@ -14,7 +14,9 @@ use std::{
 };
 
 use tokio::time::{MissedTickBehavior, interval};
-use trellis_bootstrap::{LogAlarms, backend::node_log::Marker, is_disk_full, log_file};
+use trellis_bootstrap::{
+    LogAlarms, Provisioning, backend::node_log::Marker, is_disk_full, log_file,
+};
 use trellis_domain::NodeName;
 use trellis_report::ClusterEvent;
 
@@ -27,10 +29,12 @@ const READ_EVERY: Duration = Duration::from_millis(250);
 const KEPT_BYTES: (u64, u64) = (4 << 20, 12 << 20);
 
 /// The logs of the nodes of a cluster. Cheap to clone; clones share the results.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub(crate) struct NodeLogs {
     folder: PathBuf,
     alarms: Arc<LogAlarms>,
+    /// Knows the patterns of nodes with a kind.
+    provisioning: Option<Arc<dyn Provisioning>>,
     readers: Arc<Mutex<BTreeMap<NodeName, LogReader>>>,
     /// Why logs may be incomplete or unread, such as a disk that was full at some time.
     failure: Arc<OnceLock<String>>,
@@ -55,9 +59,24 @@ impl NodeLogs {
         Self {
             folder,
             alarms: Arc::new(alarms),
+            provisioning: None,
             readers: Arc::default(),
             failure: Arc::default(),
         }
+    }
+
+    /// The same, with the patterns of the kinds of `provisioning`.
+    pub(crate) fn with_kinds(self, provisioning: Option<Arc<dyn Provisioning>>) -> Self {
+        Self {
+            provisioning,
+            ..self
+        }
+    }
+
+    fn alarms_of(&self, node: &NodeName) -> Arc<LogAlarms> {
+        let profile = self.provisioning.as_ref().map(|it| it.profile(node));
+        let of_kind = profile.filter(|profile| profile.kind.is_some());
+        of_kind.map_or_else(|| Arc::clone(&self.alarms), |it| Arc::new(it.alarms))
     }
 
     fn readers(&self) -> MutexGuard<'_, BTreeMap<NodeName, LogReader>> {
@@ -120,7 +139,7 @@ impl NodeLogs {
             logs.read_all(true);
             for (node, reader) in logs.readers().iter_mut() {
                 let path = log_file(&logs.folder, node);
-                reader.find_hidden_alarms(&path, &logs.alarms, &allowed);
+                reader.find_hidden_alarms(&path, &logs.alarms_of(node), &allowed);
                 if let Err(error) = cut_middle(&path, KEPT_BYTES) {
                     // The complete log is kept.
                     tracing::warn!(%error, path = %path.display(), "cannot shorten a log");
@@ -150,9 +169,10 @@ impl NodeLogs {
                 continue;
             };
             let path = log_file(&self.folder, &node);
+            let alarms = self.alarms_of(&node);
             let mut readers = self.readers();
             let reader = readers.entry(node).or_default();
-            reader.update(&path, &self.alarms, is_last);
+            reader.update(&path, &alarms, is_last);
         }
     }
 

@@ -8,27 +8,29 @@ use std::{
 
 use futures::future::join_all;
 use tracing::warn;
-use trellis_bootstrap::{Fleet, LogTail, NodeOperations, ProviderError, StopReport};
+use trellis_bootstrap::{Fleet, Instance, LogTail, NodeOperations, ProviderError, StopReport};
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, NodeState, Operation, Permit};
 use trellis_report::ClusterEvent;
 
 use crate::{Cluster, OperationError, recording::record_nodes};
 
-/// The time for a node to end after a stop request; then it is killed.
+/// The default time for a node to end after a stop request; then it is killed.
 const STOP_GRACE: Duration = Duration::from_secs(5);
 /// The number of log lines in an error.
 const LOG_LINES: usize = 10;
 
 /// Operations run on the caller's task. Dropping a future may leave an operation incomplete; [`Cluster::release`] handles that.
 impl Cluster {
-    /// Requests the end of a node, and kills it after 5 s.
+    /// Requests the end of a node, and kills it after the grace period of its application, by default 5 s.
     ///
     /// # Errors
     /// A refusal, or a node that is still running.
     pub async fn stop(&self, name: &NodeName) -> Result<StopReport, OperationError> {
         let permit = self.permit(name, Operation::Stop)?;
+        let grace = self.inner.fleet.as_ref().and_then(|it| it.stop_grace(name));
+        let grace = grace.unwrap_or(STOP_GRACE);
         let (report, took) = self
-            .execute(&permit, |node| node.stop(&permit, STOP_GRACE))
+            .execute(&permit, |node| node.stop(&permit, grace))
             .await?;
         let how = match (&report.crash, report.forced) {
             (Some(crash), _) => {
@@ -40,7 +42,12 @@ impl Cluster {
                     });
                 "crashed"
             }
-            (None, true) => "had to be killed",
+            (None, true) => {
+                self.inner.progress.note(&format!(
+                    "{name} did not end within {grace:?} and had to be killed; `stop` in its application file sets the signal and the time"
+                ));
+                "had to be killed"
+            }
             (None, false) => "ended",
         };
         let how = format!("{how} after {:?}", report.took);
@@ -242,9 +249,18 @@ impl Cluster {
     }
 
     async fn start_again(&self, permit: &Permit) -> Result<NodeHandle, OperationError> {
-        let name = permit.name();
         let (instance, took) = self.execute(permit, |node| node.start(permit)).await?;
         self.record_operation(permit, took, &instance.label);
+        self.admit(permit, instance).await
+    }
+
+    /// Records a start, and waits until the node is ready.
+    pub(crate) async fn admit(
+        &self,
+        permit: &Permit,
+        instance: Instance,
+    ) -> Result<NodeHandle, OperationError> {
+        let name = permit.name();
         let failed = OperationError::bootstrap(permit.operation(), name);
         let inventory = &self.inner.inventory;
         inventory.started(name, instance).map_err(failed)?;

@@ -103,6 +103,7 @@ impl Deployment {
             folder.path(),
         );
         plan.dependencies = dependencies;
+        plan.kinds.clone_from(&scenario.kinds);
         plan.operations.clone_from(&scenario.plan.operations);
         let owned = match Arc::clone(&run).boot(plan, record.journal()).await {
             Ok(owned) => owned,

@@ -253,7 +253,7 @@ impl fmt::Display for Finally {
 impl Expectation for Finally {
     fn plan(&self, plan: &mut Plan) {
         plan.require_statement(self, &self.statement);
-        if let Ok((nodes, _)) = parse_statement(&self.statement)
+        if let Ok((nodes, ..)) = parse_statement(&self.statement)
             && let Err(problem) = nodes.check_awaitable()
         {
             plan.refuse(format!("{self}: {problem}"));

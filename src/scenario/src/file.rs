@@ -10,7 +10,7 @@ use std::{
 };
 
 use serde::{Deserialize, Deserializer, de::Error as _};
-use trellis_domain::NodeName;
+use trellis_domain::{KindCounts, NodeName};
 use trellis_settings::{
     ClusterSettings, FileVersion, NodeSettings, Scalars, TomlError, parse_toml,
     parse_versioned_toml, process_variable, read_text,
@@ -32,9 +32,11 @@ pub struct ScenarioFile {
     name: Option<String>,
     /// The application: its name, or its file relative to this one, such as `apps/etcd.toml`.
     pub app: Option<String>,
-    /// How many nodes the scenario starts: by default 3, or none if it borrows nodes.
+    /// How many nodes the scenario starts: by default 3, or those of `kinds`, or none if it borrows nodes.
     #[serde(default = "default_nodes")]
     pub nodes: usize,
+    /// The kinds of the nodes, such as "2 data and 3 sentinel".
+    pub kinds: Option<KindCounts>,
     /// How long the workloads run.
     #[serde(deserialize_with = "duration")]
     pub run_for: Duration,
@@ -159,6 +161,9 @@ impl ScenarioFile {
         if nodes.is_none() && (file.attach.is_some() || !file.external.is_empty()) {
             file.nodes = 0;
         }
+        if let Some(kinds) = file.kinds.as_ref().filter(|_| nodes.is_none()) {
+            file.nodes = kinds.nodes();
+        }
         let path = path.to_owned();
         Ok(Self { path, ..file })
     }
@@ -181,6 +186,9 @@ impl ScenarioFile {
             .topology(Topology { nodes, shape })
             .application(app)
             .run_for(self.run_for);
+        if let Some(kinds) = &self.kinds {
+            scenario = scenario.kinds(&kinds.to_string());
+        }
         if let Some(seed) = self.seed {
             scenario = scenario.seed(seed);
         }

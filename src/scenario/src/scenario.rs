@@ -5,7 +5,8 @@ use std::{collections::BTreeMap, fmt, panic::Location, path::PathBuf, sync::Arc,
 use thiserror::Error;
 use trellis_bootstrap::AttachProvider;
 use trellis_domain::{
-    AttachSpec, Credential, ExternalNode, ManagedNode, ScenarioSources, ScenarioSpec,
+    AttachSpec, Credential, ExternalNode, KindCounts, ManagedNode, NodeKinds, ScenarioSources,
+    ScenarioSpec,
 };
 use trellis_runtime::Dependency;
 use trellis_sessions::AppRegistry;
@@ -22,6 +23,7 @@ pub struct Scenario {
     pub(crate) location: (String, u32),
     pub(crate) app: ScenarioApp,
     pub(crate) spec: ScenarioSpec,
+    pub(crate) kinds: NodeKinds,
     pub(crate) providers: Vec<Arc<dyn AttachProvider>>,
     pub(crate) plan: Plan,
     pub(crate) load: Load,
@@ -55,6 +57,7 @@ pub struct ScenarioBuilder {
     location: (String, u32),
     app: Option<ScenarioApp>,
     topology: Option<Topology>,
+    kinds: Option<KindCounts>,
     pub(crate) attach: Option<(AttachSpec, Option<Credential>)>,
     providers: Vec<Arc<dyn AttachProvider>>,
     /// Mistakes in its file.
@@ -77,6 +80,7 @@ impl Scenario {
             location: (caller.file().to_owned(), caller.line()),
             app: None,
             topology: None,
+            kinds: None,
             attach: None,
             mistakes: Vec::new(),
             providers: Vec::new(),
@@ -100,6 +104,19 @@ impl ScenarioBuilder {
     /// Sets the nodes and their connections.
     pub fn topology(mut self, topology: Topology) -> Self {
         self.topology = Some(topology);
+        self
+    }
+
+    /// Sets the kinds of the nodes of the topology, in their order: `"2 data and 3 sentinel"`. Without a topology, that is a full mesh of these nodes.
+    pub fn kinds(mut self, kinds: &str) -> Self {
+        match kinds.parse::<KindCounts>() {
+            Ok(kinds) => {
+                let mesh = Topology::full_mesh(kinds.nodes());
+                self.topology.get_or_insert(mesh);
+                self.kinds = Some(kinds);
+            }
+            Err(error) => self.mistakes.push(error.to_string()),
+        }
         self
     }
 
@@ -202,6 +219,7 @@ impl ScenarioBuilder {
             .flatten()
             .flat_map(Dependency::nodes)
             .collect();
+        let kinds = self.node_kinds(&nodes, &mut plan);
         let sources = self.sources(nodes, &mut plan);
         self.load.plan(&mut plan);
         let Some(app) = self.app else {
@@ -227,6 +245,7 @@ impl ScenarioBuilder {
             location: self.location,
             app,
             spec,
+            kinds,
             providers: self.providers,
             plan,
             load: self.load,
@@ -247,6 +266,26 @@ impl ScenarioBuilder {
             node.overrides.clone_from(&self.overrides);
         }
         nodes
+    }
+
+    fn node_kinds(&self, nodes: &[ManagedNode], plan: &mut Plan) -> NodeKinds {
+        let Some(counts) = &self.kinds else {
+            return NodeKinds::new();
+        };
+        if counts.nodes() != nodes.len() {
+            let (kinds, nodes) = (counts.nodes(), nodes.len());
+            plan.refuse(format!(
+                "the kinds are for {kinds} nodes, but there are {nodes}"
+            ));
+        }
+        // An application in Rust is asked when it starts.
+        let file = self.app.as_ref().and_then(|app| app.file.as_ref());
+        for kind in counts.kinds() {
+            if let Some(Err(error)) = file.map(|app| app.file().kind(kind)) {
+                plan.refuse(error);
+            }
+        }
+        counts.assign(nodes.iter().map(|node| node.name.clone()))
     }
 
     fn sources(&self, nodes: Vec<ManagedNode>, plan: &mut Plan) -> ScenarioSources {

@@ -12,7 +12,7 @@ use trellis_apps::{
     AppFile, Claim, Condition, FileApp, Guard, NodeClient, Quantifier, Variables, Watcher,
     nodes_variable,
 };
-use trellis_domain::{NodeName, Operation};
+use trellis_domain::{KindName, NodeName, Operation};
 use trellis_runtime::{Cluster, OperationHook};
 
 use crate::{StepError, StepResult};
@@ -133,16 +133,20 @@ impl NodeValues {
 
 /// The claim of a statement, for a cluster of `size` nodes.
 pub(crate) fn parse_claim(text: &str, file: &AppFile, size: usize) -> Result<Claim, String> {
-    let (nodes, condition) = parse_statement(text)?;
-    Claim::has(file, nodes, vec![condition], size)
+    let (nodes, kind, condition) = parse_statement(text)?;
+    kind.as_ref().map(|kind| file.kind(kind)).transpose()?;
+    Ok(Claim::has(file, nodes, vec![condition], size)?.among(kind))
 }
 
-pub(crate) fn parse_statement(text: &str) -> Result<(Quantifier, Condition), String> {
+pub(crate) fn parse_statement(
+    text: &str,
+) -> Result<(Quantifier, Option<KindName>, Condition), String> {
     let parts = text
         .split_once(" has ")
         .or_else(|| text.split_once(" have "));
     let (nodes, condition) = parts.ok_or_else(|| {
         format!("{text:?} is not a statement such as \"every node has status/height >= 10\"")
     })?;
-    Ok((nodes.trim().parse()?, condition.parse()?))
+    let (nodes, kind) = Quantifier::split_kind(nodes.trim());
+    Ok((nodes.parse()?, kind, condition.parse()?))
 }

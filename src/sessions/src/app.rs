@@ -7,9 +7,9 @@ use std::{
     sync::Arc,
 };
 
-use trellis_apps::FileApp;
+use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::{Application, Deployer};
-use trellis_domain::{AppName, NodeName};
+use trellis_domain::{AppName, KindName, NodeName};
 use trellis_runtime::Dependency;
 
 use crate::{
@@ -103,19 +103,21 @@ impl ScenarioApp {
         let needed = self.needed.iter().flatten();
         let mut missing: BTreeSet<Program> =
             needed.flat_map(|(_, app)| app.missing(deployer)).collect();
-        let file = self.file.as_ref().map(FileApp::file);
-        if deployer.needs_program(file.is_some_and(|file| file.image.is_some())) {
-            let of_file = file.and_then(|file| {
-                Some(Program::named(
-                    file.program.as_ref()?,
-                    file.install.clone().unwrap_or_default(),
-                ))
-            });
-            let search_path = env::var_os("PATH");
-            let programs = self.programs.iter().cloned().chain(of_file);
-            missing.extend(programs.filter(|program| !program.is_on(search_path.as_deref())));
-        }
+        let file = self.file.as_ref().map(|app| &**app.file());
+        missing.extend(lacking(file, &self.programs, deployer));
         missing
+    }
+
+    /// The same for the nodes of each kind of its file.
+    pub fn missing_of_kinds(
+        &self,
+        deployer: &dyn Deployer,
+    ) -> BTreeMap<KindName, BTreeSet<Program>> {
+        let files = self.file.iter().map(FileApp::file);
+        let kinds = files.flat_map(|file| file.kinds().map(|kind| (kind, file.kind(kind).ok())));
+        kinds
+            .map(|(kind, file)| (kind.clone(), lacking(file.map(|it| &**it), &[], deployer)))
+            .collect()
     }
 
     /// The dependencies of a cluster that starts now.
@@ -140,6 +142,22 @@ impl ScenarioApp {
         };
         self.needed.iter().flatten().map(dependency).collect()
     }
+}
+
+/// The programs of `file` and `more` that `deployer` needs and this machine lacks.
+fn lacking(file: Option<&AppFile>, more: &[Program], deployer: &dyn Deployer) -> BTreeSet<Program> {
+    if !deployer.needs_program(file.is_some_and(|file| file.image.is_some())) {
+        return BTreeSet::new();
+    }
+    let of_file = file.into_iter().flat_map(|file| {
+        let install = file.install.as_deref().unwrap_or_default();
+        file.programs().map(move |it| Program::named(it, install))
+    });
+    let search_path = env::var_os("PATH");
+    let programs = more.iter().cloned().chain(of_file);
+    programs
+        .filter(|it| !it.is_on(search_path.as_deref()))
+        .collect()
 }
 
 impl<A: Application> From<A> for ScenarioApp {

@@ -13,7 +13,7 @@ use tokio::{
     net::TcpStream,
     time::{Instant, sleep, timeout},
 };
-use trellis_bootstrap::Probe;
+use trellis_bootstrap::{Probe, probe_within};
 use trellis_domain::{Evidence, NodeHandle, NodeName, NodeState};
 use trellis_runtime::Cluster;
 
@@ -21,8 +21,6 @@ use crate::{Needs, StepError, StepResult, Waiter};
 
 /// How long a running node may be silent; much longer than a busy machine delays it.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
-/// The deadline for one probe.
-const PROBE_WITHIN: Duration = Duration::from_secs(2);
 /// The pause before a probe is repeated.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
@@ -51,6 +49,7 @@ impl<'a> Probes<'a> {
         } else {
             ANSWER_WITHIN
         };
+        let within = within.max(probe_within(&**self.0.app()));
         self.confirm(nodes, nodes.len(), Wanted::Answer, within)
             .await
     }
@@ -130,8 +129,9 @@ impl<'a> Probes<'a> {
                 _ => Ok(()),
             }
         };
-        let answer = timeout(PROBE_WITHIN, probe).await;
-        answer.unwrap_or_else(|_| Err(format!("no answer within {PROBE_WITHIN:?}")))
+        let within = probe_within(&**self.0.app());
+        let answer = timeout(within, probe).await;
+        answer.unwrap_or_else(|_| Err(format!("no answer within {within:?}")))
     }
 }
 

@@ -59,6 +59,9 @@ impl Program {
 
     /// How to get it, as the end of a message.
     pub fn advice(&self) -> String {
+        if self.install.is_empty() {
+            return "install it, or correct its name in the application".to_owned();
+        }
         let label = if self.is_denied {
             ""
         } else {

@@ -36,7 +36,7 @@ impl DevchainApp {
 
 #[async_trait]
 impl Application for DevchainApp {
-    delegate_application!(app: name, capabilities, ports, command, config_artifact, log_alarms);
+    delegate_application!(app: name, capabilities, ports, command, config_artifact, log_alarms, provisioning);
 
     fn artifacts(
         &self,

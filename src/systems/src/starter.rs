@@ -8,6 +8,12 @@ const STARTERS: &[Starter] = &[
         .with_feature(include_str!("../features/devchain.feature")),
     Starter::new("etcd", "etcd", include_str!("../apps/etcd.toml"))
         .with_feature(include_str!("../features/etcd.feature")),
+    Starter::new(
+        "etcd-tls",
+        "etcd-tls",
+        include_str!("../apps/etcd-tls.toml"),
+    )
+    .with_feature(include_str!("../features/etcd-tls.feature")),
     Starter::new("litecoind", "litecoin", bitcoin::LITECOIN)
         .with_feature(include_str!("../features/litecoin.feature")),
     Starter {
@@ -20,7 +26,25 @@ const STARTERS: &[Starter] = &[
         include_str!("../apps/mosquitto.toml"),
     ),
     Starter::new("nats-server", "nats", include_str!("../apps/nats.toml")),
+    Starter::new(
+        "nats-upgrade",
+        "nats-upgrade",
+        include_str!("../apps/nats-upgrade.toml"),
+    )
+    .with_feature(include_str!("../features/nats-upgrade.feature")),
+    Starter::new(
+        "postgresql",
+        "postgres",
+        include_str!("../apps/postgres.toml"),
+    )
+    .with_feature(include_str!("../features/postgres.feature")),
     Starter::new("redis-server", "redis", include_str!("../apps/redis.toml")),
+    Starter::new(
+        "sentinel",
+        "redis-sentinel",
+        include_str!("../apps/redis-sentinel.toml"),
+    )
+    .with_feature(include_str!("../features/redis-sentinel.feature")),
 ];
 
 /// The first files for a known system.

@@ -244,8 +244,14 @@ impl Trellis {
 }
 
 /// Fails with the installation command if nodes of `app` lack a program.
-fn require_programs(app: &ScenarioApp, deployer: &dyn Deployer) -> Result<(), Failure> {
-    let Some(program) = app.missing(deployer).pop_first() else {
+fn require_programs<'a>(
+    app: &ScenarioApp,
+    kinds: impl Iterator<Item = &'a trellis_domain::KindName>,
+    deployer: &dyn Deployer,
+) -> Result<(), Failure> {
+    let (mut missing, mut of_kinds) = (app.missing(deployer), app.missing_of_kinds(deployer));
+    missing.extend(kinds.filter_map(|kind| of_kinds.remove(kind)).flatten());
+    let Some(program) = missing.pop_first() else {
         return Ok(());
     };
     let text = match (program.missing_message(), program.install()) {

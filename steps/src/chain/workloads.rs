@@ -73,6 +73,8 @@ submit!(Companions {
 #[derive(Clone, Default)]
 struct Declared {
     nodes: usize,
+    /// How many of the nodes, the last ones, are executors.
+    executors: usize,
     run_for: Duration,
     funds: Option<u64>,
     users: Option<u64>,
@@ -202,13 +204,15 @@ fn deployer(world: &mut TrellisWorld, name: String) {
 /// Declares a scenario with this many nodes, which are connected through the first one.
 #[given(expr = "topology has {int} validators")]
 fn validators(world: &mut TrellisWorld, nodes: usize) {
-    world.extension_mut::<Declared>().nodes = nodes;
+    let declared = world.extension_mut::<Declared>();
+    (declared.nodes, declared.executors) = (nodes, 0);
 }
 
-/// The same with this many more nodes; validators and executors are the same here.
+/// The same with this many more nodes. They have the kinds `validator` and `executor`, where the application file has those.
 #[given(expr = "topology has {int} validators and {int} executors")]
 fn validators_and_executors(world: &mut TrellisWorld, validators: usize, executors: usize) {
-    world.extension_mut::<Declared>().nodes = validators + executors;
+    let declared = world.extension_mut::<Declared>();
+    (declared.nodes, declared.executors) = (validators + executors, executors);
 }
 
 /// Sets how long the transactions of a declared scenario are sent.
@@ -270,8 +274,17 @@ async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
     if !plan.mistakes.is_empty() {
         return Err(StepError::new(plan.mistakes.join("\n")));
     }
+    let file = world.app()?.file();
     let draft = world.draft()?;
     draft.chain = plan.chain;
+    for (index, name) in names.iter().enumerate() {
+        let is_executor = index + declared.executors >= names.len();
+        let kind = if is_executor { "executor" } else { "validator" };
+        let kind = file.kinds().find(|known| known.as_str() == kind);
+        draft
+            .kinds
+            .extend(kind.map(|it| (name.clone(), it.clone())));
+    }
     for name in &names[1..] {
         draft
             .connections

@@ -6,6 +6,7 @@ use trellis_domain::{NodeName, Operation};
 use super::plan::Planner;
 use crate::{
     NodeRef,
+    lifecycle::ON_DEPENDENCIES,
     network::{Groups, ISOLATE, PARTITION},
 };
 
@@ -48,6 +49,16 @@ impl Planner<'_> {
         if !self.has_isolated && !self.uncertain {
             self.problem(step, crate::roles::NONE_ISOLATED.to_owned(), None);
         }
+    }
+
+    /// Whether a step stops, starts or checks the node of a dependency that runs.
+    pub(super) fn is_about_dependency(&self, expression: &str, values: &[String]) -> bool {
+        if !ON_DEPENDENCIES.contains(&expression) || self.managed.is_empty() {
+            return false;
+        }
+        let node = values[0].parse::<NodeRef>().ok();
+        let name = node.as_ref().and_then(NodeRef::name);
+        name.is_some_and(|name| !self.knows(name) && self.is_dependency(name))
     }
 
     fn is_dependency(&self, name: &NodeName) -> bool {

@@ -39,6 +39,9 @@ impl Planner<'_> {
         if node.is_isolated() {
             return self.check_isolated(step);
         }
+        if let Some(role) = node.role() {
+            return self.check_role(&role, step);
+        }
         let Some(name) = node.name() else {
             return self.check_leaders(step);
         };

@@ -65,6 +65,10 @@ impl Planner<'_> {
                 }
                 continue;
             }
+            // Kinds may have configurations of their own, which the start checks.
+            if self.uses_kinds {
+                continue;
+            }
             let name = app.name().clone();
             let samples = samples.entry(name);
             let samples = samples.or_insert_with(|| samples_of(&**app.inner.application()));

@@ -57,6 +57,8 @@ pub(super) struct Planner<'a> {
     pub(super) configured: Vec<(NodeName, Step)>,
     /// Whether a step has isolated a node.
     pub(super) has_isolated: bool,
+    /// Whether a step has named a kind.
+    pub(super) uses_kinds: bool,
     /// The names that its steps have defined.
     pub(super) names: Names,
     pub(super) overrides: Overrides,
@@ -88,6 +90,7 @@ pub(crate) fn plan(
         capacity: None,
         configured: Vec::new(),
         has_isolated: false,
+        uses_kinds: false,
         names: Names::default(),
         overrides: Overrides::default(),
         lacks: Vec::new(),
@@ -125,6 +128,10 @@ impl Planner<'_> {
         };
         self.check_subjects(definition, step);
         let values = &values;
+        self.check_kinds(&definition.expression, values, step);
+        if self.is_about_dependency(&definition.expression, values) {
+            return Some(definition);
+        }
         match definition.effects_of(&StepArguments { step, values }) {
             Ok(effects) => effects
                 .into_iter()

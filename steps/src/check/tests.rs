@@ -252,6 +252,8 @@ fn no_phrase_is_ambiguous() {
             .replace("{float}", "0.5")
             .replace("{percent}", "99.9 %")
             .replace("{rate}", "1 Mbit/s")
+            .replace("{node_kind}", "validator")
+            .replace("{node_kinds}", "3 validator")
             .replace("{node}", "NODE_1")
             .replace("{touched}", "reconfigured")
             .replace("{nodes}", "every node")

@@ -62,8 +62,8 @@ impl Harness {
             {
                 let must_be_named = source == AppSource::Shipped;
                 self.apps.push(SuiteApp {
-                    inner,
                     must_be_named,
+                    ..inner.into()
                 });
             }
         }
@@ -148,7 +148,10 @@ impl Harness {
             capabilities: app.inner.application().capabilities(),
             subjects: app.subjects(),
             missing: app.inner.missing(&*backend.deployer).into_iter().collect(),
-            registered: Some(app.clone()),
+            registered: Some(SuiteApp {
+                missing_of_kinds: app.inner.missing_of_kinds(&*backend.deployer),
+                ..app.clone()
+            }),
         };
         let facts = SuiteFacts {
             apps: self.apps.iter().map(facts).collect(),

@@ -1,11 +1,11 @@
 //! Commands: phrases that run programs of this machine against nodes.
 //!
-//! There is no shell, and a path begins at the folder of the application file. `{{ node.NAME.address }}` stands for the address of the port `NAME`; there are `host`, `port` and `url`, too, and `nodes` has all nodes.
+//! There is no shell, and a path begins at the folder of the application file. `{{ node.NAME.address }}` stands for the address of the port `NAME`; all other variables of the application file can be used, too.
 
 use std::time::Duration;
 
 use cucumber::{then, when};
-use trellis_apps::{Claim, Request, data};
+use trellis_apps::{Claim, Request};
 
 use super::{
     ValueState,
@@ -54,7 +54,8 @@ async fn run_command(
     let (client, names) = (values.client(&name)?, values.names());
     let command = world.extension_mut::<ValueState>().template(command)?;
     let request = Request::command(&command);
-    let command = data::fill_text(&command);
+    let command = client.rendered(&request, &names);
+    let command = command.strip_prefix("run ").unwrap_or(&command);
     let answer = client.send(&request, &names, DONE_WITHIN);
     let answer = world.interruptible(answer).await?;
     let failed = |error| StepError::from(error).within(format!("{command:?} on {name}"));
@@ -80,10 +81,10 @@ async fn succeeds(
     nodes: NodesRef,
     within: Within,
 ) -> Verdict {
-    let nodes = nodes.resolve(world).await?;
+    let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
     let values = world.values()?;
     let command = world.extension_mut::<ValueState>().template(&command)?;
     let request = Request::command(&command);
     let claim = Claim::answers(nodes, request, values.names(), None, values.size());
-    world.await_claim(&values, claim, *within).await
+    world.await_claim(&values, claim.among(kind), *within).await
 }

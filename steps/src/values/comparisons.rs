@@ -6,13 +6,14 @@ use trellis_scenario::NodeValues;
 
 use super::{
     ValueState,
-    effects::{reads, rises},
+    effects::{reads, reads_at, rises},
     parameters::{NodesRef, ValueText},
 };
-use crate::{Count, StepError, StepResult, TrellisWorld, Verdict, Within, effects};
+use crate::{Count, StepError, StepResult, TrellisWorld, Verdict, Within, effects, kinds::KindRef};
 
 effects! {
     "the nodes agree on {value} within {duration}" => reads,
+    "the {node_kind} nodes agree on {value} within {duration}" => |step| reads_at(step, 1),
     "every node has a different {value} within {duration}" => reads,
     "{value} differs by at most {count} between nodes within {duration}" => reads,
     "{value} adds up to {count} over all nodes within {duration}" => reads,
@@ -49,6 +50,19 @@ async fn agree(world: &mut TrellisWorld, value: ValueText, within: Within) -> Ve
     wait(world, &value, Comparison::Same, within).await
 }
 
+/// The same for the nodes of one kind.
+#[then(expr = "the {node_kind} nodes agree on {value} within {duration}")]
+async fn agree_in_kind(
+    world: &mut TrellisWorld,
+    kind: KindRef,
+    value: ValueText,
+    within: Within,
+) -> Verdict {
+    let (values, claim) = claim(world, &value, Comparison::Same)?;
+    let claim = claim.among(Some(kind.0));
+    world.await_claim(&values, claim, *within).await
+}
+
 /// Waits until no two running nodes have the same value. For example `every node has a different status/id within 10 seconds`.
 #[then(expr = "every node has a different {value} within {duration}")]
 async fn differ(world: &mut TrellisWorld, value: ValueText, within: Within) -> Verdict {
@@ -81,6 +95,7 @@ async fn rise(
     nodes: NodesRef,
     within: Within,
 ) -> Verdict {
-    let nodes = nodes.resolve(world).await?;
-    wait(world, &value, Comparison::RisesBy(*count, nodes), within).await
+    let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
+    let (values, claim) = claim(world, &value, Comparison::RisesBy(*count, nodes))?;
+    world.await_claim(&values, claim.among(kind), *within).await
 }

@@ -1,7 +1,7 @@
 //! The effects of the phrases about requests and values.
 
 use cucumber::gherkin::Step;
-use trellis_apps::{AppFile, Condition, Quantifier, ValueRef};
+use trellis_apps::{AppFile, Condition, ValueRef};
 
 use super::{names, parameters::NodesRef};
 use crate::{
@@ -93,7 +93,12 @@ pub(super) fn always_has(step: &StepArguments) -> Effects {
 
 /// A value at 0.
 pub(super) fn reads(step: &StepArguments) -> Effects {
-    let text: String = step.get(0)?;
+    reads_at(step, 0)
+}
+
+/// A value at `position`.
+pub(super) fn reads_at(step: &StepArguments, position: usize) -> Effects {
+    let text: String = step.get(position)?;
     let reads = Effect::Reads(Reads::Value(names::sampled(&text).parse()?));
     Ok(recalls(&text).chain([reads]).collect())
 }
@@ -109,7 +114,7 @@ pub(super) fn awaitable(step: &StepArguments, position: usize) -> Result<(), Str
     let nodes: NodesRef = step.get(position)?;
     match nodes.node() {
         Some(_) => Ok(()),
-        None => nodes.to_string().parse::<Quantifier>()?.check_awaitable(),
+        None => nodes.quantifier()?.check_awaitable(),
     }
 }
 
@@ -130,6 +135,15 @@ pub(super) fn sends(step: &StepArguments) -> Effects {
 /// The same with a body in the doc string.
 pub(super) fn sends_body(step: &StepArguments) -> Effects {
     Ok([sends(step)?, doc_string(step)?].concat())
+}
+
+/// A text at 0 that is searched in the answer.
+pub(super) fn searches(step: &StepArguments) -> Effects {
+    let text: String = step.get(0)?;
+    if text.is_empty() {
+        return Err("every answer contains the empty text; write a part of the answer".to_owned());
+    }
+    Ok(recalls(&text).collect())
 }
 
 /// A required doc string.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use cucumber::{codegen::submit, given, then};
 use futures::future::{BoxFuture, FutureExt as _, join_all, pending};
 use tokio_util::sync::CancellationToken;
-use trellis_apps::{Claim, Comparison, Guard, SILENCE_MAX};
+use trellis_apps::{Claim, Comparison, Guard, Quantifier, SILENCE_MAX};
 use trellis_scenario::NodeValues;
 
 use super::{
@@ -20,7 +20,11 @@ use crate::{
     Extension, NodeRef, Passed, StepError, TrellisWorld, Verdict, Within,
     check::{Companions, Position},
     effects,
+    roles::RoleRef,
 };
+
+/// The length of one wait for another holder of a role.
+const TAKEOVER_WITHIN: Duration = Duration::from_hours(1);
 
 submit!(Companions {
     file: file!(),
@@ -130,6 +134,9 @@ impl TrellisWorld {
 
     /// Ends with a problem if `claim` is about the leader and another node leads, since that node is not checked.
     fn takeover(&self, nodes: &NodesRef, claim: &Claim) -> BoxFuture<'static, String> {
+        if let Some(takeover) = self.role_takeover(nodes, claim) {
+            return takeover;
+        }
         let leader = claim
             .node()
             .filter(|_| nodes.node() == Some(NodeRef::Leader));
@@ -143,6 +150,29 @@ impl TrellisWorld {
             )
         }
         .boxed()
+    }
+
+    /// The same for `the primary node` and other roles of the file.
+    fn role_takeover(&self, nodes: &NodesRef, claim: &Claim) -> Option<BoxFuture<'static, String>> {
+        let node = nodes.node()?;
+        let role = node.role().filter(RoleRef::is_holder)?.word;
+        let values = self.session::<NodeValues>(super::SUBJECT).ok()?.clone();
+        let holder = claim.node()?.clone();
+        let mut others =
+            Claim::role(values.file(), role, Quantifier::AtLeast(1))?.without(holder.clone());
+        let problem = format!(
+            "the invariant checks {holder} as {node}, but another node has that role now; state it for `every node`, or for the node by its name"
+        );
+        let takeover = async move {
+            while values
+                .watcher()
+                .wait_until(&mut others, TAKEOVER_WITHIN)
+                .await
+                .is_err()
+            {}
+            problem
+        };
+        Some(takeover.boxed())
     }
 
     /// Lets the scenario fail when `claim` is false from now on, or at a `takeover`.

@@ -43,6 +43,12 @@ impl TrellisWorld {
         cluster.map_or_else(Vec::new, |cluster| managed_nodes(cluster, |_| true))
     }
 
+    /// Those of the kind of `nodes`, if it has one.
+    fn logging_among(&self, nodes: &NodesRef) -> StepResult<Vec<NodeName>> {
+        let of_kind = nodes.kind().map(|kind| self.nodes_of_kind(&kind));
+        of_kind.unwrap_or_else(|| Ok(self.logging_nodes()))
+    }
+
     fn log_search(
         &mut self,
         text: &str,
@@ -87,11 +93,12 @@ async fn logs_within(
     text: String,
     within: Within,
 ) -> Verdict {
-    let nodes = nodes.resolve(world).await?;
+    world.logging_among(&nodes)?;
+    let quantifier = nodes.resolve(world).await?;
     let since = world.extension_mut::<ValueState>().last_action.clone();
-    let mut search = world.log_search(&text, nodes, since)?;
+    let mut search = world.log_search(&text, quantifier, since)?;
     let goal = format!("{} to log {:?}", search.nodes, search.text);
-    let logging = || world.logging_nodes();
+    let logging = || world.logging_among(&nodes).unwrap_or_default();
     let found = timeout(*within, search.until_true(logging));
     let found = world
         .watched(Needs::Nothing, &goal, *within, String::new, found)
@@ -104,9 +111,9 @@ async fn logs_within(
 /// Fails unless this many nodes have logged the text in this scenario. For example `no node has logged "data loss"`. Colour codes are ignored. A log that is unreadable or incomplete does not show that a text is absent.
 #[then(expr = "{nodes} has/have logged {string}")]
 async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: String) -> Verdict {
+    let logging = world.logging_among(&nodes)?;
     let nodes = nodes.resolve(world).await?;
     let mut search = world.log_search(&text, nodes, LogMarks::default())?;
-    let logging = world.logging_nodes();
     if world.interruptible(search.evaluate(&logging)).await? == Some(true) {
         return passed(world, &search);
     }

@@ -6,16 +6,17 @@ use std::{fmt, str::FromStr};
 
 use cucumber::Parameter;
 use trellis_apps::Quantifier;
+use trellis_domain::KindName;
 
 use crate::{NodeRef, StepResult, TrellisWorld, parameter};
 
 parameter!(NodesRef, ValueText, ConditionText, RequestText);
 
-/// The nodes that a condition applies to: `every node`, `no node`, `exactly 2 nodes`, `at least 2 nodes`, `at most 2 nodes`, `a majority of the nodes` (of all, stopped ones included), or one node as by `{node}`. Stopped and paused nodes are left out, and at least one node must be running. A node that does not answer is unknown: a step passes only if the claim is true for any answer of that node.
+/// The nodes that a condition applies to: `every node`, `no node`, `exactly 2 nodes`, `at least 2 nodes`, `at most 2 nodes`, `a majority of the nodes` (of all, stopped ones included), or one node as by `{node}`. A kind limits them to its nodes: `every sentinel node`. Stopped and paused nodes are left out, and at least one node must be running. A node that does not answer is unknown: a step passes only if the claim is true for any answer of that node.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "nodes",
-    regex = "every node|no node|(?:exactly|at least|at most) \\d+ nodes?|a majority of the nodes|(?:node )?(?:\"[^\"]*\"|[A-Z][A-Z0-9_]*)|the leader|the former leader|a follower|the isolated node"
+    regex = "(?:every|no) (?:[a-z][a-z0-9_-]* )?node|(?:exactly|at least|at most) \\d+ (?:[a-z][a-z0-9_-]* )?nodes?|a majority of the (?:[a-z][a-z0-9_-]* )?nodes|(?:node )?(?:\"[^\"]*\"|[A-Z][A-Z0-9_]*)|the leader|the former leader|a follower|(?:the former|the|an?) [a-z][a-z0-9_-]* node"
 )]
 pub(crate) struct NodesRef(String);
 
@@ -68,17 +69,27 @@ text!(NodesRef, ValueText, ConditionText, RequestText);
 impl NodesRef {
     /// The node, if it is a single one.
     pub(crate) fn node(&self) -> Option<NodeRef> {
-        match self.0.parse() {
+        match self.quantifier() {
             Ok(Quantifier::Node(_)) | Err(_) => self.0.parse().ok(),
             Ok(_) => None,
         }
+    }
+
+    /// The quantifier without its kind. A role is an error.
+    pub(super) fn quantifier(&self) -> Result<Quantifier, String> {
+        Quantifier::split_kind(&self.0).0.parse()
+    }
+
+    /// The kind to which it is limited.
+    pub(super) fn kind(&self) -> Option<KindName> {
+        Quantifier::split_kind(&self.0).1
     }
 
     /// The quantifier, with a role as the node that has it now.
     pub(super) async fn resolve(&self, world: &TrellisWorld) -> StepResult<Quantifier> {
         match self.node() {
             Some(node) => Ok(Quantifier::Node(world.resolve(&node).await?)),
-            None => self.0.parse().map_err(crate::StepError::new),
+            None => self.quantifier().map_err(crate::StepError::new),
         }
     }
 }

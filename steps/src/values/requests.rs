@@ -13,12 +13,14 @@ use trellis_settings::Cell;
 
 use super::{
     ValueState,
-    effects::{answers, doc_string, of_answer, records, rows, sends, sends_body},
+    effects::{
+        answers, doc_string, of_answer, recalls, records, rows, searches, sends, sends_body,
+    },
     parameters::{ConditionText, NodesRef, RequestText, ValueText},
 };
 use crate::{
     Extension, NodeRef, StepError, StepResult, TrellisWorld, Verdict, Within, effects,
-    table::rows_of,
+    parameters::unescape, table::rows_of,
 };
 
 /// How long a node may take to answer a request.
@@ -33,6 +35,9 @@ effects! {
     "I send {request} to {node}, expecting {int}:" => sends_body,
     "{nodes} answer(s) {request} with {int} within {duration}" => answers,
     "the answer has {condition}" => |step| of_answer(&[step.get(0)?]),
+    "the answer contains {string}" => searches,
+    "the answer does not contain {string}" => searches,
+    "the answer is {string}" => |step| Ok(recalls(&step.get::<String>(0)?).collect()),
     "the answer is:" => doc_string,
     "the answer is, in any order:" => doc_string,
     "requests carry these headers:" => |step| rows_of(step, ["header", "value"]).map(|_| Vec::new()),
@@ -103,7 +108,7 @@ async fn send_request(
     let names = Variables::new();
     let answer = client.send_noting_redirect(&request, &names, ANSWER_WITHIN);
     let answer = world.interruptible(answer).await?;
-    let text = request.text();
+    let text = client.rendered(&request, &names);
     let failed = |error| {
         let context = match error {
             RequestError::Http(_) | RequestError::TimedOut(_) => {
@@ -200,6 +205,21 @@ impl TrellisWorld {
         self.judge_answer(&unmet)
     }
 
+    /// Passes if the text of the last answer and `expected` are in the relation `holds`.
+    fn check_text(&mut self, expected: &str, goal: &str, holds: fn(&str, &str) -> bool) -> Verdict {
+        let expected = self
+            .extension_mut::<ValueState>()
+            .fill(&unescape(expected))?;
+        let (node, answer) = self.last_answer()?;
+        if holds(answer.text.trim(), &expected) {
+            return self.passed(Evidence::of(node));
+        }
+        let (expected, text) = (abridged(&expected), abridged(answer.text.trim()));
+        Err(StepError::new(format!(
+            "expected the answer {goal} {expected:?}\nthe answer was {text:?}"
+        )))
+    }
+
     fn compare_answer(&mut self, step: &Step, is_same: fn(&Value, &Value) -> bool) -> Verdict {
         let text = step.docstring.as_deref().unwrap_or_default();
         let text = self.extension_mut::<ValueState>().fill_json(text)?;
@@ -268,7 +288,7 @@ async fn answer_within(
     status: i32,
     within: Within,
 ) -> Verdict {
-    let nodes = nodes.resolve(world).await?;
+    let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
     let values = world.values()?;
     let state = world.extension_mut::<ValueState>();
     let request = state.request(values.file(), &request.to_string(), None, None)?;
@@ -279,7 +299,7 @@ async fn answer_within(
         Some(status),
         values.size(),
     );
-    world.await_claim(&values, claim, *within).await
+    world.await_claim(&values, claim.among(kind), *within).await
 }
 
 /// Fails unless the last answer, or the output of the last command, meets the condition. `/` is the whole answer, such as a plain text. For example `the answer has /count = 3`.
@@ -294,6 +314,26 @@ fn answer_has(world: &mut TrellisWorld, condition: ConditionText) -> Verdict {
 fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> Verdict {
     let conditions = rows(step).map_err(StepError::new)?;
     world.check_answer(&conditions)
+}
+
+/// Fails unless the text of the last answer has this part. It is the body, or the output and the error output of a command, as it was received: not parsed, and not filtered. For example `the answer contains "paid"`.
+#[then(expr = "the answer contains {string}")]
+fn answer_contains(world: &mut TrellisWorld, text: String) -> Verdict {
+    world.check_text(&text, "to contain", |all, part| {
+        !part.is_empty() && all.contains(part)
+    })
+}
+
+/// Fails if that text has this part.
+#[then(expr = "the answer does not contain {string}")]
+fn answer_lacks(world: &mut TrellisWorld, text: String) -> Verdict {
+    world.check_text(&text, "not to contain", |all, part| !all.contains(part))
+}
+
+/// Fails unless that text, without the blanks and line ends around it, is this one. For example `the answer is "PONG"`.
+#[then(expr = "the answer is {string}")]
+fn answer_is_text(world: &mut TrellisWorld, text: String) -> Verdict {
+    world.check_text(&text, "to be", |all, expected| all == expected)
 }
 
 /// Fails unless the last answer is the JSON below the step. The order of keys does not matter.

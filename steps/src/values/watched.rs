@@ -29,7 +29,7 @@ pub(super) async fn claim(
     nodes: &NodesRef,
     conditions: &[String],
 ) -> StepResult<(NodeValues, Claim)> {
-    let nodes = nodes.resolve(world).await?;
+    let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
     let values = world.values()?;
     let state = world.extension_mut::<ValueState>();
     let mut parsed = Vec::new();
@@ -38,7 +38,7 @@ pub(super) async fn claim(
         parsed.push(condition.map_err(StepError::new)?);
     }
     let claim = Claim::has(values.file(), nodes, parsed, values.size());
-    Ok((values, claim.map_err(StepError::new)?))
+    Ok((values, claim.map_err(StepError::new)?.among(kind)))
 }
 
 /// Asks the running nodes now. For example `exactly 1 node has status/role = leader`.

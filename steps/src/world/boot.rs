@@ -9,7 +9,7 @@ use trellis_scenario::Monitoring;
 
 use crate::{
     StepError, StepResult, TrellisWorld, cluster::ALREADY_RUNNING, disks::DiskSizes,
-    network::host_and_port,
+    network::host_and_port, roles::Holders,
 };
 
 impl TrellisWorld {
@@ -38,6 +38,7 @@ impl TrellisWorld {
         let id = format!("{}-{}", self.ledger.run(), self.suite.next_number());
         let mut plan = ClusterPlan::new(id, spec, application, &self.folder);
         plan.dependencies = app.inner.dependencies()?;
+        plan.kinds.clone_from(&self.draft.kinds);
         plan.logs = self.nodes_folder();
         plan.operations.clone_from(&self.plan.operations);
         plan.faults = self.fault_support()?;
@@ -55,6 +56,7 @@ impl TrellisWorld {
             .cluster()
             .clone();
         self.cluster = Some(cluster.clone());
+        self.add_session(Holders::default());
         self.add_session(Monitoring::start(&cluster, &self.suite.settings.run));
         for port in &ports {
             port.connect(self, &cluster);

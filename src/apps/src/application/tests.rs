@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use trellis_bootstrap::NodePort;
+use trellis_bootstrap::{FileMode, NodePort};
 
 use super::*;
 

@@ -85,7 +85,7 @@ impl Claim {
                 let pairs = self.readings.iter().zip(conditions);
                 all(pairs.map(|(reading, condition)| self.test(condition, reading, node)))
             }
-            Kind::Leads(template) => leader_condition(name.as_str(), template)
+            Kind::Role(_, template) => leader_condition(name.as_str(), template)
                 .map_or(Finding::Silent, |it| self.test(&it, first, node)),
             Kind::Answers(_, expected) => node.answer(first).map_or(Finding::Silent, |answer| {
                 Finding::of(expected.map_or(answer.is_success, |status| answer.status == status))
@@ -152,8 +152,8 @@ impl Claim {
         let holds = match &self.kind {
             Kind::Has(nodes, _)
             | Kind::Answers(nodes, _)
+            | Kind::Role(nodes, _)
             | Kind::Compares(Comparison::RisesBy(_, nodes)) => self.count(nodes, findings),
-            Kind::Leads(_) => self.count(&Quantifier::Exactly(1), findings),
             Kind::Compares(Comparison::NeverFalls) => self.count(&Quantifier::Every, findings),
             Kind::Compares(Comparison::Same) => same(findings),
             Kind::Compares(Comparison::Different) => different(findings),

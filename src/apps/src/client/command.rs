@@ -3,7 +3,7 @@
 use std::{path::Path, process::Stdio};
 
 use tokio::{
-    io::{AsyncRead, AsyncReadExt as _},
+    io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _},
     process::Command,
 };
 
@@ -15,14 +15,18 @@ use crate::{
 };
 
 /// Runs a rendered command. Program paths are relative to `folder`.
-pub(super) async fn run(command: &str, folder: &Path) -> Result<Received, RequestError> {
+pub(super) async fn run(
+    command: &str,
+    input: Option<String>,
+    folder: &Path,
+) -> Result<Received, RequestError> {
     let words = escape::words(command);
     let Some((program, arguments)) = words.split_first() else {
         return Err(RequestError::InvalidCommand(data::fill_text(command)));
     };
     let mut child = Command::new(program_path(folder, program))
         .args(arguments)
-        .stdin(Stdio::null())
+        .stdin(input.as_ref().map_or_else(Stdio::null, |_| Stdio::piped()))
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .kill_on_drop(true)
@@ -30,7 +34,15 @@ pub(super) async fn run(command: &str, folder: &Path) -> Result<Received, Reques
         .map_err(failed(program))?;
     let output = read(child.stdout.take().expect("it is piped"), program);
     let errors = read(child.stderr.take().expect("it is piped"), program);
-    let (output, errors) = tokio::try_join!(output, errors)?;
+    let pipe = child.stdin.take();
+    let written = async move {
+        if let Some((mut pipe, input)) = pipe.zip(input) {
+            // A program may end without reading all of it; its status and output tell.
+            let _ = pipe.write_all(input.as_bytes()).await;
+        }
+        Ok(())
+    };
+    let (output, errors, ()) = tokio::try_join!(output, errors, written)?;
     let status = child.wait().await.map_err(failed(program))?;
     Ok(Received::of_command(status, &output, &errors))
 }

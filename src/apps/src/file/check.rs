@@ -1,33 +1,38 @@
 //! Validates an application file: renders every template for a sample cluster, resolves every name, and reports errors with their location.
 
 mod environment;
+mod kinds;
+mod literals;
+mod provision;
 mod replication;
+mod requests;
 
 use std::{
+    cell::Cell,
     collections::BTreeMap,
     fs,
     ops::Range,
+    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
+    rc::Rc,
 };
 
 use regex::Regex;
-use trellis_bootstrap::{LogAlarms, PortSpec, Transport};
-use trellis_domain::AppName;
-use trellis_settings::{TomlError, parse_versioned_toml, read_text, suggest};
+use trellis_bootstrap::{ArtifactFile, FileMode, LogAlarms, PortSpec, Transport};
+use trellis_domain::{AppName, KindName};
+use trellis_settings::{TomlError, parse_versioned_toml, read_text};
 
 use super::{
-    AppFile, BindingKey, Content, program_path,
-    raw::{RawContent, RawFile, RawPort, RawRequest, Text},
-    sample,
+    AppFile, Argument, BindingKey, Content, program_path,
+    raw::{RawArgument, RawContent, RawFile, RawInit, RawPort, Text},
+    sample::{self, Neighbours, Outline},
     vocabulary::{Scope, Vocabulary},
 };
 use crate::{
-    claim::leader_condition,
-    condition::Condition,
-    ready::Ready,
-    request::Request,
-    template::{self, NODE_MEMBERS, Variables},
-    value::ValueRef,
+    application::{locate, render_words},
+    template::{self, Variables},
+    tls::TlsSource,
+    variables::{self, NODE_MEMBERS},
 };
 
 /// Validates one file.
@@ -39,13 +44,25 @@ pub(super) struct Checker<'a> {
     variables: Variables,
     /// The members of tables such as `values`.
     known: Vocabulary,
+    /// The outputs of `init` that are secret, in any kind.
+    secret_outputs: Vec<String>,
+    /// Whether a template has used a certificate.
+    uses_tls: Rc<Cell<bool>>,
 }
 
 type Checked<T = ()> = Result<T, TomlError>;
 
 impl<'a> Checker<'a> {
     pub(super) fn new(file: &'a Path, text: &'a str, raw: &RawFile) -> Self {
+        let kinds = raw.kinds.values().map(toml::Spanned::get_ref);
+        let commands = kinds.chain([raw]).flat_map(|file| &file.init);
+        let secret_outputs = commands.filter_map(|command| match command.get_ref() {
+            RawInit::Named { name, secret, .. } if *secret => Some(name.clone()),
+            _ => None,
+        });
         Self {
+            secret_outputs: secret_outputs.collect(),
+            uses_tls: Rc::default(),
             file,
             text,
             variables: Variables::new(),
@@ -66,42 +83,83 @@ impl<'a> Checker<'a> {
         }
     }
 
-    pub(super) fn check(mut self, raw: &RawFile) -> Checked<AppFile> {
+    /// A checker for the templates of a node like `own`.
+    fn with_samples(
+        &self,
+        raw: &RawFile,
+        own: &Outline,
+        neighbours: &Neighbours,
+        has_outputs: bool,
+    ) -> Self {
+        let mut checker = self.clone();
+        checker.known = Vocabulary::of(raw);
+        checker.known.outputs.clone_from(&own.outputs);
+        checker.variables = sample::variables(raw, own, neighbours, has_outputs);
+        let app = variables::of_app(&self.folder());
+        checker.variables.insert("app".to_owned(), app);
+        checker
+    }
+
+    /// Checks the fields of one kind, or those of the file itself.
+    fn check(
+        &self,
+        raw: &RawFile,
+        kind: Option<&KindName>,
+        neighbours: &Neighbours,
+    ) -> Checked<AppFile> {
         self.refuse_env_calls(raw)?;
-        let ports = self.ports(raw)?;
-        let needs = self.needs(raw)?;
-        let needed = needs.iter();
-        let needed = needed.map(|(name, file)| Ok((name.clone(), ports_of(file)?)));
-        self.variables = sample::variables(raw, &ports, &needed.collect::<Checked<_>>()?);
-        for text in &raw.args {
-            self.template(text.get_ref(), &text.span(), Scope::Arguments)?;
-        }
-        for text in raw.env.values() {
-            self.template(text.get_ref(), &text.span(), Scope::Node)?;
-        }
-        let env = raw.env.iter();
-        let env = env.map(|(name, text)| (name.clone(), text.get_ref().clone()));
+        self.refuse_templates(raw)?;
+        let own = self.outline(raw, kind)?;
+        let checker = self.with_samples(raw, &own, neighbours, true);
+        let app = checker.fields(raw, own, neighbours)?;
+        checker.references(&app, raw)?;
+        Ok(app)
+    }
+
+    fn fields(&self, raw: &RawFile, own: Outline, neighbours: &Neighbours) -> Checked<AppFile> {
+        let plain = |text: &Text| text.get_ref().clone();
+        let sampled = |text: &Text| self.template(text.get_ref(), &text.span(), Scope::CommandLine);
+        let template = |text: &Option<Text>| text.as_ref().map(plain).filter(|it| it.contains('{'));
+        let program = raw.program.as_ref().map(sampled).transpose()?;
+        let args = raw.args.iter().map(|it| self.argument(it));
+        let env = raw.env.iter().map(|(name, text)| {
+            self.template(text.get_ref(), &text.span(), Scope::Private)?;
+            Ok((name.clone(), plain(text)))
+        });
         let nodes = raw.nodes.iter();
         let node_values = nodes.map(|(node, own)| (node.clone(), sample::table(&own.values)));
-        let folder = self.folder();
-        let app = AppFile {
+        let roles = raw.roles.iter();
+        let is_https = own.ports.iter().any(|port| port.scheme == "https");
+        let within = raw.answer_within;
+        Ok(AppFile {
             name: self.name()?,
-            program: raw.program.as_ref().map(|it| program_path(&folder, it)),
-            folder,
-            image: raw.image.clone(),
-            install: raw.install.clone(),
+            folder: self.folder(),
+            is_installed: program
+                .as_ref()
+                .is_some_and(|it| self.installed(it).is_some()),
+            program: program.map(|it| program_path(&self.folder(), &it)),
+            program_template: template(&raw.program),
+            image: raw.image.as_ref().map(sampled).transpose()?,
+            image_template: template(&raw.image),
+            install: raw.install.as_ref().map(plain),
             binding: raw.binding.clone().map(|name| BindingKey {
                 name,
                 file: self.file.to_owned(),
                 text: self.text.to_owned(),
             }),
-            args: raw.args.iter().map(|text| text.get_ref().clone()).collect(),
-            env: env.collect(),
+            args: args.collect::<Checked<_>>()?,
+            env: env.collect::<Checked<_>>()?,
             files: self.files(raw)?,
+            init: self.init(raw, &own, neighbours)?,
+            secret_outputs: self.secret_outputs.clone(),
+            setup: self.setup(raw)?,
+            setup_origin: raw.setup.first().map(|first| first.span().start),
+            shutdown: self.shutdown(raw)?,
             ready: self.ready(raw)?,
-            watch: self.requests(&raw.watch)?,
-            requests: self.requests(&raw.requests)?.into_iter().collect(),
-            leader: raw.roles.leader.as_ref().map(|text| text.get_ref().clone()),
+            answer_within: within,
+            watch: self.requests(&raw.watch, within)?,
+            requests: self.requests(&raw.requests, within)?.into_iter().collect(),
+            roles: roles.map(|(name, it)| (name.clone(), plain(it))).collect(),
             replica: self.replica(raw)?,
             client: raw.client.as_ref().map(|it| self.client(it)).transpose()?,
             node_identity: self.value(raw.identity.node.as_ref())?,
@@ -113,12 +171,26 @@ impl<'a> Checker<'a> {
             values: sample::table(&raw.values),
             node_values: node_values.collect(),
             secrets: self.secrets(raw)?,
-            needs,
-            ports,
+            needs: self.needs(raw)?,
+            ports: own.ports,
             known: self.known.clone(),
-        };
-        self.references(&app, raw)?;
-        Ok(app)
+            // After all templates.
+            tls: (is_https || self.uses_tls.get()).then_some(TlsSource::Generated),
+            kinds: BTreeMap::new(),
+            after: Vec::new(),
+        })
+    }
+
+    fn argument(&self, raw: &toml::Spanned<RawArgument>) -> Checked<Argument> {
+        self.template(raw.get_ref().text(), &raw.span(), Scope::CommandLine)?;
+        Ok(match raw.get_ref() {
+            RawArgument::One(text) => Argument::One(text.clone()),
+            RawArgument::Words { words } => {
+                let split = render_words(words, &self.variables);
+                split.map_err(|error| self.at(raw.span(), error.to_string()))?;
+                Argument::Words(words.clone())
+            }
+        })
     }
 
     fn name(&self) -> Checked<AppName> {
@@ -145,13 +217,14 @@ impl<'a> Checker<'a> {
                 let message = format!("a port cannot be called {name}: `node.{name}` is reserved");
                 return Err(invalid(message));
             }
-            let (number, transport) = match port.get_ref() {
-                RawPort::Tcp(number) => (*number, Transport::Tcp),
+            let (number, protocol) = match port.get_ref() {
+                RawPort::Tcp(number) => (*number, ""),
                 RawPort::Other(text) => {
-                    let number = text.strip_suffix("/udp").and_then(|text| text.parse().ok());
-                    let message =
-                        || invalid("expected a port such as 8080 or \"8080/udp\"".to_owned());
-                    (number.ok_or_else(message)?, Transport::Udp)
+                    let parts = text.split_once('/');
+                    let parts = parts.filter(|(_, protocol)| ["udp", "https"].contains(protocol));
+                    let parts = parts.and_then(|(number, it)| Some((number.parse().ok()?, it)));
+                    let expected = "expected a port such as 8080, \"8080/udp\" or \"8443/https\"";
+                    parts.ok_or_else(|| invalid(expected.to_owned()))?
                 }
             };
             let usages = [
@@ -168,13 +241,15 @@ impl<'a> Checker<'a> {
             let is_http = name == "http"
                 || self.text.contains(&format!(" {name}:/"))
                 || self.text.contains(&format!(".{name}.url"));
+            let (scheme, transport) = match protocol {
+                "udp" => ("udp", Transport::Udp),
+                "https" => ("https", Transport::Tcp),
+                _ if is_http => ("http", Transport::Tcp),
+                _ => ("tcp", Transport::Tcp),
+            };
             ports.push(PortSpec {
                 endpoint,
-                scheme: match transport {
-                    Transport::Udp => "udp",
-                    Transport::Tcp if is_http => "http",
-                    Transport::Tcp => "tcp",
-                },
+                scheme,
                 transport,
                 container_port: Some(number),
             });
@@ -198,6 +273,17 @@ impl<'a> Checker<'a> {
         Ok(needs)
     }
 
+    /// What templates see of the applications in `needs`.
+    fn needed_outlines(&self, raw: &RawFile) -> Checked<BTreeMap<String, Outline>> {
+        self.refuse_templates(raw)?;
+        let outline = |(name, file): (String, PathBuf)| {
+            let text = read_text(&file)?;
+            let raw: RawFile = parse_versioned_toml(&file, &text)?;
+            Ok((name, Checker::new(&file, &text, &raw).outline(&raw, None)?))
+        };
+        self.needs(raw)?.into_iter().map(outline).collect()
+    }
+
     /// Checks a template and renders it for a sample node.
     fn template(&self, text: &str, span: &Range<usize>, scope: Scope) -> Checked<String> {
         let invalid = |error: minijinja::Error| {
@@ -211,6 +297,22 @@ impl<'a> Checker<'a> {
                 let part = self.span_of(span, &name);
                 return Err(self.at(part, unknown.message).with_help(unknown.help));
             }
+            self.uses_tls
+                .update(|uses| uses || self.known.is_tls(&name));
+        }
+        let mut secrets = self
+            .secret_outputs
+            .iter()
+            .map(|name| format!(".init.{name}"));
+        let is_word = |c: char| c.is_alphanumeric() || c == '_';
+        let is_used = |name: &String| text.split(name).skip(1).any(|it| !it.starts_with(is_word));
+        if let Some(secret) = secrets
+            .find(is_used)
+            .filter(|_| scope == Scope::CommandLine)
+        {
+            let message = "a secret output is not allowed in a command line, which every user of the machine can read";
+            let error = self.at(self.span_of(span, &secret), message);
+            return Err(error.with_help("write it into a file or env"));
         }
         template::render(text, &self.variables).map_err(invalid)
     }
@@ -219,18 +321,18 @@ impl<'a> Checker<'a> {
         let mut files = BTreeMap::new();
         for (path, content) in &raw.files {
             let span = content.span();
+            self.file_name(path, &span)?;
             let checked = match content.get_ref() {
                 RawContent::Template(text) => {
-                    self.template(text, &span, Scope::Node)?;
+                    self.template(text, &span, Scope::Private)?;
                     Content::Template(text.clone())
                 }
-                RawContent::Raw { raw } => Content::Bytes(raw.clone().into_bytes()),
+                RawContent::Raw { raw } => Content::Bytes(raw.clone().into(), FileMode::PUBLIC),
                 RawContent::From { from } => {
                     let from = self.folder().join(from);
-                    let content = fs::read(&from).map_err(|error| {
+                    copied(&from).map_err(|error| {
                         self.at(span, format!("cannot read {}: {error}", from.display()))
-                    })?;
-                    Content::Bytes(content)
+                    })?
                 }
             };
             files.insert(path.clone(), checked);
@@ -238,98 +340,19 @@ impl<'a> Checker<'a> {
         Ok(files)
     }
 
-    /// Checks the templates and the port of a request.
-    fn check_request(&self, request: &Request, span: &Range<usize>) -> Checked {
-        let scope = if request.port().is_some() {
-            Scope::Request
-        } else {
-            Scope::Command
-        };
-        for text in request.templates() {
-            self.template(text, span, scope)?;
-        }
-        request.port().map_or(Ok(()), |port| self.port(port, span))
-    }
-
-    fn port(&self, port: &str, span: &Range<usize>) -> Checked {
-        let ports = &self.known.ports;
-        if ports.iter().any(|known| known == port) {
-            return Ok(());
-        }
-        let message = format!("unknown port {port}");
-        let help = suggest(port, ports.iter().map(String::as_str));
-        Err(self.at(self.span_of(span, port), message).with_help(help))
-    }
-
-    fn ready(&self, raw: &RawFile) -> Checked<Vec<Ready>> {
-        let Some(ready) = &raw.ready else {
-            return Ok(raw.ports.keys().cloned().map(Ready::Bound).collect());
-        };
-        let mut checked = Vec::new();
-        for text in ready {
-            let span = text.span();
-            let ready =
-                Ready::parse(text.get_ref()).map_err(|error| self.at(span.clone(), error))?;
-            match &ready {
-                Ready::Answers(request, condition) => {
-                    self.check_request(request, &span)?;
-                    if let Some(condition) = condition {
-                        self.condition(condition, &span)?;
-                    }
-                }
-                Ready::Logged(text) => drop(self.template(text, &span, Scope::Command)?),
-                other => other.port().map_or(Ok(()), |port| self.port(port, &span))?,
+    fn file_name(&self, name: &str, content: &Range<usize>) -> Checked {
+        let written = self.text[..content.start].rfind(name);
+        let span = written.map_or(content.clone(), |start| start..start + name.len());
+        let sampled = self.template(name, &span, Scope::CommandLine)?;
+        match locate(&sampled, sample::CONFIG.as_ref(), sample::DATA.as_ref()) {
+            Some((_, path)) if ArtifactFile::new(path, "").relative_path().is_none() => {
+                let help =
+                    "write a relative path without `..`, or one that begins with {{ node.data }}/";
+                let message = format!("the file {name:?} is outside of the folders of a node");
+                Err(self.at(span, message).with_help(help))
             }
-            checked.push(ready);
+            _ => Ok(()),
         }
-        Ok(checked)
-    }
-
-    fn condition(&self, text: &str, span: &Range<usize>) -> Checked<Condition> {
-        let rendered = self.template(text, span, Scope::Request)?;
-        let condition = rendered.parse::<Condition>();
-        condition.map_err(|error| self.at(span.clone(), error))
-    }
-
-    fn request(&self, raw: &toml::Spanned<RawRequest>) -> Checked<Request> {
-        let parse = |text: &str| Request::parse(text).map_err(|error| self.at(raw.span(), error));
-        let request = match raw.get_ref() {
-            RawRequest::Short(text) => parse(text)?,
-            RawRequest::Long {
-                request,
-                headers,
-                body,
-            } => {
-                let request = parse(request)?.with_headers(headers.clone());
-                match body {
-                    Some(body) => request.with_body(body),
-                    None => request,
-                }
-            }
-        };
-        self.check_request(&request, &raw.span())?;
-        Ok(request)
-    }
-
-    /// Named requests, in the order of the file.
-    fn requests(
-        &self,
-        raw: &BTreeMap<String, toml::Spanned<RawRequest>>,
-    ) -> Checked<Vec<(String, Request)>> {
-        let mut entries: Vec<_> = raw.iter().collect();
-        entries.sort_by_key(|(_, raw)| raw.span().start);
-        entries
-            .into_iter()
-            .map(|(name, raw)| Ok((name.clone(), self.request(raw)?)))
-            .collect()
-    }
-
-    fn value(&self, text: Option<&Text>) -> Checked<Option<ValueRef>> {
-        let parse = |text: &Text| {
-            let value = text.get_ref().parse::<ValueRef>();
-            value.map_err(|error| self.at(text.span(), error))
-        };
-        text.map(parse).transpose()
     }
 
     fn patterns(&self, texts: &[Text]) -> Checked<Vec<Regex>> {
@@ -355,39 +378,18 @@ impl<'a> Checker<'a> {
         }
         Ok(secrets)
     }
-
-    /// Checks that the values in `roles`, `identity` and `replica` refer to known watches.
-    fn references(&self, app: &AppFile, raw: &RawFile) -> Checked {
-        let known = |value: &ValueRef, span: Range<usize>| {
-            let request = app
-                .request_for(value)
-                .map_err(|error| self.at(span.clone(), error))?;
-            request.port().map_or(Ok(()), |port| self.port(port, &span))
-        };
-        if let Some(text) = &raw.roles.leader {
-            known(
-                &self.condition(text.get_ref(), &text.span())?.value,
-                text.span(),
-            )?;
-            if leader_condition("NODE_1", text.get_ref()).is_none() {
-                return Err(self.at(text.span(), "a role can use only `node.name`"));
-            }
-        }
-        let identity = [&raw.identity.node, &raw.identity.network];
-        for text in identity.into_iter().flatten().chain(raw.replica.values()) {
-            if let Some(value) = self.value(Some(text))? {
-                known(&value, text.span())?;
-            }
-        }
-        Ok(())
-    }
 }
 
-/// The ports of the application that `file` describes.
-fn ports_of(file: &Path) -> Checked<Vec<PortSpec>> {
-    let text = read_text(file)?;
-    let raw: RawFile = parse_versioned_toml(file, &text)?;
-    Checker::new(file, &text, &raw).ports(&raw)
+/// A copy of `file`, which is executable or private if the original is.
+fn copied(file: &Path) -> std::io::Result<Content> {
+    let bits = file.metadata()?.permissions().mode();
+    let mode = match (bits & 0o100 != 0, bits & 0o004 != 0) {
+        (true, true) => FileMode::PROGRAM,
+        (false, true) => FileMode::PUBLIC,
+        (true, false) => FileMode::new(0o700).expect("it is a mode"),
+        (false, false) => FileMode::PRIVATE,
+    };
+    Ok(Content::Bytes(fs::read(file)?, mode))
 }
 
 /// Whether the `needs` of `file` lead back to one of its `dependents`.

@@ -1,52 +1,106 @@
-//! The TOML schema of an application file. `docs/src/reference/application-file.md` explains the fields.
+//! The TOML schema of an application file. Editors show the comments of its fields.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use serde::Deserialize;
 use toml::{Spanned, Table};
 use trellis_domain::NodeName;
-use trellis_settings::FileVersion;
+use trellis_settings::{FileVersion, deserialize_duration};
 
 use crate::replica::ReplicaField;
 
 /// A string with its span.
 pub(super) type Text = Spanned<String>;
 
-#[derive(Debug, Default, Deserialize)]
+/// An application file of Trellis: how a node runs, when it is ready, and which values features can check.
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct RawFile {
-    pub(super) program: Option<String>,
-    pub(super) image: Option<String>,
-    pub(super) install: Option<String>,
+    /// The program of a local node: a name on PATH, or a path.
+    pub(super) program: Option<Text>,
+    /// The image of a container or pod.
+    pub(super) image: Option<Text>,
+    /// The command that installs the program; shown if it is missing.
+    pub(super) install: Option<Text>,
+    /// The code for the chain steps, such as "logos".
     pub(super) binding: Option<Text>,
-    pub(super) args: Vec<Text>,
+    /// The arguments of the program. There is no shell.
+    pub(super) args: Vec<Spanned<RawArgument>>,
+    /// Environment variables of a node.
     pub(super) env: BTreeMap<String, Text>,
+    /// The names of its ports, with their usual numbers.
     pub(super) ports: BTreeMap<String, Spanned<RawPort>>,
+    /// Files by their paths, which are in `node.files` unless they begin with `{{ node.data }}`.
     pub(super) files: BTreeMap<String, Spanned<RawContent>>,
+    /// Variables for templates, as `values.NAME`.
     pub(super) values: Table,
+    /// Values of single nodes.
     pub(super) nodes: BTreeMap<NodeName, RawNode>,
+    /// Secrets for templates, each as "env(VARIABLE)".
     pub(super) secrets: BTreeMap<String, Text>,
+    /// Commands that run once on the empty data of a node, where the node runs.
+    pub(super) init: Vec<Spanned<RawInit>>,
+    /// Requests and commands that run once when all nodes are ready.
+    pub(super) setup: Vec<Spanned<RawRequest>>,
+    /// How a node is stopped, by steps and at the end of a scenario.
+    pub(super) stop: Option<RawStop>,
+    /// Your own certificates, instead of generated ones.
+    pub(super) tls: Option<Spanned<RawTls>>,
+    /// When a node is ready, such as "GET /health", "tcp PORT" or "log TEXT". All entries must hold.
     pub(super) ready: Option<Vec<Text>>,
+    /// The time limit of probes, watches and requests, such as "10s".
+    #[serde(deserialize_with = "deserialize_duration")]
+    pub(super) answer_within: Option<Duration>,
+    /// The files of applications of which one node starts first.
     pub(super) needs: BTreeMap<String, Text>,
+    /// Names for requests.
     pub(super) requests: BTreeMap<String, Spanned<RawRequest>>,
+    /// Named requests that are polled on every node.
     pub(super) watch: BTreeMap<String, Spanned<RawRequest>>,
-    pub(super) roles: RawRoles,
+    /// The condition of each role, such as `leader`.
+    pub(super) roles: BTreeMap<String, Text>,
+    /// Watched values for the steps about leaders, followers and voters.
     pub(super) replica: BTreeMap<ReplicaField, Text>,
+    /// Requests for the steps about keys.
     pub(super) client: Option<RawClient>,
+    /// The watched values that identify a node and its cluster.
     pub(super) identity: RawIdentity,
+    /// Patterns of log lines.
     pub(super) alarms: RawAlarms,
+    /// Kinds of nodes. Each field of a kind replaces that of the file; `values` and `env` are merged.
+    pub(super) kinds: BTreeMap<String, Spanned<Self>>,
+    /// In a kind: the kinds whose nodes must be ready before its own start.
+    pub(super) after: Option<Spanned<RawAfter>>,
+    /// The version of the file format.
     #[serde(rename = "version")]
     _version: Option<FileVersion>,
 }
 
-#[derive(Debug, Deserialize)]
-#[serde(untagged, expecting = "expected a port such as 8080 or \"8080/udp\"")]
+#[derive(Debug, Clone, Deserialize)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "expected one argument in quotes, or { words = \"any number of arguments\" }"
+)]
+pub(super) enum RawArgument {
+    One(String),
+    Words {
+        /// Any number of arguments, with blanks between them. An inserted value stays within one.
+        words: String,
+    },
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(
+    untagged,
+    expecting = "expected a port such as 8080, \"8080/udp\" or \"8443/https\""
+)]
 pub(super) enum RawPort {
     Tcp(u16),
     Other(String),
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Clone, Deserialize)]
 #[serde(
     untagged,
     deny_unknown_fields,
@@ -54,61 +108,176 @@ pub(super) enum RawPort {
 )]
 pub(super) enum RawContent {
     Template(String),
-    Raw { raw: String },
-    From { from: PathBuf },
+    Raw {
+        /// A text that is not a template.
+        raw: String,
+    },
+    From {
+        /// A file to copy, with its mode.
+        from: PathBuf,
+    },
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawNode {
+    /// Replaces values of the file.
     #[serde(default)]
     pub(super) values: Table,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Clone, Deserialize)]
 #[serde(
     untagged,
     deny_unknown_fields,
-    expecting = "expected a request such as \"GET /health\", or { request = \"POST /login\", headers = {}, body = \"\" }"
+    expecting = "expected a command such as \"run keygen\", or { name = \"id\", command = \"run show-id\", secret = false }"
+)]
+pub(super) enum RawInit {
+    Command(String),
+    Named {
+        /// The name of its output, as in `node.init.NAME`.
+        name: String,
+        /// The command, such as "run show-id".
+        command: String,
+        /// Whether the output is kept out of messages and of the files of a run.
+        #[serde(default)]
+        secret: bool,
+    },
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct RawStop {
+    /// The signal, such as "INT". The default is that of the image, or "TERM".
+    pub(super) signal: Option<Text>,
+    /// The time after which the node is killed. The default is "5s".
+    #[serde(default, deserialize_with = "deserialize_duration")]
+    pub(super) within: Option<Duration>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct RawTls {
+    /// The PEM file of the authority.
+    pub(super) ca: Text,
+    /// The certificate of all nodes.
+    pub(super) cert: Option<Text>,
+    /// Its private key.
+    pub(super) key: Option<Text>,
+    /// The certificate of Trellis. The default is `cert`.
+    pub(super) client_cert: Option<Text>,
+    /// Its private key.
+    pub(super) client_key: Option<Text>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(untagged, expecting = "expected the name of a kind, or a list of them")]
+pub(super) enum RawAfter {
+    One(String),
+    Several(Vec<String>),
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "expected a request such as \"GET /health\", or { request = \"POST /login\", headers = {}, body = \"\", answer_within = \"10s\", text = false }"
 )]
 pub(super) enum RawRequest {
     Short(String),
     Long {
+        /// A request such as "GET /health", or a command such as "run check --now".
         request: String,
+        /// The headers of a request.
         #[serde(default)]
         headers: BTreeMap<String, String>,
+        /// The body of a request, or the standard input of a command.
         body: Option<String>,
+        /// Its time limit, such as "10s".
+        #[serde(default, deserialize_with = "deserialize_duration")]
+        answer_within: Option<Duration>,
+        /// Whether the answer is one string, even if it looks like JSON or a table.
+        #[serde(default)]
+        text: bool,
     },
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct RawRoles {
-    pub(super) leader: Option<Text>,
-}
-
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawIdentity {
+    /// The value that identifies a node.
     pub(super) node: Option<Text>,
+    /// The value that identifies its cluster.
     pub(super) network: Option<Text>,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct RawAlarms {
+    /// Lines that fail a scenario, in addition to panics.
     pub(super) fail: Vec<Text>,
+    /// Lines that never do.
     pub(super) allow: Vec<Text>,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawClient {
+    /// Writes `value` at `key`.
     pub(super) write: Spanned<RawRequest>,
+    /// Reads `key`.
     pub(super) read: Spanned<RawRequest>,
+    /// Reads `key` from the node's own copy.
     pub(super) local_read: Option<Spanned<RawRequest>>,
+    /// Texts of answers that mean that nothing was written.
     #[serde(default)]
     pub(super) refused: Vec<Text>,
+    /// Texts of answers that mean that there is no quorum.
     #[serde(default)]
     pub(super) no_quorum: Vec<Text>,
+}
+
+impl RawFile {
+    /// This file with the `keys` of `kind` in place of its own.
+    pub(super) fn overridden(&self, kind: &Self, keys: &Table) -> Self {
+        let mut merged = self.clone();
+        macro_rules! replace {
+            ($($field:ident),+) => {
+                $(if keys.contains_key(stringify!($field)) {
+                    merged.$field.clone_from(&kind.$field);
+                })+
+            };
+        }
+        replace!(program, image, install, args, ports, files, nodes, secrets);
+        replace!(init, setup, stop, ready, answer_within, requests, watch);
+        replace!(roles, replica, client, identity, alarms, after);
+        merged.values.extend(kind.values.clone());
+        merged.env.extend(kind.env.clone());
+        merged
+    }
+
+    /// The names of the outputs of `init`.
+    pub(super) fn outputs(&self) -> impl Iterator<Item = &String> {
+        self.init.iter().filter_map(|init| match init.get_ref() {
+            RawInit::Named { name, .. } => Some(name),
+            RawInit::Command(_) => None,
+        })
+    }
+}
+
+impl RawArgument {
+    pub(super) fn text(&self) -> &str {
+        match self {
+            Self::One(text) | Self::Words { words: text } => text,
+        }
+    }
+}
+
+impl RawAfter {
+    pub(super) fn names(&self) -> &[String] {
+        match self {
+            Self::One(name) => std::slice::from_ref(name),
+            Self::Several(names) => names,
+        }
+    }
 }

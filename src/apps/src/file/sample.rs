@@ -3,40 +3,71 @@
 use std::{
     collections::BTreeMap,
     net::{Ipv4Addr, SocketAddr},
+    path::Path,
 };
 
 use minijinja::{Value, value::Serde};
 use toml::Table;
 use trellis_bootstrap::{NodePlan, NodePort, PortSpec};
+use trellis_domain::KindName;
 
 use super::raw::RawFile;
-use crate::template::{self, Variables};
+use crate::{
+    template::Variables,
+    tls,
+    variables::{self, Traits},
+};
 
-/// The variables of an application with these `ports`. `needed` has the ports of its dependencies.
+/// The folders of a sample node.
+pub(super) const CONFIG: &str = "/sample/files";
+pub(super) const DATA: &str = "/sample/data";
+
+/// What templates see of the nodes of one kind.
+#[derive(Clone, Default)]
+pub(super) struct Outline {
+    pub(super) kind: Option<KindName>,
+    pub(super) ports: Vec<PortSpec>,
+    /// The names of the outputs of `init`.
+    pub(super) outputs: Vec<String>,
+}
+
+/// The other nodes that the templates of a file can refer to.
+#[derive(Clone, Default)]
+pub(super) struct Neighbours {
+    pub(super) kinds: Vec<Outline>,
+    pub(super) needs: BTreeMap<String, Outline>,
+}
+
+/// The variables of a node like `own`. With `has_outputs`, the `init` of other nodes has run.
 pub(super) fn variables(
     raw: &RawFile,
-    ports: &[PortSpec],
-    needed: &BTreeMap<String, Vec<PortSpec>>,
+    own: &Outline,
+    others: &Neighbours,
+    has_outputs: bool,
 ) -> Variables {
-    let nodes: Vec<NodePlan> = (1..=3).map(|index| node(index, ports)).collect();
-    let peers = nodes.iter().map(|node| template::of_peer(&node.as_peer()));
-    let mut values = raw.values.clone();
-    values.extend(raw.nodes.values().flat_map(|node| node.values.clone()));
+    let peers = |outline: &Outline| -> Vec<Value> {
+        let peer = |index| outline.node(index).as_peer();
+        let peers =
+            (1..=3).map(|index| variables::of_peer(&peer(index), &outline.traits(has_outputs)));
+        peers.collect()
+    };
+    let of_nodes = raw.nodes.values().flat_map(|node| node.values.clone());
+    let values: Table = of_nodes.chain(raw.values.clone()).collect();
     let secrets = raw.secrets.keys();
-    let secrets: Variables = secrets
-        .map(|name| (name.clone(), Value::from("secret")))
-        .collect();
-    let needs = needed.iter();
-    let needs: Variables = needs
-        .map(|(name, ports)| (name.clone(), template::of_peer(&node(1, ports).as_peer())))
-        .collect();
+    let secrets = secrets.map(|name| (name.clone(), Value::from("secret")));
+    let needs = others.needs.iter();
+    let needs = needs.map(|(name, outline)| (name.clone(), peers(outline).remove(0)));
+    let kinds = others.kinds.iter();
+    let kinds = kinds.filter_map(|it| Some((it.kind.as_ref()?.to_string(), peers(it).into())));
     let variables = [
-        ("node", template::of_plan(&nodes[0])),
-        ("nodes", Value::from(peers.collect::<Vec<_>>())),
+        ("node", variables::of_plan(&own.node(1), &own.traits(true))),
+        ("nodes", Value::from(peers(own))),
+        ("kinds", variables::table(kinds)),
         ("cluster", Value::from("cluster")),
         ("values", Value::from(table(&values))),
-        ("secrets", Value::from(secrets)),
-        ("needs", Value::from(needs)),
+        ("secrets", variables::table(secrets)),
+        ("needs", variables::table(needs)),
+        ("tls", tls::paths(Path::new("/sample/tls"))),
     ];
     variables
         .map(|(name, value)| (name.to_owned(), value))
@@ -51,19 +82,29 @@ pub(super) fn table(table: &Table) -> Variables {
         .collect()
 }
 
-fn node(index: u16, ports: &[PortSpec]) -> NodePlan {
-    let numbers = index * 1000 + 1..;
-    let ports = ports.iter().zip(numbers).map(|(port, number)| {
-        let listen = SocketAddr::from((Ipv4Addr::LOCALHOST, number));
-        (port.endpoint.clone(), NodePort::at(listen, port.scheme))
-    });
-    NodePlan {
-        name: format!("NODE_{index}").parse().expect("it is a node name"),
-        index: index.into(),
-        network: "cluster".to_owned(),
-        founding: true,
-        ports: ports.collect(),
-        config_dir: "/files".into(),
-        data_dir: "/data".into(),
+impl Outline {
+    fn traits(&self, has_outputs: bool) -> Traits {
+        let outputs = self.outputs.iter().filter(|_| has_outputs);
+        Traits {
+            kind: self.kind.clone(),
+            outputs: outputs.map(|name| (name.clone(), "0".into())).collect(),
+        }
+    }
+
+    fn node(&self, index: u16) -> NodePlan {
+        let numbers = index * 1000 + 1..;
+        let ports = self.ports.iter().zip(numbers).map(|(port, number)| {
+            let listen = SocketAddr::from((Ipv4Addr::LOCALHOST, number));
+            (port.endpoint.clone(), NodePort::at(listen, port.scheme))
+        });
+        NodePlan {
+            name: format!("NODE_{index}").parse().expect("it is a node name"),
+            index: index.into(),
+            network: "cluster".to_owned(),
+            founding: true,
+            ports: ports.collect(),
+            config_dir: CONFIG.into(),
+            data_dir: DATA.into(),
+        }
     }
 }

@@ -3,21 +3,23 @@
 use trellis_settings::suggest;
 
 use super::raw::RawFile;
-use crate::template::{NODE_MEMBERS, PORT_MEMBERS};
+use crate::{
+    tls,
+    variables::{HIDABLE_MEMBERS, NODE_MEMBERS, PORT_MEMBERS},
+};
 
-/// The kind of text that contains a template, which determines the available variables.
+/// The variables of all templates.
+const ROOTS: [&str; 9] = [
+    "node", "nodes", "kinds", "cluster", "values", "secrets", "needs", "app", "tls",
+];
+
+/// Who can read the text that a template gives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scope {
-    /// Files and variables of a node.
-    Node,
-    /// Its arguments, which every user of the machine can read.
-    Arguments,
-    /// A request to a running node.
-    Request,
-    /// A command that is run against a node.
-    Command,
-    /// The same in a step of a feature.
-    Step,
+    /// Only the node: a file, a variable or a request.
+    Private,
+    /// Every user of the machine.
+    CommandLine,
 }
 
 /// The names that a file defines, such as `node.PORT` and `values.NAME`.
@@ -27,6 +29,11 @@ pub(super) struct Vocabulary {
     values: Vec<String>,
     pub(super) secrets: Vec<String>,
     needs: Vec<String>,
+    kinds: Vec<String>,
+    /// The names of the outputs of `init`.
+    pub(super) outputs: Vec<String>,
+    /// Whether there are certificates. While a file is checked, using them is what makes them.
+    pub(super) has_tls: bool,
     /// The variables of the `[client]` request that is being checked.
     pub(super) operands: &'static [&'static str],
 }
@@ -39,31 +46,6 @@ pub(super) struct Unknown {
     pub(super) help: String,
 }
 
-impl Scope {
-    fn roots(self) -> &'static [&'static str] {
-        match self {
-            Self::Node | Self::Arguments => {
-                &["node", "nodes", "cluster", "values", "secrets", "needs"]
-            }
-            Self::Request | Self::Command => &["node", "values", "secrets"],
-            Self::Step => &["node", "nodes", "values", "secrets"],
-        }
-    }
-
-    /// Whether all users of the machine can read it.
-    fn is_command_line(self) -> bool {
-        matches!(self, Self::Arguments | Self::Command | Self::Step)
-    }
-
-    /// The members of a node and of a port. Only the node itself gets its listen addresses.
-    fn members(self) -> (&'static [&'static str], &'static [&'static str]) {
-        match self {
-            Self::Node | Self::Arguments => (&NODE_MEMBERS, &PORT_MEMBERS),
-            Self::Request | Self::Command | Self::Step => (&NODE_MEMBERS[..1], &PORT_MEMBERS[2..]),
-        }
-    }
-}
-
 impl Vocabulary {
     pub(super) fn of(raw: &RawFile) -> Self {
         let of_nodes = raw.nodes.values().flat_map(|node| node.values.keys());
@@ -72,6 +54,9 @@ impl Vocabulary {
             values: raw.values.keys().chain(of_nodes).cloned().collect(),
             secrets: raw.secrets.keys().cloned().collect(),
             needs: raw.needs.keys().cloned().collect(),
+            kinds: raw.kinds.keys().cloned().collect(),
+            outputs: raw.outputs().cloned().collect(),
+            has_tls: true,
             operands: &[],
         }
     }
@@ -80,29 +65,40 @@ impl Vocabulary {
     pub(super) fn unknown(&self, name: &str, scope: Scope) -> Option<Unknown> {
         let mut parts = name.split('.');
         let root = parts.next().unwrap_or_default();
-        if root == "secrets" && scope.is_command_line() {
+        if root == "secrets" && scope == Scope::CommandLine {
             let message = "secrets are not allowed in a command line, which every user of the machine can read";
             return Some(Unknown {
                 message: message.to_owned(),
                 help: "write it into a file, env or a header".to_owned(),
             });
         }
-        if !scope.roots().contains(&root) {
-            return nearest(
-                name,
-                root,
-                scope.roots().iter().chain(self.operands).copied(),
-            );
+        if !ROOTS.contains(&root) {
+            return nearest(name, root, ROOTS.iter().chain(self.operands).copied());
+        }
+        if self.is_tls(name) && !self.has_tls {
+            return Some(Unknown {
+                message: format!("`{name}` needs an application with TLS"),
+                help: "give it a port such as \"8443/https\", or a table [tls]".to_owned(),
+            });
         }
         let member = parts.next()?;
         let known = match root {
-            "node" => return self.unknown_of_node(name, member, parts.next(), scope),
+            "node" => return self.unknown_of_node(name, member, parts.next()),
             "values" => &self.values,
             "secrets" => &self.secrets,
             "needs" => &self.needs,
+            "kinds" => &self.kinds,
+            "app" => return nearest(name, member, ["dir"].into_iter()),
+            "tls" => return nearest(name, member, tls::MEMBERS.into_iter()),
             _ => return None,
         };
         nearest(name, member, known.iter().map(String::as_str))
+    }
+
+    /// Whether `name` is the path of a certificate or a key.
+    pub(super) fn is_tls(&self, name: &str) -> bool {
+        name.starts_with("tls.")
+            || name.starts_with("node.tls.") && self.ports.iter().all(|port| port != "tls")
     }
 
     fn unknown_of_node(
@@ -110,14 +106,20 @@ impl Vocabulary {
         name: &str,
         member: &str,
         of_member: Option<&str>,
-        scope: Scope,
     ) -> Option<Unknown> {
-        let (of_node, of_port) = scope.members();
-        if self.ports.iter().any(|port| port == member) {
-            return nearest(name, of_member?, of_port.iter().copied());
-        }
         let ports = self.ports.iter().map(String::as_str);
-        nearest(name, member, ports.chain(of_node.iter().copied()))
+        match member {
+            _ if ports.clone().any(|port| port == member) => {
+                nearest(name, of_member?, PORT_MEMBERS.into_iter())
+            }
+            "init" => nearest(name, of_member?, self.outputs.iter().map(String::as_str)),
+            "tls" => nearest(name, of_member?, tls::MEMBERS.into_iter()),
+            _ => nearest(
+                name,
+                member,
+                ports.chain(NODE_MEMBERS).chain(HIDABLE_MEMBERS),
+            ),
+        }
     }
 }
 

@@ -13,7 +13,7 @@ use tokio::{
     task::AbortHandle,
     time::timeout,
 };
-use trellis_domain::NodeName;
+use trellis_domain::{KindName, NodeName};
 
 use super::members::{Members, MembersSource};
 use crate::{
@@ -53,6 +53,8 @@ struct State {
 struct Subscriber {
     /// The only node that it asks.
     node: Option<NodeName>,
+    /// The only kinds that it asks.
+    kinds: Option<Vec<Option<KindName>>>,
     readings: Vec<Reading>,
     inbox: mpsc::Sender<Sample>,
 }
@@ -96,6 +98,7 @@ impl Sampler {
         let (sender, inbox) = mpsc::channel(BACKLOG_MAX);
         let subscriber = Subscriber {
             node: claim.node().cloned(),
+            kinds: claim.kinds.clone(),
             readings: claim.readings().to_vec(),
             inbox: sender,
         };
@@ -140,7 +143,10 @@ impl Sampler {
         let members = state.members.clone().unwrap_or_default();
         let mut needed = BTreeSet::new();
         for (name, client) in members.polled() {
+            let kind = &client.node().kind;
             let subscribers = state.subscribers.values();
+            let subscribers =
+                subscribers.filter(|it| it.kinds.as_ref().is_none_or(|it| it.contains(kind)));
             let readings = subscribers.flat_map(|subscriber| {
                 let readings = subscriber.readings.iter();
                 readings.filter(|reading| subscriber.needs(name, &reading.key))
@@ -197,7 +203,8 @@ impl State {
 
 fn is_same_process(one: &NodeClient, other: &NodeClient) -> bool {
     let (one, other) = (one.node(), other.node());
-    one.incarnation == other.incarnation && one.endpoints == other.endpoints
+    (one.incarnation, &one.endpoints, &one.kind)
+        == (other.incarnation, &other.endpoints, &other.kind)
 }
 
 async fn poll(shared: Weak<Shared>, client: NodeClient, reading: Reading, ask_now: Arc<Notify>) {

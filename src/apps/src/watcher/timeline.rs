@@ -64,6 +64,11 @@ impl<'c> Timelines<'c> {
         self.claim
     }
 
+    /// Whether the claim is or was about `node`.
+    pub(super) fn has(&self, node: &NodeName) -> bool {
+        self.nodes.contains_key(node)
+    }
+
     /// Sets all nodes of the cluster, each with its incarnation.
     pub(super) fn set_members<'m>(
         &mut self,

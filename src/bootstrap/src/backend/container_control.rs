@@ -215,6 +215,23 @@ impl NodeControl for ContainerControl {
         Ok(())
     }
 
+    async fn run(
+        &self,
+        name: &NodeName,
+        command: &NodeCommand,
+        output: &Path,
+    ) -> Result<ExitReport, ProviderError> {
+        let node = self.nodes.find(NodeAction::Launch, name)?;
+        node.run().log().divert(Some(output.to_owned()));
+        let launched = self.launch(name, command).await;
+        let report = match launched {
+            Ok(_) => Ok(node.run().exited().await),
+            Err(error) => Err(error),
+        };
+        node.run().log().divert(None);
+        report
+    }
+
     async fn launch(
         &self,
         name: &NodeName,

@@ -16,16 +16,7 @@ pub(crate) fn write(
     config: &Path,
     artifacts: &[ArtifactFile],
 ) -> Result<(), DynError> {
-    let paths: Vec<PathBuf> = artifacts
-        .iter()
-        .map(|artifact| {
-            let path = artifact.relative_path();
-            path.ok_or_else(|| ProviderError::PathEscape {
-                node: node.clone(),
-                path: artifact.path.clone(),
-            })
-        })
-        .collect::<Result<_, _>>()?;
+    let paths = paths(node, artifacts)?;
     replace_folder(config, |fresh| {
         fs::create_dir(fresh).at(fresh)?;
         for (artifact, path) in artifacts.iter().zip(paths) {
@@ -34,6 +25,33 @@ pub(crate) fn write(
         Ok(())
     })?;
     Ok(())
+}
+
+/// Adds these files to `folder`. They replace files and links of the same path.
+pub(crate) fn add(
+    node: &NodeName,
+    folder: &Path,
+    artifacts: &[ArtifactFile],
+) -> Result<(), DynError> {
+    for (artifact, path) in artifacts.iter().zip(paths(node, artifacts)?) {
+        let path = folder.join(path);
+        if path.symlink_metadata().is_ok() {
+            fs::remove_file(&path).at(&path)?;
+        }
+        write_one(&path, artifact)?;
+    }
+    Ok(())
+}
+
+fn paths(node: &NodeName, artifacts: &[ArtifactFile]) -> Result<Vec<PathBuf>, ProviderError> {
+    let path = |artifact: &ArtifactFile| {
+        let path = artifact.relative_path();
+        path.ok_or_else(|| ProviderError::PathEscape {
+            node: node.clone(),
+            path: artifact.path.clone(),
+        })
+    };
+    artifacts.iter().map(path).collect()
 }
 
 fn write_one(path: &Path, artifact: &ArtifactFile) -> Result<(), FileError> {

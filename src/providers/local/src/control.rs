@@ -12,7 +12,7 @@ use tracing::warn;
 use trellis_bootstrap::{
     ArtifactFile, ClusterRequest, DiskChange, DynError, ExitReport, ForeignListener, Instance,
     LogTail, NetworkControl, NodeAction, NodeCommand, NodeControl, NodeOperations, Placement,
-    PortSpec, ProviderError, StopReport,
+    PortSpec, ProviderError, Shutdown, StopReport,
     backend::{LedgerEntry, NodeLock, PlacedNodes, node_log},
     in_one_line,
 };
@@ -108,17 +108,17 @@ impl LocalControl {
     /// Closes the cluster and ends all its processes. Returns the remaining ones.
     async fn end_processes(&self) -> Vec<String> {
         // All at once, so that no node fails because its peers are gone.
-        self.kill_all();
+        self.kill_all(|node| node.shutdown().is_none());
         let mut left = self.nodes.end_all(Node::end).await;
         let nodes = self.nodes.all();
-        for node in &nodes {
-            node.release_ports();
-        }
         let labels = nodes.iter().map(|node| &node.label);
         let label = self.label.clone().including(labels);
         match spawn_blocking(move || survivors::end_all(&label, KILLED_WITHIN)).await {
             Ok(sweep) => left.extend(sweep.left),
             Err(error) => left.push(format!("cannot search for remaining processes: {error}")),
+        }
+        for node in &nodes {
+            node.release();
         }
         left
     }
@@ -153,8 +153,10 @@ impl LocalControl {
         }
     }
 
-    fn kill_all(&self) {
-        for process in self.nodes.all().iter().filter_map(|node| node.process()) {
+    fn kill_all(&self, is_wanted: fn(&Node) -> bool) {
+        let nodes = self.nodes.all();
+        let wanted = nodes.iter().filter(|node| is_wanted(node));
+        for process in wanted.filter_map(|node| node.process()) {
             process.kill();
         }
     }
@@ -258,6 +260,37 @@ impl NodeControl for LocalControl {
         self.nodes.locked(NodeAction::Configure, name, write).await
     }
 
+    async fn write_data(
+        &self,
+        name: &NodeName,
+        files: &[ArtifactFile],
+    ) -> Result<(), ProviderError> {
+        let files = files.to_vec();
+        let write = move |node: &Node| artifacts::add(&node.name, &node.data(), &files);
+        self.while_stopped(NodeAction::Configure, name, write).await
+    }
+
+    fn set_shutdown(
+        &self,
+        name: &NodeName,
+        shutdown: Option<Shutdown>,
+    ) -> Result<(), ProviderError> {
+        let node = self.nodes.find(NodeAction::Configure, name)?;
+        node.set_shutdown(shutdown);
+        Ok(())
+    }
+
+    async fn run(
+        &self,
+        name: &NodeName,
+        command: &NodeCommand,
+        output: &Path,
+    ) -> Result<ExitReport, ProviderError> {
+        let run = |node: Arc<Node>, _| node.run(&self.spawner, command.clone(), output.to_owned());
+        self.nodes.locked(NodeAction::Launch, name, run).await?;
+        Ok(self.exited(name).await)
+    }
+
     async fn launch(
         &self,
         name: &NodeName,
@@ -328,7 +361,7 @@ impl Drop for LocalControl {
         if *self.removed.get_mut() {
             return;
         }
-        self.kill_all();
+        self.kill_all(|_| true);
         warn!(
             folder = %self.folder.root().display(),
             "a cluster was dropped without a teardown: its processes are killed, its files are kept for `trellis clean`"

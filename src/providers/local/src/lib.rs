@@ -25,6 +25,7 @@ mod process;
 mod procfs;
 mod reap;
 mod sandbox;
+mod segments;
 mod spawner;
 mod survivors;
 

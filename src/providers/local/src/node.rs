@@ -1,28 +1,25 @@
-//! One node: its ports, its folder, and its current process. `exit` handles the end of the process.
+//! One node: its ports, its folder, and its current process. `stop` requests the end of the process, and `exit` handles it.
 //!
 //! Each method that changes the node requires its lock in `PlacedNodes`, so operations on one node never overlap, even if a future is dropped.
 
 mod exit;
+mod stop;
 
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
-    path::PathBuf,
-    process::{Command, ExitStatus},
+    path::{Path, PathBuf},
+    process::Command,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use rustix::process::Signal;
 use tokio::sync::watch;
 use tracing::debug;
 use trellis_bootstrap::{
     DynError, ExitReport, ForeignListener, Instance, LogTail, NodeCommand, NodePort, Placement,
-    PortSpec, ProviderError, StopReport,
-    backend::{
-        exit_status::{crash, describe},
-        node_log,
-    },
+    PortSpec, ProviderError, Shutdown,
+    backend::{exit_status::describe, node_log},
     in_one_line,
 };
 use trellis_domain::{EndpointName, NodeName};
@@ -34,10 +31,11 @@ use crate::{
     folder::NodeFolder,
     label::Label,
     listeners::{self, TcpPort},
-    members::{self, Transition},
+    members::Transition,
     ports::{HeldPort, PortPool, has_listener},
     process::{Process, Watched},
     sandbox::{NodeSandbox, Sandbox},
+    segments::{self, Segment},
     spawner::Spawner,
 };
 
@@ -67,6 +65,9 @@ struct State {
     command: Option<NodeCommand>,
     starts: u32,
     process: Option<Arc<Process>>,
+    shutdown: Option<Shutdown>,
+    /// The shared memory that its ended processes have left.
+    segments: Vec<Segment>,
 }
 
 impl State {
@@ -154,9 +155,11 @@ impl Node {
         Ok(placed)
     }
 
-    /// Releases the ports of a stopped node.
-    pub(crate) fn release_ports(&self) {
-        self.state().ports.clear();
+    /// Releases the ports and the shared memory of a node that never starts again.
+    pub(crate) fn release(&self) {
+        let mut state = self.state();
+        state.ports.clear();
+        segments::remove(&std::mem::take(&mut state.segments));
     }
 
     /// The current or last process.
@@ -181,24 +184,20 @@ impl Node {
         Ok(())
     }
 
-    /// Starts the node for the first time.
+    /// Starts the node with a new command.
     pub(crate) async fn launch(
         self: Arc<Self>,
         spawner: &Spawner,
         command: NodeCommand,
     ) -> Result<Instance, DynError> {
-        if command.program.is_none() {
-            let image = command.image.unwrap_or_default();
-            let detail = format!(
-                "its application has only the image {image:?}, and the backend {BACKEND:?} runs programs"
-            );
-            return Err(detail.into());
-        }
+        check_program(&command)?;
+        // A refused launch must not replace the command.
+        self.check_stopped().await?;
         self.state().command = Some(command);
         self.start(spawner).await
     }
 
-    /// Starts the node with the command of its first start.
+    /// Starts the node with the command of its last launch.
     pub(crate) async fn start(self: Arc<Self>, spawner: &Spawner) -> Result<Instance, DynError> {
         self.check_stopped().await?;
         let (command, number) = {
@@ -208,7 +207,30 @@ impl Node {
             (command, state.starts)
         };
         let command = command.ok_or("it was never launched")?;
-        let child = self.spawn(spawner, command, number).await;
+        let log = self.folder.log_file().to_owned();
+        self.begin(spawner, command, log, number).await
+    }
+
+    /// Starts `command` in the place of the node, with its output in `output`.
+    pub(crate) async fn run(
+        self: Arc<Self>,
+        spawner: &Spawner,
+        command: NodeCommand,
+        output: PathBuf,
+    ) -> Result<Instance, DynError> {
+        check_program(&command)?;
+        self.check_stopped().await?;
+        self.begin(spawner, command, output, 1).await
+    }
+
+    async fn begin(
+        self: Arc<Self>,
+        spawner: &Spawner,
+        command: NodeCommand,
+        log: PathBuf,
+        number: u32,
+    ) -> Result<Instance, DynError> {
+        let child = self.spawn(spawner, command, log, number).await;
         let watched = child.inspect_err(|_| {
             // A port conflict does not matter, because the node did not start.
             self.reclaim_ports();
@@ -230,12 +252,15 @@ impl Node {
         self: &Arc<Self>,
         spawner: &Spawner,
         command: NodeCommand,
+        log: PathBuf,
         number: u32,
     ) -> Result<Watched, DynError> {
         self.state().hand_over_ports();
         let (node, assembled) = (self.clone(), command.clone());
         let child = spawner
-            .spawn(self.label.mark(), move || node.assemble(&assembled, number))
+            .spawn(self.label.mark(), move || {
+                node.assemble(&assembled, &log, number)
+            })
             .await?
             .map_err(|error| {
                 let program = environment::program(&command);
@@ -251,8 +276,12 @@ impl Node {
     }
 
     /// Opens the log and builds the command of start `number`. Blocks.
-    fn assemble(&self, command: &NodeCommand, number: u32) -> Result<Command, DynError> {
-        let path = self.folder.log_file();
+    fn assemble(
+        &self,
+        command: &NodeCommand,
+        path: &Path,
+        number: u32,
+    ) -> Result<Command, DynError> {
         let log = node_log::open(path, number).at(path)?;
         let mut command =
             environment::assemble(command, &self.folder, &self.label, &log).at(path)?;
@@ -260,78 +289,6 @@ impl Node {
             sandbox.enter(&mut command)?;
         }
         Ok(command)
-    }
-
-    /// Requests the end of the node, and kills it after `grace`.
-    pub(crate) async fn stop(self: Arc<Self>, grace: Duration) -> Result<StopReport, DynError> {
-        let process = self.launched()?;
-        let members = self.members().await;
-        let begun = Instant::now();
-        process.terminate(grace);
-        // Paused processes could not react.
-        members::signal_all(&members, Signal::CONT);
-        let ended = tokio::time::timeout(grace, process.wait_for_end()).await;
-        let forced = ended.is_err() || begun.elapsed() >= grace;
-        if forced {
-            self.kill_members(&process).await;
-        }
-        let status = self.confirm_end(&process).await?;
-        Ok(StopReport {
-            took: begun.elapsed(),
-            forced,
-            crash: crash(status),
-        })
-    }
-
-    /// Kills the node.
-    pub(crate) async fn kill(self: Arc<Self>) -> Result<(), DynError> {
-        let process = self.launched()?;
-        self.kill_members(&process).await;
-        self.confirm_end(&process).await?;
-        Ok(())
-    }
-
-    /// Kills all processes at once, so that none shuts down in order when it sees the end of another.
-    async fn kill_members(self: &Arc<Self>, process: &Process) {
-        let members = self.members().await;
-        process.kill();
-        members::signal_all(&members, Signal::KILL);
-    }
-
-    /// Its running processes. An error is left to the search that confirms the end.
-    async fn members(self: &Arc<Self>) -> Vec<members::Member> {
-        let members = self.blocking(|node| Ok(members::find(&node.label)?));
-        members.await.unwrap_or_default()
-    }
-
-    /// Kills the node if it is running.
-    pub(crate) async fn end(self: Arc<Self>) -> Result<(), DynError> {
-        if let Some(process) = self.process() {
-            process.kill();
-            wait_after_kill(&process).await?;
-        }
-        Ok(())
-    }
-
-    fn launched(&self) -> Result<Arc<Process>, DynError> {
-        Ok(self.process().ok_or("it was never launched")?)
-    }
-
-    /// Waits for a requested end, and checks that no process of the node is left.
-    ///
-    /// # Errors
-    /// The node had ended by itself before; its exit report is kept.
-    async fn confirm_end(self: &Arc<Self>, process: &Process) -> Result<ExitStatus, DynError> {
-        let status = wait_after_kill(process).await?;
-        if !process.is_end_requested() {
-            return Err(format!("it had already ended by itself ({})", describe(status)).into());
-        }
-        let left = self.end_survivors().await.left;
-        self.reclaim_ports();
-        if !left.is_empty() {
-            return Err(still_running(&left.join(", ")));
-        }
-        Ok(status)
     }
 
     /// Pauses or resumes all processes of the node, and confirms their state.
@@ -383,11 +340,13 @@ impl Node {
     }
 }
 
-async fn wait_after_kill(process: &Process) -> Result<ExitStatus, DynError> {
-    let ended = tokio::time::timeout(KILLED_WITHIN, process.wait_for_end()).await;
-    ended.map_err(|_| still_running(&process.label()))
-}
-
-fn still_running(processes: &str) -> DynError {
-    format!("{processes} is still running {KILLED_WITHIN:?} after it was killed").into()
+fn check_program(command: &NodeCommand) -> Result<(), DynError> {
+    if command.program.is_some() {
+        return Ok(());
+    }
+    let image = command.image.as_deref().unwrap_or_default();
+    let detail = format!(
+        "its application has only the image {image:?}, and the backend {BACKEND:?} runs programs"
+    );
+    Err(detail.into())
 }

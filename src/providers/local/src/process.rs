@@ -150,13 +150,13 @@ impl Process {
         }
     }
 
-    /// Sends SIGTERM to the leader only, like container runtimes do. Resumes a paused group first, because it could not react.
-    pub(crate) fn terminate(&self, grace: Duration) {
+    /// Sends `signal` to the leader only, like container runtimes do. Resumes a paused group first, because it could not react.
+    pub(crate) fn terminate(&self, signal: Signal, grace: Duration) {
         let mut leader = self.lock();
         self.mark_end_requested(&mut leader);
         leader.grace = Some((Instant::now(), grace));
         if !leader.is_reaped {
-            let _ = kill_process(self.pid, Signal::TERM);
+            let _ = kill_process(self.pid, signal);
         }
         self.signal(&leader, Signal::CONT);
     }

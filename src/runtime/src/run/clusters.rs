@@ -10,7 +10,7 @@ use trellis_bootstrap::{
     Application, BootstrapError, BootstrapRequest, ClusterRequest, Deployer, FaultSupport,
     PlannedOperation, ProviderError, RunLedger, in_one_line,
 };
-use trellis_domain::{ManagedNode, NodeHandle, NodeName, ScenarioSources, ScenarioSpec};
+use trellis_domain::{ManagedNode, NodeHandle, NodeKinds, NodeName, ScenarioSources, ScenarioSpec};
 
 use super::Run;
 use crate::{Cluster, Journal};
@@ -49,6 +49,8 @@ pub struct ClusterPlan {
     pub spec: ScenarioSpec,
     /// The application of its nodes.
     pub app: Arc<dyn Application>,
+    /// The kinds of its managed nodes.
+    pub kinds: NodeKinds,
     /// The applications that start before it.
     pub dependencies: Vec<Dependency>,
     /// The folder that gets the files of its nodes and dependencies.
@@ -76,6 +78,7 @@ impl ClusterPlan {
             id,
             spec,
             app,
+            kinds: NodeKinds::new(),
             dependencies: Vec::new(),
             folder: folder.to_owned(),
             logs: folder.join("nodes"),
@@ -185,7 +188,7 @@ impl Run {
             progress: Arc::clone(&self.request.progress),
             cancel: self.request.cancel.child_token(),
         };
-        let cluster = Cluster::boot(request, journal.clone()).await?;
+        let cluster = Cluster::boot_with_kinds(request, &plan.kinds, journal.clone()).await?;
         owned.clusters.push((cluster, plan.logs));
         Ok(())
     }

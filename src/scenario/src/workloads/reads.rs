@@ -78,7 +78,7 @@ impl Reads {
                 delivery.spend(&mut since, false);
                 return Ok((answered, last_error));
             }
-            let nodes = context.cluster.running();
+            let nodes = kv.running();
             let reads = nodes.iter().map(|node| kv.port().get(node, &key, self.0));
             let before = answered;
             last_error = None;

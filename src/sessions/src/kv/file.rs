@@ -51,8 +51,9 @@ impl FileKv {
     async fn state(&self, node: &NodeHandle) -> Result<ReplicaState, String> {
         let client = self.app.client(node);
         if !self.app.file().has_leader() {
-            match timeout(PROBE_WITHIN, client.read_key(PROBE_KEY, true)).await {
-                Err(_) => return Err(format!("no answer within {PROBE_WITHIN:?}")),
+            let within = self.answer_within().unwrap_or(PROBE_WITHIN);
+            match timeout(within, client.read_key(PROBE_KEY, true)).await {
+                Err(_) => return Err(format!("no answer within {within:?}")),
                 Ok(Err(KeyError::NoAnswer(text) | KeyError::Other(text))) => return Err(text),
                 Ok(_) => {}
             }
@@ -130,6 +131,14 @@ impl ReplicatedKv for FileKv {
 
     fn for_cluster(&self) -> Option<Arc<dyn ReplicatedKv>> {
         Some(Arc::new(Self::of(&self.app)?))
+    }
+
+    fn is_replica(&self, node: &NodeHandle) -> bool {
+        self.app.client(node).is_replica()
+    }
+
+    fn answer_within(&self) -> Option<Duration> {
+        self.app.file().answer_within()
     }
 
     async fn view(&self, nodes: &[ObservedSource<NodeHandle>]) -> ReplicaView {

@@ -34,7 +34,11 @@ impl ReplicaObserver {
         let config = ObservationConfig::default()
             .with_name("replicas")
             .with_interval(POLL_EVERY);
-        let replicas = cluster.observe(Self(port, had_leader), |node| Some(node.clone()), config);
+        let within = config.poll_timeout + port.answer_within().unwrap_or_default() * 2;
+        let config = config.with_poll_timeout(within);
+        let filter = Arc::clone(&port);
+        let source = move |node: &NodeHandle| filter.is_replica(node).then(|| node.clone());
+        let replicas = cluster.observe(Self(port, had_leader), source, config);
         cluster.record(&replicas, |view, _| vec![view.fact()]);
         replicas
     }

@@ -1,6 +1,6 @@
 //! The port: a replicated key-value application with a leader.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use thiserror::Error;
@@ -72,6 +72,17 @@ pub trait ReplicatedKv: Send + Sync + 'static {
 
     /// The port for one cluster, if it keeps state between polls.
     fn for_cluster(&self) -> Option<Arc<dyn ReplicatedKv>> {
+        None
+    }
+
+    /// Whether `node` holds keys or can lead. Other nodes, such as monitors, are left out of all steps.
+    fn is_replica(&self, node: &NodeHandle) -> bool {
+        let _ = node;
+        true
+    }
+
+    /// How long a node may take to answer a poll, if that is longer than a few seconds.
+    fn answer_within(&self) -> Option<Duration> {
         None
     }
 

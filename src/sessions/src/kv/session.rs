@@ -78,6 +78,13 @@ impl KvSession {
         &self.cluster
     }
 
+    /// The running nodes that hold keys or can lead.
+    pub fn running(&self) -> Vec<NodeHandle> {
+        let mut running = self.cluster.running();
+        running.retain(|node| self.port.is_replica(node));
+        running
+    }
+
     pub(super) fn waiter(&self) -> &Waiter {
         &self.waiter
     }
@@ -372,7 +379,7 @@ impl KvSession {
 
     fn gateway(&self) -> Option<NodeHandle> {
         let leader = self.latest().leader;
-        let running = self.cluster.running();
+        let running = self.running();
         let leading = running
             .iter()
             .find(|node| Some(node.name()) == leader.as_ref());

@@ -53,7 +53,7 @@ impl KvSession {
         if self.has(KvFeature::Leader) {
             self.verify_leader(&acknowledged, within).await?;
         }
-        let nodes = self.cluster().running().len();
+        let nodes = self.running().len();
         let goal = format!("all {nodes} running nodes to have the same keys");
         let same = |view: &ReplicaView| view.members.len() == nodes && view.is_replicated();
         let left = deadline.saturating_duration_since(Instant::now());
@@ -108,7 +108,7 @@ impl KvSession {
         read: Read,
         acknowledged: &BTreeMap<String, String>,
     ) -> StepResult<Vec<NodeHandle>> {
-        let running = self.cluster().running();
+        let running = self.running();
         if running.is_empty() {
             return Err(StepError::new("no node is running"));
         }

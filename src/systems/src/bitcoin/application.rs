@@ -113,7 +113,7 @@ impl BitcoinApp {
 
 #[async_trait]
 impl Application for BitcoinApp {
-    delegate_application!(file: name, capabilities, ports, command, config_artifact, log_alarms);
+    delegate_application!(file: name, capabilities, ports, command, config_artifact, log_alarms, provisioning);
 
     fn artifacts(
         &self,

@@ -250,7 +250,7 @@ impl LogosApp {
 
 #[async_trait]
 impl Application for LogosApp {
-    delegate_application!(file: name, ports, command, log_alarms);
+    delegate_application!(file: name, ports, command, log_alarms, provisioning);
 
     fn capabilities(&self) -> CapabilitySet {
         let takes_overrides = self.config_artifact().is_some();

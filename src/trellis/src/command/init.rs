@@ -18,7 +18,7 @@ apps = "apps"
 /// `apps/NAME.toml` describes how a node runs, and `features/NAME.feature` is a first test.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The program that runs a node: a name on `PATH`, or a path. Known systems: devchain, etcd, litecoin, logos, mosquitto, nats, redis
+    /// The program that runs a node: a name on `PATH`, or a path. Known systems: devchain, etcd, etcd-tls, litecoin, logos, mosquitto, nats, nats-upgrade, postgres, redis, redis-sentinel
     program: String,
     /// Name of the application [default: that of the program]
     #[arg(long, value_name = "NAME")]

@@ -95,7 +95,11 @@ pub(crate) fn run(
         .build();
     let scenario = scenario.map_err(|errors| Failure::usage(errors.to_string()))?;
     if file.nodes > 0 {
-        super::require_programs(&app, &*deployer)?;
+        let kinds = file
+            .kinds
+            .iter()
+            .flat_map(trellis_domain::KindCounts::kinds);
+        super::require_programs(&app, kinds, &*deployer)?;
     }
     let console = Arc::new(Console::new(arguments.json));
     let stop = CancellationToken::new();

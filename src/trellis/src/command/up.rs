@@ -6,7 +6,7 @@ use clap::Args;
 use tokio_util::sync::CancellationToken;
 use trellis_apps::AppFile;
 use trellis_bootstrap::{Application, Progress as _};
-use trellis_domain::{AppName, ClusterName, ScenarioSpec};
+use trellis_domain::{AppName, ClusterName, KindCounts, ScenarioSpec};
 use trellis_manual::{UpClusters, UpOptions, UpRequest, UpSpec, up_with};
 use trellis_scenario::Monitoring;
 use trellis_sessions::{
@@ -41,6 +41,9 @@ pub(crate) struct Arguments {
     /// Number of nodes, with an application [default: 3]
     #[arg(long, value_name = "N")]
     pub(super) nodes: Option<NonZeroUsize>,
+    /// Kinds of the nodes, such as "2 data and 3 sentinel"
+    #[arg(long, value_name = "KINDS", conflicts_with = "nodes")]
+    pub(super) kinds: Option<KindCounts>,
     /// Name of the cluster [default: the one in the file, else the name of the file]
     #[arg(long, value_name = "NAME")]
     pub(super) name: Option<ClusterName>,
@@ -77,15 +80,22 @@ pub(super) fn prepare(
 ) -> Result<Prepared, Failure> {
     let settings = state.settings()?;
     let (spec, app) = load(trellis, &settings, arguments)?;
+    let spec = arguments
+        .kinds
+        .iter()
+        .cloned()
+        .fold(spec, UpSpec::with_kinds);
+    let kinds = spec.kinds()?;
     let on = arguments.on.as_deref().or(spec.on.as_deref());
     let deployer = trellis.find_backend(on, &settings)?;
     let scenario = spec.scenario(app.name().clone())?;
     if !scenario.sources.managed().is_empty() {
-        super::require_programs(&app, &*deployer)?;
+        super::require_programs(&app, kinds.values(), &*deployer)?;
     }
     let (application, mut options) =
         deploy(app.clone(), &scenario, settings.clone(), observes_borrowed)
             .map_err(|error| Failure::usage(error.to_string()))?;
+    options.kinds = kinds;
     options.faults.network = arguments.network_faults;
     let name = arguments.name.clone().map_or_else(|| spec.name(), Ok)?;
     let folder = settings.state_folder();
@@ -136,7 +146,8 @@ fn load(
     arguments: &Arguments,
 ) -> Result<(UpSpec, ScenarioApp), Failure> {
     let (registry, path) = (trellis.registry(settings), &arguments.spec);
-    let numbered = || UpSpec::of_nodes(path, arguments.nodes.map_or(NODES, NonZeroUsize::get));
+    let count = arguments.kinds.as_ref().map_or(NODES, KindCounts::nodes);
+    let numbered = || UpSpec::of_nodes(path, arguments.nodes.map_or(count, NonZeroUsize::get));
     if AppFile::is_app_file(path) {
         return Ok((numbered(), registry.load(path)?));
     }

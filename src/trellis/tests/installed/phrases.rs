@@ -4,7 +4,7 @@ use std::{fmt::Write as _, fs, path::Path};
 
 use super::{assert_steps, trellis};
 
-const SAMPLES: [(&str, &str); 14] = [
+const SAMPLES: [(&str, &str); 16] = [
     ("amount", "exactly 3"),
     ("condition", "metric up = 1"),
     ("count", "3"),
@@ -12,6 +12,8 @@ const SAMPLES: [(&str, &str); 14] = [
     ("float", "1.5"),
     ("int", "3"),
     ("node", "NODE_1"),
+    ("node_kind", "validator"),
+    ("node_kinds", "3 validator"),
     ("nodes", "every node"),
     ("percent", "99 %"),
     ("rate", "1 Mbit/s"),

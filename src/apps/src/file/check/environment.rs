@@ -14,14 +14,16 @@ static CALL: LazyLock<Regex> = LazyLock::new(|| {
 
 impl Checker<'_> {
     pub(super) fn refuse_env_calls(&self, raw: &RawFile) -> Checked {
-        let texts = raw.args.iter().chain(raw.env.values());
-        let texts = texts.map(|text| (text.get_ref().as_str(), text.span()));
+        let args = raw.args.iter().map(|it| (it.get_ref().text(), it.span()));
+        let env = raw.env.values();
+        let texts = args.chain(env.map(|text| (text.get_ref().as_str(), text.span())));
         let client = raw.client.iter();
         let client = client.flat_map(|it| [&it.write, &it.read].into_iter().chain(&it.local_read));
         let requests = raw
             .watch
             .values()
             .chain(raw.requests.values())
+            .chain(&raw.setup)
             .chain(client);
         let headers = requests.flat_map(|request| {
             let headers = match request.get_ref() {

@@ -27,7 +27,7 @@ impl Checker<'_> {
     pub(super) fn replica(&self, raw: &RawFile) -> Checked<BTreeMap<ReplicaField, ValueRef>> {
         let mut values = BTreeMap::new();
         for (field, text) in &raw.replica {
-            if *field == ReplicaField::Leader && raw.roles.leader.is_none() {
+            if *field == ReplicaField::Leader && !raw.roles.contains_key("leader") {
                 return Err(self.at(text.span(), "`replica.leader` needs `roles.leader`"));
             }
             values.extend(self.value(Some(text))?.map(|value| (*field, value)));
@@ -35,8 +35,7 @@ impl Checker<'_> {
         // A role such as `status/leader = {{ node.name }}` also shows which leader each node follows.
         let role = raw
             .roles
-            .leader
-            .as_ref()
+            .get("leader")
             .map(|role| role.get_ref().replace([' ', '"'], ""));
         let named = role
             .as_ref()
@@ -63,7 +62,7 @@ impl Checker<'_> {
             .iter()
             .map(|name| ((*name).to_owned(), (*name).into()));
         checker.variables.extend(samples);
-        let mut request = checker.request(raw)?;
+        let mut request = checker.request(raw, None)?;
         request.escapes = true;
         let texts = request.templates().into_iter();
         let used: Vec<String> = texts

@@ -8,7 +8,11 @@ use std::{
 };
 
 use futures::{Stream, StreamExt as _};
-use tokio::{fs::OpenOptions, io::AsyncWriteExt as _, sync::Mutex};
+use tokio::{
+    fs::OpenOptions,
+    io::AsyncWriteExt as _,
+    sync::{Mutex, watch},
+};
 
 /// The maximum number of lines in one write.
 const LINES_MAX: usize = 1024;
@@ -17,6 +21,8 @@ const LINES_MAX: usize = 1024;
 #[derive(Debug)]
 pub struct CopiedLog {
     path: PathBuf,
+    /// The file that gets the output instead, while another command runs in the place of the node.
+    diverted: watch::Sender<Option<PathBuf>>,
     starts: AtomicU32,
     /// The timestamp of the last line. All timestamps of a source have the same length, so they can be compared as text.
     written_until: Mutex<Vec<u8>>,
@@ -27,6 +33,7 @@ impl CopiedLog {
     pub fn new(path: PathBuf) -> Self {
         Self {
             path,
+            diverted: watch::Sender::default(),
             starts: AtomicU32::new(0),
             written_until: Mutex::default(),
         }
@@ -37,11 +44,18 @@ impl CopiedLog {
         &self.path
     }
 
+    pub(in crate::backend) fn divert(&self, to: Option<PathBuf>) {
+        self.diverted.send_replace(to);
+    }
+
     /// Creates the file, or appends a marker for another start.
     ///
     /// # Errors
     /// A folder that cannot be written, or a full disk.
     pub async fn begin(&self) -> io::Result<()> {
+        if self.diverted.borrow().is_some() {
+            return Ok(());
+        }
         let path = self.path.clone();
         let number = self.starts.fetch_add(1, Ordering::Relaxed) + 1;
         let opening = tokio::task::spawn_blocking(move || {
@@ -65,10 +79,11 @@ impl CopiedLog {
         // Missing if the node was not started by the harness.
         let folder = self.path.parent().unwrap_or(&self.path);
         tokio::fs::create_dir_all(folder).await?;
+        let diverted = self.diverted.borrow().clone();
         let mut file = OpenOptions::new()
             .append(true)
-            .create(true)
-            .open(&self.path)
+            .create(diverted.is_none())
+            .open(diverted.as_ref().unwrap_or(&self.path))
             .await?;
         let mut chunks = pin!(lines.ready_chunks(LINES_MAX));
         let mut is_new = false;

@@ -1,8 +1,12 @@
 //! Detects, investigates and reports the end of a node's process. `node` requests ends.
 
-use std::{io, process::ExitStatus, sync::Arc, time::Duration};
+use std::{
+    io,
+    process::ExitStatus,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
-use rustix::process::Signal;
 use tracing::{debug, warn};
 use trellis_bootstrap::{
     ExitReport, LogTail,
@@ -14,6 +18,7 @@ use super::{KILLED_WITHIN, Node};
 use crate::{
     members,
     process::{Process, Watched},
+    segments,
     survivors::{self, Sweep},
 };
 
@@ -29,11 +34,13 @@ const ADDRESS_IN_USE: [&str; 3] = ["address already in use", "address in use", "
 impl Node {
     /// Waits for the end of a process. Reports it if it was not requested.
     pub(super) async fn watch(self: Arc<Self>, mut watched: Watched) {
-        let process = watched.process();
+        let (process, since) = (watched.process(), SystemTime::now());
         let (status, orphans) = self.ended(&mut watched).await.unwrap_or_else(|error| {
             warn!(node = %self.name, %error, "cannot watch a node process; killing it");
             (ExitStatus::default(), Vec::new())
         });
+        let segments = segments::created_by(process.pid(), since);
+        self.state().segments.extend(segments);
         if !process.is_end_requested() {
             let report = self.exit_report(status, &orphans).await;
             debug!(node = %self.name, status = %report.status, "node process ended by itself");
@@ -65,7 +72,7 @@ impl Node {
     /// Stops the processes that outlive the leader, within the grace period: a start script may end without stopping its server. Blocks.
     fn stop_others(&self, leader: &Process) -> io::Result<()> {
         let others = members::find(&self.label)?;
-        members::signal_all(&others, Signal::TERM);
+        members::signal_all(&others, self.stop_signal());
         for other in &others {
             while leader.is_in_grace() && !other.ends_within(GRACE_CHECK_EVERY) {}
         }

@@ -120,6 +120,7 @@ fn keep(
         spec: file.to_owned(),
         on: arguments.on.clone(),
         nodes: None,
+        kinds: None,
         name: options.name.clone(),
         network_faults: false,
         quiet: options.quiet,

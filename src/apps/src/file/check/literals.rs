@@ -1,0 +1,78 @@
+//! Refuses a template where it would be used as it is written.
+
+use std::{ops::Range, sync::LazyLock};
+
+use regex::Regex;
+
+use super::{Checked, Checker};
+use crate::file::raw::{RawFile, RawRequest};
+
+/// A tag with one of our variables. Other braces may be data.
+static TAG: LazyLock<Regex> = LazyLock::new(|| {
+    let roots = "node|nodes|kinds|cluster|values|secrets|needs|app|tls|key|value";
+    Regex::new(&format!(r"\{{\{{\s*(?:{roots})\b[^}}]*\}}\}}")).expect("the expression is valid")
+});
+
+impl Checker<'_> {
+    pub(super) fn refuse_templates(&self, raw: &RawFile) -> Checked {
+        let client = raw.client.iter();
+        let texts = [
+            ("`install`", raw.install.iter().collect::<Vec<_>>()),
+            ("`needs`", raw.needs.values().collect()),
+            ("`replica`", raw.replica.values().collect()),
+            (
+                "`identity`",
+                raw.identity
+                    .node
+                    .iter()
+                    .chain(&raw.identity.network)
+                    .collect(),
+            ),
+            (
+                "`alarms`",
+                raw.alarms.fail.iter().chain(&raw.alarms.allow).collect(),
+            ),
+            (
+                "an error text",
+                client
+                    .flat_map(|it| it.refused.iter().chain(&it.no_quorum))
+                    .collect(),
+            ),
+        ];
+        for (place, texts) in texts {
+            for text in texts {
+                self.literal(text.get_ref(), &text.span(), place)?;
+            }
+        }
+        let whole = 0..self.text.len();
+        for name in raw.env.keys() {
+            self.literal(name, &whole, "the name of a variable")?;
+        }
+        let of_nodes = raw.nodes.values().flat_map(|node| node.values.values());
+        let mut values: Vec<&toml::Value> = raw.values.values().chain(of_nodes).collect();
+        while let Some(value) = values.pop() {
+            values.extend(value.as_array().into_iter().flatten());
+            values.extend(value.as_table().into_iter().flat_map(toml::Table::values));
+            self.literal(value.as_str().unwrap_or_default(), &whole, "`values`")?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn refuse_templates_in_headers(&self, raw: &toml::Spanned<RawRequest>) -> Checked {
+        let RawRequest::Long { headers, .. } = raw.get_ref() else {
+            return Ok(());
+        };
+        let mut names = headers.keys();
+        names.try_for_each(|name| self.literal(name, &raw.span(), "the name of a header"))
+    }
+
+    pub(super) fn literal(&self, text: &str, span: &Range<usize>, place: &str) -> Checked {
+        let Some(tag) = TAG.find(text) else {
+            return Ok(());
+        };
+        let message = format!("{place} cannot have a template; it would be used as it is written");
+        let help = "templates are allowed in program, image, args, env, files, init, setup, ready, roles and requests";
+        let error = self.at(self.span_of(span, tag.as_str()), message);
+        Err(error.with_help(help))
+    }
+}

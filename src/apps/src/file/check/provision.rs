@@ -1,0 +1,147 @@
+//! Validates `init`, `setup`, `stop` and `[tls]`.
+
+use std::{fs, path::PathBuf, time::Duration};
+
+use trellis_bootstrap::Shutdown;
+
+use super::{Checked, Checker};
+use crate::{
+    Request,
+    application::render_words,
+    file::{
+        InitCommand, program_path,
+        raw::{RawFile, RawInit, Text},
+        sample::{Neighbours, Outline},
+        vocabulary::Scope,
+    },
+    request::RequestKind,
+    tls::{self, Identity, TlsSource},
+};
+
+/// The default of `stop.within`.
+const STOP_WITHIN: Duration = Duration::from_secs(5);
+
+impl Checker<'_> {
+    pub(super) fn init(
+        &self,
+        raw: &RawFile,
+        own: &Outline,
+        neighbours: &Neighbours,
+    ) -> Checked<Vec<InitCommand>> {
+        let mut commands = Vec::new();
+        let mut earlier = Outline {
+            outputs: Vec::new(),
+            ..own.clone()
+        };
+        for entry in &raw.init {
+            let invalid = |message: &str| self.at(entry.span(), message);
+            let (text, name, is_secret) = match entry.get_ref() {
+                RawInit::Command(text) => (text, None, false),
+                RawInit::Named {
+                    name,
+                    command,
+                    secret,
+                } => (command, Some(name), *secret),
+            };
+            if !text.starts_with("run ") {
+                return Err(invalid(
+                    "expected a command such as \"run keygen\"; a request belongs in `setup`",
+                ));
+            }
+            let request = self.parse_request(text, &entry.span())?;
+            let RequestKind::Command(text) = request.kind else {
+                unreachable!("it begins with `run`");
+            };
+            if name.is_none() && request.filter.is_some() {
+                let help =
+                    "write { name = \"id\", command = \"..\" }; for a pipe, write run sh -c '..'";
+                return Err(invalid("the output of this filter has no name").with_help(help));
+            }
+            let is_early = earlier.outputs.len() < own.outputs.len();
+            let checker = self.with_samples(raw, &earlier, neighbours, !is_early);
+            checker.template(&text, &entry.span(), Scope::CommandLine)?;
+            let words = render_words(&text, &checker.variables);
+            let words = words.map_err(|error| invalid(&error.to_string()))?;
+            if let Some(name) = name {
+                let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic())
+                    && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+                if !is_name || earlier.outputs.contains(name) {
+                    return Err(invalid(
+                        "an output needs a name of its own, of letters, digits and _",
+                    ));
+                }
+                earlier.outputs.push(name.clone());
+            }
+            commands.push(InitCommand {
+                program: words.first().and_then(|word| self.installed(word)),
+                text,
+                filter: request.filter,
+                name: name.cloned(),
+                is_secret,
+            });
+        }
+        Ok(commands)
+    }
+
+    /// The path of a rendered `program`, unless it is among the files of the node.
+    pub(super) fn installed(&self, program: &str) -> Option<PathBuf> {
+        (!program.starts_with("/sample/")).then(|| program_path(&self.folder(), program))
+    }
+
+    pub(super) fn setup(&self, raw: &RawFile) -> Checked<Vec<Request>> {
+        let request = |entry| {
+            let mut request = self.request(entry, None)?;
+            request.escapes = true;
+            Ok(request)
+        };
+        raw.setup.iter().map(request).collect()
+    }
+
+    pub(super) fn shutdown(&self, raw: &RawFile) -> Checked<Option<Shutdown>> {
+        let Some(stop) = &raw.stop else {
+            return Ok(None);
+        };
+        let signal = stop.signal.as_ref().map(|text| {
+            let signal = text.get_ref().parse();
+            signal.map_err(|error| self.at(text.span(), format!("{error}")))
+        });
+        let grace = stop.within.unwrap_or(STOP_WITHIN);
+        Ok(Some(Shutdown::new(signal.transpose()?, grace)))
+    }
+
+    pub(super) fn given_tls(&self, raw: &RawFile) -> Checked<Option<TlsSource>> {
+        let Some(table) = &raw.tls else {
+            return Ok(None);
+        };
+        let read = |path: &Text| {
+            let file = self.folder().join(path.get_ref());
+            fs::read_to_string(&file).map_err(|error| {
+                self.at(
+                    path.span(),
+                    format!("cannot read {}: {error}", file.display()),
+                )
+            })
+        };
+        let identity = |cert: &Option<Text>, key: &Option<Text>| match (cert, key) {
+            (None, None) => Ok(None),
+            (Some(cert), Some(key)) => {
+                let (cert, key) = (read(cert)?, read(key)?);
+                Ok(Some(Identity { cert, key }))
+            }
+            (Some(one), None) | (None, Some(one)) => {
+                Err(self.at(one.span(), "a certificate and its key come together"))
+            }
+        };
+        let given = table.get_ref();
+        let authority = read(&given.ca)?;
+        let node = identity(&given.cert, &given.key)?;
+        let client = identity(&given.client_cert, &given.client_key)?.or_else(|| node.clone());
+        let usable = tls::http_client(&authority, client.as_ref());
+        usable.map_err(|error| self.at(table.span(), error.to_string()))?;
+        Ok(Some(TlsSource::Given {
+            authority,
+            node,
+            client,
+        }))
+    }
+}

@@ -1,0 +1,161 @@
+//! Validates requests, probes and conditions.
+
+use std::{collections::BTreeMap, ops::Range, time::Duration};
+
+use toml::Spanned;
+use trellis_settings::suggest;
+
+use super::{Checked, Checker};
+use crate::{
+    AppFile, Condition, Request, ValueRef,
+    claim::leader_condition,
+    file::{
+        raw::{RawFile, RawRequest, Text},
+        vocabulary::Scope,
+    },
+    ready::Ready,
+    request::split_filter,
+};
+
+impl Checker<'_> {
+    /// Checks the templates and the port of a request.
+    fn check_request(&self, request: &Request, span: &Range<usize>) -> Checked {
+        for (index, text) in request.templates().into_iter().enumerate() {
+            // Other users of the machine cannot read the input of a command.
+            let is_command_line = request.port().is_none() && index == 0;
+            let scope = if is_command_line {
+                Scope::CommandLine
+            } else {
+                Scope::Private
+            };
+            self.template(text, span, scope)?;
+        }
+        request.port().map_or(Ok(()), |port| self.port(port, span))
+    }
+
+    fn port(&self, port: &str, span: &Range<usize>) -> Checked {
+        let ports = &self.known.ports;
+        if ports.iter().any(|known| known == port) {
+            return Ok(());
+        }
+        let message = format!("unknown port {port}");
+        let help = suggest(port, ports.iter().map(String::as_str));
+        Err(self.at(self.span_of(span, port), message).with_help(help))
+    }
+
+    pub(super) fn ready(&self, raw: &RawFile) -> Checked<Vec<Ready>> {
+        let Some(ready) = &raw.ready else {
+            return Ok(raw.ports.keys().cloned().map(Ready::Bound).collect());
+        };
+        let mut checked = Vec::new();
+        for text in ready {
+            let span = text.span();
+            let mut ready =
+                Ready::parse(text.get_ref()).map_err(|error| self.at(span.clone(), error))?;
+            match &mut ready {
+                Ready::Answers(request, condition) => {
+                    self.parse_request(request.text(), &span)?;
+                    self.check_request(request, &span)?;
+                    request.answer_within = raw.answer_within;
+                    if let Some(condition) = condition {
+                        self.condition(condition, &span)?;
+                    }
+                }
+                Ready::Logged(text) => drop(self.template(text, &span, Scope::CommandLine)?),
+                other => other.port().map_or(Ok(()), |port| self.port(port, &span))?,
+            }
+            checked.push(ready);
+        }
+        Ok(checked)
+    }
+
+    fn condition(&self, text: &str, span: &Range<usize>) -> Checked<Condition> {
+        let rendered = self.template(text, span, Scope::Private)?;
+        let condition = rendered.parse::<Condition>();
+        condition.map_err(|error| self.at(span.clone(), error))
+    }
+
+    pub(super) fn parse_request(&self, text: &str, span: &Range<usize>) -> Checked<Request> {
+        if let Some((_, filter)) = split_filter(text) {
+            self.literal(filter, span, "a filter")?;
+        }
+        Request::parse(text).map_err(|error| self.at(span.clone(), error))
+    }
+
+    /// `within` is the time limit of a request without its own.
+    pub(super) fn request(
+        &self,
+        raw: &Spanned<RawRequest>,
+        within: Option<Duration>,
+    ) -> Checked<Request> {
+        self.refuse_templates_in_headers(raw)?;
+        let mut request = match raw.get_ref() {
+            RawRequest::Short(text) => self.parse_request(text, &raw.span())?,
+            RawRequest::Long {
+                request,
+                headers,
+                body,
+                answer_within,
+                text,
+            } => {
+                let request = self.parse_request(request, &raw.span())?;
+                let mut request = request.with_headers(headers.clone());
+                (request.answer_within, request.is_text) = (*answer_within, *text);
+                body.iter().fold(request, Request::with_body)
+            }
+        };
+        request.answer_within = request.answer_within.or(within);
+        if request.answer_within.is_some_and(|it| it.is_zero()) {
+            return Err(self.at(raw.span(), "no answer comes within 0 seconds"));
+        }
+        self.check_request(&request, &raw.span())?;
+        Ok(request)
+    }
+
+    /// Named requests, in the order of the file.
+    pub(super) fn requests(
+        &self,
+        raw: &BTreeMap<String, Spanned<RawRequest>>,
+        within: Option<Duration>,
+    ) -> Checked<Vec<(String, Request)>> {
+        let mut entries: Vec<_> = raw.iter().collect();
+        entries.sort_by_key(|(_, raw)| raw.span().start);
+        entries
+            .into_iter()
+            .map(|(name, raw)| Ok((name.clone(), self.request(raw, within)?)))
+            .collect()
+    }
+
+    pub(super) fn value(&self, text: Option<&Text>) -> Checked<Option<ValueRef>> {
+        let parse = |text: &Text| {
+            let value = text.get_ref().parse::<ValueRef>();
+            value.map_err(|error| self.at(text.span(), error))
+        };
+        text.map(parse).transpose()
+    }
+
+    /// Checks that the values in `roles`, `identity` and `replica` refer to known watches.
+    pub(super) fn references(&self, app: &AppFile, raw: &RawFile) -> Checked {
+        let known = |value: &ValueRef, span: Range<usize>| {
+            let request = app
+                .request_for(value)
+                .map_err(|error| self.at(span.clone(), error))?;
+            request.port().map_or(Ok(()), |port| self.port(port, &span))
+        };
+        for (name, text) in &raw.roles {
+            self.word(name, text.span())?;
+            let condition = self.condition(text.get_ref(), &text.span())?;
+            known(&condition.value, text.span())?;
+            if leader_condition("NODE_1", text.get_ref()).is_none() {
+                return Err(self.at(text.span(), "a role can use only `node.name`"));
+            }
+        }
+        let identity = [&raw.identity.node, &raw.identity.network];
+        for text in identity.into_iter().flatten().chain(raw.replica.values()) {
+            if let Some(value) = self.value(Some(text))? {
+                known(&value, text.span())?;
+            }
+        }
+        Ok(())
+    }
+}

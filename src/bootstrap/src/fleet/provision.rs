@@ -1,0 +1,145 @@
+//! The kinds and the initialisation of managed nodes.
+
+use std::sync::Arc;
+
+use trellis_domain::{KindName, ManagedNode, NodeName};
+
+use super::Fleet;
+use crate::{BootstrapError, InitRunner, InitStage, Instance, NodeProfile, PortSpec, Provisioning};
+
+impl Fleet {
+    /// Sets the kind of a node that is not placed yet.
+    ///
+    /// # Errors
+    /// A kind that the application does not have.
+    pub fn assign_kind(&self, node: &NodeName, kind: &KindName) -> Result<(), BootstrapError> {
+        crate::assign_kind(&**self.app(), node, kind)
+    }
+
+    /// Checks that a placed node can run as `kind`, and changes nothing.
+    ///
+    /// # Errors
+    /// An unknown kind, one with other ports, or files that cannot be made.
+    pub fn check_kind(&self, node: &NodeName, kind: &KindName) -> Result<(), BootstrapError> {
+        self.check_configures(node)?;
+        let _change = self.change();
+        let (record, before) = (self.record(node)?, self.profile(node));
+        self.assign_kind(node, kind)?;
+        let ports = self.profile(node).ports;
+        let files = self.registry.files(&record);
+        if let Some(provisioning) = self.provisioning() {
+            let restored = provisioning.set_kind(node, before.kind.as_ref());
+            restored.expect("the node had this kind");
+        }
+        if ports != before.ports {
+            let problem = format!(
+                "it keeps its addresses, but has the ports {} and would need {}",
+                shown(&before.ports),
+                shown(&ports)
+            );
+            return Err(BootstrapError::kind(node, kind, problem));
+        }
+        files.map(drop)
+    }
+
+    /// Starts a stopped node with the files and the command of `kind`, and with its data and addresses.
+    ///
+    /// # Errors
+    /// The application or the backend failed.
+    pub async fn launch_as(
+        &self,
+        node: &NodeName,
+        kind: &KindName,
+    ) -> Result<Instance, BootstrapError> {
+        self.assign_kind(node, kind)?;
+        self.configure(node).await?;
+        self.launch_configured(node).await
+    }
+
+    pub(crate) fn provisioning(&self) -> Option<&Arc<dyn Provisioning>> {
+        let provisioning = self.registry.deployment().provisioning.as_ref();
+        provisioning.filter(|_| self.configures)
+    }
+
+    pub(crate) fn profile(&self, node: &NodeName) -> NodeProfile {
+        let profile = self.provisioning().map(|it| it.profile(node));
+        // An application that wraps a file may have ports of its own.
+        match profile {
+            Some(profile) if profile.kind.is_some() => profile,
+            profile => NodeProfile {
+                ports: self.app().ports(),
+                ..profile.unwrap_or_default()
+            },
+        }
+    }
+
+    /// `nodes`, each with the nodes that it starts after among its peers.
+    pub(crate) fn with_start_order(&self, nodes: &[ManagedNode]) -> Vec<ManagedNode> {
+        let profiles: Vec<NodeProfile> = nodes.iter().map(|it| self.profile(&it.name)).collect();
+        let ordered = nodes.iter().zip(&profiles).map(|(node, profile)| {
+            let mut node = node.clone();
+            for kind in &profile.after {
+                let earlier = nodes.iter().zip(&profiles);
+                let earlier = earlier.filter(|(_, other)| other.kind.as_ref() == Some(kind));
+                let peers = node.connected_to.get_or_insert_default();
+                peers.extend(earlier.map(|(other, _)| other.name.clone()));
+            }
+            node
+        });
+        ordered.collect()
+    }
+
+    /// Runs the initialisation commands of `stage` for a placed node.
+    pub(crate) async fn initialize(
+        &self,
+        node: &NodeName,
+        stage: InitStage,
+    ) -> Result<(), BootstrapError> {
+        let provisioning = self.provisioning();
+        let Some(provisioning) = provisioning.filter(|it| it.initializes(node, stage)) else {
+            return Ok(());
+        };
+        if stage == InitStage::BeforeStart {
+            self.configure(node).await?;
+        }
+        let record = self.record(node)?;
+        let files = self.registry.deployment();
+        let peers = files.peers(&record, &self.registry.nodes());
+        let runner = InitRunner {
+            control: &*self.control,
+            node,
+            within: self.init_within,
+            uses_images: self.uses_images,
+        };
+        let done = provisioning.initialize(stage, &record.plan, &peers, &runner);
+        done.await.map_err(|source| BootstrapError::Init {
+            node: node.clone(),
+            source,
+        })
+    }
+
+    /// Writes the data files of a configured node.
+    pub(super) async fn write_data(&self, node: &NodeName) -> Result<(), BootstrapError> {
+        let Some(provisioning) = self.provisioning() else {
+            return Ok(());
+        };
+        let files = provisioning.data_files(&self.record(node)?.plan);
+        let files = files.map_err(|source| BootstrapError::Artifacts {
+            app: self.app().name().to_string(),
+            node: node.clone(),
+            source,
+        })?;
+        if !files.is_empty() {
+            self.control.write_data(node, &files).await?;
+        }
+        Ok(())
+    }
+}
+
+fn shown(ports: &[PortSpec]) -> String {
+    let port = |port: &PortSpec| {
+        let number = port.container_port.unwrap_or_default();
+        format!("{} ({number}/{})", port.endpoint, port.scheme)
+    };
+    ports.iter().map(port).collect::<Vec<_>>().join(", ")
+}

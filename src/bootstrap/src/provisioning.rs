@@ -1,0 +1,112 @@
+//! The port to applications whose nodes need more than a command and files: kinds, initialisation, and the setup of the cluster.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use trellis_domain::{KindName, NodeHandle, NodeName};
+
+use crate::{
+    Application, ArtifactFile, BootstrapError, DynError, InitRunner, LogAlarms, NodePlan, PeerPlan,
+    PortSpec, SharedInventory, Shutdown,
+};
+
+/// The part of an [`Application`](crate::Application) that keeps state for one cluster.
+///
+/// A new node is placed with the ports of its [`NodeProfile`], initialised in both [`InitStage`]s, given its data files, and started.
+#[async_trait]
+pub trait Provisioning: Send + Sync + 'static {
+    /// Sets the kind of `node`, for its next files and command. `None` is the application without a kind.
+    ///
+    /// # Errors
+    /// An unknown kind.
+    fn set_kind(&self, node: &NodeName, kind: Option<&KindName>) -> Result<(), DynError>;
+
+    /// The properties of `node` that depend on its kind.
+    fn profile(&self, node: &NodeName) -> NodeProfile;
+
+    /// The time that one probe may take, if the default is too short.
+    fn probe_within(&self) -> Option<Duration>;
+
+    /// Called once, before any node starts.
+    fn attach(&self, inventory: &SharedInventory);
+
+    /// Whether `node` has commands in `stage`.
+    fn initializes(&self, node: &NodeName, stage: InitStage) -> bool;
+
+    /// Runs the commands of `stage` on the empty data of `node`.
+    ///
+    /// # Errors
+    /// A command that failed.
+    async fn initialize(
+        &self,
+        stage: InitStage,
+        node: &NodePlan,
+        peers: &[PeerPlan],
+        runner: &InitRunner<'_>,
+    ) -> Result<(), DynError>;
+
+    /// Called instead of [`Provisioning::initialize`] for a node that begins with the saved data of `source`.
+    fn inherit(&self, node: &NodeName, source: &NodeName);
+
+    /// The files for the data folder of a configured node, before its first start.
+    ///
+    /// # Errors
+    /// The files cannot be made.
+    fn data_files(&self, node: &NodePlan) -> Result<Vec<ArtifactFile>, DynError>;
+
+    /// Called once, when the founding `nodes` are ready. Each request may take `within`.
+    ///
+    /// # Errors
+    /// A request that failed.
+    async fn set_up(&self, nodes: &[NodeHandle], within: Duration) -> Result<(), DynError>;
+
+    /// What a user needs to know to reach the nodes, such as the folder with the client certificate.
+    fn access(&self) -> Option<String>;
+
+    /// Removes its files from this machine.
+    fn release(&self);
+}
+
+/// When initialisation commands run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum InitStage {
+    /// Before any node is configured, so that the files of all nodes can use their output.
+    BeforeConfiguration,
+    /// With the files of the node in place, when the nodes that it waits for are ready.
+    BeforeStart,
+}
+
+/// The properties of a node that depend on its kind.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct NodeProfile {
+    /// Its kind.
+    pub kind: Option<KindName>,
+    /// Its ports.
+    pub ports: Vec<PortSpec>,
+    /// The kinds whose founding nodes must be ready before it starts.
+    pub after: Vec<KindName>,
+    /// How it is stopped.
+    pub shutdown: Option<Shutdown>,
+    /// The artifact that accepts configuration overrides.
+    pub config_artifact: Option<String>,
+    /// The patterns for its log.
+    pub alarms: LogAlarms,
+}
+
+/// Sets the kind of a node of `app` that is not placed yet.
+///
+/// # Errors
+/// A kind that the application does not have.
+pub fn assign_kind(
+    app: &dyn Application,
+    node: &NodeName,
+    kind: &KindName,
+) -> Result<(), BootstrapError> {
+    let assigned = match app.provisioning() {
+        Some(provisioning) => provisioning.set_kind(node, Some(kind)),
+        None => Err(format!("the application {} has no kinds", app.name()).into()),
+    };
+    assigned.map_err(|source| BootstrapError::kind(node, kind, source))
+}

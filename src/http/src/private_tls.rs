@@ -1,0 +1,72 @@
+//! TLS with an authority and a client certificate of a cluster's own.
+
+use std::sync::Arc;
+
+use reqwest::Client;
+use rustls::{
+    ClientConfig, RootCertStore,
+    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
+};
+use thiserror::Error;
+
+use crate::tls::PROVIDER;
+
+/// The certificates of a client, in PEM.
+#[derive(Clone, Copy)]
+#[non_exhaustive]
+pub struct PrivateTls<'a> {
+    /// The only authorities that it trusts.
+    pub authorities: &'a str,
+    /// Its certificate chain and its private key.
+    pub identity: Option<(&'a str, &'a str)>,
+}
+
+/// Certificates or a key that cannot be used. The message does not show them.
+#[derive(Debug, Error)]
+#[error("{0}")]
+pub struct TlsError(String);
+
+impl<'a> PrivateTls<'a> {
+    /// A client that trusts `authorities` and presents `identity`.
+    pub fn new(authorities: &'a str, identity: Option<(&'a str, &'a str)>) -> Self {
+        Self {
+            authorities,
+            identity,
+        }
+    }
+
+    /// A client like that of [`client`](crate::client), with these certificates.
+    ///
+    /// # Errors
+    /// A text that is not PEM, or a key that does not belong to its certificate.
+    pub fn client(self) -> Result<Client, TlsError> {
+        let mut roots = RootCertStore::empty();
+        for certificate in certificates(self.authorities, "the authority")? {
+            let added = roots.add(certificate);
+            added.map_err(|error| TlsError(format!("invalid authority: {error}")))?;
+        }
+        let config = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER))
+            .with_safe_default_protocol_versions()
+            .expect("ring supports TLS 1.2 and 1.3")
+            .with_root_certificates(roots);
+        let config = match self.identity {
+            None => config.with_no_client_auth(),
+            Some((chain, key)) => {
+                let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|_| {
+                    TlsError("the key is not a private key in PEM without a password".to_owned())
+                })?;
+                config
+                    .with_client_auth_cert(certificates(chain, "the certificate")?, key)
+                    .map_err(|error| TlsError(format!("unusable certificate or key: {error}")))?
+            }
+        };
+        let builder = crate::builder().tls_backend_preconfigured(config);
+        builder.build().map_err(|error| TlsError(error.to_string()))
+    }
+}
+
+fn certificates(pem: &str, subject: &str) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
+    let found = found.ok().filter(|found| !found.is_empty());
+    found.ok_or_else(|| TlsError(format!("{subject} is not a certificate in PEM")))
+}

@@ -1,0 +1,47 @@
+//! The kinds of the nodes of a running cluster. A change of kind is an upgrade.
+
+use std::time::Instant;
+
+use trellis_bootstrap::BootstrapError;
+use trellis_domain::{KindName, NodeHandle, NodeName, Operation};
+
+use crate::{Cluster, OperationError};
+
+impl Cluster {
+    /// Sets the kind of a node that [joins](Cluster::join) later.
+    ///
+    /// # Errors
+    /// An unknown kind, or a cluster without managed nodes.
+    pub fn assign_kind(&self, name: &NodeName, kind: &KindName) -> Result<(), BootstrapError> {
+        let fleet = self.inner.fleet.as_ref();
+        let fleet = fleet.ok_or_else(|| BootstrapError::NoFleet { node: name.clone() })?;
+        fleet.assign_kind(name, kind)
+    }
+
+    /// Stops a managed node if it runs, starts it as `kind` with its data and addresses, and waits until it is ready.
+    ///
+    /// # Errors
+    /// See [`Cluster::restart`]. A kind that is unknown or has other ports is refused before the node is stopped.
+    pub async fn restart_as(
+        &self,
+        name: &NodeName,
+        kind: &KindName,
+    ) -> Result<NodeHandle, OperationError> {
+        let permit = self.permit(name, Operation::Restart)?;
+        let (fleet, name) = (self.fleet(&permit)?, permit.name());
+        let failed = OperationError::bootstrap(permit.operation(), name);
+        fleet.check_kind(name, kind).map_err(failed)?;
+        if !permit.node().state.is_down() {
+            self.stop(name).await?;
+        }
+        let announced = self.announce(permit.operation(), name).await;
+        let begun = Instant::now();
+        let instance = fleet.launch_as(name, kind).await.map_err(failed)?;
+        drop(announced);
+        let inventory = &self.inner.inventory;
+        inventory.update(|nodes| nodes.set_kind(name, Some(kind.clone())))?;
+        let result = format!("as {:?}, {}", kind.as_str(), instance.label);
+        self.record_operation(&permit, begun.elapsed(), &result);
+        self.admit(&permit, instance).await
+    }
+}
