@@ -3,6 +3,10 @@
 use std::{
     fs,
     io::{BufRead, BufReader},
+    os::unix::{
+        fs::{MetadataExt as _, chown},
+        process::CommandExt as _,
+    },
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
     sync::mpsc::{self, Receiver},
@@ -20,6 +24,8 @@ const WITHIN: Duration = Duration::from_mins(1);
 pub struct TrellisCommand {
     program: PathBuf,
     folder: TempDir,
+    /// The user and group of its calls, if they are not those of the test.
+    user: Option<u32>,
 }
 
 /// The output and the exit code of a call.
@@ -69,7 +75,25 @@ impl TrellisCommand {
         Self {
             program: program.into(),
             folder: tempfile::tempdir().expect("a temporary folder can be created"),
+            user: None,
         }
+    }
+
+    /// The same for an ordinary user. Root gets a copy of the command that the user `nobody` can run.
+    ///
+    /// # Panics
+    /// The command cannot be copied.
+    #[must_use]
+    pub fn without_root(mut self) -> Self {
+        const NOBODY: u32 = 65534;
+        let folder = self.folder.path();
+        if folder.metadata().is_ok_and(|it| it.uid() == 0) {
+            let copy = folder.join("trellis");
+            fs::copy(&self.program, &copy).expect("the command can be copied");
+            chown(folder, Some(NOBODY), Some(NOBODY)).expect("root can give a folder away");
+            (self.program, self.user) = (copy, Some(NOBODY));
+        }
+        self
     }
 
     /// The state folder.
@@ -109,6 +133,9 @@ impl TrellisCommand {
             .env("TRELLIS_STATE", self.state())
             .env_remove("TRELLIS_CONFIG")
             .stdin(Stdio::null());
+        if let Some(user) = self.user {
+            command.uid(user).gid(user).env("HOME", self.folder.path());
+        }
         command
     }
 

@@ -4,6 +4,7 @@ mod check;
 mod kinds;
 mod raw;
 mod sample;
+mod spanned;
 #[cfg(test)]
 mod tests;
 mod vocabulary;
@@ -98,7 +99,7 @@ pub struct AppFile {
 /// The key `binding` of an application file, with its location.
 #[derive(Debug, Clone)]
 pub struct BindingKey {
-    name: toml::Spanned<String>,
+    name: raw::Text,
     file: PathBuf,
     text: String,
 }
@@ -165,6 +166,11 @@ impl AppFile {
             return Err(checker.at(0..0, "set `program` or `image`"));
         }
         checker.check_with_kinds(&raw)
+    }
+
+    /// The JSON Schema of application files.
+    pub fn schema(generator: schemars::SchemaGenerator) -> schemars::Schema {
+        generator.into_root_schema_for::<RawFile>()
     }
 
     /// Whether `file` is an application file rather than another TOML file.

@@ -48,17 +48,16 @@ impl NodeClient {
         let keys = self.key_requests()?;
         let received = self.send_key(&keys.write, key, value).await?;
         let answer = &received.answer;
-        let failure = keys.failure(&keys.write, answer);
         let is_done = match filtered(&keys.write, &received).await {
             Some(Ok(Value::Null | Value::Bool(false)) | Err(_)) => false,
             Some(Ok(result)) => !json::is_missing(&result),
             // Some clients print a refusal and exit with 0.
-            None => matches!(failure, KeyError::Other(_)),
+            None => !has_any(answer, &keys.refused) && !has_any(answer, &keys.no_quorum),
         };
         if answer.is_success && is_done {
             Ok(())
         } else {
-            Err(failure)
+            Err(self.failure(&keys.write, key, value, answer))
         }
     }
 
@@ -76,7 +75,7 @@ impl NodeClient {
             return Ok(None);
         }
         if !answer.is_success {
-            return Err(keys.failure(request, answer));
+            return Err(self.failure(request, key, "", answer));
         }
         match filtered(request, &received).await {
             None => Ok(plain_value(received.body())),
@@ -99,29 +98,41 @@ impl NodeClient {
         key: &str,
         value: &str,
     ) -> Result<Received, KeyError> {
-        let variables = Variables::from([
-            ("key".to_owned(), key.into()),
-            ("value".to_owned(), value.into()),
-        ]);
+        let variables = operands(key, value);
         let sent = self
             .send_unfiltered(request, &variables, ANSWER_WITHIN)
             .await;
         sent.map_err(|error| KeyError::NoAnswer(readable::in_one_line(&error)))
     }
-}
 
-impl KeyRequests {
-    fn failure(&self, request: &Request, answer: &Answer) -> KeyError {
-        let has = |texts: &[String]| texts.iter().any(|text| answer.text.contains(text));
-        let text = format!("{} returned {answer}", request.text());
-        if has(&self.refused) {
+    fn failure(&self, request: &Request, key: &str, value: &str, answer: &Answer) -> KeyError {
+        let keys = match self.key_requests() {
+            Ok(keys) => keys,
+            Err(error) => return error,
+        };
+        let text = format!(
+            "{} returned {answer}",
+            self.rendered(request, &operands(key, value))
+        );
+        if has_any(answer, &keys.refused) {
             KeyError::Refused(text)
-        } else if has(&self.no_quorum) {
+        } else if has_any(answer, &keys.no_quorum) {
             KeyError::NoQuorum(text)
         } else {
             KeyError::Other(text)
         }
     }
+}
+
+fn has_any(answer: &Answer, texts: &[String]) -> bool {
+    texts.iter().any(|text| answer.text.contains(text))
+}
+
+fn operands(key: &str, value: &str) -> Variables {
+    Variables::from([
+        ("key".to_owned(), key.into()),
+        ("value".to_owned(), value.into()),
+    ])
 }
 
 /// A string without its quotes, other values as JSON, and nothing for `null`.

@@ -88,7 +88,7 @@ fn execute(request: Request, namespace: Option<&OwnedFd>) -> io::Result<Vec<Owne
             None
         }
         Request::Mount(folder) => {
-            mount("trellis", &folder, "tmpfs", flags, c"mode=0755")?;
+            mount("trellis", &folder, "tmpfs", flags, c"mode=0700")?;
             Some(open(folder)?)
         }
         Request::Resize(folder, size) => {

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de::Error as _};
 use trellis_domain::{KindCounts, NodeName};
 use trellis_settings::{
@@ -24,7 +25,7 @@ use crate::{
 };
 
 /// A scenario that a file describes.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ScenarioFile {
     #[serde(skip)]
@@ -36,9 +37,11 @@ pub struct ScenarioFile {
     #[serde(default = "default_nodes")]
     pub nodes: usize,
     /// The kinds of the nodes, such as "2 data and 3 sentinel".
+    #[schemars(with = "Option<String>")]
     pub kinds: Option<KindCounts>,
     /// How long the workloads run.
     #[serde(deserialize_with = "duration")]
+    #[schemars(with = "String")]
     pub run_for: Duration,
     /// The seed of all random decisions.
     pub seed: Option<u64>,
@@ -48,6 +51,7 @@ pub struct ScenarioFile {
     overrides: Scalars,
     attach: Option<ClusterSettings>,
     #[serde(default)]
+    #[schemars(with = "BTreeMap<String, NodeSettings>")]
     external: BTreeMap<NodeName, NodeSettings>,
     #[serde(default, rename = "workload", deserialize_with = "workloads")]
     workloads: Vec<WorkloadTable>,
@@ -63,7 +67,7 @@ struct WrittenNodes {
     nodes: Option<usize>,
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
 enum WorkloadTable {
     Requests {
@@ -87,8 +91,10 @@ enum WorkloadTable {
     Kills(FaultTable),
     Pauses {
         #[serde(deserialize_with = "duration")]
+        #[schemars(with = "String")]
         lasting: Duration,
         #[serde(deserialize_with = "interval")]
+        #[schemars(with = "String")]
         every: Range<Duration>,
         #[serde(default)]
         sparing: Vec<String>,
@@ -96,10 +102,11 @@ enum WorkloadTable {
     Network(NetworkTable),
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct FaultTable {
     #[serde(deserialize_with = "interval")]
+    #[schemars(with = "String")]
     every: Range<Duration>,
     #[serde(default)]
     sparing: Vec<String>,
@@ -107,22 +114,25 @@ struct FaultTable {
     all_nodes: bool,
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
 enum ExpectTable {
     Always {
         that: String,
         #[serde(default = "default_silence_max", deserialize_with = "duration")]
+        #[schemars(with = "String")]
         silence_max: Duration,
     },
     Finally {
         that: String,
         #[serde(deserialize_with = "duration")]
+        #[schemars(with = "String")]
         within: Duration,
     },
     Latency {
         percent: f64,
         #[serde(deserialize_with = "duration")]
+        #[schemars(with = "String")]
         within: Duration,
     },
     Query {
@@ -132,19 +142,23 @@ enum ExpectTable {
     },
     NothingLost {
         #[serde(deserialize_with = "duration")]
+        #[schemars(with = "String")]
         within: Duration,
     },
     Liveness {
         #[serde(deserialize_with = "duration")]
+        #[schemars(with = "String")]
         blocks_every: Duration,
     },
     Convergence {
         blocks: u64,
         #[serde(deserialize_with = "duration")]
+        #[schemars(with = "String")]
         within: Duration,
     },
     AllSubmitted {
         #[serde(deserialize_with = "duration")]
+        #[schemars(with = "String")]
         settled_within: Duration,
     },
 }

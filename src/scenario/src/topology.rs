@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use schemars::JsonSchema;
 use serde::Deserialize;
 use trellis_domain::{ManagedNode, NodeName};
 use trellis_settings::{Limit, LimitError};
@@ -16,7 +17,7 @@ pub struct Topology {
 }
 
 /// Which nodes of a [`Topology`] are connected.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Shape {
     /// All nodes with each other.

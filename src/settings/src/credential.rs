@@ -7,6 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use schemars::JsonSchema;
 use serde::Deserialize;
 use thiserror::Error;
 use trellis_domain::{Credential, Secret};
@@ -20,7 +21,7 @@ pub fn process_variable(name: &str) -> Option<String> {
 }
 
 /// The location of the credential for a node or a cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "snake_case")]
 pub enum CredentialSource {
     /// HTTP basic authentication.

@@ -5,25 +5,28 @@ use std::{
     path::Path,
 };
 
+use schemars::JsonSchema;
 use serde::Deserialize;
 use trellis_domain::{AttachSpec, Endpoint, EndpointError, EndpointName, ExternalNode, NodeName};
 
 use crate::{CredentialError, CredentialSource, Variables};
 
 /// An external node.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(try_from = "NodeTable")]
+#[schemars(with = "NodeTable")]
 pub struct NodeSettings {
     endpoints: BTreeSet<Endpoint>,
     credential: Option<CredentialSource>,
 }
 
 /// An external node in the file.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct NodeTable {
     url: Option<String>,
     #[serde(default)]
+    #[schemars(with = "BTreeMap<String, String>")]
     endpoints: BTreeMap<EndpointName, String>,
     credential: Option<CredentialSource>,
 }
@@ -80,7 +83,7 @@ impl NodeSettings {
 }
 
 /// A running cluster that features can attach to.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterSettings {
     provider: String,

@@ -11,13 +11,14 @@ use std::{
 
 use bytesize::ByteSize;
 use clap::{Args, Command, FromArgMatches as _, ValueEnum};
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de::Error as _};
 use url::Url;
 
 use crate::{Variables, deserialize_duration, legacy, process_variable};
 
 /// How features are run. Each setting is an option of the command line and a key of `[run]`; some are variables, too.
-#[derive(Debug, Clone, Default, PartialEq, Args, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Args, Deserialize, JsonSchema)]
 #[command(next_help_heading = "Settings, also for [run] in trellis.toml")]
 #[serde(deny_unknown_fields, default)]
 pub struct RunSettings {
@@ -36,6 +37,7 @@ pub struct RunSettings {
     /// Pause before each of these attempts
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     #[serde(deserialize_with = "deserialize_duration")]
+    #[schemars(with = "Option<String>")]
     pub retry_after: Option<Duration>,
     /// Application of scenarios that name none [default: the first that is registered]
     #[arg(long, env = "TRELLIS_APP", value_name = "NAME")]
@@ -50,12 +52,14 @@ pub struct RunSettings {
     /// Ports for local nodes, such as 20000-20999 [default: any free port]
     #[arg(long, value_name = "FIRST-LAST", value_parser = port_range)]
     #[serde(deserialize_with = "deserialize_ports")]
+    #[schemars(with = "Option<String>")]
     pub ports: Option<RangeInclusive<u16>>,
     /// Builds images from the programs on this machine, even for applications that name an image
     #[arg(long, env = "TRELLIS_BUILD_IMAGES", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub build_images: Option<bool>,
     /// Memory limit of each container, such as 512MiB
     #[arg(long, value_name = "SIZE")]
+    #[schemars(with = "Option<String>")]
     pub docker_memory: Option<ByteSize>,
     /// CPU limit of each container, such as 0.5
     #[arg(long, value_name = "CORES")]
@@ -85,6 +89,7 @@ pub struct RunSettings {
         hide_env_values = true,
         value_name = "URL"
     )]
+    #[schemars(with = "Option<String>")]
     pub otlp_endpoint: Option<Url>,
     /// Prometheus server for PromQL expectations
     #[arg(
@@ -93,6 +98,7 @@ pub struct RunSettings {
         hide_env_values = true,
         value_name = "URL"
     )]
+    #[schemars(with = "Option<String>")]
     pub metrics_query_url: Option<Url>,
     /// Folder for the Prometheus scrape targets of each cluster
     #[arg(long, env = "TRELLIS_SCRAPE_TARGETS", value_name = "DIR")]
@@ -104,6 +110,7 @@ pub struct RunSettings {
         hide_env_values = true,
         value_name = "URL"
     )]
+    #[schemars(with = "Option<String>")]
     pub grafana_url: Option<Url>,
     /// Parent folder of the run folders
     #[arg(long, env = "TRELLIS_OUT", value_name = "DIR")]
@@ -123,7 +130,7 @@ pub struct RunSettings {
 }
 
 /// When to use colors.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ColorChoice {
     /// On a terminal.

@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use schemars::JsonSchema;
 use serde::Deserialize;
 use thiserror::Error;
 use trellis_domain::{AttachSpec, Credential, ExternalNode, NodeName};
@@ -18,7 +19,7 @@ use crate::{
 const FILE_NAME: &str = "trellis.toml";
 
 /// The content of `trellis.toml`.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Settings {
     /// The settings of runs.
@@ -27,6 +28,7 @@ pub struct Settings {
     #[serde(default)]
     clusters: BTreeMap<String, ClusterSettings>,
     #[serde(default)]
+    #[schemars(with = "BTreeMap<String, NodeSettings>")]
     nodes: BTreeMap<NodeName, NodeSettings>,
     #[serde(rename = "version")]
     _version: Option<FileVersion>,

@@ -7,6 +7,7 @@ mod tagged;
 use std::{collections::BTreeMap, fs, ops::Range, path::Path, sync::Arc, time::Duration};
 
 use miette::{Diagnostic, GraphicalReportHandler, GraphicalTheme, NamedSource, SourceSpan};
+use schemars::JsonSchema;
 use serde::{
     Deserialize, Deserializer,
     de::{DeserializeOwned, Error as _},
@@ -223,11 +224,12 @@ pub fn deserialize_duration<'de, D: Deserializer<'de>>(
 }
 
 /// A table of texts, numbers and booleans, all as text.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(from = "BTreeMap<String, Scalar>")]
+#[schemars(with = "BTreeMap<String, Scalar>")]
 pub struct Scalars(pub BTreeMap<String, String>);
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected a text, a number, true or false")]
 enum Scalar {
     Text(String),

@@ -2,6 +2,7 @@
 
 use std::{num::NonZeroU64, path::Path};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, de::DeserializeOwned};
 use thiserror::Error;
 use toml::Spanned;
@@ -12,7 +13,7 @@ use crate::{TomlError, parse_toml};
 const VERSION: u64 = 1;
 
 /// The key `version` of a file. A file without it has version 1.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct FileVersion(NonZeroU64);
 

@@ -14,6 +14,7 @@ mod legacy;
 mod network;
 mod node;
 mod run;
+mod schema;
 mod signals;
 mod sync_check;
 mod test;
@@ -43,7 +44,8 @@ const OUT: &str = "target/trellis";
 const MORE: &str = "\
 During or after a run: history
 With a cluster that is up: status, logs, start, stop, restart, network, down
-With nodes of a public chain: sync-check";
+With nodes of a public chain: sync-check
+For editors: schema";
 
 /// Tests clusters of real nodes with Gherkin features.
 ///
@@ -93,6 +95,8 @@ enum Command {
     Down(ClusterArguments),
     #[command(hide = true)]
     SyncCheck(sync_check::Arguments),
+    #[command(hide = true)]
+    Schema(schema::Arguments),
 }
 
 #[derive(Debug, Args)]
@@ -185,6 +189,7 @@ impl Trellis {
         let Arguments { state, command } = arguments.unwrap_or_else(|error| error.exit());
         let done = match command {
             Command::Init(arguments) => init::run(&arguments),
+            Command::Schema(arguments) => schema::run(&arguments),
             Command::Test(arguments) => return test::run(self, &state, arguments),
             Command::Run(arguments) => run::run(&self, &state, &arguments),
             Command::Up(arguments) => up::run(&self, &state, &arguments),

@@ -24,7 +24,7 @@ use trellis_settings::{TomlError, parse_versioned_toml, read_text};
 
 use super::{
     AppFile, Argument, BindingKey, Content, program_path,
-    raw::{RawArgument, RawContent, RawFile, RawInit, RawPort, Text},
+    raw::{RawArgument, RawContent, RawFile, RawInit, RawPort, Spanned, Text},
     sample::{self, Neighbours, Outline},
     vocabulary::{Scope, Vocabulary},
 };
@@ -54,7 +54,7 @@ type Checked<T = ()> = Result<T, TomlError>;
 
 impl<'a> Checker<'a> {
     pub(super) fn new(file: &'a Path, text: &'a str, raw: &RawFile) -> Self {
-        let kinds = raw.kinds.values().map(toml::Spanned::get_ref);
+        let kinds = raw.kinds.values().map(Spanned::get_ref);
         let commands = kinds.chain([raw]).flat_map(|file| &file.init);
         let secret_outputs = commands.filter_map(|command| match command.get_ref() {
             RawInit::Named { name, secret, .. } if *secret => Some(name.clone()),
@@ -181,7 +181,7 @@ impl<'a> Checker<'a> {
         })
     }
 
-    fn argument(&self, raw: &toml::Spanned<RawArgument>) -> Checked<Argument> {
+    fn argument(&self, raw: &Spanned<RawArgument>) -> Checked<Argument> {
         self.template(raw.get_ref().text(), &raw.span(), Scope::CommandLine)?;
         Ok(match raw.get_ref() {
             RawArgument::One(text) => Argument::One(text.clone()),

@@ -2,19 +2,22 @@
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
+use schemars::JsonSchema;
 use serde::Deserialize;
-use toml::{Spanned, Table};
+use toml::Table;
 use trellis_domain::NodeName;
 use trellis_settings::{FileVersion, deserialize_duration};
 
+pub(super) use super::spanned::Spanned;
 use crate::replica::ReplicaField;
 
 /// A string with its span.
 pub(super) type Text = Spanned<String>;
 
 /// An application file of Trellis: how a node runs, when it is ready, and which values features can check.
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
+#[schemars(title = "Application file")]
 pub(super) struct RawFile {
     /// The program of a local node: a name on PATH, or a path.
     pub(super) program: Option<Text>,
@@ -33,8 +36,10 @@ pub(super) struct RawFile {
     /// Files by their paths, which are in `node.files` unless they begin with `{{ node.data }}`.
     pub(super) files: BTreeMap<String, Spanned<RawContent>>,
     /// Variables for templates, as `values.NAME`.
+    #[schemars(with = "BTreeMap<String, serde_json::Value>")]
     pub(super) values: Table,
     /// Values of single nodes.
+    #[schemars(with = "BTreeMap<String, RawNode>")]
     pub(super) nodes: BTreeMap<NodeName, RawNode>,
     /// Secrets for templates, each as "env(VARIABLE)".
     pub(super) secrets: BTreeMap<String, Text>,
@@ -50,6 +55,7 @@ pub(super) struct RawFile {
     pub(super) ready: Option<Vec<Text>>,
     /// The time limit of probes, watches and requests, such as "10s".
     #[serde(deserialize_with = "deserialize_duration")]
+    #[schemars(with = "Option<String>")]
     pub(super) answer_within: Option<Duration>,
     /// The files of applications of which one node starts first.
     pub(super) needs: BTreeMap<String, Text>,
@@ -76,7 +82,7 @@ pub(super) struct RawFile {
     _version: Option<FileVersion>,
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(
     untagged,
     deny_unknown_fields,
@@ -90,7 +96,7 @@ pub(super) enum RawArgument {
     },
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(
     untagged,
     expecting = "expected a port such as 8080, \"8080/udp\" or \"8443/https\""
@@ -100,7 +106,7 @@ pub(super) enum RawPort {
     Other(String),
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(
     untagged,
     deny_unknown_fields,
@@ -118,15 +124,16 @@ pub(super) enum RawContent {
     },
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawNode {
     /// Replaces values of the file.
     #[serde(default)]
+    #[schemars(with = "BTreeMap<String, serde_json::Value>")]
     pub(super) values: Table,
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(
     untagged,
     deny_unknown_fields,
@@ -145,17 +152,18 @@ pub(super) enum RawInit {
     },
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawStop {
     /// The signal, such as "INT". The default is that of the image, or "TERM".
     pub(super) signal: Option<Text>,
     /// The time after which the node is killed. The default is "5s".
     #[serde(default, deserialize_with = "deserialize_duration")]
+    #[schemars(with = "Option<String>")]
     pub(super) within: Option<Duration>,
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawTls {
     /// The PEM file of the authority.
@@ -170,14 +178,14 @@ pub(super) struct RawTls {
     pub(super) client_key: Option<Text>,
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected the name of a kind, or a list of them")]
 pub(super) enum RawAfter {
     One(String),
     Several(Vec<String>),
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(
     untagged,
     deny_unknown_fields,
@@ -195,6 +203,7 @@ pub(super) enum RawRequest {
         body: Option<String>,
         /// Its time limit, such as "10s".
         #[serde(default, deserialize_with = "deserialize_duration")]
+        #[schemars(with = "Option<String>")]
         answer_within: Option<Duration>,
         /// Whether the answer is one string, even if it looks like JSON or a table.
         #[serde(default)]
@@ -202,7 +211,7 @@ pub(super) enum RawRequest {
     },
 }
 
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawIdentity {
     /// The value that identifies a node.
@@ -211,7 +220,7 @@ pub(super) struct RawIdentity {
     pub(super) network: Option<Text>,
 }
 
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct RawAlarms {
     /// Lines that fail a scenario, in addition to panics.
@@ -220,7 +229,7 @@ pub(super) struct RawAlarms {
     pub(super) allow: Vec<Text>,
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawClient {
     /// Writes `value` at `key`.

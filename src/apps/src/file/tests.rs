@@ -187,3 +187,77 @@ fn a_client_or_replica_table_that_cannot_give_evidence_is_refused() {
         assert!(shown.contains(expected), "{expected:?} is not in\n{shown}");
     }
 }
+
+#[test]
+fn mistakes_in_kinds_init_and_tls_are_refused() {
+    let named = "init = [{ name = 'id', command = 'run a', secret = true }]\n";
+    for (text, expected) in [
+        ("kinds.a.redy = []", "did you mean ready?"),
+        (
+            "kinds.a.env.A = '{{ node.htp.port }}'",
+            "did you mean http?",
+        ),
+        ("kinds.a.needs = {}", "the same for all kinds"),
+        ("kinds.Big = {}", "cannot be the name of a kind"),
+        ("kinds.a.after = 'b'", "unknown kind \"b\""),
+        ("kinds = { a.after = 'b', b.after = ['a'] }", "after itself"),
+        ("after = 'a'", "belongs in a table"),
+        (
+            "env.A = '{{ kinds.data }}'",
+            "unknown variable `kinds.data`",
+        ),
+        (
+            "roles.b = 'metric x = 1'\nkinds.a.roles.b = 'metric y = 1'",
+            "different conditions",
+        ),
+        ("init = ['GET /a']", "belongs in `setup`"),
+        ("init = ['run a | .b']", "has no name"),
+        ("env.A = '{{ node.init.id }}'", "unknown variable"),
+        (
+            "init = [{ name = 'id', command = 'run a {{ nodes[1].init.id }}' }]",
+            "undefined",
+        ),
+        (
+            &format!("{named}args = ['{{{{ nodes[0].init.id }}}}']"),
+            "a secret output is not allowed",
+        ),
+        ("args = [{ words = 'a \"b' }]", "unclosed quote"),
+        ("stop.signal = 'KILL'", "expected one of TERM"),
+        ("files.'/etc/a' = ''", "outside of the folders"),
+        (
+            "files.'{{ node.data }}/../a' = ''",
+            "outside of the folders",
+        ),
+        ("tls.ca = 'app.toml'", "not a certificate in PEM"),
+        (
+            "tls = { ca = 'app.toml', key = 'app.toml' }",
+            "come together",
+        ),
+    ] {
+        let shown = error_of(&format!("image = 'i'\nports.http = 80\n{text}"));
+        assert!(shown.contains(expected), "{expected:?} is not in\n{shown}");
+    }
+}
+
+#[test]
+fn a_template_where_none_is_rendered_is_refused() {
+    for text in [
+        "install = 'get {{ values.a }}'",
+        "values.a = ['{{ node.data }}/b']",
+        "env.'{{ node.name }}' = 'a'",
+        "watch.a = 'GET /a | select(.b == \"{{ node.name }}\")'",
+        "watch.a = { request = 'GET /', headers.'{{ node.name }}' = 'b' }",
+        "needs.a = '{{ values.a }}'",
+    ] {
+        let shown = error_of(&format!("image = 'i'\nports.http = 80\n{text}"));
+        assert!(shown.contains("cannot have a template"), "{text}: {shown}");
+    }
+}
+
+#[test]
+fn a_port_may_have_the_name_of_a_later_member_of_nodes() {
+    let file = "image = 'i'\nports = { tls = 1, kind = 2, init = 3 }\n";
+    let args = "args = ['{{ node.tls.port }}{{ node.kind.port }}{{ node.init.port }}']";
+    let app = AppFile::parse(Path::new("app.toml"), &format!("{file}{args}"));
+    assert!(app.unwrap().tls.is_none());
+}

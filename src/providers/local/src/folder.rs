@@ -174,7 +174,9 @@ impl NodeFolder {
                 other => other.at(&folder)?,
             }
         }
-        Ok(())
+        // Some databases refuse a data folder that others can read.
+        let data = self.data();
+        fs::set_permissions(&data, std::os::unix::fs::PermissionsExt::from_mode(0o700)).at(&data)
     }
 
     pub(crate) fn root(&self) -> &Path {

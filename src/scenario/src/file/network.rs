@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, ops::Range, time::Duration};
 
+use schemars::JsonSchema;
 use serde::Deserialize;
 use trellis_domain::NodeName;
 use trellis_network::{Impairment, Loss, NetworkFault, Rate};
@@ -9,29 +10,38 @@ use trellis_settings::deserialize_duration;
 
 use crate::{Faults, NetworkFaults, ScenarioBuilder};
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NetworkTable {
     fault: FaultName,
     #[serde(deserialize_with = "super::interval")]
+    #[schemars(with = "String")]
     every: Range<Duration>,
     #[serde(deserialize_with = "super::duration")]
+    #[schemars(with = "String")]
     lasting: Duration,
     #[serde(default)]
     sparing: Vec<String>,
+    #[schemars(with = "Option<String>")]
     node: Option<NodeName>,
+    #[schemars(with = "Option<String>")]
     from: Option<NodeName>,
+    #[schemars(with = "Option<String>")]
     to: Option<NodeName>,
+    #[schemars(with = "Option<Vec<Vec<String>>>")]
     groups: Option<Vec<BTreeSet<NodeName>>>,
     #[serde(default, deserialize_with = "deserialize_duration")]
+    #[schemars(with = "Option<String>")]
     delay: Option<Duration>,
     #[serde(default, deserialize_with = "deserialize_duration")]
+    #[schemars(with = "Option<String>")]
     jitter: Option<Duration>,
     percent: Option<f64>,
+    #[schemars(with = "Option<String>")]
     rate: Option<Rate>,
 }
 
-#[derive(Debug, Clone, Copy, Deserialize)]
+#[derive(Debug, Clone, Copy, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 enum FaultName {
     Isolate,

@@ -2,10 +2,10 @@
 
 use std::{fs, path::Path};
 
-use clap::Args;
+use clap::{Args, ValueEnum as _};
 use trellis_systems::Starter;
 
-use super::{console::print_progress, exit::Failure};
+use super::{console::print_progress, exit::Failure, schema::FileKind};
 
 const SETTINGS: &str = r#"# Defaults for the options of `trellis test --help`.
 [run]
@@ -16,6 +16,7 @@ apps = "apps"
 /// Writes the first files for a program.
 ///
 /// `apps/NAME.toml` describes how a node runs, and `features/NAME.feature` is a first test.
+/// The folder `.trellis` gets the JSON Schemas with which editors complete and check the files.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     /// The program that runs a node: a name on `PATH`, or a path. Known systems: devchain, etcd, etcd-tls, litecoin, logos, mosquitto, nats, nats-upgrade, postgres, redis, redis-sentinel
@@ -40,6 +41,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         )));
     }
     let app = known.map_or_else(|| template(program), |known| known.file.to_owned());
+    let app = format!("#:schema ../{}\n{app}", FileKind::Application.path());
     let first = known.and_then(|known| known.feature(&name));
     let mut files = vec![
         (format!("apps/{name}.toml"), app),
@@ -49,7 +51,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         ),
     ];
     if !Path::new("trellis.toml").exists() {
-        files.push(("trellis.toml".to_owned(), SETTINGS.to_owned()));
+        let settings = format!("#:schema {}\n{SETTINGS}", FileKind::Settings.path());
+        files.push(("trellis.toml".to_owned(), settings));
     }
     let existing = files.iter().find(|(path, _)| Path::new(path).exists());
     if let Some((path, _)) = existing {
@@ -62,6 +65,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         fs::create_dir_all(folder)?;
         fs::write(path, text)?;
         print_progress(format_args!("wrote {path}"));
+    }
+    // Those of an earlier version are replaced.
+    fs::create_dir_all(".trellis")?;
+    for kind in FileKind::value_variants() {
+        fs::write(kind.path(), kind.schema())?;
     }
     if known.is_none_or(|known| !known.is_complete) {
         print_progress(format_args!(

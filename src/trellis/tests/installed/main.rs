@@ -4,9 +4,17 @@ mod clusters;
 mod faults;
 mod invariants;
 mod keys;
+mod kinds;
 mod output;
 mod phrases;
+mod provisioning;
+mod requests;
+mod schemas;
 mod selection;
+mod systems;
+mod tls;
+
+use std::{fs, path::Path};
 
 use test_support::trellis_command::TrellisCommand;
 
@@ -16,6 +24,22 @@ const SLEEPER: &str =
 
 fn trellis() -> TrellisCommand {
     TrellisCommand::new(env!("CARGO_BIN_EXE_trellis"))
+}
+
+/// The command with `file` as its only application.
+fn with_file(file: &str) -> TrellisCommand {
+    let trellis = trellis();
+    trellis.write("apps/mine.toml", file);
+    trellis
+}
+
+/// The contents of all files below `folder`.
+fn texts_below(folder: &Path) -> String {
+    if !folder.is_dir() {
+        return String::from_utf8_lossy(&fs::read(folder).unwrap()).into_owned();
+    }
+    let entries = fs::read_dir(folder).unwrap();
+    entries.map(|it| texts_below(&it.unwrap().path())).collect()
 }
 
 /// Runs one scenario, from a file outside of `features`.

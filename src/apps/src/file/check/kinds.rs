@@ -10,7 +10,7 @@ use super::{Checked, Checker};
 use crate::{
     AppFile,
     file::{
-        raw::RawFile,
+        raw::{RawFile, Spanned},
         sample::{Neighbours, Outline},
     },
     tls::TlsSource,
@@ -129,7 +129,7 @@ impl Checker<'_> {
         let (mut earlier, mut open) = (Vec::new(), direct(kind)?);
         while let Some(next) = open.pop() {
             if next == *kind {
-                let span = kinds[kind].after.as_ref().map_or(0..0, toml::Spanned::span);
+                let span = kinds[kind].after.as_ref().map_or(0..0, Spanned::span);
                 return Err(self.at(span, format!("{kind} would start after itself")));
             }
             if !earlier.contains(&next) {

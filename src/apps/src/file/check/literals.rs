@@ -5,7 +5,7 @@ use std::{ops::Range, sync::LazyLock};
 use regex::Regex;
 
 use super::{Checked, Checker};
-use crate::file::raw::{RawFile, RawRequest};
+use crate::file::raw::{RawFile, RawRequest, Spanned};
 
 /// A tag with one of our variables. Other braces may be data.
 static TAG: LazyLock<Regex> = LazyLock::new(|| {
@@ -58,7 +58,7 @@ impl Checker<'_> {
         Ok(())
     }
 
-    pub(super) fn refuse_templates_in_headers(&self, raw: &toml::Spanned<RawRequest>) -> Checked {
+    pub(super) fn refuse_templates_in_headers(&self, raw: &Spanned<RawRequest>) -> Checked {
         let RawRequest::Long { headers, .. } = raw.get_ref() else {
             return Ok(());
         };

@@ -2,12 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use toml::Spanned;
-
 use super::{Checked, Checker};
 use crate::{
     ReplicaField, Request, ValueRef,
-    file::raw::{RawClient, RawFile, RawRequest, Text},
+    file::raw::{RawClient, RawFile, RawRequest, Spanned, Text},
     keys::KeyRequests,
     template,
 };

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use toml::Spanned;
 use trellis_settings::suggest;
 
 use super::{Checked, Checker};
@@ -10,7 +9,7 @@ use crate::{
     AppFile, Condition, Request, ValueRef,
     claim::leader_condition,
     file::{
-        raw::{RawFile, RawRequest, Text},
+        raw::{RawFile, RawRequest, Spanned, Text},
         vocabulary::Scope,
     },
     ready::Ready,

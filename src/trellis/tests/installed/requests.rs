@@ -1,0 +1,60 @@
+//! Requests and commands of application files: time limits, input, plain text, and messages.
+
+use super::{SLEEPER, assert_steps, with_file};
+
+const ONE: &str = "Given a cluster of 1 node";
+
+#[test]
+fn a_watch_has_its_own_time_limit() {
+    let file = r#"
+        watch.slow = { request = "run sh -c 'sleep 5.5; echo done'", answer_within = "20s" }
+        watch.strict = { request = "run sleep 2", answer_within = "100ms" }
+    "#;
+    let trellis = with_file(&format!("{file}\n{SLEEPER}"));
+    let steps = format!("{ONE}\nThen NODE_1 has slow = done\nAnd NODE_1 has strict");
+    let parts = ["✔ Then NODE_1 has slow", "no answer within 100ms"];
+    assert_steps(&trellis, &steps, 1, &parts);
+}
+
+#[test]
+fn a_probe_may_be_slow_and_its_failure_names_the_port() {
+    let file =
+        "program = 'sleep'\nargs = ['1000']\nenv.A = '{{ node.http.port }}'\nports.http = 80\n";
+    let slow = format!("{file}ready = ['run sleep 2.5']\nanswer_within = '20s'");
+    assert_steps(&with_file(&slow), ONE, 0, &[]);
+    let closed = with_file(&format!("{file}ready = ['GET /health']"));
+    let steps = format!("Given nodes must be ready within 500 ms\n{ONE}");
+    assert_steps(&closed, &steps, 1, &["GET /health at port http (127."]);
+}
+
+#[test]
+fn plain_text_can_be_checked_as_it_is() {
+    let file =
+        r#"watch.text = { request = "run cat", body = "state: {{ node.name }}", text = true }"#;
+    let trellis = with_file(&format!("{file}\n{SLEEPER}"));
+    let run = format!("{ONE}\nWhen I run \"echo order: paid\" on NODE_1");
+    let steps = format!(
+        "{run}\nThen the answer contains \": paid\"\nAnd the answer does not contain \"open\"
+        And the answer is \"order: paid\"\nAnd NODE_1 has text containing \"e: NODE_1\""
+    );
+    assert_steps(&trellis, &steps, 0, &[]);
+    for claim in [
+        "contains \"open\"",
+        "does not contain \"paid\"",
+        "is \"paid\"",
+    ] {
+        let steps = format!("{run}\nThen the answer {claim}");
+        assert_steps(&trellis, &steps, 1, &["the answer was \"order: paid\""]);
+    }
+}
+
+#[test]
+fn a_failed_command_is_shown_as_it_ran() {
+    let steps = format!("{ONE}\nWhen I run \"test {{{{ node.index }}}} = 2\" on NODE_1");
+    assert_steps(
+        &with_file(SLEEPER),
+        &steps,
+        1,
+        &["\"test 1 = 2\" on NODE_1"],
+    );
+}
