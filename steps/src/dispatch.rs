@@ -1,6 +1,6 @@
 //! Runs step functions, for the runner and for composite steps.
 
-use std::{panic::AssertUnwindSafe, path::Path, sync::LazyLock};
+use std::{panic::AssertUnwindSafe, path::Path, sync::LazyLock, time::Duration};
 
 use cucumber::{
     gherkin::{Step, StepType},
@@ -26,6 +26,7 @@ pub(crate) fn run_step(world: &mut TrellisWorld, context: Context) -> LocalBoxFu
     let step = &context.step;
     let text = format!("{} {}", step.keyword.trim(), step.value);
     world.journal.begin_step(text);
+    world.role_wait.send_replace(Duration::ZERO);
     if step.ty == StepType::When {
         world.mark_logs();
     }
@@ -45,6 +46,7 @@ impl TrellisWorld {
             let Some((function, .., context)) = found else {
                 return Err(StepError::new(format!("undefined step: {:?}", step.value)));
             };
+            self.role_wait.send_replace(Duration::ZERO);
             // Cucumber turns the error of a step into a panic.
             let run = AssertUnwindSafe(function(self, context)).catch_unwind();
             run.await.map_err(|panic| {

@@ -84,16 +84,13 @@ async fn start_as(world: &mut TrellisWorld, node: NodeRef, kind: KindRef) -> Ste
         Some(name) => name.clone(),
         None => world.resolve(&node).await?,
     };
-    match world.cluster.clone().filter(|it| it.node(&name).is_ok()) {
-        Some(cluster) => {
-            cluster.permit(&name, Operation::Start)?;
-            let started = cluster.restart_as(&name, &kind.0);
-            world.interruptible(started).await??;
-        }
-        None => {
-            world.draft.kinds.insert(name.clone(), kind.0);
-            start_nodes(world, slice::from_ref(&name)).await?;
-        }
+    if let Some(cluster) = world.cluster.clone().filter(|it| it.node(&name).is_ok()) {
+        cluster.permit(&name, Operation::Start)?;
+        let started = cluster.restart_as(&name, &kind.0);
+        world.interruptible(started).await??;
+    } else {
+        world.draft.kinds.insert(name.clone(), kind.0);
+        start_nodes(world, slice::from_ref(&name)).await?;
     }
     await_online(world, &name).await
 }

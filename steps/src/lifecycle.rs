@@ -325,7 +325,7 @@ async fn ends(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdic
     let ended = world.journal.expect_end(&name);
     let seen = || trellis_report::inventory_table(&inventory.snapshot());
     let goal = format!("{name} to end by itself");
-    let wait = tokio::time::timeout(*within, ended);
+    let wait = tokio::time::timeout(world.time_left(*within)?, ended);
     let ended = world
         .watched(Needs::Nothing, &goal, *within, seen, wait)
         .await?;

@@ -47,6 +47,12 @@ parameter!(Within, Count, Percent, NodeRef);
 )]
 pub struct Within(Duration);
 
+impl Within {
+    pub(crate) fn of(duration: Duration) -> Self {
+        Self(duration)
+    }
+}
+
 impl Deref for Within {
     type Target = Duration;
 
@@ -186,6 +192,12 @@ impl NodeRef {
             Self::Named(name) if !self.is_isolated() => RoleRef::of(name.as_str().split('.')),
             _ => None,
         }
+    }
+
+    /// The same, unless it refers to a former holder of the role.
+    pub(crate) fn present_role(&self) -> Option<&str> {
+        let role = self.role().filter(|it| it.is_holder() || it.is_any());
+        role.map(|role| role.word)
     }
 
     /// Whether it is `the isolated node`.

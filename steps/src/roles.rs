@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use trellis_apps::{Claim, Quantifier};
@@ -15,7 +15,9 @@ use crate::{Extension, Needs, NodeRef, StepError, StepResult, TrellisWorld};
 
 /// How long a phrase with a role waits for a node that has it; much longer than an election.
 const FOUND_WITHIN: Duration = Duration::from_secs(15);
-const LEADER: &str = "leader";
+/// A role that is found this soon was held when the step began.
+const HELD_IF_FOUND_WITHIN: Duration = Duration::from_millis(500);
+pub(crate) const LEADER: &str = "leader";
 
 /// The error for `the isolated node` without one.
 pub(crate) const NONE_ISOLATED: &str =
@@ -51,6 +53,11 @@ impl<'a> RoleRef<'a> {
     pub(crate) fn is_holder(&self) -> bool {
         self.article == Article::The
     }
+
+    /// Whether it is any node that has the role now.
+    pub(crate) fn is_any(&self) -> bool {
+        self.article == Article::Any
+    }
 }
 
 /// For each role, the last two different nodes that phrases named by it, the later one first.
@@ -67,6 +74,15 @@ impl TrellisWorld {
     /// # Errors
     /// An unknown name, with the known ones; or a role that no node has in time, with the last view.
     pub async fn resolve(&self, node: &NodeRef) -> StepResult<NodeName> {
+        let begun = Instant::now();
+        let name = self.find(node).await;
+        if node.name().is_none() {
+            self.role_wait.send_modify(|it| *it += begun.elapsed());
+        }
+        name
+    }
+
+    async fn find(&self, node: &NodeRef) -> StepResult<NodeName> {
         match node {
             _ if node.is_isolated() => {
                 let isolated = self.isolated_node().cloned();
@@ -95,6 +111,25 @@ impl TrellisWorld {
                 self.former(LEADER, async |node| Some(node) == leader).await
             }
         }
+    }
+
+    /// The node that was the leader when a step last named the leader, even if it still is.
+    pub(crate) async fn last_named_leader(&self) -> StepResult<NodeName> {
+        self.former(LEADER, async |_| false).await
+    }
+
+    /// The part of the step's time limit that its wait for a role has left.
+    pub(crate) fn time_left(&self, within: Duration) -> StepResult<Duration> {
+        let waited = *self.role_wait.borrow();
+        if waited < HELD_IF_FOUND_WITHIN {
+            return Ok(within);
+        }
+        let waited = Duration::new(waited.as_secs(), waited.subsec_millis() * 1_000_000);
+        within.checked_sub(waited).ok_or_else(|| {
+            StepError::new(format!(
+                "the step has {within:?}, but it took {waited:?} until a node had its role"
+            ))
+        })
     }
 
     /// Like [`TrellisWorld::resolve`], also for the node of a dependency. Returns its cluster, too.

@@ -75,6 +75,7 @@ impl TrellisWorld {
         mut claim: Claim,
         within: Duration,
     ) -> Verdict {
+        let within = self.time_left(within)?;
         let goal = claim.to_string();
         let readings = claim.readings().to_vec();
         let needs = claim.node().map_or(Needs::AnyNode, Needs::node);

@@ -13,7 +13,10 @@ use std::{
 };
 
 use cucumber::World;
-use tokio::{sync::OwnedSemaphorePermit, task::JoinHandle};
+use tokio::{
+    sync::{OwnedSemaphorePermit, watch},
+    task::JoinHandle,
+};
 use trellis_bootstrap::RunLedger;
 use trellis_domain::NodeName;
 use trellis_runtime::{Cluster, Journal, OwnedCluster};
@@ -52,6 +55,8 @@ pub struct TrellisWorld {
     pub(crate) public_chain: Option<Box<Self>>,
     /// Starts that no step awaited so far.
     pub(crate) starting: Vec<(NodeName, JoinHandle<StepResult>)>,
+    /// How long the current step has waited for nodes to have their roles.
+    pub(crate) role_wait: watch::Sender<Duration>,
     /// State of steps for as long as the cluster runs.
     sessions: Extensions,
     /// State of steps for the whole scenario.
@@ -100,6 +105,7 @@ impl TrellisWorld {
             owned: None,
             public_chain: None,
             starting: Vec::new(),
+            role_wait: watch::Sender::default(),
             sessions: Extensions::default(),
             extensions: Extensions::default(),
             ledger,

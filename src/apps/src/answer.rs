@@ -14,6 +14,7 @@ use serde_json::Value;
 use crate::{
     Request, RequestError,
     json::{self, JsonError},
+    tls,
 };
 
 /// The size limit of an answer.
@@ -161,6 +162,7 @@ impl Received {
 
 impl Answer {
     fn unread(status: i32, is_success: bool, text: String) -> Self {
+        tls::conceal_keys(&text);
         Self {
             status,
             is_success,

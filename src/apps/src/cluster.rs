@@ -1,7 +1,7 @@
 //! What an application keeps for one cluster: kinds, outputs of `init`, and certificates.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
 };
 
@@ -25,6 +25,8 @@ pub(crate) struct ClusterState {
     inventory: Mutex<Option<SharedInventory>>,
     /// The variables that all requests share, and the inventory that they were made from.
     shared: Mutex<Option<(Arc<NodeInventory>, Variables)>>,
+    /// The lists of `setup` that have run, by their positions in the file.
+    setups: Mutex<BTreeSet<Option<usize>>>,
     tls: OnceLock<Result<ClusterTls, String>>,
 }
 
@@ -44,6 +46,7 @@ impl ClusterState {
             nodes: Mutex::default(),
             inventory: Mutex::default(),
             shared: Mutex::default(),
+            setups: Mutex::default(),
             tls: OnceLock::new(),
         })
     }
@@ -55,8 +58,14 @@ impl ClusterState {
             Ok::<_, std::convert::Infallible>(())
         });
         let Ok(()) = linked;
-        // The inventory of an earlier attempt to start the cluster is replaced.
+        // An earlier attempt to start the cluster may have set them.
         *lock(&self.inventory) = Some(inventory.clone());
+        lock(&self.setups).clear();
+    }
+
+    /// Whether this is the first call for a list of `setup`.
+    pub(crate) fn begin_setup(&self, origin: Option<usize>) -> bool {
+        lock(&self.setups).insert(origin)
     }
 
     /// Reads or changes the state of `node`.

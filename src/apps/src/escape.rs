@@ -38,10 +38,11 @@ impl Escape {
     }
 
     pub(crate) fn render(self, text: &str, variables: &Variables) -> Result<String, Error> {
-        static URL: LazyLock<Environment<'static>> = LazyLock::new(|| engine(percent_encoded));
+        static URL: LazyLock<Environment<'static>> =
+            LazyLock::new(|| with_json_as_text(engine(percent_encoded)));
         static JSON: LazyLock<Environment<'static>> = LazyLock::new(|| engine(inside_json_string));
         static ARGUMENT: LazyLock<Environment<'static>> =
-            LazyLock::new(|| engine(|text| data::placeholder(&text.into())));
+            LazyLock::new(|| with_json_as_text(engine(|text| data::placeholder(&text.into()))));
         let engine = match self {
             Self::Nothing => return template::render(text, variables),
             Self::Url => &URL,
@@ -71,6 +72,12 @@ pub(crate) fn joined(words: &[String]) -> String {
         _ => word.into(),
     });
     quoted.collect::<Vec<_>>().join(" ")
+}
+
+/// Outside of a JSON body, JSON is a text like any other.
+fn with_json_as_text(mut engine: Environment<'static>) -> Environment<'static> {
+    engine.add_filter("tojson", template::to_json);
+    engine
 }
 
 fn engine(escape: fn(&str) -> String) -> Environment<'static> {

@@ -38,6 +38,8 @@ use check::Checker;
 use raw::RawFile;
 use vocabulary::{Scope, Vocabulary};
 
+const SECRET_OUTPUT_REFUSED: &str =
+    "a secret output is not allowed in a command line, which every user of the machine can read";
 /// The role of the steps about leaders.
 pub(crate) const LEADER: &str = "leader";
 
@@ -313,6 +315,12 @@ impl AppFile {
     pub fn check_command(&self, text: &str) -> Result<(), String> {
         let names = template::variables_in(&data::without_comments(text));
         let names = names.map_err(|error| template::explain(&error))?;
+        let is_word = |c: char| c.is_alphanumeric() || c == '_';
+        let mut outputs = text.split("init.").skip(1);
+        let is_secret = |name: &str| self.secret_outputs.iter().any(|it| it == name);
+        if outputs.any(|rest| rest.split(|c| !is_word(c)).next().is_some_and(is_secret)) {
+            return Err(SECRET_OUTPUT_REFUSED.to_owned());
+        }
         // Variables without a dot are recorded values. A file without ports leaves them to the application.
         let names = names.iter().filter(|name| name.contains('.'));
         let unknown = |file: &Self, name: &str| file.known.unknown(name, Scope::CommandLine);

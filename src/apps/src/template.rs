@@ -27,7 +27,18 @@ pub(crate) fn engine() -> Environment<'static> {
     engine.set_debug(true);
     engine.set_fuel(Some(limits::STEPS_MAX));
     engine.add_filter("base64", |text: String| BASE64_STANDARD.encode(text));
+    engine.add_filter("tojson", |value: Value| {
+        to_json(value).map(Value::from_safe_string)
+    });
     engine
+}
+
+pub(crate) fn to_json(value: Value) -> Result<String, minijinja::Error> {
+    let invalid = |detail: String| minijinja::Error::new(ErrorKind::InvalidOperation, detail);
+    if value.is_undefined() {
+        return Err(ErrorKind::UndefinedError.into());
+    }
+    serde_json::to_string(&value).map_err(|error| invalid(error.to_string()))
 }
 
 /// Renders `text` with `variables`.
@@ -102,6 +113,14 @@ mod tests {
         let error = render("x\n{{ b.d }}", &names).unwrap_err();
         assert_eq!(error.line(), Some(2));
         assert!(explain(&error).contains("b.d"), "{}", explain(&error));
+    }
+
+    #[test]
+    fn tojson_writes_any_value_as_json() {
+        let text = "{{ {'a': [true, none, 'b\"']} | tojson }}";
+        let json = render(text, &Variables::new()).unwrap();
+        assert_eq!(json, r#"{"a":[true,null,"b\""]}"#);
+        assert!(render("{{ a | tojson }}", &Variables::new()).is_err());
     }
 
     #[test]

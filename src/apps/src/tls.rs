@@ -6,7 +6,7 @@ use std::{
     fs::{File, Permissions},
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
-    sync::{Mutex, PoisonError},
+    sync::{LazyLock, Mutex, PoisonError},
 };
 
 use minijinja::Value;
@@ -15,6 +15,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
 };
+use regex::Regex;
 use reqwest::Client;
 use tempfile::TempDir;
 use trellis_bootstrap::{ArtifactFile, DynError, FileMode, NodePlan};
@@ -132,6 +133,20 @@ impl ClusterTls {
 pub(crate) fn paths(folder: &Path) -> Value {
     let path = |name| folder.join(format!("{name}.pem")).display().to_string();
     table(MEMBERS.map(|name| (name, path(name).into())))
+}
+
+/// Keeps the private keys in `text`, which a node or a command has printed, out of all messages.
+pub(crate) fn conceal_keys(text: &str) {
+    static KEY: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"-----BEGIN [A-Z ]*PRIVATE KEY-----([^-]+)").expect("the expression is valid")
+    });
+    for key in KEY.captures_iter(text) {
+        // The line breaks may be those of a JSON string.
+        let lines = key[1].split("\\n").flat_map(str::split_whitespace);
+        lines
+            .filter(|line| line.len() >= 8)
+            .for_each(readable::conceal);
+    }
 }
 
 pub(crate) fn http_client(authority: &str, client: Option<&Identity>) -> Result<Client, DynError> {

@@ -177,7 +177,8 @@ impl NodeAnswers {
                     format!("not readable in the answer {answer}")
                 }
                 Some(None) if answer.is_success => "missing".to_owned(),
-                _ => answer.to_string(),
+                Some(_) => format!("unknown in the failed answer {answer}"),
+                None => answer.to_string(),
             };
             (
                 shortened(&description, SHOWN_CHARS_MAX),

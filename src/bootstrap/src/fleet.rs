@@ -39,7 +39,7 @@ pub struct Fleet {
     configures: bool,
     /// Whether the backend prefers the image of an application to its program.
     uses_images: bool,
-    /// The time limit of an initialisation command.
+    /// The time limit of a command of the initialisation or the setup.
     init_within: Duration,
     registry: Registry<NodeFiles>,
     /// Held from reading a registration to replacing it.

@@ -88,5 +88,8 @@ async fn start(request: &JoinRequest<'_>) -> Result<NodeHandle, BootstrapError> 
     }
     let instance = fleet.launch(&node.name).await?;
     inventory.started(&node.name, instance)?;
-    request.barrier.admit_one(&node.name).await
+    let ready = request.barrier.admit_one(&node.name).await?;
+    let nodes = std::slice::from_ref(&ready);
+    fleet.set_up(nodes, &inventory.snapshot()).await?;
+    Ok(ready)
 }

@@ -165,9 +165,10 @@ impl Attempt<'_> {
         let unknown = barrier
             .admit(&nodes, policy, borrowed.missing.len(), since)
             .await?;
-        // Nodes that join borrowed ones are part of a cluster that is set up.
-        if queried.is_empty() {
-            self.set_up(&inventory).await?;
+        if let Some(fleet) = &self.fleet {
+            let all = inventory.snapshot();
+            let nodes: Vec<NodeHandle> = all.nodes().cloned().collect();
+            fleet.set_up(&nodes, &all).await?;
         }
         info!(
             nodes = inventory.snapshot().len(),
@@ -289,16 +290,6 @@ impl Attempt<'_> {
             }
         }
         Ok(since)
-    }
-
-    async fn set_up(&self, inventory: &SharedInventory) -> Result<(), BootstrapError> {
-        let Some(provisioning) = self.fleet.as_ref().and_then(|fleet| fleet.provisioning()) else {
-            return Ok(());
-        };
-        let nodes: Vec<NodeHandle> = inventory.snapshot().nodes().cloned().collect();
-        let done = provisioning.set_up(&nodes, self.request.spec.ready_within);
-        done.await
-            .map_err(|source| BootstrapError::Setup { source })
     }
 
     fn barrier<'a>(&'a self, inventory: &'a SharedInventory) -> ReadinessBarrier<'a> {

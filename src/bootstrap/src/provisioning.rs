@@ -54,7 +54,7 @@ pub trait Provisioning: Send + Sync + 'static {
     /// The files cannot be made.
     fn data_files(&self, node: &NodePlan) -> Result<Vec<ArtifactFile>, DynError>;
 
-    /// Called once, when the founding `nodes` are ready. Each request may take `within`.
+    /// Called when the founding `nodes` are ready, and for each node that joins them. Each request may take `within`.
     ///
     /// # Errors
     /// A request that failed.

@@ -30,7 +30,7 @@ async fn agree(world: &mut TrellisWorld, within: Within) -> Verdict {
 /// Waits until a quorum of the voters agrees on a leader other than the former one. Fails if no earlier step named the leader.
 #[then(expr = "another leader is agreed on within {duration}")]
 async fn another_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
-    let former = world.resolve(&NodeRef::FormerLeader).await?;
+    let former = world.last_named_leader().await?;
     let goal = format!("a quorum to agree on a leader other than {former}");
     let has_quorum = world.kv()?.has(KvFeature::Voters);
     if !has_quorum {
@@ -73,6 +73,7 @@ async fn no_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
 #[then(expr = "{node} follows the leader within {duration}")]
 async fn follows(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
+    let within = Within::of(world.time_left(*within)?);
     super::require(world.app()?, &[KvFeature::Followers])?;
     let goal = format!("{name} to follow another node that a quorum agrees on as leader");
     let follows = |view: &ReplicaView| {
@@ -91,6 +92,7 @@ async fn follows(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Ver
 #[then(expr = "{node} has caught up within {duration}")]
 async fn caught_up(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
+    let within = Within::of(world.time_left(*within)?);
     super::require(world.app()?, &[KvFeature::Progress])?;
     let goal = format!("{name} to have the same keys as the leader");
     let same = |view: &ReplicaView| same_as_leader(view, &name);

@@ -14,10 +14,11 @@ use super::{
     comparisons,
     effects::{always_has, has, reads},
     parameters::{ConditionText, NodesRef, ValueText},
-    watched::claim,
+    watched::claim_with_role,
 };
 use crate::{
-    Extension, NodeRef, Passed, StepError, TrellisWorld, Verdict, Within,
+    Extension, NodeRef, Passed, StepArguments, StepError, StepResult, TrellisWorld, Verdict,
+    Within,
     check::{Companions, Position},
     effects,
     roles::RoleRef,
@@ -42,8 +43,8 @@ effects! {
         }
         Ok(Vec::new())
     },
-    "for {duration}, {nodes} has/have {condition}" => always_has,
-    "from now on, {nodes} has/have {condition}" => has,
+    "for {duration}, {nodes} has/have {condition}" => |step| definite(step, 1).and_then(|()| always_has(step)),
+    "from now on, {nodes} has/have {condition}" => |step| definite(step, 0).and_then(|()| has(step)),
     "from now on, {value} never falls on any node" => reads,
 }
 
@@ -73,7 +74,7 @@ async fn has_always(
     nodes: NodesRef,
     condition: ConditionText,
 ) -> Verdict {
-    let (values, claim) = claim(world, &nodes, &[condition.to_string()]).await?;
+    let (values, claim) = claim(world, &nodes, &condition).await?;
     let takeover = world.takeover(&nodes, &claim);
     let mut guard = values.watcher().guard_with(claim, world.silence_max());
     let held = async {
@@ -95,7 +96,7 @@ async fn has_from_now_on(
     nodes: NodesRef,
     condition: ConditionText,
 ) -> Verdict {
-    let (values, claim) = claim(world, &nodes, &[condition.to_string()]).await?;
+    let (values, claim) = claim(world, &nodes, &condition).await?;
     let takeover = world.takeover(&nodes, &claim);
     world.keep_true(values, claim, takeover).await
 }
@@ -105,6 +106,28 @@ async fn has_from_now_on(
 async fn never_fall(world: &mut TrellisWorld, value: ValueText) -> Verdict {
     let (values, claim) = comparisons::claim(world, &value, Comparison::NeverFalls)?;
     world.keep_true(values, claim, pending().boxed()).await
+}
+
+/// A node that has a role of the file must keep it. The leader may step down while no other node leads.
+async fn claim(
+    world: &mut TrellisWorld,
+    nodes: &NodesRef,
+    condition: &ConditionText,
+) -> StepResult<(NodeValues, Claim)> {
+    let node = nodes.node();
+    let role = node.as_ref().and_then(NodeRef::present_role);
+    claim_with_role(world, nodes, &[condition.to_string()], role).await
+}
+
+/// Refuses `a replica node` at `position`: the invariant would follow one node, not any.
+fn definite(step: &StepArguments, position: usize) -> Result<(), String> {
+    let node = step.get::<NodesRef>(position)?.node();
+    match node.filter(|node| node.role().is_some_and(|role| role.is_any())) {
+        Some(node) => Err(format!(
+            "an invariant cannot be about `{node}`; write `at least 1 node`, or name the node"
+        )),
+        None => Ok(()),
+    }
 }
 
 impl TrellisWorld {

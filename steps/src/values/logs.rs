@@ -99,7 +99,7 @@ async fn logs_within(
     let mut search = world.log_search(&text, quantifier, since)?;
     let goal = format!("{} to log {:?}", search.nodes, search.text);
     let logging = || world.logging_among(&nodes).unwrap_or_default();
-    let found = timeout(*within, search.until_true(logging));
+    let found = timeout(world.time_left(*within)?, search.until_true(logging));
     let found = world
         .watched(Needs::Nothing, &goal, *within, String::new, found)
         .await?;

@@ -302,7 +302,7 @@ async fn answer_within(
     world.await_claim(&values, claim.among(kind), *within).await
 }
 
-/// Fails unless the last answer, or the output of the last command, meets the condition. `/` is the whole answer, such as a plain text. For example `the answer has /count = 3`.
+/// Fails unless the answer of the last `I send` or `I run` meets the condition. `/` is the whole answer, such as a plain text. For example `the answer has /count = 3`.
 #[then(expr = "the answer has {condition}")]
 fn answer_has(world: &mut TrellisWorld, condition: ConditionText) -> Verdict {
     let conditions = [condition.to_string()];

@@ -1,7 +1,7 @@
 //! Values: phrases about the values that the application file watches.
 
 use cucumber::{gherkin::Step, then, when};
-use trellis_apps::{Claim, Condition};
+use trellis_apps::{Claim, Condition, Quantifier};
 use trellis_scenario::NodeValues;
 
 use super::{
@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{
     NodeRef, StepError, StepResult, TrellisWorld, Verdict, Within, effect::Effect, effects,
+    roles::LEADER,
 };
 
 effects! {
@@ -23,11 +24,25 @@ effects! {
     },
 }
 
-/// The claim that a phrase makes.
-pub(super) async fn claim(
+/// The claim that a phrase makes. A node that it names by a role must have that role at the same time.
+async fn claim(
     world: &mut TrellisWorld,
     nodes: &NodesRef,
     conditions: &[String],
+) -> StepResult<(NodeValues, Claim)> {
+    let node = nodes.node();
+    let role = match &node {
+        Some(NodeRef::Leader) => Some(LEADER),
+        node => node.as_ref().and_then(NodeRef::present_role),
+    };
+    claim_with_role(world, nodes, conditions, role).await
+}
+
+pub(super) async fn claim_with_role(
+    world: &mut TrellisWorld,
+    nodes: &NodesRef,
+    conditions: &[String],
+    role: Option<&str>,
 ) -> StepResult<(NodeValues, Claim)> {
     let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
     let values = world.values()?;
@@ -36,6 +51,9 @@ pub(super) async fn claim(
     for text in conditions {
         let condition = state.fill_condition(text)?.parse::<Condition>();
         parsed.push(condition.map_err(StepError::new)?);
+    }
+    if let (Some(role), Quantifier::Node(node)) = (role, &nodes) {
+        parsed.extend(values.file().role_condition(role, node));
     }
     let claim = Claim::has(values.file(), nodes, parsed, values.size());
     Ok((values, claim.map_err(StepError::new)?.among(kind)))
@@ -87,7 +105,7 @@ async fn record(
     let text = world
         .extension_mut::<ValueState>()
         .fill_condition(&value.to_string())?;
-    let nodes = trellis_apps::Quantifier::Node(node.clone());
+    let nodes = Quantifier::Node(node.clone());
     let conditions = vec![text.parse::<Condition>().map_err(StepError::new)?];
     let mut claim =
         Claim::has(values.file(), nodes, conditions, values.size()).map_err(StepError::new)?;

@@ -1,6 +1,6 @@
 //! The kinds, `init`, `setup` and `stop` of an application file.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use minijinja::{Value, value::Serde};
@@ -22,6 +22,7 @@ use crate::{
     json,
     keys::as_text,
     template::{Variables, rendered},
+    tls,
 };
 
 /// The number of lines of a failed command's output in a message.
@@ -110,11 +111,10 @@ impl Provisioning for FileApp {
     }
 
     async fn set_up(&self, nodes: &[NodeHandle], within: Duration) -> Result<(), DynError> {
-        let mut done = BTreeSet::new();
         for node in nodes.iter().filter(|node| node.state.is_running()) {
             let client = self.client(node);
             // Kinds that inherit the list share it.
-            if !done.insert(client.file.setup_origin) {
+            if !self.cluster.begin_setup(client.file.setup_origin) {
                 continue;
             }
             for request in &client.file.setup {
@@ -164,6 +164,7 @@ async fn run(
     let outcome = outcome.await;
     let outcome =
         outcome.map_err(|error| format!("{shown}: {}", readable::in_one_line(&*error)))?;
+    tls::conceal_keys(&outcome.output);
     let failed = |problem: &str| {
         let output = if command.is_secret {
             "; its output is secret".to_owned()

@@ -23,7 +23,7 @@ use trellis_domain::{AppName, KindName};
 use trellis_settings::{TomlError, parse_versioned_toml, read_text};
 
 use super::{
-    AppFile, Argument, BindingKey, Content, program_path,
+    AppFile, Argument, BindingKey, Content, SECRET_OUTPUT_REFUSED, program_path,
     raw::{RawArgument, RawContent, RawFile, RawInit, RawPort, Spanned, Text},
     sample::{self, Neighbours, Outline},
     vocabulary::{Scope, Vocabulary},
@@ -300,21 +300,12 @@ impl<'a> Checker<'a> {
             self.uses_tls
                 .update(|uses| uses || self.known.is_tls(&name));
         }
-        let mut secrets = self
-            .secret_outputs
-            .iter()
-            .map(|name| format!(".init.{name}"));
-        let is_word = |c: char| c.is_alphanumeric() || c == '_';
-        let is_used = |name: &String| text.split(name).skip(1).any(|it| !it.starts_with(is_word));
-        if let Some(secret) = secrets
-            .find(is_used)
-            .filter(|_| scope == Scope::CommandLine)
-        {
-            let message = "a secret output is not allowed in a command line, which every user of the machine can read";
-            let error = self.at(self.span_of(span, &secret), message);
+        let rendered = template::render(text, &self.variables).map_err(invalid)?;
+        if scope == Scope::CommandLine && rendered.contains(sample::SECRET_OUTPUT) {
+            let error = self.at(span.clone(), SECRET_OUTPUT_REFUSED);
             return Err(error.with_help("write it into a file or env"));
         }
-        template::render(text, &self.variables).map_err(invalid)
+        Ok(rendered)
     }
 
     fn files(&self, raw: &RawFile) -> Checked<BTreeMap<String, Content>> {

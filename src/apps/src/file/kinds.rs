@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use trellis_domain::KindName;
+use trellis_domain::{KindName, NodeName};
 use trellis_settings::suggest;
 
 use super::AppFile;
-use crate::Request;
+use crate::{Condition, Request, claim::leader_condition};
 
 impl AppFile {
     /// The names of its kinds.
@@ -20,7 +20,11 @@ impl AppFile {
     /// An unknown kind, with the nearest known one.
     pub fn kind(&self, kind: &KindName) -> Result<&Arc<Self>, String> {
         self.kinds.get(kind).ok_or_else(|| {
-            let help = suggest(kind.as_str(), self.kinds().map(KindName::as_str));
+            let help = if self.roles().any(|role| role == kind.as_str()) {
+                format!("it is a role, for `the {kind} node` and `a {kind} node`")
+            } else {
+                suggest(kind.as_str(), self.kinds().map(KindName::as_str))
+            };
             let (app, kind) = (&self.name, kind.as_str());
             format!("the application {app} has no kind {kind:?}; {help}")
         })
@@ -30,6 +34,12 @@ impl AppFile {
     pub fn roles(&self) -> impl Iterator<Item = &str> {
         let files = self.with_kinds();
         files.flat_map(|(_, file)| file.roles.keys().map(String::as_str))
+    }
+
+    /// The condition under which `node` has `role`, if a kind defines that.
+    pub fn role_condition(&self, role: &str, node: &NodeName) -> Option<Condition> {
+        let template = self.with_kinds().find_map(|(_, it)| it.roles.get(role))?;
+        leader_condition(node.as_str(), template)
     }
 
     /// The file of the nodes of `kind`.

@@ -22,6 +22,9 @@ use crate::{
 pub(super) const CONFIG: &str = "/sample/files";
 pub(super) const DATA: &str = "/sample/data";
 
+/// The sample of a secret output, by which its use is found.
+pub(super) const SECRET_OUTPUT: &str = "7305718249610357";
+
 /// What templates see of the nodes of one kind.
 #[derive(Clone, Default)]
 pub(super) struct Outline {
@@ -29,6 +32,8 @@ pub(super) struct Outline {
     pub(super) ports: Vec<PortSpec>,
     /// The names of the outputs of `init`.
     pub(super) outputs: Vec<String>,
+    /// Those that are secret.
+    pub(super) secrets: Vec<String>,
 }
 
 /// The other nodes that the templates of a file can refer to.
@@ -85,9 +90,18 @@ pub(super) fn table(table: &Table) -> Variables {
 impl Outline {
     fn traits(&self, has_outputs: bool) -> Traits {
         let outputs = self.outputs.iter().filter(|_| has_outputs);
+        let sample = |name| {
+            if self.secrets.contains(name) {
+                SECRET_OUTPUT
+            } else {
+                "0"
+            }
+        };
         Traits {
             kind: self.kind.clone(),
-            outputs: outputs.map(|name| (name.clone(), "0".into())).collect(),
+            outputs: outputs
+                .map(|name| (name.clone(), sample(name).into()))
+                .collect(),
         }
     }
 

@@ -221,6 +221,16 @@ fn mistakes_in_kinds_init_and_tls_are_refused() {
             &format!("{named}args = ['{{{{ nodes[0].init.id }}}}']"),
             "a secret output is not allowed",
         ),
+        (
+            &format!("{named}args = ['{{{{ nodes | map(attribute=\"init.id\") | join }}}}']"),
+            "a secret output is not allowed",
+        ),
+        (
+            "roles.a = 'metric x = 1'\nkinds.a = {}",
+            "of a role and of a kind",
+        ),
+        ("setup = ['GET / has /a = 2']", "only for `ready`"),
+        ("init = ['run echo a > b']", "there is no shell"),
         ("args = [{ words = 'a \"b' }]", "unclosed quote"),
         ("stop.signal = 'KILL'", "expected one of TERM"),
         ("files.'/etc/a' = ''", "outside of the folders"),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use trellis_domain::{KindName, ManagedNode, NodeName};
+use trellis_domain::{KindName, ManagedNode, NodeHandle, NodeInventory, NodeName};
 
 use super::Fleet;
 use crate::{BootstrapError, InitRunner, InitStage, Instance, NodeProfile, PortSpec, Provisioning};
@@ -116,6 +116,20 @@ impl Fleet {
             node: node.clone(),
             source,
         })
+    }
+
+    /// Runs the setup for new `nodes` of `cluster`, unless that has borrowed nodes, which are not ours to change.
+    pub(crate) async fn set_up(
+        &self,
+        nodes: &[NodeHandle],
+        cluster: &NodeInventory,
+    ) -> Result<(), BootstrapError> {
+        let is_ours = cluster.nodes().all(NodeHandle::is_managed);
+        let Some(provisioning) = self.provisioning().filter(|_| is_ours) else {
+            return Ok(());
+        };
+        let done = provisioning.set_up(nodes, self.init_within).await;
+        done.map_err(|source| BootstrapError::Setup { source })
     }
 
     /// Writes the data files of a configured node.

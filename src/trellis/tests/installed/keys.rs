@@ -174,3 +174,18 @@ fn a_digest_of_missing_fields_proves_nothing() {
         "data is [missing]",
     );
 }
+
+#[test]
+fn naming_the_new_leader_does_not_change_the_former_one() {
+    if !test_support::machine::has_etcd() {
+        return;
+    }
+    let trellis = trellis();
+    trellis.ok(&["init", "etcd"]);
+    let steps = "Given a cluster of 3 nodes\nWhen I kill the leader
+        Then another leader is agreed on within 30 seconds
+        And the leader is running\nAnd the former leader is stopped
+        And another leader is agreed on within 1 second";
+    let parts = ["✔ And the former leader is stopped", "waited 1s"];
+    assert_steps(&trellis, steps, 1, &parts);
+}

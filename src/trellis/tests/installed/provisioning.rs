@@ -65,6 +65,8 @@ fn setup_runs_once_and_must_succeed() {
         "`run echo NODE_2` on NODE_2 returned 0: false",
     ];
     assert_steps(&trellis, "Given a cluster of 1 a and 1 c nodes", 1, &parts);
+    let later = "Given a cluster of 1 a node\nWhen I start NODE_2 as c";
+    assert_steps(&trellis, later, 1, &parts);
 }
 
 #[test]
@@ -117,6 +119,24 @@ fn private_keys_do_not_reach_the_files_of_a_failed_run() {
     assert!(kept.contains("kept with the run"));
     for secret in ["hunter2", "letmein", "swordfish2"] {
         assert!(!kept.contains(secret), "{secret} was kept");
+    }
+}
+
+#[test]
+fn a_private_key_that_a_command_prints_is_concealed() {
+    let print = "sh -c 'cat $0/key.pem; exit 1' {{ app.dir }}";
+    for (file, steps) in [
+        (format!("init = [\"run {print}\"]"), ONE.to_owned()),
+        (
+            String::new(),
+            format!("{ONE}\nWhen I run \"{print}\" on NODE_1"),
+        ),
+    ] {
+        let trellis = with_file(&format!("{file}\n{SLEEPER}"));
+        let key = "-----BEGIN PRIVATE KEY-----\nMIGHAgEAMBMGByqG\n-----END PRIVATE KEY-----";
+        trellis.write("apps/key.pem", key);
+        assert_steps(&trellis, &steps, 1, &["END PRIVATE KEY"]);
+        assert!(!texts_below(&trellis.path("target/trellis")).contains("MIGHAgEAMBMGByqG"));
     }
 }
 

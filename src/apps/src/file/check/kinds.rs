@@ -64,6 +64,7 @@ impl Checker<'_> {
             kind: kind.cloned(),
             ports: self.ports(raw)?,
             outputs: raw.outputs().cloned().collect(),
+            secrets: self.secret_outputs.clone(),
         })
     }
 
@@ -145,6 +146,11 @@ impl Checker<'_> {
         let mut seen = BTreeMap::new();
         let files = std::iter::once(raw).chain(kinds.values());
         for (name, text) in files.flat_map(|file| &file.roles) {
+            if raw.kinds.contains_key(name) {
+                let message = format!("{name} is the name of a role and of a kind");
+                let help = "rename one: a kind is how a node starts, a role is what it reports";
+                return Err(self.at(text.span(), message).with_help(help));
+            }
             if seen.insert(name, text).is_some_and(|other| other != text) {
                 let message = format!("the role {name} has different conditions");
                 let help = "write the same condition, and give each kind its own `watch` for it";

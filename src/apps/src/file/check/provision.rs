@@ -10,7 +10,7 @@ use crate::{
     application::render_words,
     file::{
         InitCommand, program_path,
-        raw::{RawFile, RawInit, Text},
+        raw::{RawFile, RawInit, RawRequest, Spanned, Text},
         sample::{Neighbours, Outline},
         vocabulary::Scope,
     },
@@ -18,6 +18,8 @@ use crate::{
     tls::{self, Identity, TlsSource},
 };
 
+/// Operators of a shell.
+const SHELL_WORDS: [&str; 5] = [">", ">>", "<", "&&", "||"];
 /// The default of `stop.within`.
 const STOP_WITHIN: Duration = Duration::from_secs(5);
 
@@ -62,6 +64,12 @@ impl Checker<'_> {
             checker.template(&text, &entry.span(), Scope::CommandLine)?;
             let words = render_words(&text, &checker.variables);
             let words = words.map_err(|error| invalid(&error.to_string()))?;
+            if let Some(word) = words.iter().find(|it| SHELL_WORDS.contains(&it.as_str())) {
+                let error = invalid(&format!(
+                    "there is no shell, so {word} would be an argument"
+                ));
+                return Err(error.with_help("write run sh -c '..'"));
+            }
             if let Some(name) = name {
                 let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic())
                     && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
@@ -89,8 +97,12 @@ impl Checker<'_> {
     }
 
     pub(super) fn setup(&self, raw: &RawFile) -> Checked<Vec<Request>> {
-        let request = |entry| {
+        let request = |entry: &Spanned<RawRequest>| {
             let mut request = self.request(entry, None)?;
+            if request.templates()[0].contains(" has /") {
+                let error = self.at(entry.span(), "`has` is only for `ready`");
+                return Err(error.with_help("check the answer with a filter: `| .ok == true`"));
+            }
             request.escapes = true;
             Ok(request)
         };
