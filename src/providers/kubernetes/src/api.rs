@@ -26,6 +26,9 @@ pub(crate) const HEARTBEAT: &str = "trellis.heartbeat";
 /// The pause between two heartbeats.
 pub(crate) const HEARTBEAT_EVERY: Duration = Duration::from_mins(1);
 
+/// The deadline for a pod that no step waits for to start, which includes pulling its image.
+pub(crate) const STARTED_WITHIN: Duration = Duration::from_mins(5);
+
 /// The label of a pod with the host name of its node.
 pub(crate) const NODE: &str = "trellis.node";
 

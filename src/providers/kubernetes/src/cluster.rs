@@ -27,6 +27,7 @@ use crate::{
     namespace::{OwnedNamespace, keep_alive},
     node::{Cluster, Node},
     pods::Pods,
+    tools::KnownTools,
 };
 
 /// The maximum number of concurrent requests that create objects.
@@ -46,6 +47,7 @@ impl KubernetesCluster {
         request: ClusterRequest,
         client: Client,
         images: Arc<Images>,
+        known_tools: Arc<KnownTools>,
         config: &KubernetesConfig,
         network: Option<HelperNetwork>,
     ) -> Result<Self, ProviderError> {
@@ -65,6 +67,7 @@ impl KubernetesCluster {
             cluster: Arc::new(Cluster {
                 client,
                 images,
+                known_tools,
                 additions,
                 network,
                 namespace,
@@ -73,7 +76,7 @@ impl KubernetesCluster {
                 logs: request.logs,
                 pods: Pods::default(),
                 copies: SavedCopies::default(),
-                claims: AtomicU32::new(0),
+                names: AtomicU32::new(0),
                 end: CancellationToken::new(),
             }),
         };

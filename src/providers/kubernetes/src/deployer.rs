@@ -16,6 +16,7 @@ use crate::{
     api::{BACKEND, HEARTBEAT_EVERY, JOB_IMAGES, connect, is_inside, unusable},
     cluster::KubernetesCluster,
     helper, namespace,
+    tools::KnownTools,
 };
 
 /// Runs nodes as pods of the cluster in the kubeconfig.
@@ -25,6 +26,7 @@ use crate::{
 pub struct KubernetesDeployer {
     config: KubernetesConfig,
     images: Arc<Images>,
+    tools: Arc<KnownTools>,
     /// Set for a scenario with network faults.
     network: Option<HelperNetwork>,
 }
@@ -39,6 +41,7 @@ impl KubernetesDeployer {
         Self {
             config,
             images,
+            tools: Arc::default(),
             network: None,
         }
     }
@@ -86,6 +89,7 @@ impl Deployer for KubernetesDeployer {
         Ok(Arc::new(Self {
             config: self.config.clone(),
             images: self.images.clone(),
+            tools: self.tools.clone(),
             network: Some(HelperNetwork::default()),
         }))
     }
@@ -128,6 +132,7 @@ impl Deployer for KubernetesDeployer {
             request,
             client,
             self.images.clone(),
+            self.tools.clone(),
             &self.config,
             self.network.clone(),
         )

@@ -1,6 +1,6 @@
 //! Network helpers: sidecars of this program that apply network faults to the pod of a node.
 
-use std::{env, net::Ipv4Addr, time::Duration};
+use std::{env, net::Ipv4Addr};
 
 use k8s_openapi::api::core::v1::{Container, ContainerState, Pod};
 use kube::{
@@ -16,14 +16,12 @@ use trellis_domain::NodeName;
 use trellis_network::{HelperMode, HelperNetwork};
 
 use crate::{
-    api::{explain, failed, unusable},
+    api::{STARTED_WITHIN, explain, failed, unusable},
     manifest::{pull_policy, typed},
 };
 
 /// The name of the container of a helper.
 const HELPER: &str = "network";
-/// The deadline for a helper to start, which includes pulling its image.
-const STARTED_WITHIN: Duration = Duration::from_mins(5);
 
 /// The helper of one node, in each of its pods.
 #[derive(Clone)]

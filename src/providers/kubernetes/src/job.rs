@@ -11,7 +11,6 @@ use std::{
     path::{Path, PathBuf},
     pin::pin,
     sync::Arc,
-    time::Duration,
 };
 
 use futures::{AsyncBufReadExt as _, StreamExt as _, future};
@@ -29,15 +28,13 @@ use trellis_domain::RunId;
 
 use crate::{
     KubernetesConfig,
-    api::{self, CONTAINER, connect, explain, unusable},
+    api::{self, CONTAINER, STARTED_WITHIN, connect, explain, unusable},
     namespace::{OwnedNamespace, keep_alive},
     pods::Pods,
+    tools,
 };
 
 use manifest::{Objects, RESULTS, RESULTS_CONTAINER};
-
-/// The deadline for the pod of the Job to start, which includes pulling its image.
-const STARTED_WITHIN: Duration = Duration::from_mins(5);
 
 /// A call of this program in a pod.
 pub struct HarnessJob {
@@ -120,6 +117,7 @@ impl HarnessJob {
                 .iter()
                 .map(|path| (path.into(), harness.clone())),
         );
+        built.insert(tools::SOURCE.into(), harness.clone());
         Objects::new(self, api::namespace(run.as_str()), harness, &built)
     }
 }

@@ -19,6 +19,9 @@ mod namespace;
 mod node;
 mod pod;
 mod pods;
+mod script;
+mod signal;
+mod tools;
 
 pub use attach::KubernetesProvider;
 pub use config::KubernetesConfig;

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use k8s_openapi::{
     ByteString,
     api::core::v1::{
-        Namespace, PersistentVolumeClaim, Pod, ResourceQuota, Secret, Service, ServiceAccount,
+        self, Namespace, PersistentVolumeClaim, Pod, ResourceQuota, Secret, Service,
+        ServiceAccount, VolumeMount,
     },
 };
 use serde::de::DeserializeOwned;
@@ -76,10 +77,6 @@ pub(crate) fn pod(
     let program = container.program;
     let mut env = program.env();
     env.extend(container.env);
-    let env: Vec<Value> = env
-        .iter()
-        .map(|(name, value)| json!({ "name": name, "value": literal(value) }))
-        .collect();
     let volume = |(number, source): (usize, &Value)| {
         let mut volume = source.clone();
         volume["name"] = json!(format!("volume-{number}"));
@@ -102,7 +99,11 @@ pub(crate) fn pod(
             "automountServiceAccountToken": false,
             "enableServiceLinks": false,
             "terminationGracePeriodSeconds": 1,
-            "securityContext": { "fsGroup": GROUP },
+            "securityContext": {
+                "fsGroup": GROUP,
+                // By default, each start would change the modes of all files.
+                "fsGroupChangePolicy": "OnRootMismatch",
+            },
             "containers": [{
                 "name": CONTAINER,
                 "image": program.image,
@@ -110,7 +111,7 @@ pub(crate) fn pod(
                 "command": program.entrypoint.as_deref().map(|program| [literal(program)]),
                 "workingDir": program.is_built.then_some(HOME),
                 "args": container.args.iter().map(|arg| literal(arg)).collect::<Vec<_>>(),
-                "env": env,
+                "env": variables(&env),
                 "volumeMounts": mounts,
             }],
             "volumes": volumes,
@@ -118,6 +119,56 @@ pub(crate) fn pod(
     });
     merge(&mut pod, additions);
     serde_json::from_value(pod)
+}
+
+/// The variables of a container.
+pub(crate) fn variables(env: &BTreeMap<String, String>) -> Value {
+    let variable =
+        |(name, value): (&String, &String)| json!({ "name": name, "value": literal(value) });
+    env.iter().map(variable).collect()
+}
+
+/// Adds the volume `source` to `pod`, and returns its mount at `folder`.
+pub(crate) fn add_volume(
+    pod: &mut Pod,
+    name: &str,
+    folder: &str,
+    mut source: Value,
+) -> VolumeMount {
+    let name = format!("trellis-{name}");
+    source["name"] = json!(name);
+    let volumes = &mut pod.spec.get_or_insert_default().volumes;
+    volumes.get_or_insert_default().push(typed(source));
+    typed(json!({ "name": name, "mountPath": folder }))
+}
+
+/// Adds an init container that runs `command` with the image, user and volumes of the first container. It follows our other ones, and precedes those of the additions.
+pub(crate) fn add_init<'a>(
+    pod: &'a mut Pod,
+    name: &str,
+    command: &[String],
+) -> &'a mut v1::Container {
+    const PREFIX: &str = "trellis-";
+    let spec = pod.spec.get_or_insert_default();
+    let node = spec.containers[0].clone();
+    let init = v1::Container {
+        name: format!("{PREFIX}{name}"),
+        command: Some(command.iter().map(|word| literal(word)).collect()),
+        termination_message_policy: Some("FallbackToLogsOnError".to_owned()),
+        image: node.image,
+        image_pull_policy: node.image_pull_policy,
+        env: node.env,
+        // A quota requires them of every container.
+        resources: node.resources,
+        security_context: node.security_context,
+        volume_mounts: node.volume_mounts,
+        ..v1::Container::default()
+    };
+    let all = spec.init_containers.get_or_insert_default();
+    let ours = all.iter().take_while(|it| it.name.starts_with(PREFIX));
+    let position = ours.count();
+    all.insert(position, init);
+    &mut all[position]
 }
 
 /// A built image without a registry must not be pulled from a public one.

@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 use tokio::{sync::Semaphore, time::timeout};
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
-    Address, DynError, Instance, NodePort, Placement, PortSpec, Transport,
+    Address, ArtifactFile, DynError, Instance, NodePort, Placement, PortSpec, Transport,
     backend::{
         ContainerNode, NodeLock, NodeProcess, NodeRun, SavedCopies, StartRequest, container_ports,
         host_name,
@@ -36,12 +36,13 @@ use trellis_network::HelperNetwork;
 
 use crate::{
     api::{self, failed},
-    data::SavedData,
+    data::{self, SavedData},
     forward::{Target as _, forward},
     helper::Helper,
     manifest::{self, CONFIG, Container, DATA, claimed},
     pod::NodePod,
     pods::Pods,
+    tools::KnownTools,
 };
 
 /// How long a pod is held back for its claim. Some storage classes only bind a claim after its pod exists.
@@ -51,6 +52,7 @@ const BINDING_WAIT_MAX: Duration = Duration::from_secs(1);
 pub(crate) struct Cluster {
     pub(crate) client: Client,
     pub(crate) images: Arc<Images>,
+    pub(crate) known_tools: Arc<KnownTools>,
     /// The fields that are added to each pod.
     pub(crate) additions: Value,
     /// Set for a scenario with network faults.
@@ -63,8 +65,8 @@ pub(crate) struct Cluster {
     pub(crate) logs: PathBuf,
     pub(crate) pods: Pods,
     pub(crate) copies: SavedCopies<SavedData>,
-    /// The number of claims for copies.
-    pub(crate) claims: AtomicU32,
+    /// The number of names that were given to copies and trials.
+    pub(crate) names: AtomicU32,
     /// Ends the watch and all forwarded connections.
     pub(crate) end: CancellationToken,
 }
@@ -86,6 +88,9 @@ struct State {
     /// The claim with its data, and the program of its last start.
     claim: String,
     program: Option<ContainerProgram>,
+    /// The files for its data folder, and how many of them the last pod got.
+    new_data: Vec<ArtifactFile>,
+    sent: usize,
     /// The addresses for the harness.
     addresses: BTreeMap<EndpointName, Address>,
 }
@@ -98,7 +103,7 @@ impl Cluster {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
-    async fn create<K>(&self, object: &K) -> Result<K, DynError>
+    pub(crate) async fn create<K>(&self, object: &K) -> Result<K, DynError>
     where
         K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
         K: Clone + Debug + Serialize + DeserializeOwned,
@@ -151,9 +156,10 @@ impl Cluster {
         }
     }
 
-    fn next_claim(&self, prefix: &str) -> String {
-        let number = self.claims.fetch_add(1, Ordering::Relaxed) + 1;
-        format!("{prefix}.{number}")
+    /// A name that no pod of a node has.
+    pub(crate) fn next_name(&self, prefix: &str) -> String {
+        let number = self.names.fetch_add(1, Ordering::Relaxed) + 1;
+        format!("{prefix}.n{number}")
     }
 }
 
@@ -167,6 +173,8 @@ impl Node {
             starts: 0,
             claim: host.clone(),
             program: None,
+            new_data: Vec::new(),
+            sent: 0,
             addresses: BTreeMap::new(),
         };
         Self {
@@ -271,6 +279,11 @@ impl ContainerNode for Node {
         })
     }
 
+    fn write_data(&self, files: &[ArtifactFile]) -> Result<(), DynError> {
+        self.state().new_data.extend_from_slice(files);
+        Ok(())
+    }
+
     /// Starts the node in a new pod with the command of its launch.
     async fn start(
         self: Arc<Self>,
@@ -280,34 +293,45 @@ impl ContainerNode for Node {
         self.pod.run.check_stopped()?;
         let StartRequest { command, files, .. } = request;
         let program = self.cluster.images.of_command(&command).await?;
-        let (number, claim) = {
+        let tools = self.cluster.tools(&program).await;
+        let (number, claim, new_data) = {
             let mut state = self.state();
+            // The files of a pod that could not start are sent again.
+            if self.pod.has_started(&self.pod_name(state.starts)) {
+                let sent = state.sent;
+                state.new_data.drain(..sent);
+            }
+            state.sent = state.new_data.len();
             state.program = Some(program.clone());
             state.starts += 1;
-            (state.starts, state.claim.clone())
+            (state.starts, state.claim.clone(), state.new_data.clone())
         };
         let name = self.pod_name(number);
-        let (secret, files) = manifest::files(&name, &files);
-        let _: Secret = self.cluster.create(&secret).await?;
+        let (mut secret, files) = manifest::files(&name, &files);
         let data = match self.cluster.claim_size {
             Some(_) => claimed(&claim),
             None => json!({ "emptyDir": {} }),
         };
         let container = Container {
-            program,
+            program: program.clone(),
             args: command.args,
             env: command.env,
             volumes: BTreeMap::from([(CONFIG, files), (DATA, data)]),
         };
         let host = Some(&*self.host);
         let mut pod = self.cluster.pod(&name, host, container)?;
+        tools.add_to(&mut pod);
+        if !new_data.is_empty() {
+            data::add_files(&mut pod, &mut secret, &new_data, &program, &tools)?;
+        }
         if let Some(helper) = &self.pod.helper {
             helper
                 .add_to(&mut pod, &self.cluster.images, number > 1)
                 .await?;
         }
+        self.cluster.create(&secret).await?;
         self.cluster.create(&pod).await?;
-        self.pod.follow(&name).await?;
+        self.pod.follow(&name, tools).await?;
         let mut ports = self.ports.get().into_iter().flat_map(BTreeMap::values);
         let service = ports.find_map(|port| port.address.host.parse().ok());
         self.pod.connect_helper(service).await?;
@@ -327,8 +351,10 @@ impl ContainerNode for Node {
             (state.program.clone(), state.claim.clone())
         };
         let program = program.ok_or("it was never launched")?;
+        // A sidecar would keep the volume on the machine of that pod.
+        self.remove_pod(&self.pod.name()).await;
         let mut data = SavedData { claim, program };
-        let copy = self.cluster.next_claim("copy");
+        let copy = self.cluster.next_name("copy");
         let copied = self.cluster.copy_data(&data, &copy);
         copied.await?;
         data.claim = copy;
@@ -346,7 +372,7 @@ impl ContainerNode for Node {
         _: NodeLock,
     ) -> Result<(), DynError> {
         let data = self.cluster.copies.find(&label, &source)?;
-        let restored = self.cluster.next_claim(&self.host);
+        let restored = self.cluster.next_name(&self.host);
         let copied = self.cluster.copy_data(&data, &restored);
         copied.await?;
         let replaced = std::mem::replace(&mut self.state().claim, restored);

@@ -5,7 +5,7 @@
 use std::{
     io,
     net::{IpAddr, Ipv4Addr},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
@@ -32,50 +32,12 @@ use crate::{
     helper::Helper,
     log,
     pods::{PodState, Pods},
+    signal::{self, FOUND, NO_PROCESS, UNCONFIRMED},
+    tools::Tools,
 };
 
 /// The maximum time until the API server knows that a container has ended.
 const REPORTED_WITHIN: Duration = Duration::from_secs(10);
-
-/// Finds the first process of the container, which has no parent in the pod, and reports that before a signal is sent. A network helper is not part of the node.
-const FIND: &str = r#"
-helper=
-for file in /proc/[0-9]*/status; do
-    pid=${file#/proc/}; pid=${pid%/status}
-    while read -r key value; do
-        [ "$key$value" != Name:trellis-network ] || helper=$pid
-        if [ "$key$value" = PPid:0 ] && [ "$pid" != 1 ] && [ "$pid" != $$ ] && [ "$pid" != "$helper" ]; then
-            first="$first $pid"
-        fi
-    done <"$file"
-done 2>/dev/null
-[ "$first" ] || exit 3
-echo found
-"#;
-
-/// The output and the exit code of [`FIND`].
-const FOUND: &[u8] = b"found";
-/// Repeats `$signal` for 10 seconds at most, while a thread has a state that matches `$wrong`. The image may have no `sleep`.
-const CONFIRM: &str = r#"
-read -r began rest </proc/uptime
-while :; do
-    kill "-$signal" -1
-    [ -z "$helper" ] || kill -CONT "$helper"
-    left=
-    for file in /proc/[0-9]*/task/*/status; do
-        pid=${file#/proc/}; pid=${pid%%/*}
-        while read -r key state rest; do
-            case $key$state in State:$wrong) [ "$pid" = 1 ] || [ "$pid" = $$ ] || [ "$pid" = "$helper" ] || left=$pid ;; esac
-        done <"$file"
-    done 2>/dev/null
-    [ "$left" ] || exit 0
-    read -r now rest </proc/uptime
-    [ $((${now%.*} - ${began%.*})) -lt 10 ] || break
-done
-echo "unconfirmed $left"
-"#;
-const UNCONFIRMED: &str = "unconfirmed";
-const NO_PROCESS: &str = "3";
 
 /// The pod of a node. Each start creates another one.
 pub(crate) struct NodePod {
@@ -84,9 +46,16 @@ pub(crate) struct NodePod {
     /// The container that sends signals.
     shell: &'static str,
     pub(crate) helper: Option<Helper>,
-    /// The name of the current pod.
-    name: Mutex<String>,
+    current: Mutex<Current>,
     pub(crate) run: NodeRun,
+}
+
+/// The pod of the last start.
+struct Current {
+    name: String,
+    tools: Tools,
+    /// Whether the container of the node has started.
+    has_started: bool,
 }
 
 impl NodePod {
@@ -102,19 +71,36 @@ impl NodePod {
             pods,
             shell,
             helper,
-            name: Mutex::default(),
+            current: Mutex::new(Current {
+                name: String::new(),
+                tools: Tools::Own,
+                has_started: false,
+            }),
             run,
         })
     }
 
+    fn current(&self) -> MutexGuard<'_, Current> {
+        self.current.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(crate) fn name(&self) -> String {
-        let name = self.name.lock().unwrap_or_else(PoisonError::into_inner);
-        name.clone()
+        self.current().name.clone()
+    }
+
+    /// Whether the pod `name` is the current one, and all its init containers have succeeded.
+    pub(crate) fn has_started(&self, name: &str) -> bool {
+        let current = self.current();
+        current.name == name && current.has_started
     }
 
     /// Follows a new pod until it has ended.
-    pub(crate) async fn follow(self: &Arc<Self>, name: &str) -> Result<(), DynError> {
-        name.clone_into(&mut self.name.lock().unwrap_or_else(PoisonError::into_inner));
+    pub(crate) async fn follow(self: &Arc<Self>, name: &str, tools: Tools) -> Result<(), DynError> {
+        *self.current() = Current {
+            name: name.to_owned(),
+            tools,
+            has_started: false,
+        };
         self.run.log().change_source().await;
         self.run.begin(format!("pod {name}")).await?;
         // Ends with the pod, which is ended by the teardown.
@@ -127,10 +113,16 @@ impl NodePod {
         let (Some(helper), pod) = (&self.helper, self.name()) else {
             return Ok(());
         };
-        tokio::select! {
+        let connected = tokio::select! {
             connected = helper.connect(&self.api, &pod, service) => connected,
             _ = self.pods.ended(&pod) => Ok(()),
+        };
+        // The helper of a short command may have been connected after its end.
+        if self.pods.ended(&pod).now_or_never().is_some() {
+            helper.disconnect().await;
+            return Ok(());
         }
+        connected
     }
 
     async fn disconnect_helper(&self) {
@@ -150,6 +142,8 @@ impl NodePod {
 
     async fn until_ended(&self, pod: &str) -> RunEnd {
         let Err(reason) = self.pods.started(pod).await else {
+            let has_started = !self.pods.was_deleted(pod);
+            self.current().has_started = has_started;
             return self.pods.ended(pod).await;
         };
         // It must not start later.
@@ -219,10 +213,11 @@ impl NodePod {
             return Ok(false);
         }
         let detail = detail.unwrap_or_default();
-        let detail = format!(
-            "cannot run `sh` in its container, which sends the signal: {detail}; for an image without `sh`, add a container called `shell` with --kube-pod"
-        );
-        Err(detail.into())
+        let advice = self.current().tools.advice();
+        Err(
+            format!("cannot run `sh` in its container, which sends the signal: {detail}{advice}")
+                .into(),
+        )
     }
 
     /// Appends the output of the shell to `output`.
@@ -232,9 +227,15 @@ impl NodePod {
         signal: &str,
         output: &mut Vec<u8>,
     ) -> kube::Result<Option<Status>> {
-        let script = format!("{FIND}{signal}");
+        let is_inside = self.shell == CONTAINER;
+        let tools = if is_inside {
+            self.current().tools.clone()
+        } else {
+            Tools::Own
+        };
+        let command = tools.shell(&signal::script(signal, is_inside));
         let params = AttachParams::default().container(self.shell).stderr(false);
-        let mut shell = self.api.exec(pod, ["sh", "-c", &script], &params).await?;
+        let mut shell = self.api.exec(pod, command, &params).await?;
         let status = shell.take_status();
         if let Some(mut stdout) = shell.stdout() {
             while stdout.read_buf(output).await.is_ok_and(|read| read > 0) {}
@@ -287,16 +288,7 @@ impl NodeProcess for NodePod {
             deleted.map_err(failed("cannot delete its pod"))?;
             return Ok(true);
         }
-        if matches!(signal, Signal::Kill) {
-            // The signal also ends the helper, which must not count as its failure.
-            self.disconnect_helper().await;
-        }
-        let script = match signal {
-            Signal::Stop => "kill -TERM $first; kill -CONT -1",
-            Signal::Kill => "kill -KILL -1",
-            Signal::Pause => &format!("signal=STOP wrong='[!TtZX]'{CONFIRM}"),
-            Signal::Resume => &format!("signal=CONT wrong=T{CONFIRM}"),
-        };
-        self.execute(script).await
+        self.execute(&signal::commands(signal, self.run.stop_signal()))
+            .await
     }
 }

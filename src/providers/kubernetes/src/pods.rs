@@ -9,7 +9,9 @@ use std::{
 };
 
 use futures::StreamExt as _;
-use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod, PodStatus};
+use k8s_openapi::api::core::v1::{
+    ContainerStateTerminated, ContainerStateWaiting, ContainerStatus, Pod, PodStatus,
+};
 use kube::{
     Api, ResourceExt as _,
     runtime::{
@@ -25,6 +27,8 @@ use crate::api::CONTAINER;
 
 /// How long a pod may fail to start for a reason that may go away.
 const DELAY_MAX: Duration = Duration::from_secs(10);
+
+const DELETED: &str = "its pod was deleted";
 
 /// The last state of each pod, by name.
 #[derive(Clone, Default)]
@@ -99,6 +103,12 @@ impl Pods {
         )
     }
 
+    /// Whether `pod` was deleted before its container had ended.
+    pub(crate) fn was_deleted(&self, pod: &str) -> bool {
+        let pods = self.0.borrow();
+        matches!(pods.get(pod), Some(PodState::Ended(end)) if end.status == DELETED)
+    }
+
     /// Updates the states, also after lost connections. Never returns.
     pub(crate) async fn watch(self, api: Api<Pod>) {
         let mut events = pin!(watcher(api, watcher::Config::default()).default_backoff());
@@ -150,34 +160,52 @@ impl PodState {
         if let Some(terminated) = state.and_then(|state| state.terminated.as_ref()) {
             return Self::Ended(end(terminated));
         }
+        let mut inits = status.init_container_statuses.iter().flatten();
         if status.phase.as_deref() == Some("Failed") {
+            if let Some(reason) = inits.find_map(failure) {
+                return Self::Stuck(reason);
+            }
             let reason = because(status.reason.as_deref(), status.message.as_deref());
             return Self::Ended(RunEnd::because(reason));
         }
         if state.is_some_and(|state| state.running.is_some()) {
             return Self::Running(status.pod_ip.as_ref().and_then(|ip| ip.parse().ok()));
         }
-        let waiting = state.and_then(|state| state.waiting.as_ref());
-        let reason = waiting.and_then(|waiting| waiting.reason.as_deref());
-        let message = waiting.and_then(|waiting| waiting.message.as_deref());
-        match reason.unwrap_or_default() {
-            "ImagePullBackOff"
-            | "ErrImageNeverPull"
-            | "InvalidImageName"
-            | "CreateContainerConfigError" => Self::Stuck(because(reason, message)),
-            "ErrImagePull" | "ImageInspectError" | "CreateContainerError" | "RunContainerError" => {
-                Self::Delayed(because(reason, message))
-            }
-            _ => unschedulable(status).map_or(Self::Waiting, Self::Delayed),
-        }
+        let inits = inits.filter_map(|init| init.state.as_ref());
+        let mut states = inits.chain(state);
+        let waiting = states.find_map(|state| obstacle(state.waiting.as_ref()?));
+        let waiting = waiting.or_else(|| unschedulable(status).map(Self::Delayed));
+        waiting.unwrap_or(Self::Waiting)
     }
 
     fn deleted(self) -> Self {
         match self {
             Self::Ended(_) => self,
-            _ => Self::Ended(RunEnd::because("its pod was deleted")),
+            _ => Self::Ended(RunEnd::because(DELETED)),
         }
     }
+}
+
+/// The state of a pod with this waiting container, unless that is just starting.
+fn obstacle(waiting: &ContainerStateWaiting) -> Option<PodState> {
+    let reason = because(waiting.reason.as_deref(), waiting.message.as_deref());
+    match waiting.reason.as_deref()? {
+        "ImagePullBackOff"
+        | "ErrImageNeverPull"
+        | "InvalidImageName"
+        | "CreateContainerConfigError" => Some(PodState::Stuck(reason)),
+        "ErrImagePull" | "ImageInspectError" | "CreateContainerError" | "RunContainerError" => {
+            Some(PodState::Delayed(reason))
+        }
+        _ => None,
+    }
+}
+
+/// How an init container has failed, if it has.
+fn failure(init: &ContainerStatus) -> Option<String> {
+    let terminated = init.state.as_ref()?.terminated.as_ref()?;
+    let (name, status) = (&init.name, end(terminated).status);
+    (terminated.exit_code != 0).then(|| format!("its init container {name} has failed: {status}"))
 }
 
 /// Why no machine of the cluster can run the pod, if the scheduler has reported it.

@@ -1,0 +1,103 @@
+//! Pods that run one shell script in the image of a node.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use k8s_openapi::api::core::v1::Pod;
+use kube::api::LogParams;
+use serde_json::Value;
+use tokio::time::timeout;
+use trellis_bootstrap::backend::RunEnd;
+use trellis_docker::ContainerProgram;
+
+use crate::{
+    api::{self, CONTAINER, STARTED_WITHIN},
+    manifest::Container,
+    node::Cluster,
+    pods::PodState,
+    tools::Tools,
+};
+
+/// A script, and where it runs.
+pub(crate) struct Script<'a> {
+    pub(crate) program: &'a ContainerProgram,
+    pub(crate) tools: &'a Tools,
+    pub(crate) text: &'a str,
+    /// The volumes by the folder where they are mounted.
+    pub(crate) volumes: BTreeMap<&'static str, Value>,
+}
+
+/// How long the pod of a script is awaited.
+#[derive(Clone, Copy)]
+pub(crate) enum Patience {
+    /// Until its first delay, and for this time at most.
+    Little(Duration),
+    /// Until its end, if it starts in time.
+    Full,
+}
+
+/// Why a script did not succeed.
+pub(crate) enum ScriptError {
+    /// It has failed, or can never start.
+    Failed(String),
+    /// Its pod was refused, or is late.
+    NotRun(String),
+}
+
+impl Cluster {
+    /// Runs `script` in the pod `name`, and deletes that.
+    pub(crate) async fn run(
+        &self,
+        name: &str,
+        script: Script<'_>,
+        patience: Patience,
+    ) -> Result<(), ScriptError> {
+        let mut command = script.tools.shell(script.text);
+        let container = Container {
+            program: ContainerProgram {
+                entrypoint: Some(command.remove(0)),
+                ..script.program.clone()
+            },
+            args: command,
+            env: BTreeMap::new(),
+            volumes: script.volumes,
+        };
+        let created = async {
+            let mut pod = self.pod(name, None, container)?;
+            script.tools.add_to(&mut pod);
+            self.create(&pod).await
+        };
+        let created = created.await;
+        created.map_err(|error| ScriptError::NotRun(error.to_string()))?;
+        let result = self.result(name, patience).await;
+        // After an error, the teardown removes it.
+        let _ = api::delete(&self.api::<Pod>(), name).await;
+        result
+    }
+
+    async fn result(&self, pod: &str, patience: Patience) -> Result<(), ScriptError> {
+        let late = |_| ScriptError::NotRun("its pod did not start".to_owned());
+        if let Patience::Little(within) = patience {
+            let is_delayed = self.pods.until(pod, |state| match state {
+                PodState::Waiting | PodState::Running(_) => None,
+                PodState::Delayed(_) => Some(true),
+                PodState::Stuck(_) | PodState::Ended(_) => Some(false),
+            });
+            if timeout(within, is_delayed).await.map_err(late)? {
+                return Err(ScriptError::NotRun("its pod is delayed".to_owned()));
+            }
+        }
+        let started = timeout(STARTED_WITHIN, self.pods.started(pod)).await;
+        started.map_err(late)?.map_err(ScriptError::Failed)?;
+        let status = self.pods.ended(pod).await.status;
+        if status == RunEnd::of_code(0).status {
+            return Ok(());
+        }
+        let params = LogParams {
+            container: Some(CONTAINER.to_owned()),
+            ..LogParams::default()
+        };
+        let log = self.api::<Pod>().logs(pod, &params).await;
+        let log = log.unwrap_or_default();
+        Err(ScriptError::Failed(format!("{status}; {}", log.trim())))
+    }
+}
