@@ -13,12 +13,12 @@ use std::{
 use trellis_bootstrap::{ArtifactFile, FileMode, ProviderError, known_runs};
 use trellis_domain::{Capability, Operation};
 
-pub use crate::network::*;
 use crate::{
     Backend, SOON, TestCluster, TestNode,
     cluster::{answers_within, serve},
     http, node, owned, permit, unique, until,
 };
+pub use crate::{launches::*, network::*};
 
 /// Long enough for an answer of a running node.
 const MOMENT: Duration = Duration::from_millis(300);

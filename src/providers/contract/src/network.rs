@@ -10,8 +10,8 @@ use trellis_network::{Impairment, NetworkFault, NetworkState};
 
 use crate::{Backend, SOON, TestCluster, TestNode, node, permit};
 
-/// The cluster of a backend with network faults, with three nodes; `None` where the machine denies them.
-async fn cluster(backend: Backend) -> Option<(TestCluster, [TestNode; 3])> {
+/// The backend with network faults; `None` where the machine denies them.
+pub(crate) async fn with_faults(backend: Backend) -> Option<Backend> {
     let mut support = FaultSupport::default();
     support.add(Operation::DisturbNetwork);
     let deployer = backend.deployer.with_faults(&support).unwrap();
@@ -19,10 +19,12 @@ async fn cluster(backend: Backend) -> Option<(TestCluster, [TestNode; 3])> {
         deployer,
         ..backend
     };
-    if !backend.is_available().await {
-        return None;
-    }
-    let cluster = TestCluster::new(backend).await;
+    backend.is_available().await.then_some(backend)
+}
+
+/// A cluster with network faults and three nodes.
+async fn cluster(backend: Backend) -> Option<(TestCluster, [TestNode; 3])> {
+    let cluster = TestCluster::new(with_faults(backend).await?).await;
     let launch = |name| cluster.launch(name, &[], "obedient");
     let nodes = tokio::join!(launch("NODE_1"), launch("NODE_2"), launch("NODE_3"));
     Some((cluster, nodes.into()))
@@ -34,7 +36,7 @@ async fn apply(cluster: &TestCluster, faults: impl IntoIterator<Item = NetworkFa
 }
 
 /// Waits until `from` gets an answer of `to`.
-async fn assert_reaches(from: &TestNode, to: &TestNode) {
+pub(crate) async fn assert_reaches(from: &TestNode, to: &TestNode) {
     let (request, deadline) = (format!("try {}", to.peer_address), Instant::now() + SOON);
     while from.ask(&request).await != "pong" {
         assert!(Instant::now() < deadline, "no answer to {request}");

@@ -32,6 +32,7 @@ pub fn program(deployers: &[&dyn Deployer]) -> ExitCode {
         ["node", listen, config, data, mode] => {
             runtime.block_on(run_node(listen, config.as_ref(), data.as_ref(), mode))
         }
+        ["init", data, code] => initialise(data.as_ref(), code),
         ["harness", backend, run, state] => {
             runtime.block_on(run_harness(on(backend), run, state.into()))
         }
@@ -53,15 +54,35 @@ fn say(line: &str) {
     let _ = writeln!(std::io::stdout(), "{line}");
 }
 
+/// The number of lines that [`initialise`] writes before its last one.
+pub(crate) const INIT_LINES: usize = 2000;
+
+/// Appends `code` to a data file, writes many lines, and ends at once with that code.
+fn initialise(data: &Path, code: &str) -> ExitCode {
+    let file = data.join("sub/seed");
+    let seed = fs::read_to_string(&file).expect("the test wrote the file");
+    fs::write(&file, format!("{seed}+{code}")).expect("the node can change its data");
+    for number in 0..INIT_LINES {
+        say(&format!("line {number}"));
+    }
+    say(&format!("initialised {code}"));
+    ExitCode::from(code.parse::<u8>().expect("the test gives a code"))
+}
+
 /// A node that answers one request per connection. A stubborn node ignores SIGTERM.
 async fn run_node(listen: &str, config: &Path, data: &Path, mode: &str) -> ExitCode {
     let mut terminate = signal(SignalKind::terminate()).expect("the system has signals");
+    let mut interrupt = signal(SignalKind::interrupt()).expect("the system has signals");
     let listener = TcpListener::bind(listen).await.expect("the port is free");
     say("up");
     loop {
         tokio::select! {
             _ = terminate.recv() => if mode != "stubborn" {
                 say("bye");
+                return ExitCode::SUCCESS;
+            },
+            _ = interrupt.recv() => {
+                say("interrupted");
                 return ExitCode::SUCCESS;
             },
             accepted = listener.accept() => {
@@ -80,6 +101,11 @@ async fn answer(mut stream: TcpStream, config: &Path, data: &Path) -> std::io::R
     let read = |path: PathBuf| fs::read_to_string(path).unwrap_or_else(|error| error.to_string());
     let answer = match words[..] {
         ["ping"] => "pong".to_owned(),
+        ["program"] => {
+            let program = env::current_exe()?;
+            let name = program.file_name().unwrap_or_default();
+            name.display().to_string()
+        }
         ["config", file] => read(config.join(file)),
         ["data", file] => read(data.join(file)),
         ["write", file, text] => {

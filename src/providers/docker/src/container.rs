@@ -231,11 +231,18 @@ impl Container {
         }
     }
 
-    /// The stop signal of the image.
-    async fn stop_signal(&self) -> String {
-        let seen = self.inspect().await.ok();
-        let signal = seen.and_then(|seen| seen.config?.stop_signal);
-        signal.unwrap_or_else(|| "SIGTERM".to_owned())
+    /// Sends the stop signal of the application, or else that of the image.
+    async fn request_stop(&self) -> Result<bool, DynError> {
+        let seen = self.inspect().await.unwrap_or_default();
+        if seen.state.and_then(|state| state.paused) == Some(true) {
+            // The engine resumes a container only for the signal of its image.
+            let resumed = self.docker.unpause_container(&self.name).await;
+            resumed.map_err(failed(format!("cannot resume {self}")))?;
+        }
+        let own = self.run.stop_signal().map(|signal| format!("SIG{signal}"));
+        let signal = own.or_else(|| seen.config?.stop_signal);
+        self.kill(signal.unwrap_or_else(|| "SIGTERM".to_owned()))
+            .await
     }
 }
 
@@ -247,7 +254,7 @@ impl NodeProcess for Container {
 
     async fn send(&self, signal: Signal) -> Result<bool, DynError> {
         match signal {
-            Signal::Stop => return self.kill(self.stop_signal().await).await,
+            Signal::Stop => return self.request_stop().await,
             Signal::Kill => return self.kill("SIGKILL".to_owned()).await,
             Signal::Pause => self.docker.pause_container(&self.name).await?,
             Signal::Resume => self.docker.unpause_container(&self.name).await?,

@@ -1,123 +1,149 @@
-//! Uploads configuration files to containers, and copies data between them.
+//! Uploads files to containers, and copies data between them. The engine does the work, so an image needs no programs for it.
 
-use std::{io, path::Path};
+use std::{
+    collections::BTreeSet,
+    io,
+    path::{Path, PathBuf},
+};
 
 use bollard::{
     Docker, body_full, body_try_stream,
     errors::Error,
     query_parameters::{DownloadFromContainerOptions, UploadToContainerOptions},
 };
-use futures::TryStreamExt as _;
+use futures::{StreamExt as _, TryStreamExt as _, stream::BoxStream};
 use trellis_bootstrap::ArtifactFile;
+
+use crate::{engine::is_missing, owner::Owner};
 
 /// The folders of a node inside its container.
 pub(crate) const HOME: &str = "/trellis";
 pub(crate) const CONFIG: &str = "/trellis/config";
 pub(crate) const DATA: &str = "/trellis/data";
 
-/// The user and group that run the program of an image.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Owner {
-    uid: u64,
-    gid: u64,
-}
-
-impl Owner {
-    /// The user of a container, specified by its image as `1000`, `1000:1000` or `postgres`. Names are resolved with `/etc/passwd` of the container.
-    pub(crate) async fn of(docker: &Docker, container: &str) -> Result<Self, Error> {
-        let seen = docker.inspect_container(container, None).await?;
-        let user = seen.config.and_then(|config| config.user);
-        let user = user.unwrap_or_default();
-        let (user, group) = user.split_once(':').unwrap_or((&user, ""));
-        let gid = group.parse().ok();
-        if user.is_empty() {
-            return Ok(Self::default());
-        }
-        if let Ok(uid) = user.parse() {
-            let gid = gid.unwrap_or_default();
-            return Ok(Self { uid, gid });
-        }
-        let users = read(docker, container, "/etc/passwd").await?;
-        let found = users.lines().find_map(|line| in_passwd(line, user));
-        let found = found.unwrap_or_default();
-        let gid = gid.unwrap_or(found.gid);
-        Ok(Self { gid, ..found })
-    }
-}
-
-fn in_passwd(line: &str, user: &str) -> Option<Owner> {
-    let mut fields = line.split(':');
-    let is_it = fields.next() == Some(user);
-    let (uid, gid) = (fields.nth(1)?.parse().ok()?, fields.next()?.parse().ok()?);
-    is_it.then_some(Owner { uid, gid })
-}
-
-/// Reads a file of a container.
-async fn read(docker: &Docker, container: &str, path: &str) -> Result<String, Error> {
-    let options = DownloadFromContainerOptions {
-        path: path.to_owned(),
-    };
-    let archive = docker.download_from_container(container, Some(options));
-    let archive = archive.try_collect::<Vec<_>>().await?.concat();
-    let mut text = String::new();
-    for file in tar::Archive::new(archive.as_slice()).entries()? {
-        io::Read::read_to_string(&mut file?, &mut text)?;
-    }
-    Ok(text)
-}
-
-/// Writes the artifacts to the configuration folder, and makes `owner` the owner of all folders.
-pub(crate) async fn upload(
+/// Writes `artifacts` to the configuration folder, for `owner`.
+///
+/// Only a new data folder is given to `owner`, because a node may change its owner and mode, and check them at its next start.
+pub(crate) async fn upload_config(
     docker: &Docker,
     container: &str,
     artifacts: &[ArtifactFile],
     owner: Owner,
+    is_data_new: bool,
 ) -> Result<(), Error> {
-    let archive = archive(artifacts, owner)?;
-    let options = UploadToContainerOptions {
-        path: "/".to_owned(),
-        ..UploadToContainerOptions::default()
-    };
-    docker
-        .upload_to_container(container, Some(options), body_full(archive.into()))
-        .await
-}
-
-/// Copies the data folder between stopped containers.
-pub(crate) async fn copy_data(docker: &Docker, from: &str, to: &str) -> Result<(), Error> {
-    let source = DownloadFromContainerOptions {
-        path: DATA.to_owned(),
-    };
-    let target = UploadToContainerOptions {
-        path: HOME.to_owned(),
-        ..UploadToContainerOptions::default()
-    };
-    let data = docker.download_from_container(from, Some(source));
-    let data = body_try_stream(data.map_err(io::Error::other));
-    docker.upload_to_container(to, Some(target), data).await
-}
-
-fn archive(artifacts: &[ArtifactFile], owner: Owner) -> io::Result<Vec<u8>> {
-    let mut archive = tar::Builder::new(Vec::new());
-    let header = |mode: u32, size: usize| {
-        let mut header = tar::Header::new_gnu();
-        header.set_mode(mode);
-        header.set_uid(owner.uid);
-        header.set_gid(owner.gid);
-        header.set_size(size as u64);
-        header
-    };
-    for folder in [HOME, CONFIG, DATA] {
-        let mut header = header(0o755, 0);
-        header.set_entry_type(tar::EntryType::Directory);
-        archive.append_data(&mut header, inside(folder), io::empty())?;
+    let mut archive = Archive::new(owner);
+    archive.folder(inside(HOME), 0o755)?;
+    archive.folder(inside(CONFIG), 0o755)?;
+    if is_data_new {
+        archive.folder(inside(DATA), data_folder_mode(owner))?;
     }
     for artifact in artifacts {
-        let path = artifact.relative_path().unwrap_or_default();
-        let mut header = header(artifact.mode.bits(), artifact.content.len());
-        archive.append_data(&mut header, inside(CONFIG).join(path), &*artifact.content)?;
+        let path = inside(CONFIG).join(artifact.relative_path().unwrap_or_default());
+        archive.file(&path, artifact.mode.bits(), &artifact.content)?;
     }
-    archive.into_inner()
+    archive.upload(docker, container, "/").await
+}
+
+/// Writes `files` to the data folder, so that `owner` can change them. Existing folders keep their owner and mode.
+pub(crate) async fn upload_data(
+    docker: &Docker,
+    container: &str,
+    files: &[ArtifactFile],
+    owner: Owner,
+) -> Result<(), Error> {
+    let path_of = |file: &ArtifactFile| PathBuf::from(&file.relative_path().unwrap_or_default());
+    let paths: Vec<PathBuf> = files.iter().map(path_of).collect();
+    let folders = paths.iter().flat_map(|path| path.ancestors().skip(1));
+    let folders: BTreeSet<&Path> = folders.filter(|it| *it != Path::new("")).collect();
+    let mut archive = Archive::new(owner);
+    for folder in folders {
+        let path = format!("{DATA}/{}", folder.display());
+        match download(docker, container, &path).try_next().await {
+            Err(error) if is_missing(&error) => archive.folder(folder, data_folder_mode(owner))?,
+            found => drop(found?),
+        }
+    }
+    for (file, path) in files.iter().zip(&paths) {
+        let mode = file.mode.bits();
+        // The user is unknown, so all who may read the file may write it.
+        let writers = if owner.uid == 0 { mode & 0o044 } else { 0 } >> 1;
+        archive.file(path, mode | 0o600 | writers, &file.content)?;
+    }
+    archive.upload(docker, container, DATA).await
+}
+
+fn data_folder_mode(owner: Owner) -> u32 {
+    if owner.may_change { 0o777 } else { 0o755 }
+}
+
+/// Copies the data folder between stopped containers, with its owners and modes.
+pub(crate) async fn copy_data(docker: &Docker, from: &str, to: &str) -> Result<(), Error> {
+    // The engine unpacks an archive only in a folder that exists.
+    let mut home = Archive::new(Owner::default());
+    home.folder(inside(HOME), 0o755)?;
+    home.upload(docker, to, "/").await?;
+    let data = download(docker, from, DATA).map_ok(Into::into);
+    let data = body_try_stream(data.map_err(io::Error::other));
+    docker.upload_to_container(to, target(HOME), data).await
+}
+
+/// The file or folder `path` of a container, as an archive.
+pub(crate) fn download(
+    docker: &Docker,
+    container: &str,
+    path: &str,
+) -> BoxStream<'static, Result<Vec<u8>, Error>> {
+    let path = path.to_owned();
+    let options = DownloadFromContainerOptions { path };
+    let archive = docker.download_from_container(container, Some(options));
+    archive.map_ok(Vec::from).boxed()
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "the client takes an option")]
+fn target(path: &str) -> Option<UploadToContainerOptions> {
+    Some(UploadToContainerOptions {
+        path: path.to_owned(),
+        ..UploadToContainerOptions::default()
+    })
+}
+
+/// Files and folders of one owner.
+struct Archive {
+    entries: tar::Builder<Vec<u8>>,
+    owner: Owner,
+}
+
+impl Archive {
+    fn new(owner: Owner) -> Self {
+        let entries = tar::Builder::new(Vec::new());
+        Self { entries, owner }
+    }
+
+    fn header(&self, mode: u32, size: usize) -> tar::Header {
+        let mut header = tar::Header::new_gnu();
+        header.set_mode(mode);
+        header.set_uid(self.owner.uid);
+        header.set_gid(self.owner.gid);
+        header.set_size(size as u64);
+        header
+    }
+
+    fn folder(&mut self, path: &Path, mode: u32) -> io::Result<()> {
+        let mut header = self.header(mode, 0);
+        header.set_entry_type(tar::EntryType::Directory);
+        self.entries.append_data(&mut header, path, io::empty())
+    }
+
+    fn file(&mut self, path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
+        let mut header = self.header(mode, content.len());
+        self.entries.append_data(&mut header, path, content)
+    }
+
+    async fn upload(self, docker: &Docker, container: &str, path: &str) -> Result<(), Error> {
+        let body = body_full(self.entries.into_inner()?.into());
+        let uploaded = docker.upload_to_container(container, target(path), body);
+        uploaded.await
+    }
 }
 
 /// Paths in an archive are relative to the root.

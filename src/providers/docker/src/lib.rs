@@ -17,6 +17,7 @@ mod files;
 mod helper;
 mod image;
 mod node;
+mod owner;
 mod removal;
 
 pub use compose::{ComposeFiles, ComposeProvider, ComposeServices};

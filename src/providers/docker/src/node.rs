@@ -2,6 +2,7 @@
 //!
 //! Each start creates a new container with the current files. The data is on a volume.
 
+mod data;
 mod network;
 
 use std::{
@@ -15,15 +16,12 @@ use std::{
 use async_trait::async_trait;
 use bollard::{
     Docker,
-    models::{
-        ContainerCreateBody, EndpointSettings, HostConfig, Mount, MountType, MountVolumeOptions,
-        NetworkingConfig, PortBinding,
-    },
-    query_parameters::{CreateContainerOptions, RemoveContainerOptions, RemoveVolumeOptions},
+    models::{ContainerCreateBody, EndpointSettings, HostConfig, NetworkingConfig, PortBinding},
+    query_parameters::{CreateContainerOptions, RemoveContainerOptions},
 };
 use tokio::sync::{Mutex, OnceCell};
 use trellis_bootstrap::{
-    DynError, Instance, NodeCommand, NodePort, Placement, PortSpec,
+    ArtifactFile, DynError, Instance, NodeCommand, NodePort, Placement, PortSpec,
     backend::{
         ContainerNode, NodeLock, NodeProcess, SavedCopies, StartRequest, container_ports, host_name,
     },
@@ -31,12 +29,13 @@ use trellis_bootstrap::{
 };
 use trellis_domain::{EndpointName, NodeName, RunId};
 
+use self::data::DataState;
 use crate::{
     DockerConfig,
     container::{Container, PublishedPort},
     engine::{SERVICE, failed, is_missing, labels},
     export::Created,
-    files::{CONFIG, DATA, HOME, Owner, copy_data, upload},
+    files::{CONFIG, DATA, HOME},
     helper::Helpers,
     image::{ContainerProgram, Images, pull},
 };
@@ -71,6 +70,7 @@ pub(crate) struct Node {
     published: Vec<PublishedPort>,
     /// Set when its network helper runs.
     helper: OnceCell<()>,
+    data: std::sync::Mutex<DataState>,
 }
 
 impl Cluster {
@@ -95,6 +95,11 @@ impl ContainerNode for Node {
             config_dir: CONFIG.into(),
             data_dir: DATA.into(),
         })
+    }
+
+    fn write_data(&self, files: &[ArtifactFile]) -> Result<(), DynError> {
+        self.data_state().pending.extend_from_slice(files);
+        Ok(())
     }
 
     async fn start(
@@ -155,6 +160,7 @@ impl Node {
             ports,
             published,
             helper: OnceCell::new(),
+            data: std::sync::Mutex::default(),
         }
     }
 
@@ -180,13 +186,8 @@ impl Node {
             .await
             .insert(self.name.clone(), created);
         Box::pin(self.create_in_network(body)).await?;
-        let (docker, container) = (&self.cluster.docker, self.container.name());
-        let uploaded = async {
-            let owner = Owner::of(docker, container).await?;
-            upload(docker, container, &files, owner).await
-        };
         let detail = "cannot upload its files";
-        uploaded.await.map_err(failed(detail))
+        self.upload(&files).await.map_err(failed(detail))
     }
 
     fn body(&self, command: NodeCommand, program: ContainerProgram) -> ContainerCreateBody {
@@ -229,7 +230,7 @@ impl Node {
                     .map(|port| (port.inside.clone(), Some(vec![binding()])))
                     .collect(),
             ),
-            mounts: Some(vec![self.data()]),
+            mounts: Some(vec![self.data_mount()]),
             // Without an init process, a program without a handler ignores SIGTERM. Existing images may have their own.
             init: Some(init),
             memory: config.memory_bytes.and_then(|bytes| bytes.try_into().ok()),
@@ -258,24 +259,6 @@ impl Node {
         labels
     }
 
-    /// The data volume, which is created with the first container.
-    fn data(&self) -> Mount {
-        Mount {
-            typ: Some(MountType::VOLUME),
-            source: Some(self.volume()),
-            target: Some(DATA.to_owned()),
-            volume_options: Some(MountVolumeOptions {
-                labels: Some(labels(&self.cluster.run, &self.cluster.project)),
-                ..MountVolumeOptions::default()
-            }),
-            ..Mount::default()
-        }
-    }
-
-    fn volume(&self) -> String {
-        format!("{}_{}", self.cluster.project, self.host)
-    }
-
     async fn create_container(
         &self,
         name: &str,
@@ -302,59 +285,6 @@ impl Node {
             Err(error) if is_missing(&error) => Ok(()),
             other => other.map_err(failed(format!("cannot remove container {name}"))),
         }
-    }
-
-    /// Copies the data to a container that is never started.
-    async fn save(&self, label: &str) -> Result<(), DynError> {
-        let (docker, container) = (&self.cluster.docker, self.container.name());
-        let copy = format!("{container}-copy-{:08x}", fastrand::u32(..));
-        self.create_idle(&copy, container, None).await?;
-        let copied = copy_data(docker, container, &copy).await;
-        copied.map_err(failed("cannot copy its data"))?;
-        match self.cluster.copies.insert(label, &self.name, copy) {
-            Some(replaced) => self.remove_container(&replaced).await,
-            None => Ok(()),
-        }
-    }
-
-    /// Replaces the data by the copy of `source`.
-    async fn restore(&self, label: &str, source: &NodeName) -> Result<(), DynError> {
-        let copy = self.cluster.copies.find(label, source)?;
-        let (docker, container) = (&self.cluster.docker, self.container.name());
-        self.remove_container(container).await?;
-        let volume = self.volume();
-        let removed = docker.remove_volume(&volume, None::<RemoveVolumeOptions>);
-        match removed.await {
-            Err(error) if is_missing(&error) => {}
-            other => other.map_err(failed("cannot remove its data"))?,
-        }
-        let data = Some(vec![self.data()]);
-        self.create_idle(container, &copy, data).await?;
-        let copied = copy_data(docker, &copy, container).await;
-        copied.map_err(failed("cannot restore the copy"))
-    }
-
-    /// Creates a container with the image of the container `like`, which is never started.
-    async fn create_idle(
-        &self,
-        name: &str,
-        like: &str,
-        mounts: Option<Vec<Mount>>,
-    ) -> Result<(), DynError> {
-        let seen = self.cluster.docker.inspect_container(like, None);
-        let detail = format!("cannot inspect container {like}");
-        let seen = seen.await.map_err(failed(detail))?;
-        let body = ContainerCreateBody {
-            image: seen.image,
-            entrypoint: Some(vec!["never-run".to_owned()]),
-            labels: Some(labels(&self.cluster.run, &self.cluster.project)),
-            host_config: Some(HostConfig {
-                mounts,
-                ..HostConfig::default()
-            }),
-            ..ContainerCreateBody::default()
-        };
-        self.create_container(name, body).await
     }
 }
 

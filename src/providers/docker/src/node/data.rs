@@ -1,0 +1,122 @@
+//! The files of a node: its configuration, and its data on a volume, with saved copies.
+
+use std::sync::{MutexGuard, PoisonError};
+
+use bollard::{
+    errors::Error,
+    models::{ContainerCreateBody, HostConfig, Mount, MountType, MountVolumeOptions},
+    query_parameters::RemoveVolumeOptions,
+};
+use trellis_bootstrap::{ArtifactFile, DynError};
+use trellis_domain::NodeName;
+
+use super::Node;
+use crate::{
+    engine::{failed, is_missing, labels},
+    files::{DATA, copy_data, upload_config, upload_data},
+    owner::Owner,
+};
+
+/// The state of a data folder.
+#[derive(Debug, Clone, Default)]
+pub(super) struct DataState {
+    /// Whether it has its owner and mode.
+    is_prepared: bool,
+    /// The files that it gets with the next start.
+    pub(super) pending: Vec<ArtifactFile>,
+}
+
+impl Node {
+    pub(super) fn data_state(&self) -> MutexGuard<'_, DataState> {
+        self.data.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Gives a new container its configuration and the pending data.
+    pub(super) async fn upload(&self, config: &[ArtifactFile]) -> Result<(), Error> {
+        let (docker, container) = (&self.cluster.docker, self.container.name());
+        let owner = Owner::of(docker, container).await?;
+        let data = self.data_state().clone();
+        upload_config(docker, container, config, owner, !data.is_prepared).await?;
+        if !data.pending.is_empty() {
+            upload_data(docker, container, &data.pending, owner).await?;
+        }
+        *self.data_state() = DataState {
+            is_prepared: true,
+            pending: Vec::new(),
+        };
+        Ok(())
+    }
+
+    /// The data volume, which is created with the first container.
+    pub(super) fn data_mount(&self) -> Mount {
+        Mount {
+            typ: Some(MountType::VOLUME),
+            source: Some(self.volume()),
+            target: Some(DATA.to_owned()),
+            volume_options: Some(MountVolumeOptions {
+                labels: Some(labels(&self.cluster.run, &self.cluster.project)),
+                ..MountVolumeOptions::default()
+            }),
+            ..Mount::default()
+        }
+    }
+
+    fn volume(&self) -> String {
+        format!("{}_{}", self.cluster.project, self.host)
+    }
+
+    /// Copies the data to a container that is never started.
+    pub(super) async fn save(&self, label: &str) -> Result<(), DynError> {
+        let (docker, container) = (&self.cluster.docker, self.container.name());
+        let copy = format!("{container}-copy-{:08x}", fastrand::u32(..));
+        self.create_idle(&copy, container, None).await?;
+        let copied = copy_data(docker, container, &copy).await;
+        copied.map_err(failed("cannot copy its data"))?;
+        match self.cluster.copies.insert(label, &self.name, copy) {
+            Some(replaced) => self.remove_container(&replaced).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Replaces the data by the copy of `source`.
+    pub(super) async fn restore(&self, label: &str, source: &NodeName) -> Result<(), DynError> {
+        let copy = self.cluster.copies.find(label, source)?;
+        let (docker, container) = (&self.cluster.docker, self.container.name());
+        self.remove_container(container).await?;
+        let volume = self.volume();
+        let removed = docker.remove_volume(&volume, None::<RemoveVolumeOptions>);
+        match removed.await {
+            Err(error) if is_missing(&error) => {}
+            other => other.map_err(failed("cannot remove its data"))?,
+        }
+        let data = Some(vec![self.data_mount()]);
+        self.create_idle(container, &copy, data).await?;
+        let copied = copy_data(docker, &copy, container).await;
+        copied.map_err(failed("cannot restore the copy"))?;
+        self.data_state().is_prepared = true;
+        Ok(())
+    }
+
+    /// Creates a container with the image of the container `like`, which is never started.
+    async fn create_idle(
+        &self,
+        name: &str,
+        like: &str,
+        mounts: Option<Vec<Mount>>,
+    ) -> Result<(), DynError> {
+        let seen = self.cluster.docker.inspect_container(like, None);
+        let detail = format!("cannot inspect container {like}");
+        let seen = seen.await.map_err(failed(detail))?;
+        let body = ContainerCreateBody {
+            image: seen.image,
+            entrypoint: Some(vec!["never-run".to_owned()]),
+            labels: Some(labels(&self.cluster.run, &self.cluster.project)),
+            host_config: Some(HostConfig {
+                mounts,
+                ..HostConfig::default()
+            }),
+            ..ContainerCreateBody::default()
+        };
+        self.create_container(name, body).await
+    }
+}
