@@ -111,6 +111,62 @@ fn a_job_runs_the_features_and_its_reports_come_back() {
 }
 
 #[test]
+fn a_job_runs_in_an_existing_namespace_and_leaves_only_what_was_there() {
+    let Some(trellis) = project() else { return };
+    let namespace = format!("trellis-test-{}", std::process::id());
+    kubectl(&format!("create namespace {namespace}"));
+    kubectl(&format!("-n {namespace} create configmap theirs"));
+    let additions = json!({ "kind": "Namespace", "metadata": { "name": namespace } });
+    trellis.write("qa.yaml", &additions.to_string());
+    trellis.write_scenario("Given a cluster of 1 node\nWhen I restart NODE_1");
+    let printed = trellis.call(&["test", "--inside", "--kube-pod=qa.yaml"]);
+    printed.assert(0, &["1 passed"]);
+    let ours = || {
+        let kinds = "all,configmaps,secrets,pvc,serviceaccounts,roles,rolebindings";
+        kubectl(&format!(
+            "-n {namespace} get {kinds} -l trellis.run -o name"
+        ))
+    };
+    for object in ours().lines() {
+        // It fails for an object that is gone already.
+        let _ = Command::new("kubectl")
+            .args([
+                "-n",
+                &namespace,
+                "wait",
+                "--for=delete",
+                "--timeout=3m",
+                object,
+            ])
+            .output();
+    }
+    assert_eq!(ours(), "");
+    kubectl(&format!("-n {namespace} get configmap theirs"));
+    kubectl(&format!("delete namespace {namespace} --wait=false"));
+    trellis.assert_clean();
+}
+
+#[test]
+fn a_failed_wait_shows_why_a_pod_has_not_started() {
+    let Some(trellis) = project() else { return };
+    trellis.write_scenario("Given nodes must be ready within 15 seconds\nAnd a cluster of 1 node");
+    let additions = "spec: { nodeSelector: { disk: none } }\n---\nkind: PersistentVolumeClaim\nspec: { storageClassName: absent }";
+    trellis.write("pod.yaml", additions);
+    let expected = [
+        "NODE_1: not ready",
+        r#""absent" not found"#,
+        "FailedScheduling pod/node-1",
+    ];
+    trellis
+        .call(&["test", "--kube-pod=pod.yaml"])
+        .assert(1, &expected);
+    trellis.write("pod.yaml", "spec: { containers: [{ resource: {} }] }");
+    let printed = trellis.call(&["test", "--kube-pod=pod.yaml"]);
+    printed.assert(2, &["unknown field spec.containers[0].resource"]);
+    trellis.assert_clean();
+}
+
+#[test]
 fn nothing_is_left_of_a_job_that_is_interrupted_or_abandoned() {
     let Some(trellis) = project() else { return };
     trellis.write_scenario("Given a cluster of 1 node\nWhen the cluster runs for 10 minutes");

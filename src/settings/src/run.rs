@@ -63,7 +63,7 @@ pub struct RunSettings {
     /// Context of the kubeconfig whose cluster runs the nodes [default: the current one, if its cluster is on this machine]
     #[arg(long, value_name = "NAME")]
     pub kube_context: Option<String>,
-    /// File with fields for the manifest of each pod, such as resources
+    /// File with fields for pods, volume claims and namespaces, such as resources, a storage class or an existing namespace
     #[arg(long, value_name = "FILE")]
     pub kube_pod: Option<PathBuf>,
     /// Size of the volume claim of each node, or none for an emptyDir [default: 1Gi]

@@ -12,8 +12,8 @@ use trellis_domain::{EndpointName, NodeName};
 
 use super::{NodeLock, NodeProcess};
 use crate::{
-    Address, ArtifactFile, DynError, Instance, NetworkControl, NodeCommand, NodePort, Placement,
-    PortSpec,
+    Address, ArtifactFile, DynError, Instance, LogTail, NetworkControl, NodeCommand, NodePort,
+    Placement, PortSpec,
 };
 
 /// The resources of one cluster, such as a project or a namespace.
@@ -73,6 +73,11 @@ pub trait ContainerNode: Send + Sync + 'static {
         request: StartRequest,
         lock: NodeLock,
     ) -> Result<Instance, DynError>;
+
+    /// At most `lines` lines that tell why it has not started yet, such as the events of its pod. They are shown instead of its log.
+    async fn pending(&self, _lines: usize) -> Option<LogTail> {
+        None
+    }
 
     /// Saves the data of the stopped node.
     async fn save_data(self: Arc<Self>, _label: String, _lock: NodeLock) -> Result<(), DynError> {

@@ -8,12 +8,14 @@ use std::{
 };
 
 use async_trait::async_trait;
+use futures::{StreamExt as _, stream};
 use tokio::fs;
 use tracing::warn;
 use trellis_domain::{NodeName, Operation, OwnedNode, Permit};
 
 use super::{
     ContainerCluster, ContainerNode, NodeLock, NodeRun, PlacedNodes, Signal, StartRequest,
+    placed_nodes::CONCURRENT_ENDS_MAX,
 };
 use crate::{
     ArtifactFile, DynError, ExitReport, Instance, LogTail, NetworkControl, NodeAction, NodeCommand,
@@ -52,6 +54,16 @@ impl ContainerControl {
 
     /// Ends all containers together, so that none fails for the lack of another. Returns the errors.
     async fn end_all(&self) -> Vec<String> {
+        let nodes = self.nodes.all();
+        // They are ended in several rounds, and those of a later one may end without their peers.
+        if nodes.len() > CONCURRENT_ENDS_MAX {
+            let expect = |node: Arc<Node>| async move {
+                node.run().expect_end(node.backend.process()).await;
+            };
+            stream::iter(nodes)
+                .for_each_concurrent(CONCURRENT_ENDS_MAX, expect)
+                .await;
+        }
         let (nodes, others) = tokio::join!(self.nodes.end_all(Node::end), self.cluster.halt());
         [nodes, others].concat()
     }
@@ -166,6 +178,9 @@ impl NodeOperations for ContainerControl {
     async fn log_tail(&self, name: &NodeName, lines: usize) -> Result<LogTail, ProviderError> {
         let action = NodeAction::Operate(Operation::ReadLogs);
         let node = self.nodes.find(action, name)?;
+        if let Some(pending) = node.backend.pending(lines).await {
+            return Ok(pending);
+        }
         let tail = node.run().log_tail(lines).await;
         tail.map_err(|error| action.failed(name, error))
     }

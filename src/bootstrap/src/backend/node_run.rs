@@ -50,6 +50,11 @@ pub trait NodeProcess: Send + Sync {
 
     /// Sends `signal`. Returns `false` if the node has already ended.
     async fn send(&self, signal: Signal) -> Result<bool, DynError>;
+
+    /// Returns `false` if the node has ended, although [`NodeRun`] does not know that yet.
+    async fn is_alive(&self) -> bool {
+        true
+    }
 }
 
 /// The end of a container or pod.
@@ -253,6 +258,12 @@ impl NodeRun {
             self.wait_after_kill().await?;
         }
         Ok(())
+    }
+
+    /// Counts a later end of the node as requested. An earlier one is still reported.
+    pub(super) async fn expect_end(&self, process: &dyn NodeProcess) {
+        let mut is_requested = self.is_end_requested.lock().await;
+        *is_requested = *is_requested || (self.is_running() && process.is_alive().await);
     }
 
     /// Sends a signal. If the node has already ended, its end counts as not requested.

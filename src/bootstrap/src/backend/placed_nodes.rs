@@ -12,7 +12,7 @@ use trellis_domain::{NodeName, Permit};
 use crate::{DynError, NodeAction, ProviderError, in_one_line};
 
 /// The maximum number of nodes that are ended concurrently. Small clusters end at once, so that no node fails because its peers are gone.
-const CONCURRENT_ENDS_MAX: usize = 64;
+pub(super) const CONCURRENT_ENDS_MAX: usize = 64;
 
 const CLOSED: &str = "the cluster was torn down";
 

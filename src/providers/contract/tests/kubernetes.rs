@@ -1,41 +1,29 @@
 //! Tests for Kubernetes. Skipped without a cluster, except in CI.
 
+mod kubernetes_support;
+
 use std::{
     env,
     process::{Command, Stdio},
-    sync::Arc,
     time::Duration,
 };
 
 use deployer_contract::{Backend, TestCluster, contract_tests, node, unique, until};
 use trellis_bootstrap::{NodeCommand, known_runs};
-use trellis_kubernetes::{KubernetesConfig, KubernetesDeployer};
+use trellis_kubernetes::KubernetesConfig;
 
-const PROGRAM: &str = env!("CARGO_BIN_EXE_contract-program");
+use kubernetes_support::{PROGRAM, configured, with_additions};
 
 fn kubernetes() -> Backend {
     configured(KubernetesConfig::default())
-}
-
-fn configured(config: KubernetesConfig) -> Backend {
-    Backend {
-        deployer: Arc::new(KubernetesDeployer::new(config)),
-        program: PROGRAM.into(),
-    }
 }
 
 contract_tests!(kubernetes);
 
 #[tokio::test]
 async fn out_of_memory_is_reported() {
-    let home = tempfile::tempdir().unwrap();
-    let pod = home.path().join("pod.yaml");
     let limit = "spec: { containers: [{ resources: { limits: { memory: 64Mi } } }] }";
-    std::fs::write(&pod, limit).unwrap();
-    let backend = configured(KubernetesConfig {
-        pod: Some(pod),
-        ..KubernetesConfig::default()
-    });
+    let (backend, _file) = with_additions(limit);
     if !backend.is_available().await {
         return;
     }

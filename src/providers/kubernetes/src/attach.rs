@@ -23,7 +23,8 @@ use trellis_bootstrap::{
 use trellis_domain::{Capability, CapabilitySet, Endpoint, NodeName, Operation};
 
 use crate::{
-    api::{BACKEND, connect, explain},
+    api::{BACKEND, explain},
+    connection::connect,
     forward::{Target, forward},
     pods::PodState,
 };
@@ -84,7 +85,7 @@ impl AttachProvider for KubernetesProvider {
         })?;
         let context = query.context.or(self.context.as_deref());
         let client = connect(context).await;
-        let client = client.map_err(|error| failed(error.into()))?;
+        let client = client.map_err(|error| failed(error.into()))?.client;
         let api = Api::<Pod>::namespaced(client.clone(), query.namespace);
         let selected = ListParams::default().labels(query.selector);
         let mut pods = list(&api, &selected).await.map_err(failed)?;
@@ -160,7 +161,7 @@ async fn discover(client: &Client, api: &Api<Pod>, pods: &[Pod]) -> Result<Disco
             found.missing.push(MissingNode { name, why });
             continue;
         }
-        names.insert(name.clone(), pod.name_any());
+        names.insert(name.clone(), (pod.name_any(), main_container(pod)));
         found.nodes.push(DiscoveredNode {
             name,
             endpoints: endpoints(api, pod, &end).await?,
@@ -220,6 +221,16 @@ fn owner(pod: &Pod) -> Option<(&str, &str)> {
     Some((&owner.kind, &owner.name))
 }
 
+/// The container whose log `kubectl logs` shows. The server demands one if the pod has sidecars.
+fn main_container(pod: &Pod) -> Option<String> {
+    let named = pod
+        .annotations()
+        .get("kubectl.kubernetes.io/default-container");
+    let containers = &pod.spec.as_ref()?.containers;
+    let main = containers.iter().find(|it| Some(&it.name) == named);
+    Some(main.or(containers.first())?.name.clone())
+}
+
 /// Why a pod is not ready, if it is not.
 fn not_ready(pod: &Pod) -> Option<String> {
     let conditions = pod.status.iter().flat_map(|status| &status.conditions);
@@ -228,7 +239,9 @@ fn not_ready(pod: &Pod) -> Option<String> {
     let why = match PodState::of(pod) {
         _ if is_ready => return None,
         PodState::Waiting => "is starting".to_owned(),
-        PodState::Delayed(reason) | PodState::Stuck(reason) => format!("cannot start: {reason}"),
+        PodState::Unscheduled(reason) | PodState::Delayed(reason) | PodState::Stuck(reason) => {
+            format!("cannot start: {reason}")
+        }
         PodState::Running(_) => "is not ready".to_owned(),
         PodState::Ended(end) => format!("has ended: {}", end.status),
     };
@@ -321,7 +334,8 @@ impl Target for AttachedPod {
 /// The attached pods: only their logs can be read.
 struct AttachedPods {
     api: Api<Pod>,
-    names: BTreeMap<NodeName, String>,
+    /// The pod and the main container of each node.
+    names: BTreeMap<NodeName, (String, Option<String>)>,
     _forwards: DropGuard,
 }
 
@@ -330,10 +344,11 @@ impl NodeOperations for AttachedPods {
     async fn log_tail(&self, node: &NodeName, lines: usize) -> Result<LogTail, ProviderError> {
         let action = NodeAction::Operate(Operation::ReadLogs);
         let pod = self.names.get(node);
-        let pod = pod.ok_or_else(|| {
+        let (pod, container) = pod.ok_or_else(|| {
             action.failed(node, "it had no ready pod when the cluster was discovered")
         })?;
         let params = LogParams {
+            container: container.clone(),
             tail_lines: lines.try_into().ok(),
             ..LogParams::default()
         };

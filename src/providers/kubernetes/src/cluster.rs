@@ -1,138 +1,240 @@
-//! A cluster, which is a namespace.
+//! A cluster: its scope, and the state that its nodes share.
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, atomic::AtomicU32},
+    fmt::Debug,
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU32, Ordering},
+    },
     time::Duration,
 };
 
 use async_trait::async_trait;
 use futures::future;
-use k8s_openapi::api::core::v1::ResourceQuota;
-use kube::{Client, ResourceExt as _, api::PostParams, runtime::wait::await_condition};
+use k8s_openapi::{
+    NamespaceResourceScope,
+    api::core::v1::{PersistentVolumeClaim, Pod, ResourceQuota},
+};
+use kube::{Api, Client, Resource, ResourceExt as _, runtime::wait::await_condition};
+use serde::{Serialize, de::DeserializeOwned};
 use tokio::{sync::Semaphore, time::timeout};
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
     ClusterRequest, DynError, NetworkControl, PortSpec, ProviderError,
     backend::{ContainerCluster, ContainerNode, SavedCopies},
 };
-use trellis_docker::Images;
 use trellis_domain::NodeName;
 use trellis_network::HelperNetwork;
 
 use crate::{
     KubernetesConfig,
-    api::{self, explain, unusable},
-    manifest,
-    namespace::{OwnedNamespace, keep_alive},
-    node::{Cluster, Node},
+    additions::Additions,
+    api::{self, failed, unusable},
+    connection::Connection,
+    data::SavedData,
+    images::{KnownImages, PodImages},
+    manifest::{self, Container},
+    node::Node,
     pods::Pods,
-    tools::KnownTools,
+    restricted,
+    scope::{OwnedScope, Scope},
 };
 
 /// The maximum number of concurrent requests that create objects.
 const REQUESTS_MAX: usize = 16;
 /// The deadline for the cluster to enforce a new quota.
 const QUOTA_ACTIVE_WITHIN: Duration = Duration::from_secs(30);
+/// How long a pod is held back for its claim. Some storage classes only bind a claim after its pod exists.
+const BINDING_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// The resources of one cluster.
 pub(crate) struct KubernetesCluster {
     cluster: Arc<Cluster>,
-    namespace: OwnedNamespace,
+    scope: OwnedScope,
+}
+
+/// The shared state of all nodes of a cluster.
+pub(crate) struct Cluster {
+    client: Client,
+    pub(crate) scope: Scope,
+    pub(crate) images: PodImages,
+    additions: Additions,
+    /// Whether pods must pass the Pod Security level `restricted`.
+    is_restricted: AtomicBool,
+    /// Set for a scenario with network faults.
+    pub(crate) network: Option<HelperNetwork>,
+    /// The size of volume claims, if nodes have them.
+    pub(crate) claim_size: Option<String>,
+    /// Limits concurrent requests that create objects.
+    requests: Semaphore,
+    pub(crate) logs: PathBuf,
+    pub(crate) pods: Pods,
+    pub(crate) copies: SavedCopies<SavedData>,
+    /// The number of names that were given to copies and trials.
+    names: AtomicU32,
+    /// Ends the watch and all forwarded connections.
+    pub(crate) end: CancellationToken,
 }
 
 impl KubernetesCluster {
-    /// Adds the namespace to the ledger, then creates it.
+    /// Adds the scope to the ledger, then creates it.
     pub(crate) async fn open(
         request: ClusterRequest,
-        client: Client,
-        images: Arc<Images>,
-        known_tools: Arc<KnownTools>,
+        connection: Connection,
+        images: Arc<KnownImages>,
         config: &KubernetesConfig,
         network: Option<HelperNetwork>,
     ) -> Result<Self, ProviderError> {
-        let namespace = if api::is_inside() {
-            // Runs that start in the same second have the same name there, because each is process 1.
-            api::namespace(&format!(
-                "{}-{}",
-                request.network,
-                client.default_namespace()
-            ))
-        } else {
-            api::namespace(&request.network)
-        };
         let (additions, limits) = (config.additions()?, config.limits()?);
-        let opened = Self {
-            namespace: OwnedNamespace::new(client.clone(), request.ledger, &namespace)?,
-            cluster: Arc::new(Cluster {
-                client,
-                images,
-                known_tools,
-                additions,
-                network,
-                namespace,
-                claim_size: config.claim_size().map(str::to_owned),
-                requests: Semaphore::new(REQUESTS_MAX),
-                logs: request.logs,
-                pods: Pods::default(),
-                copies: SavedCopies::default(),
-                names: AtomicU32::new(0),
-                end: CancellationToken::new(),
-            }),
-        };
-        if let Err(error) = opened.create_namespace(&limits).await {
+        let mut scope = Scope::new(&request.network, request.ledger.run(), &additions);
+        let owned = OwnedScope::new(&connection, &request.ledger, &scope)?;
+        let created = owned.create(&mut scope, &additions).await;
+        let cluster = Arc::new(Cluster {
+            client: connection.client,
+            scope,
+            images: PodImages {
+                known: images,
+                location: connection.location,
+            },
+            is_restricted: AtomicBool::new(additions.level() == Some(restricted::LEVEL)),
+            additions,
+            network,
+            claim_size: config.claim_size().map(str::to_owned),
+            requests: Semaphore::new(REQUESTS_MAX),
+            logs: request.logs,
+            pods: Pods::default(),
+            copies: SavedCopies::default(),
+            names: AtomicU32::new(0),
+            end: CancellationToken::new(),
+        });
+        let prepared = async { cluster.create_quota(&created.map(|()| limits)?).await };
+        if let Err(error) = prepared.await {
             // The first error is the relevant one.
-            opened.remove().await;
-            return Err(unusable(format!(
-                "cannot create a namespace ({})",
-                explain(&error)
-            )));
+            owned.remove().await;
+            return Err(unusable(error));
         }
-        opened.watch();
-        Ok(opened)
+        let watching = cluster.pods.clone();
+        let watching = watching.watch(cluster.api(), cluster.scope.selector());
+        let both = future::join(watching, owned.keep_alive());
+        tokio::spawn(cluster.end.clone().run_until_cancelled_owned(both));
+        Ok(Self {
+            cluster,
+            scope: owned,
+        })
+    }
+}
+
+impl Cluster {
+    pub(crate) fn api<K>(&self) -> Api<K>
+    where
+        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
+    {
+        Api::namespaced(self.client.clone(), self.scope.namespace())
     }
 
-    async fn create_namespace(&self, limits: &BTreeMap<&str, &str>) -> kube::Result<()> {
-        self.namespace.create().await?;
+    /// Creates `object` in the scope.
+    pub(crate) async fn create<K>(&self, mut object: K) -> Result<K, DynError>
+    where
+        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
+        K: Clone + Debug + Serialize + DeserializeOwned,
+    {
+        self.scope.mark(object.meta_mut());
+        let _permit = self.requests.acquire().await;
+        let created = api::create(&self.api(), &object).await;
+        let kind = K::kind(&()).to_ascii_lowercase();
+        created.map_err(failed(format!("cannot create its {kind}")))
+    }
+
+    /// Creates `pod`, with the fields for `restricted` if the namespace demands them.
+    pub(crate) async fn create_pod(&self, mut pod: Pod) -> Result<(), DynError> {
+        // Most users may not read the level of a namespace, and none that of the whole cluster.
+        if !self.is_restricted.load(Ordering::Relaxed) {
+            match self.create(pod.clone()).await {
+                Err(error) if restricted::is_demanded(&error.to_string()) => {}
+                other => return other.map(drop),
+            }
+            self.is_restricted.store(true, Ordering::Relaxed);
+        }
+        restricted::apply(pod.spec.get_or_insert_default());
+        self.create(pod).await.map(drop)
+    }
+
+    pub(crate) async fn create_claim(&self, name: &str) -> Result<(), DynError> {
+        let Some(size) = &self.claim_size else {
+            return Ok(());
+        };
+        let claim = manifest::claim(name, size, &self.additions.claim)?;
+        self.create(claim).await?;
+        // The scheduler delays a pod by seconds if it finds its claim unbound.
+        let is_bound = |claim: Option<&PersistentVolumeClaim>| {
+            claim.and_then(|claim| claim.status.as_ref()?.phase.as_deref()) == Some("Bound")
+        };
+        let bound = async {
+            let _permit = self.requests.acquire().await;
+            await_condition(self.api(), name, is_bound).await
+        };
+        let _ = timeout(BINDING_WAIT_MAX, bound).await;
+        Ok(())
+    }
+
+    /// The manifest of a pod. That of a node has its `host` name.
+    pub(crate) fn pod(
+        &self,
+        name: &str,
+        host: Option<&str>,
+        container: Container,
+    ) -> Result<Pod, DynError> {
+        let account = self.scope.account();
+        Ok(manifest::pod(
+            name,
+            host,
+            account,
+            container,
+            &self.additions.pod,
+        )?)
+    }
+
+    /// The container whose `sh` sends signals: one called `shell`, if the additions have it.
+    pub(crate) fn shell(&self) -> &'static str {
+        const SHELL: &str = "shell";
+        let added = self.additions.pod["spec"]["containers"].as_array();
+        if added.into_iter().flatten().any(|it| it["name"] == SHELL) {
+            SHELL
+        } else {
+            api::CONTAINER
+        }
+    }
+
+    /// A name that no pod of a node has.
+    pub(crate) fn next_name(&self, prefix: &str) -> String {
+        let number = self.names.fetch_add(1, Ordering::Relaxed) + 1;
+        self.scope.name(&format!("{prefix}.n{number}"))
+    }
+
+    async fn create_quota(&self, limits: &BTreeMap<&str, &str>) -> Result<(), String> {
         if limits.is_empty() {
             return Ok(());
         }
-        let (quotas, mut quota) = (self.cluster.api(), manifest::quota(limits));
-        quota = quotas.create(&PostParams::default(), &quota).await?;
+        let quota = self.create(manifest::quota(limits)).await;
+        let name = quota.map_err(|error| error.to_string())?.name_any();
         // A quota is not enforced until its controller has set its status.
         let is_active = |quota: Option<&ResourceQuota>| {
-            quota
-                .and_then(|it| it.status.as_ref()?.used.as_ref())
-                .is_some()
+            quota.is_some_and(|it| it.status.as_ref().is_some_and(|it| it.used.is_some()))
         };
-        let name = quota.name_any();
-        let active = timeout(
-            QUOTA_ACTIVE_WITHIN,
-            await_condition(quotas, &name, is_active),
-        )
-        .await;
-        match active {
+        let active = await_condition(self.api(), &name, is_active);
+        match timeout(QUOTA_ACTIVE_WITHIN, active).await {
             Ok(Ok(_)) => Ok(()),
-            _ => Err(kube::Error::Service(
-                "its quota did not become active".into(),
-            )),
+            _ => Err("the quota of a new namespace did not become active".to_owned()),
         }
-    }
-
-    /// Watches all pods and renews the heartbeat until the teardown.
-    fn watch(&self) {
-        let Cluster { pods, end, .. } = &*self.cluster;
-        let (end, watching) = (end.clone(), pods.clone().watch(self.cluster.api()));
-        let living = keep_alive(self.cluster.client.clone(), self.cluster.namespace.clone());
-        let both = future::join(watching, living);
-        tokio::spawn(async move { end.run_until_cancelled(both).await });
     }
 }
 
 #[async_trait]
 impl ContainerCluster for KubernetesCluster {
     fn name(&self) -> &str {
-        &self.cluster.namespace
+        &self.cluster.scope.anchor
     }
 
     fn node(
@@ -152,7 +254,7 @@ impl ContainerCluster for KubernetesCluster {
             network.remove(&format!("{}/", self.name())).await;
         }
         self.cluster.end.cancel();
-        self.namespace.remove().await
+        self.scope.remove().await
     }
 }
 

@@ -12,8 +12,8 @@ use trellis_docker::ContainerProgram;
 
 use crate::{
     api::now,
+    cluster::Cluster,
     manifest::{self, DATA, claimed},
-    node::Cluster,
     script::{Patience, Script, ScriptError},
     tools::Tools,
 };

@@ -1,6 +1,6 @@
 //! The deployer for Kubernetes.
 
-use std::{env, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, env, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use trellis_bootstrap::{
@@ -13,20 +13,22 @@ use trellis_network::HelperNetwork;
 
 use crate::{
     KubernetesConfig,
-    api::{BACKEND, HEARTBEAT_EVERY, JOB_IMAGES, connect, is_inside, unusable},
+    anchor::Anchors,
+    api::{BACKEND, HEARTBEAT_EVERY, JOB_IMAGES, is_inside, unusable},
     cluster::KubernetesCluster,
-    helper, namespace,
-    tools::KnownTools,
+    connection::connect,
+    helper,
+    images::KnownImages,
+    scope::OwnedScope,
 };
 
 /// Runs nodes as pods of the cluster in the kubeconfig.
 ///
-/// Pods keep running after the harness was killed. [`Deployer::reap`] finds their namespaces by the label of the run.
+/// Pods keep running after the harness was killed. [`Deployer::reap`] finds them by the label of the run.
 #[derive(Debug, Default)]
 pub struct KubernetesDeployer {
     config: KubernetesConfig,
-    images: Arc<Images>,
-    tools: Arc<KnownTools>,
+    images: Arc<KnownImages>,
     /// Set for a scenario with network faults.
     network: Option<HelperNetwork>,
 }
@@ -37,11 +39,10 @@ impl KubernetesDeployer {
         let prebuilt = env::var(JOB_IMAGES).unwrap_or_default();
         let prebuilt = serde_json::from_str(&prebuilt).unwrap_or_default();
         let images = Images::new(config.build_images, config.registry.clone());
-        let images = Arc::new(images.with_prebuilt(prebuilt));
+        let images = KnownImages::new(images.with_prebuilt(prebuilt), config.registry.is_some());
         Self {
             config,
             images,
-            tools: Arc::default(),
             network: None,
         }
     }
@@ -68,15 +69,15 @@ impl Deployer for KubernetesDeployer {
     }
 
     fn needs_program(&self, has_image: bool) -> bool {
-        !is_inside() && self.images.builds(has_image)
+        !is_inside() && self.images.images.builds(has_image)
     }
 
     async fn check(&self) -> Result<(), ProviderError> {
-        self.config.additions()?;
+        let additions = self.config.additions()?;
         self.config.limits()?;
-        let client = connect(self.config.context.as_deref()).await?;
+        let client = connect(self.config.context.as_deref()).await?.client;
         if self.network.is_some() {
-            helper::check(client).await?;
+            helper::check(client, &additions).await?;
         }
         Ok(())
     }
@@ -89,16 +90,23 @@ impl Deployer for KubernetesDeployer {
         Ok(Arc::new(Self {
             config: self.config.clone(),
             images: self.images.clone(),
-            tools: self.tools.clone(),
             network: Some(HelperNetwork::default()),
         }))
     }
 
     async fn reap(&self, run: &AbandonedRun) -> Result<ReapReport, ReapError> {
-        let (done, left) = match connect(self.config.context.as_deref()).await {
-            Ok(client) => namespace::reap(&client, run.run().as_str()).await,
-            Err(error) => (ReapReport::default(), vec![error.to_string()]),
-        };
+        let (mut done, mut left) = (ReapReport::default(), Vec::new());
+        let ours = run.left().iter().filter(|it| it.backend == BACKEND);
+        let places: BTreeSet<_> = ours.map(OwnedScope::place_of).collect();
+        for (context, namespace) in places {
+            match connect(context.or(self.config.context.as_deref())).await {
+                Ok(connection) => {
+                    let anchors = Anchors::new(connection.client, namespace);
+                    left.extend(anchors.reap(run.run().as_str(), &mut done).await);
+                }
+                Err(error) => left.push(error.to_string()),
+            }
+        }
         done.into_result(run.run(), left)
     }
 
@@ -115,24 +123,22 @@ impl Deployer for KubernetesDeployer {
                 "runs renew their heartbeat every {every} seconds and may be late; the age must be at least 10 minutes"
             )));
         }
-        let client = connect(self.config.context.as_deref()).await?;
-        let stale = namespace::stale(&client, age).await.map_err(unusable)?;
-        for namespace in stale.iter().filter(|_| !list_only) {
-            let deleted = namespace::delete(&client, namespace).await;
+        let client = connect(self.config.context.as_deref()).await?.client;
+        let anchors = Anchors::new(client, self.config.additions()?.existing_namespace());
+        let stale = anchors.stale(age).await.map_err(unusable)?;
+        for name in stale.iter().filter(|_| !list_only) {
+            let deleted = anchors.delete(name).await;
             deleted.map_err(|left| ProviderError::LeftBehind { left: vec![left] })?;
         }
-        let stale = stale.into_iter();
-        Ok(stale.map(|name| format!("namespace {name}")).collect())
+        Ok(stale.iter().map(|name| anchors.describe(name)).collect())
     }
 
     async fn open(&self, request: ClusterRequest) -> Result<Arc<dyn NodeControl>, ProviderError> {
-        let client = connect(self.config.context.as_deref()).await?;
-
+        let connection = connect(self.config.context.as_deref()).await?;
         let cluster = KubernetesCluster::open(
             request,
-            client,
+            connection,
             self.images.clone(),
-            self.tools.clone(),
             &self.config,
             self.network.clone(),
         )

@@ -11,12 +11,14 @@ use kube::{
 use serde_json::json;
 use tokio::time::timeout;
 use trellis_bootstrap::{DynError, ProviderError};
-use trellis_docker::{ContainerProgram, Images};
+use trellis_docker::ContainerProgram;
 use trellis_domain::NodeName;
 use trellis_network::{HelperMode, HelperNetwork};
 
 use crate::{
+    additions::Additions,
     api::{STARTED_WITHIN, explain, failed, unusable},
+    images::PodImages,
     manifest::{pull_policy, typed},
 };
 
@@ -32,10 +34,10 @@ pub(crate) struct Helper {
 }
 
 impl Helper {
-    pub(crate) fn new(network: &HelperNetwork, namespace: &str, node: &NodeName) -> Self {
+    pub(crate) fn new(network: &HelperNetwork, cluster: &str, node: &NodeName) -> Self {
         Self {
             network: network.clone(),
-            key: format!("{namespace}/{node}"),
+            key: format!("{cluster}/{node}"),
             node: node.clone(),
         }
     }
@@ -44,7 +46,7 @@ impl Helper {
     pub(crate) async fn add_to(
         &self,
         pod: &mut Pod,
-        images: &Images,
+        images: &PodImages,
         is_restart: bool,
     ) -> Result<(), DynError> {
         let program = images.build(&env::current_exe()?).await?;
@@ -153,7 +155,17 @@ fn container(name: &str, program: &ContainerProgram, mode: HelperMode) -> Contai
 }
 
 /// Asks the API server, without creating anything, whether its policy admits a helper.
-pub(crate) async fn check(client: Client) -> Result<(), ProviderError> {
+pub(crate) async fn check(client: Client, additions: &Additions) -> Result<(), ProviderError> {
+    let refused = |refusal: &str| {
+        unusable(format!(
+            "its policy refuses the sidecar for network faults ({refusal}); allow the capabilities NET_ADMIN and NET_RAW, which the Pod Security level `privileged` does, or use `--on local`"
+        ))
+    };
+    match additions.level() {
+        Some("privileged") if additions.existing_namespace().is_none() => return Ok(()),
+        Some("privileged") | None => {}
+        Some(level) => return Err(refused(&format!("the namespace has the level `{level}`"))),
+    }
     let program = ContainerProgram {
         image: "trellis-program".to_owned(),
         entrypoint: None,
@@ -167,12 +179,15 @@ pub(crate) async fn check(client: Client) -> Result<(), ProviderError> {
         dry_run: true,
         ..PostParams::default()
     };
-    let tried = Api::default_namespaced(client).create(&params, &pod).await;
+    let namespace = additions.existing_namespace();
+    let pods = Api::namespaced(
+        client.clone(),
+        namespace.unwrap_or(client.default_namespace()),
+    );
+    let tried = pods.create(&params, &pod).await;
     // Other refusals may be about this namespace, in which no node runs.
     match tried.map_err(|error| explain(&error)) {
-        Err(refusal) if refusal.contains("capabilit") => Err(unusable(format!(
-            "its policy refuses the sidecar for network faults ({refusal}); allow the capabilities NET_ADMIN and NET_RAW, which the Pod Security level `privileged` does, or use `--on local`"
-        ))),
+        Err(refusal) if refusal.contains("capabilit") => Err(refused(&refusal)),
         _ => Ok(()),
     }
 }

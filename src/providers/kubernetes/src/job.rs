@@ -1,13 +1,12 @@
 //! Runs the harness as a Job in the cluster, and fetches its results.
 //!
-//! The Job has its own namespace. That namespace owns the Job's cluster role and the namespaces of its scenarios, so deleting it removes everything.
+//! The anchor of the Job owns its role and the anchors of its scenarios, so deleting it removes everything.
 
 mod manifest;
 
 use std::{
     collections::BTreeMap,
     env,
-    fmt::Debug,
     path::{Path, PathBuf},
     pin::pin,
     sync::Arc,
@@ -16,10 +15,10 @@ use std::{
 use futures::{AsyncBufReadExt as _, StreamExt as _, future};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{
-    Api, Client, Resource as _, ResourceExt as _,
-    api::{AttachParams, LogParams, PostParams},
+    Api, Client,
+    api::{ApiResource, AttachParams, DynamicObject, GroupVersionKind, LogParams},
 };
-use serde::{Serialize, de::DeserializeOwned};
+use serde_json::json;
 use tokio::time::timeout;
 use tokio_util::{io::SyncIoBridge, sync::CancellationToken};
 use trellis_bootstrap::{ArtifactFile, DynError, NodeCommand, ProviderError, RunLedger};
@@ -28,13 +27,16 @@ use trellis_domain::RunId;
 
 use crate::{
     KubernetesConfig,
-    api::{self, CONTAINER, STARTED_WITHIN, connect, explain, unusable},
-    namespace::{OwnedNamespace, keep_alive},
+    api::{self, CONTAINER, STARTED_WITHIN, explain, unusable},
+    connection::{Location, connect},
+    events,
+    images::{KnownImages, PodImages},
     pods::Pods,
+    scope::{OwnedScope, Scope},
     tools,
 };
 
-use manifest::{Objects, RESULTS, RESULTS_CONTAINER};
+use manifest::{JOB, JobImages, RESULTS, RESULTS_CONTAINER};
 
 /// A call of this program in a pod.
 pub struct HarnessJob {
@@ -56,14 +58,23 @@ impl HarnessJob {
     /// # Errors
     /// An image that cannot be built or pushed.
     pub async fn manifest(&self, run: &RunId) -> Result<String, ProviderError> {
-        let objects = self.objects(run).await.map_err(failed)?;
-        objects.to_yaml(run).map_err(failed)
+        let additions = self.config.additions()?;
+        let scope = Scope::new(run.as_str(), run, &additions);
+        let yaml = async {
+            let images = self.images(Location::Remote).await?;
+            let mut items = vec![scope.anchor_manifest(&additions)?];
+            items.extend(scope.account().map(|_| manifest::account(&scope)));
+            items.extend(manifest::objects(self, &scope, &additions, &images)?);
+            let list = json!({ "apiVersion": "v1", "kind": "List", "items": items });
+            Ok(serde_saphyr::to_string(&list)?)
+        };
+        yaml.await.map_err(failed)
     }
 
     /// Runs the Job, prints its output, copies its results to `target`, and returns its exit code. Cancelling `stop` interrupts the harness, like Ctrl-C.
     ///
     /// # Errors
-    /// A Job that cannot start, results that cannot be fetched, or a namespace that is left.
+    /// A Job that cannot start, results that cannot be fetched, or objects that are left.
     pub async fn run(
         &self,
         ledger: Arc<RunLedger>,
@@ -71,19 +82,24 @@ impl HarnessJob {
         stop: &CancellationToken,
         print: impl Fn(&str),
     ) -> Result<u8, ProviderError> {
-        let client = connect(self.config.context.as_deref()).await?;
-        let objects = self.objects(ledger.run()).await.map_err(failed)?;
-        let name = objects.namespace.clone();
-        let namespace = OwnedNamespace::new(client.clone(), ledger, &name)?;
-        let (api, pods) = (Api::namespaced(client.clone(), &name), Pods::default());
-        let background = future::join(
-            pods.clone().watch(api.clone()),
-            keep_alive(client.clone(), name),
-        );
+        let additions = self.config.additions()?;
+        let connection = connect(self.config.context.as_deref()).await?;
+        let images = self.images(connection.location.clone()).await;
+        let images = images.map_err(failed)?;
+        let mut scope = Scope::new(ledger.run().as_str(), ledger.run(), &additions);
+        let owned = OwnedScope::new(&connection, &ledger, &scope)?;
+        let (client, pods) = (connection.client, Pods::default());
+        let api = Api::namespaced(client.clone(), scope.namespace());
+        let watching = pods.clone().watch(api.clone(), scope.selector());
+        let background = future::join(watching, owned.keep_alive());
         let work = async {
-            let created = create_all(&client, &namespace, objects).await;
-            created.map_err(|error| explain(&error))?;
-            let started = stop.run_until_cancelled(JobPod::started(api, pods)).await;
+            owned.create(&mut scope, &additions).await?;
+            let objects = manifest::objects(self, &scope, &additions, &images)?;
+            for object in [manifest::variables(self, &scope)].iter().chain(&objects) {
+                create(&client, object).await?;
+            }
+            let started = JobPod::started(api, pods, scope.name(JOB));
+            let started = stop.run_until_cancelled(started).await;
             let pod = started.ok_or("it was interrupted before it started")??;
             let print = |line: &str| print(&line.replace(RESULTS, &target.to_string_lossy()));
             let code = pod.follow(stop, print).await?;
@@ -95,16 +111,18 @@ impl HarnessJob {
             result = Box::pin(work) => result.map_err(failed),
             _ = Box::pin(background) => unreachable!("a heartbeat has no end"),
         };
-        let removed = ProviderError::check_nothing_left(namespace.remove().await);
+        let removed = ProviderError::check_nothing_left(owned.remove().await);
         result.and_then(|code| removed.map(|()| code))
     }
 
-    async fn objects(&self, run: &RunId) -> Result<Objects, DynError> {
+    async fn images(&self, location: Location) -> Result<JobImages, DynError> {
         let images = Images::new(self.config.build_images, self.config.registry.clone());
+        let known = KnownImages::new(images, self.config.registry.is_some());
+        let images = PodImages { known, location };
         let mut built = BTreeMap::<PathBuf, _>::new();
         for NodeCommand { program, image, .. } in &self.applications {
             if let Some(program) = program
-                && images.builds(image.is_some())
+                && images.known.images.builds(image.is_some())
             {
                 built.insert(program.clone(), images.build(program).await?);
             }
@@ -118,7 +136,10 @@ impl HarnessJob {
                 .map(|path| (path.into(), harness.clone())),
         );
         built.insert(tools::SOURCE.into(), harness.clone());
-        Objects::new(self, api::namespace(run.as_str()), harness, &built)
+        Ok(JobImages {
+            harness,
+            by_program: built,
+        })
     }
 }
 
@@ -129,27 +150,15 @@ fn failed(error: DynError) -> ProviderError {
     ))
 }
 
-async fn create_all(
-    client: &Client,
-    namespace: &OwnedNamespace,
-    mut objects: Objects,
-) -> kube::Result<()> {
-    let owner = namespace.create().await?.owner_ref(&());
-    objects.role.owner_references_mut().extend(owner.clone());
-    objects.binding.owner_references_mut().extend(owner);
-    create(Api::all(client.clone()), &objects.role).await?;
-    create(Api::all(client.clone()), &objects.binding).await?;
-    let name = &objects.namespace;
-    create(Api::namespaced(client.clone(), name), &objects.files).await?;
-    create(Api::namespaced(client.clone(), name), &objects.variables).await?;
-    create(Api::namespaced(client.clone(), name), &objects.job).await
-}
-
-async fn create<K>(api: Api<K>, object: &K) -> kube::Result<()>
-where
-    K: Clone + Debug + Serialize + DeserializeOwned,
-{
-    api.create(&PostParams::default(), object).await.map(drop)
+async fn create(client: &Client, object: &DynamicObject) -> Result<(), DynError> {
+    let kind = GroupVersionKind::try_from(&object.types.clone().unwrap_or_default())?;
+    let resource = ApiResource::from_gvk(&kind);
+    let api = match &object.metadata.namespace {
+        Some(namespace) => Api::namespaced_with(client.clone(), namespace, &resource),
+        None => Api::all_with(client.clone(), &resource),
+    };
+    let created = api::create(&api, object).await;
+    Ok(created.map(drop).map_err(|error| explain(&error))?)
 }
 
 /// The pod of a Job that has started.
@@ -160,15 +169,21 @@ struct JobPod {
 }
 
 impl JobPod {
-    async fn started(api: Api<Pod>, pods: Pods) -> Result<Self, String> {
+    async fn started(api: Api<Pod>, pods: Pods, job: String) -> Result<Self, String> {
+        let mut name = job.clone();
         let started = async {
-            let name = pods.first().await;
-            pods.started(&name).await.map(|()| name)
+            name = pods.first().await;
+            pods.started(&name).await
         };
-        let name = timeout(STARTED_WITHIN, started).await;
-        let name = name.unwrap_or_else(|_| Err(format!("waited {STARTED_WITHIN:?}")));
-        let name = name.map_err(|reason| format!("its pod cannot start: {reason}"))?;
-        Ok(Self { api, pods, name })
+        let started = timeout(STARTED_WITHIN, started).await;
+        let started = started.unwrap_or_else(|_| Err(format!("waited {STARTED_WITHIN:?}")));
+        let Err(reason) = started else {
+            return Ok(Self { api, pods, name });
+        };
+        let namespace = api.namespace().unwrap_or_default();
+        let events = Api::namespaced(api.clone().into_client(), namespace);
+        let reason = events::with_warnings(&reason, &events, &[&job, &name]).await;
+        Err(format!("its pod cannot start: {reason}"))
     }
 
     /// Prints the output of the harness until it ends, and returns its exit code.

@@ -5,49 +5,41 @@ use std::collections::BTreeMap;
 use k8s_openapi::{
     ByteString,
     api::core::v1::{
-        self, Namespace, PersistentVolumeClaim, Pod, ResourceQuota, Secret, Service,
-        ServiceAccount, VolumeMount,
+        self, PersistentVolumeClaim, Pod, ResourceQuota, Secret, Service, ServiceAccount,
+        VolumeMount,
     },
 };
-use serde::de::DeserializeOwned;
+use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use trellis_bootstrap::{ArtifactFile, NodePort, PortSpec, Transport};
 use trellis_docker::ContainerProgram;
-use trellis_domain::RunId;
 
-use crate::api::{CONTAINER, HEARTBEAT, NODE, RUN, now};
+use crate::{
+    additions::object,
+    api::{CLUSTER, CONTAINER, HEARTBEAT, NODE, now},
+    scope::Scope,
+};
 
 /// The folders of a node inside its container.
-const HOME: &str = "/trellis";
+pub(crate) const HOME: &str = "/trellis";
 pub(crate) const CONFIG: &str = "/trellis/config";
 pub(crate) const DATA: &str = "/trellis/data";
-
-/// The service account of all pods. It exists before the cluster creates the default one.
-pub(crate) const ACCOUNT: &str = "nodes";
 
 /// The group that owns the volumes, so that programs of any user can use them.
 const GROUP: u32 = 1000;
 
-pub(crate) fn typed<T: DeserializeOwned>(manifest: Value) -> T {
-    serde_json::from_value(manifest).expect("the manifest has the fields of its type")
+pub(crate) fn typed<T: Serialize + DeserializeOwned>(manifest: Value) -> T {
+    object(manifest, &Value::Null).expect("the manifest has the fields of its type")
 }
 
-/// The namespace of a cluster.
-pub(crate) fn namespace(name: &str, run: &RunId) -> Namespace {
-    let mut namespace = heartbeat();
-    namespace["metadata"]["name"] = json!(name);
-    namespace["metadata"]["labels"] = json!({ RUN: run.as_str() });
-    typed(namespace)
-}
-
-/// A heartbeat of the harness, as a patch of its namespace.
+/// A heartbeat of the harness, as a patch of its anchor.
 pub(crate) fn heartbeat() -> Value {
     json!({ "metadata": { "annotations": { HEARTBEAT: now().to_string() } } })
 }
 
-/// The service account of all pods.
-pub(crate) fn account() -> ServiceAccount {
-    typed(json!({ "metadata": { "name": ACCOUNT } }))
+/// A service account.
+pub(crate) fn account(name: &str) -> ServiceAccount {
+    typed(json!({ "metadata": { "name": name } }))
 }
 
 /// The quota of a namespace.
@@ -71,9 +63,10 @@ pub(crate) struct Container {
 pub(crate) fn pod(
     name: &str,
     host: Option<&str>,
+    account: Option<&str>,
     container: Container,
     additions: &Value,
-) -> Result<Pod, serde_json::Error> {
+) -> Result<Pod, String> {
     let program = container.program;
     let mut env = program.env();
     env.extend(container.env);
@@ -87,7 +80,7 @@ pub(crate) fn pod(
     let mounts: Vec<Value> = folders
         .map(|(number, folder)| json!({ "name": format!("volume-{number}"), "mountPath": folder }))
         .collect();
-    let mut pod = json!({
+    let pod = json!({
         "metadata": { "name": name, "labels": host.map(|host| json!({ NODE: host })) },
         "spec": {
             "hostname": host,
@@ -95,7 +88,7 @@ pub(crate) fn pod(
             "restartPolicy": "Never",
             // The program must not be process 1, which ignores signals without a handler.
             "shareProcessNamespace": true,
-            "serviceAccountName": ACCOUNT,
+            "serviceAccountName": account,
             "automountServiceAccountToken": false,
             "enableServiceLinks": false,
             "terminationGracePeriodSeconds": 1,
@@ -117,8 +110,7 @@ pub(crate) fn pod(
             "volumes": volumes,
         },
     });
-    merge(&mut pod, additions);
-    serde_json::from_value(pod)
+    object(pod, additions).map_err(|error| format!("invalid additions to pods: {error}"))
 }
 
 /// The variables of a container.
@@ -182,27 +174,8 @@ fn literal(text: &str) -> String {
     text.replace('$', "$$")
 }
 
-/// Adds the fields of `additions`. Items of lists are merged by position.
-fn merge(target: &mut Value, additions: &Value) {
-    match (target, additions) {
-        (_, Value::Null) => {}
-        (Value::Object(target), Value::Object(additions)) => {
-            for (name, addition) in additions {
-                merge(target.entry(name).or_insert(Value::Null), addition);
-            }
-        }
-        (Value::Array(target), Value::Array(additions)) => {
-            target.resize(target.len().max(additions.len()), Value::Null);
-            for (item, addition) in target.iter_mut().zip(additions) {
-                merge(item, addition);
-            }
-        }
-        (target, addition) => *target = addition.clone(),
-    }
-}
-
 /// A service with the address of a node for its peers. It needs no DNS.
-pub(crate) fn service(host: &str, ports: &[(&PortSpec, &NodePort)]) -> Service {
+pub(crate) fn service(scope: &Scope, host: &str, ports: &[(&PortSpec, &NodePort)]) -> Service {
     let ports = ports.iter().map(|(spec, port)| {
         let (name, protocol) = match spec.transport {
             Transport::Tcp => ("tcp", "TCP"),
@@ -212,9 +185,9 @@ pub(crate) fn service(host: &str, ports: &[(&PortSpec, &NodePort)]) -> Service {
         json!({ "name": format!("{name}-{port}"), "port": port, "protocol": protocol })
     });
     typed(json!({
-        "metadata": { "name": host },
+        "metadata": { "name": scope.name(host) },
         "spec": {
-            "selector": { NODE: host },
+            "selector": { NODE: host, CLUSTER: scope.anchor },
             "ports": ports.collect::<Vec<_>>(),
             // Readiness is decided by the harness, and may depend on peers.
             "publishNotReadyAddresses": true,
@@ -243,14 +216,19 @@ pub(crate) fn files(name: &str, files: &[ArtifactFile]) -> (Secret, Value) {
 }
 
 /// A claim for the data of a node, which survives its pods.
-pub(crate) fn claim(name: &str, size: &str) -> PersistentVolumeClaim {
-    typed(json!({
+pub(crate) fn claim(
+    name: &str,
+    size: &str,
+    additions: &Value,
+) -> Result<PersistentVolumeClaim, String> {
+    let claim = json!({
         "metadata": { "name": name },
         "spec": {
             "accessModes": ["ReadWriteOnce"],
             "resources": { "requests": { "storage": size } },
         },
-    }))
+    });
+    object(claim, additions).map_err(|error| format!("invalid additions to claims: {error}"))
 }
 
 /// The volume of a claim.
@@ -282,7 +260,7 @@ mod tests {
             "tolerations": [{ "key": "qa" }],
             "containers": [{ "resources": { "limits": { "memory": "64Mi" } } }],
         } });
-        let pod = pod("node-1", None, container(), &additions).unwrap();
+        let pod = pod("node-1", None, None, container(), &additions).unwrap();
         let spec = pod.spec.unwrap();
         assert_eq!(spec.node_selector.unwrap()["disk"], "ssd");
         assert_eq!(spec.tolerations.unwrap().len(), 1);
@@ -291,6 +269,6 @@ mod tests {
         assert!(container.resources.as_ref().unwrap().limits.is_some());
         assert_eq!(container.args.as_ref().unwrap()[0], "$$(HOME)");
         let wrong = json!({ "spec": { "nodeSelector": 1 } });
-        assert!(super::pod("node-1", None, self::container(), &wrong).is_err());
+        assert!(super::pod("node-1", None, None, self::container(), &wrong).is_err());
     }
 }

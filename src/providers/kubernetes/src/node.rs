@@ -2,79 +2,37 @@
 
 use std::{
     collections::BTreeMap,
-    fmt::Debug,
-    path::PathBuf,
-    sync::{
-        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
-        atomic::{AtomicU32, Ordering},
-    },
-    time::Duration,
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
 };
 
 use async_trait::async_trait;
 use futures::future;
-use k8s_openapi::{
-    NamespaceResourceScope,
-    api::core::v1::{PersistentVolumeClaim, Pod, Secret, Service},
-};
-use kube::{Api, Client, Resource, api::PostParams, runtime::wait::await_condition};
-use serde::{Serialize, de::DeserializeOwned};
-use serde_json::{Value, json};
-use tokio::{sync::Semaphore, time::timeout};
-use tokio_util::sync::CancellationToken;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret, Service};
+use serde_json::json;
 use trellis_bootstrap::{
-    Address, ArtifactFile, DynError, Instance, NodePort, Placement, PortSpec, Transport,
+    Address, ArtifactFile, DynError, Instance, LogTail, NodePort, Placement, PortSpec, Transport,
     backend::{
-        ContainerNode, NodeLock, NodeProcess, NodeRun, SavedCopies, StartRequest, container_ports,
-        host_name,
+        ContainerNode, NodeLock, NodeProcess, NodeRun, StartRequest, container_ports, host_name,
     },
     in_one_line, log_file,
 };
-use trellis_docker::{ContainerProgram, Images};
+use trellis_docker::ContainerProgram;
 use trellis_domain::{EndpointName, NodeName};
-use trellis_network::HelperNetwork;
 
 use crate::{
     api::{self, failed},
+    cluster::Cluster,
     data::{self, SavedData},
     forward::{Target as _, forward},
     helper::Helper,
     manifest::{self, CONFIG, Container, DATA, claimed},
     pod::NodePod,
-    pods::Pods,
-    tools::KnownTools,
 };
-
-/// How long a pod is held back for its claim. Some storage classes only bind a claim after its pod exists.
-const BINDING_WAIT_MAX: Duration = Duration::from_secs(1);
-
-/// The shared state of all nodes of a cluster.
-pub(crate) struct Cluster {
-    pub(crate) client: Client,
-    pub(crate) images: Arc<Images>,
-    pub(crate) known_tools: Arc<KnownTools>,
-    /// The fields that are added to each pod.
-    pub(crate) additions: Value,
-    /// Set for a scenario with network faults.
-    pub(crate) network: Option<HelperNetwork>,
-    pub(crate) namespace: String,
-    /// The size of volume claims, if nodes have them.
-    pub(crate) claim_size: Option<String>,
-    /// Limits concurrent requests that create objects.
-    pub(crate) requests: Semaphore,
-    pub(crate) logs: PathBuf,
-    pub(crate) pods: Pods,
-    pub(crate) copies: SavedCopies<SavedData>,
-    /// The number of names that were given to copies and trials.
-    pub(crate) names: AtomicU32,
-    /// Ends the watch and all forwarded connections.
-    pub(crate) end: CancellationToken,
-}
 
 /// A placed node.
 pub(crate) struct Node {
     name: NodeName,
-    /// The name of its service.
+    /// Its host name, after which its objects are called.
     host: String,
     cluster: Arc<Cluster>,
     specs: Vec<PortSpec>,
@@ -95,83 +53,15 @@ struct State {
     addresses: BTreeMap<EndpointName, Address>,
 }
 
-impl Cluster {
-    pub(crate) fn api<K>(&self) -> Api<K>
-    where
-        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
-    {
-        Api::namespaced(self.client.clone(), &self.namespace)
-    }
-
-    pub(crate) async fn create<K>(&self, object: &K) -> Result<K, DynError>
-    where
-        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
-        K: Clone + Debug + Serialize + DeserializeOwned,
-    {
-        let _permit = self.requests.acquire().await;
-        let created = self.api().create(&PostParams::default(), object).await;
-        let kind = K::kind(&()).to_ascii_lowercase();
-        created.map_err(failed(format!("cannot create its {kind}")))
-    }
-
-    pub(crate) async fn create_claim(&self, name: &str) -> Result<(), DynError> {
-        let Some(size) = &self.claim_size else {
-            return Ok(());
-        };
-        let claim = manifest::claim(name, size);
-        self.create(&claim).await?;
-        // The scheduler delays a pod by seconds if it finds its claim unbound.
-        let is_bound = |claim: Option<&PersistentVolumeClaim>| {
-            claim.and_then(|claim| claim.status.as_ref()?.phase.as_deref()) == Some("Bound")
-        };
-        let bound = async {
-            let _permit = self.requests.acquire().await;
-            await_condition(self.api(), name, is_bound).await
-        };
-        let _ = timeout(BINDING_WAIT_MAX, bound).await;
-        Ok(())
-    }
-
-    pub(crate) fn pod(
-        &self,
-        name: &str,
-        host: Option<&str>,
-        container: Container,
-    ) -> Result<Pod, DynError> {
-        let pod = manifest::pod(name, host, container, &self.additions);
-        pod.map_err(|error| format!("invalid additions to the manifest of its pod: {error}").into())
-    }
-
-    /// The container whose `sh` sends signals: one called `shell`, if the additions have it.
-    fn shell(&self) -> &'static str {
-        const SHELL: &str = "shell";
-        let mut added = self.additions["spec"]["containers"]
-            .as_array()
-            .into_iter()
-            .flatten();
-        if added.any(|container| container["name"] == SHELL) {
-            SHELL
-        } else {
-            api::CONTAINER
-        }
-    }
-
-    /// A name that no pod of a node has.
-    pub(crate) fn next_name(&self, prefix: &str) -> String {
-        let number = self.names.fetch_add(1, Ordering::Relaxed) + 1;
-        format!("{prefix}.n{number}")
-    }
-}
-
 impl Node {
     pub(crate) fn new(cluster: Arc<Cluster>, name: &NodeName, ports: &[PortSpec]) -> Self {
         let host = host_name(name);
         let run = NodeRun::new(name.clone(), log_file(&cluster.logs, name));
         let helper = cluster.network.as_ref();
-        let helper = helper.map(|network| Helper::new(network, &cluster.namespace, name));
+        let helper = helper.map(|network| Helper::new(network, &cluster.scope.anchor, name));
         let state = State {
             starts: 0,
-            claim: host.clone(),
+            claim: cluster.scope.name(&host),
             program: None,
             new_data: Vec::new(),
             sent: 0,
@@ -205,17 +95,22 @@ impl Node {
         }
         let ports = container_ports(&self.host, &self.specs);
         let numbered = self.specs.iter().map(|spec| (spec, &ports[&spec.endpoint]));
-        let service = manifest::service(&self.host, &numbered.collect::<Vec<_>>());
-        let created: Service = self.cluster.create(&service).await?;
+        let service = manifest::service(
+            &self.cluster.scope,
+            &self.host,
+            &numbered.collect::<Vec<_>>(),
+        );
+        let created: Service = self.cluster.create(service).await?;
         let address = created.spec.and_then(|spec| spec.cluster_ip);
         Ok(container_ports(&address.unwrap_or_default(), &self.specs))
     }
 
     fn pod_name(&self, start: u32) -> String {
+        let name = self.cluster.scope.name(&self.host);
         match start {
-            1 => self.host.clone(),
+            1 => name,
             // No host name has a dot.
-            _ => format!("{}.{start}", self.host),
+            _ => format!("{name}.{start}"),
         }
     }
 
@@ -270,13 +165,18 @@ impl ContainerNode for Node {
 
     /// Creates the service and the data volume.
     async fn place(&self) -> Result<Placement, DynError> {
-        let data = self.cluster.create_claim(&self.host);
+        let claim = self.state().claim.clone();
+        let data = self.cluster.create_claim(&claim);
         let (ports, ()) = future::try_join(self.create_service(), data).await?;
         Ok(Placement {
             ports: self.ports.get_or_init(|| ports).clone(),
             config_dir: CONFIG.into(),
             data_dir: DATA.into(),
         })
+    }
+
+    async fn pending(&self, lines: usize) -> Option<LogTail> {
+        self.pod.pending(lines).await
     }
 
     fn write_data(&self, files: &[ArtifactFile]) -> Result<(), DynError> {
@@ -329,9 +229,9 @@ impl ContainerNode for Node {
                 .add_to(&mut pod, &self.cluster.images, number > 1)
                 .await?;
         }
-        self.cluster.create(&secret).await?;
-        self.cluster.create(&pod).await?;
-        self.pod.follow(&name, tools).await?;
+        self.cluster.create(secret).await?;
+        self.cluster.create_pod(pod).await?;
+        self.pod.follow(&name, claim, tools).await?;
         let mut ports = self.ports.get().into_iter().flat_map(BTreeMap::values);
         let service = ports.find_map(|port| port.address.host.parse().ok());
         self.pod.connect_helper(service).await?;

@@ -11,7 +11,10 @@ use std::{
 
 use async_trait::async_trait;
 use futures::{FutureExt as _, future::OptionFuture};
-use k8s_openapi::{api::core::v1::Pod, apimachinery::pkg::apis::meta::v1::Status};
+use k8s_openapi::{
+    api::core::v1::{Event, Pod},
+    apimachinery::pkg::apis::meta::v1::Status,
+};
 use kube::{
     Api,
     api::{AttachParams, LogParams},
@@ -22,12 +25,13 @@ use tokio::{
 };
 use tracing::warn;
 use trellis_bootstrap::{
-    DynError,
+    DynError, LogTail,
     backend::{NodeProcess, NodeRun, RunEnd, Signal},
 };
 
 use crate::{
     api::{self, CONTAINER, explain, failed, is_missing},
+    events,
     forward::Target,
     helper::Helper,
     log,
@@ -53,6 +57,8 @@ pub(crate) struct NodePod {
 /// The pod of the last start.
 struct Current {
     name: String,
+    /// The claim with its data.
+    claim: String,
     tools: Tools,
     /// Whether the container of the node has started.
     has_started: bool,
@@ -73,6 +79,7 @@ impl NodePod {
             helper,
             current: Mutex::new(Current {
                 name: String::new(),
+                claim: String::new(),
                 tools: Tools::Own,
                 has_started: false,
             }),
@@ -95,9 +102,15 @@ impl NodePod {
     }
 
     /// Follows a new pod until it has ended.
-    pub(crate) async fn follow(self: &Arc<Self>, name: &str, tools: Tools) -> Result<(), DynError> {
+    pub(crate) async fn follow(
+        self: &Arc<Self>,
+        name: &str,
+        claim: String,
+        tools: Tools,
+    ) -> Result<(), DynError> {
         *self.current() = Current {
             name: name.to_owned(),
+            claim,
             tools,
             has_started: false,
         };
@@ -125,6 +138,30 @@ impl NodePod {
         connected
     }
 
+    /// The events and the state of the current pod while it starts, in `lines` lines at most.
+    pub(crate) async fn pending(&self, lines: usize) -> Option<LogTail> {
+        let pod = self.name();
+        let claim = self.current().claim.clone();
+        if !self.run.is_running() || !self.pods.is_starting(&pod) {
+            return None;
+        }
+        let mut all = events::lines(&self.events(), &[&claim, &pod]).await;
+        all.push(format!(
+            "pod {pod} has not started: {}",
+            self.pods.obstacle(&pod)
+        ));
+        let namespace = self.api.namespace().unwrap_or_default();
+        Some(LogTail {
+            source: format!("kubectl -n {namespace} get events"),
+            lines: all.split_off(all.len().saturating_sub(lines)),
+        })
+    }
+
+    fn events(&self) -> Api<Event> {
+        let namespace = self.api.namespace().unwrap_or_default();
+        Api::namespaced(self.api.clone().into_client(), namespace)
+    }
+
     async fn disconnect_helper(&self) {
         if let Some(helper) = &self.helper {
             helper.disconnect().await;
@@ -146,6 +183,7 @@ impl NodePod {
             self.current().has_started = has_started;
             return self.pods.ended(pod).await;
         };
+        let reason = events::with_warnings(&reason, &self.events(), &[pod]).await;
         // It must not start later.
         if let Err(error) = api::delete(&self.api, pod).await {
             warn!(node = %self.run.node(), pod, error = explain(&error), "cannot delete a pod");
@@ -275,6 +313,11 @@ impl Target for NodePod {
 impl NodeProcess for NodePod {
     fn run(&self) -> &NodeRun {
         &self.run
+    }
+
+    async fn is_alive(&self) -> bool {
+        // The state of a pod is reported late.
+        self.pods.is_starting(&self.name()) || self.execute("").await.unwrap_or(true)
     }
 
     async fn send(&self, signal: Signal) -> Result<bool, DynError> {

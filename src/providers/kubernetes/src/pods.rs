@@ -1,4 +1,4 @@
-//! The states of all pods of a namespace, from one watch.
+//! The states of all pods of a cluster, from one watch.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -39,6 +39,8 @@ pub(crate) struct Pods(Arc<watch::Sender<BTreeMap<String, PodState>>>);
 pub(crate) enum PodState {
     /// It is starting.
     Waiting,
+    /// No machine can run it yet, for this reason. An autoscaler may add one at any time.
+    Unscheduled(String),
     /// It cannot start now, for this reason, which may go away.
     Delayed(String),
     /// It cannot start, for this reason.
@@ -64,7 +66,8 @@ impl Pods {
         let is_delayed = |state: &PodState| matches!(state, PodState::Delayed(_));
         loop {
             let state = self.until(pod, |state| {
-                (*state != PodState::Waiting).then(|| state.clone())
+                let is_waiting = matches!(state, PodState::Waiting | PodState::Unscheduled(_));
+                (!is_waiting).then(|| state.clone())
             });
             match state.await {
                 PodState::Stuck(reason) => return Err(reason),
@@ -103,6 +106,16 @@ impl Pods {
         )
     }
 
+    /// Why `pod` has not started, as far as its state tells.
+    pub(crate) fn obstacle(&self, pod: &str) -> String {
+        match self.0.borrow().get(pod) {
+            Some(PodState::Unscheduled(why) | PodState::Delayed(why) | PodState::Stuck(why)) => {
+                why.clone()
+            }
+            _ => "Pending".to_owned(),
+        }
+    }
+
     /// Whether `pod` was deleted before its container had ended.
     pub(crate) fn was_deleted(&self, pod: &str) -> bool {
         let pods = self.0.borrow();
@@ -110,8 +123,9 @@ impl Pods {
     }
 
     /// Updates the states, also after lost connections. Never returns.
-    pub(crate) async fn watch(self, api: Api<Pod>) {
-        let mut events = pin!(watcher(api, watcher::Config::default()).default_backoff());
+    pub(crate) async fn watch(self, api: Api<Pod>, selector: String) {
+        let selected = watcher::Config::default().labels(&selector);
+        let mut events = pin!(watcher(api, selected).default_backoff());
         let mut listed = BTreeSet::new();
         while let Some(event) = events.next().await {
             match event {
@@ -174,7 +188,7 @@ impl PodState {
         let inits = inits.filter_map(|init| init.state.as_ref());
         let mut states = inits.chain(state);
         let waiting = states.find_map(|state| obstacle(state.waiting.as_ref()?));
-        let waiting = waiting.or_else(|| unschedulable(status).map(Self::Delayed));
+        let waiting = waiting.or_else(|| unschedulable(status).map(Self::Unscheduled));
         waiting.unwrap_or(Self::Waiting)
     }
 
@@ -212,9 +226,7 @@ fn failure(init: &ContainerStatus) -> Option<String> {
 fn unschedulable(status: &PodStatus) -> Option<String> {
     let mut conditions = status.conditions.iter().flatten();
     let found = conditions.find(|it| it.reason.as_deref() == Some("Unschedulable"))?;
-    let reason = because(found.reason.as_deref(), found.message.as_deref());
-    // Every new pod waits for its volume, for as long as the storage class takes.
-    Some(reason).filter(|reason| !reason.contains("unbound immediate PersistentVolumeClaims"))
+    Some(because(found.reason.as_deref(), found.message.as_deref()))
 }
 
 fn end(terminated: &ContainerStateTerminated) -> RunEnd {
@@ -268,7 +280,7 @@ mod tests {
         let text = "Unschedulable: 0/3 nodes are available: 3 Insufficient memory.";
         check(
             json!({ "phase": "Pending", "conditions": [scheduled] }),
-            PodState::Delayed(text.to_owned()),
+            PodState::Unscheduled(text.to_owned()),
         );
         check(
             container(json!({ "waiting": { "reason": "ContainerCreating" } })),

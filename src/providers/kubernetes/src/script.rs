@@ -11,8 +11,9 @@ use trellis_docker::ContainerProgram;
 
 use crate::{
     api::{self, CONTAINER, STARTED_WITHIN},
+    cluster::Cluster,
+    events,
     manifest::Container,
-    node::Cluster,
     pods::PodState,
     tools::Tools,
 };
@@ -64,7 +65,7 @@ impl Cluster {
         let created = async {
             let mut pod = self.pod(name, None, container)?;
             script.tools.add_to(&mut pod);
-            self.create(&pod).await
+            self.create_pod(pod).await
         };
         let created = created.await;
         created.map_err(|error| ScriptError::NotRun(error.to_string()))?;
@@ -75,19 +76,23 @@ impl Cluster {
     }
 
     async fn result(&self, pod: &str, patience: Patience) -> Result<(), ScriptError> {
-        let late = |_| ScriptError::NotRun("its pod did not start".to_owned());
         if let Patience::Little(within) = patience {
             let is_delayed = self.pods.until(pod, |state| match state {
                 PodState::Waiting | PodState::Running(_) => None,
-                PodState::Delayed(_) => Some(true),
+                PodState::Unscheduled(_) | PodState::Delayed(_) => Some(true),
                 PodState::Stuck(_) | PodState::Ended(_) => Some(false),
             });
-            if timeout(within, is_delayed).await.map_err(late)? {
+            if timeout(within, is_delayed).await.unwrap_or(true) {
                 return Err(ScriptError::NotRun("its pod is delayed".to_owned()));
             }
         }
         let started = timeout(STARTED_WITHIN, self.pods.started(pod)).await;
-        started.map_err(late)?.map_err(ScriptError::Failed)?;
+        let Ok(started) = started else {
+            let reason = format!("its pod did not start within {STARTED_WITHIN:?}");
+            let reason = events::with_warnings(&reason, &self.api(), &[pod]).await;
+            return Err(ScriptError::NotRun(reason));
+        };
+        started.map_err(ScriptError::Failed)?;
         let status = self.pods.ended(pod).await.status;
         if status == RunEnd::of_code(0).status {
             return Ok(());

@@ -15,8 +15,8 @@ use tokio::sync::OnceCell;
 use trellis_docker::ContainerProgram;
 
 use crate::{
+    cluster::Cluster,
     manifest::{self, pull_policy},
-    node::Cluster,
     script::{Patience, Script, ScriptError},
 };
 
@@ -99,8 +99,13 @@ impl Cluster {
         if program.is_built {
             return Tools::Own;
         }
+        if !self.images.can_deliver() {
+            return Tools::NotSupplied(
+                "a cluster on another machine needs --registry for them".to_owned(),
+            );
+        }
         let known = {
-            let known = self.known_tools.0.lock();
+            let known = self.images.known.tools.0.lock();
             let mut known = known.unwrap_or_else(PoisonError::into_inner);
             known.entry(program.image.clone()).or_default().clone()
         };
