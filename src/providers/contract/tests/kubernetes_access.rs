@@ -112,9 +112,14 @@ async fn a_sidecar_gets_no_signals_and_does_not_hide_the_log() {
     if !has_cluster().await {
         return;
     }
+    // One that is called `shell` sends the signals.
+    tokio::join!(check_sidecar("mesh"), check_sidecar("shell"));
+}
+
+async fn check_sidecar(name: &str) {
     let shell = Images::default().build("sh".as_ref()).await.unwrap();
     let sidecar = json!({
-        "name": "mesh", "image": shell.image, "stdin": true, "command": ["sh", "-c", "read _"],
+        "name": name, "image": shell.image, "stdin": true, "command": ["sh", "-c", "read _"],
         "env": [{ "name": "LD_LIBRARY_PATH", "value": shell.env()["LD_LIBRARY_PATH"] }],
     });
     let additions = json!({ "spec": { "containers": [{}, sidecar] } });
@@ -136,7 +141,7 @@ async fn a_sidecar_gets_no_signals_and_does_not_hide_the_log() {
     let pause = permit("NODE_1", Operation::Pause);
     cluster.control.pause(&pause).await.unwrap();
     assert!(cluster.stop("NODE_1", Duration::ZERO).await.forced);
-    kubectl(&format!("-n {namespace} exec node-1 -c mesh -- sh -c :"));
+    kubectl(&format!("-n {namespace} exec node-1 -c {name} -- sh -c :"));
     cluster.control.teardown().await.unwrap();
 }
 
