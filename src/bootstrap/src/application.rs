@@ -19,7 +19,7 @@ use trellis_domain::{
     NodeHandle, NodeName, PeerId,
 };
 
-use crate::{DynError, PortAccess};
+use crate::{Deployer, DynError, PortAccess};
 
 /// One kind of node.
 ///
@@ -64,6 +64,12 @@ pub trait Application: Send + Sync + 'static {
     /// The application with the running nodes of its dependencies, by their names; `None` if it does not use their addresses.
     fn with_dependencies(&self, nodes: &[(String, NodeHandle)]) -> Option<Arc<dyn Application>> {
         let _ = nodes;
+        None
+    }
+
+    /// The deployer of an application that starts its nodes by itself, next to nodes on `backend`.
+    fn own_deployer(&self, backend: &str) -> Option<Arc<dyn Deployer>> {
+        let _ = backend;
         None
     }
 

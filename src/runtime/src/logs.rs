@@ -145,6 +145,8 @@ impl NodeLogs {
             self.failure.get_or_init(|| full.to_owned());
         }
         let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten();
+        // Backends also put files about the whole cluster here.
+        let entries = entries.filter(|entry| !entry.path().is_file());
         for name in entries.filter_map(|entry| entry.file_name().into_string().ok()) {
             let Ok(node) = name.parse::<NodeName>() else {
                 continue;

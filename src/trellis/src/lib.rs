@@ -34,6 +34,8 @@ pub use trellis_chain::{self as chain, ChainSource};
 pub use trellis_docker::{
     ComposeFiles, ComposeProvider, ComposeServices, DockerConfig, DockerDeployer,
 };
+#[cfg(feature = "testcontainers")]
+pub use trellis_docker::{TestcontainersService, testcontainers};
 pub use trellis_domain::{
     self as domain, AppName, Capability, CapabilitySet, NetworkIdentity, NodeHandle, NodeName,
     PeerId,

@@ -285,10 +285,16 @@ pub fn http() -> PortSpec {
     PortSpec::tcp("http", "http")
 }
 
+/// The image that nodes run instead of `program`: a test names it in the file `PROGRAM.image`.
+pub(crate) fn image_of(program: &Path) -> Option<String> {
+    std::fs::read_to_string(program.with_extension("image")).ok()
+}
+
 /// A command without variables.
 pub fn command(program: &str, args: &[&str]) -> NodeCommand {
     NodeCommand {
         args: args.iter().map(|arg| (*arg).to_owned()).collect(),
+        image: image_of(program.as_ref()),
         ..NodeCommand::program(program)
     }
 }

@@ -15,7 +15,7 @@ use trellis_domain::{Capability, Operation};
 
 use crate::{
     Backend, SOON, TestCluster, TestNode,
-    cluster::{answers_within, serve},
+    cluster::{answers_within, image_of, serve},
     http, node, owned, permit, unique, until,
 };
 pub use crate::{launches::*, network::*};
@@ -121,7 +121,12 @@ pub async fn only_ends_that_were_not_requested_are_reported(backend: Backend) {
     let running = cluster.start("NODE_1", &running).await;
     running.ask("abort").await;
     let report = cluster.control.exited(&name).await;
-    assert_eq!(report.status, "killed by signal 6 (SIGABRT)");
+    if image_of(&cluster.backend.program).is_some() {
+        // The first process of a container ignores its own SIGABRT, so it ends by a fault.
+        assert!(report.status.starts_with("killed by signal"), "{report}");
+    } else {
+        assert_eq!(report.status, "killed by signal 6 (SIGABRT)");
+    }
     cluster.control.teardown().await.unwrap();
 }
 

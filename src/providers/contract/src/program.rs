@@ -1,6 +1,13 @@
 //! The test program: a node that executes requests, or a harness that is killed by a test.
 
-use std::{env, fs, path::Path, path::PathBuf, process::ExitCode, sync::Arc, time::Duration};
+use std::{
+    env, fs,
+    os::unix::process::CommandExt as _,
+    path::{Path, PathBuf},
+    process::{Command, ExitCode},
+    sync::Arc,
+    time::Duration,
+};
 
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
@@ -11,6 +18,7 @@ use tokio::{
 use trellis_bootstrap::{
     ArtifactFile, Deployer, NodeControl, ProviderError, RunLedger, in_one_line,
 };
+use trellis_docker::Images;
 use trellis_domain::Operation;
 
 use crate::cluster::{RUN, TestNode, ask, http, node, permit, request, serve, unique};
@@ -27,6 +35,12 @@ pub fn program(deployers: &[&dyn Deployer]) -> ExitCode {
         let found = deployers.find(|deployer| deployer.name() == name);
         *found.expect("the test names a backend")
     };
+    if let ["as", user, rest @ ..] = &args[..] {
+        // Like the entry points that start as root.
+        let user = user.parse().expect("the test gives a number");
+        let mut program = Command::new(env::current_exe().expect("the program has a path"));
+        panic!("{}", program.args(rest).uid(user).gid(user).exec());
+    }
     let runtime = tokio::runtime::Runtime::new().expect("the system has threads");
     match args[..] {
         ["node", listen, config, data, mode] => {
@@ -37,6 +51,12 @@ pub fn program(deployers: &[&dyn Deployer]) -> ExitCode {
             runtime.block_on(run_harness(on(backend), run, state.into()))
         }
         ["watch", backend, state] => runtime.block_on(watch_node(on(backend), state.as_ref())),
+        ["push", registry, program] => {
+            let images = Images::new(true, Some(registry.to_owned()));
+            let pushed = runtime.block_on(images.build(program.as_ref()));
+            say(&pushed.map_or_else(|error| error, |pushed| pushed.image));
+            ExitCode::SUCCESS
+        }
         ["check", backend] => match runtime.block_on(on(backend).check()) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {

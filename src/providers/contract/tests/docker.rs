@@ -82,8 +82,13 @@ async fn a_missing_image_is_an_error_with_advice() {
         return;
     }
     let cluster = TestCluster::new(docker()).await;
+    // A registry that closes each connection. It ends with the test program.
+    let registry = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let image = format!("{}/nothing:1", registry.local_addr().unwrap());
+    std::thread::spawn(move || registry.incoming().for_each(drop));
+    let advice = format!("try `docker pull {image}`");
     let no_image = NodeCommand {
-        image: Some("trellis.invalid/nothing:1".to_owned()),
+        image: Some(image),
         // The program may be another version, so it must not replace the image.
         ..NodeCommand::program(PROGRAM)
     };
@@ -91,7 +96,7 @@ async fn a_missing_image_is_an_error_with_advice() {
     std::fs::write(&script, "#!/bin/sh\n").unwrap();
     let program = NodeCommand::program;
     for (command, part) in [
-        (no_image, "try `docker pull trellis.invalid/nothing:1`"),
+        (no_image, advice.as_str()),
         (program(script), "scripts need an image"),
         (
             program("no-such-program-here".into()),

@@ -16,6 +16,8 @@ use std::{
 use deployer_contract::{skip, until};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
+use trellis_bootstrap::{Deployer as _, known_runs};
+use trellis_docker::DockerDeployer;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_contract-program");
 
@@ -149,17 +151,30 @@ impl Engine {
 
     /// A harness with one node on this engine, and its output.
     fn watch_node(&self, state: &Path) -> (Child, impl Iterator<Item = String> + use<>) {
-        let socket = self.folder.path().join("docker.sock");
-        let mut harness = Command::new(PROGRAM)
-            .args(["watch", "docker"])
-            .arg(state)
-            .env("DOCKER_HOST", format!("unix://{}", socket.display()))
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let lines = BufReader::new(harness.stdout.take().unwrap()).lines();
-        (harness, lines.map(Result::unwrap))
+        watch_node(state, ("DOCKER_HOST", &self.host()))
     }
+
+    fn host(&self) -> String {
+        format!("unix://{}/docker.sock", self.folder.path().display())
+    }
+}
+
+/// A harness with one node on the engine that `variable` selects, and its output.
+fn watch_node(
+    state: &Path,
+    variable: (&str, &str),
+) -> (Child, impl Iterator<Item = String> + use<>) {
+    let mut harness = Command::new(PROGRAM)
+        .args(["watch", "docker"])
+        .arg(state)
+        .env_remove("DOCKER_HOST")
+        .env_remove("DOCKER_CONTEXT")
+        .env(variable.0, variable.1)
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let lines = BufReader::new(harness.stdout.take().unwrap()).lines();
+    (harness, lines.map(Result::unwrap))
 }
 
 impl Drop for Engine {
@@ -195,5 +210,69 @@ async fn a_full_disk_of_the_engine_is_an_error_with_advice() {
         error.contains("no space left on device") && error.contains("docker system prune"),
         "{error}"
     );
+    assert!(harness.wait().unwrap().success(), "everything was removed");
+}
+
+fn docker(config: &Path, args: &[&str]) -> String {
+    let mut docker = Command::new("docker");
+    docker.env_remove("DOCKER_HOST").arg("--config").arg(config);
+    let output = docker.args(args).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// A configuration of `docker` whose current context has the engine at `host`.
+fn context(host: &str) -> TempDir {
+    let (config, host) = (tempfile::tempdir().unwrap(), format!("host={host}"));
+    docker(
+        config.path(),
+        &["context", "create", "own", "--docker", &host],
+    );
+    docker(config.path(), &["context", "use", "own"]);
+    config
+}
+
+#[tokio::test]
+async fn nodes_run_in_the_context_of_the_user_and_are_reaped_without_it() {
+    let Some(engine) = Engine::start("").await else {
+        return;
+    };
+    let (config, state) = (context(&engine.host()), tempfile::tempdir().unwrap());
+    let containers = || docker(config.path(), &["ps", "--all", "--quiet"]);
+    let variable = ("DOCKER_CONFIG", config.path().to_str().unwrap());
+    let (mut harness, mut output) = watch_node(state.path(), variable);
+    assert_eq!(output.next().as_deref(), Some("started"));
+    harness.kill().unwrap();
+    harness.wait().unwrap();
+    assert_eq!(containers().lines().count(), 1);
+    let abandoned = || known_runs(state.path()).unwrap().abandoned.pop();
+    let run = until("the ledger to be free", abandoned).await;
+    DockerDeployer::default().reap(&run).await.unwrap();
+    assert_eq!(containers(), "");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_context_without_a_socket_is_reached_through_the_docker_command() {
+    let Some(engine) = Engine::start("").await else {
+        return;
+    };
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let config = context(&format!("tcp://{}", listener.local_addr().unwrap()));
+    let socket = engine.folder.path().join("docker.sock");
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = listener.accept().await {
+            let mut server = tokio::net::UnixStream::connect(&socket).await.unwrap();
+            tokio::spawn(
+                async move { tokio::io::copy_bidirectional(&mut client, &mut server).await },
+            );
+        }
+    });
+    let state = tempfile::tempdir().unwrap();
+    let variable = ("DOCKER_CONFIG", config.path().to_str().unwrap());
+    let (mut harness, mut output) = watch_node(state.path(), variable);
+    assert_eq!(output.next().as_deref(), Some("started"));
+    let container = docker(config.path(), &["ps", "--quiet"]);
+    docker(config.path(), &["kill", container.trim()]);
+    assert_eq!(output.next().unwrap(), "killed by signal 9 (SIGKILL)");
     assert!(harness.wait().unwrap().success(), "everything was removed");
 }

@@ -9,15 +9,16 @@ use trellis_bootstrap::{
     ClusterRequest, DynError, NetworkControl, PortSpec, ProviderError,
     backend::{ContainerCluster, ContainerNode, LedgerEntry, SavedCopies},
 };
-use trellis_domain::NodeName;
+use trellis_domain::{NodeName, RunId};
 
 use crate::{
     DockerConfig,
-    engine::{self, BACKEND, PROJECT, labels, unusable},
+    engine::{self, PROJECT, labels, unusable},
     export,
     helper::Helpers,
     image::Images,
-    node::{Cluster, Node},
+    node::{Cluster, Node, network_of},
+    proxy::Proxies,
     removal::Removal,
 };
 
@@ -37,7 +38,7 @@ impl DockerCluster {
         helpers: Option<Helpers>,
     ) -> Result<Self, ProviderError> {
         let project = engine::project(&request.network);
-        let entry = LedgerEntry::record(&request.ledger, BACKEND, "project", &project)?;
+        let entry = engine::record(&request.ledger, &project)?;
         let cluster = Cluster {
             docker,
             images,
@@ -49,38 +50,45 @@ impl DockerCluster {
             created: Mutex::default(),
             reaches: request.reaches,
             helpers,
+            proxies: Proxies::read(),
+            hosts: Mutex::default(),
         };
         let opened = Self {
             cluster: Arc::new(cluster),
             entry,
         };
-        if let Err(error) = opened.create_network().await {
+        let cluster = &opened.cluster;
+        if let Err(error) = create_network(&cluster.docker, &cluster.run, &cluster.project).await {
             // The first error is the relevant one.
             opened.remove().await;
             return Err(error);
         }
         Ok(opened)
     }
+}
 
-    async fn create_network(&self) -> Result<(), ProviderError> {
-        let mut labels = labels(&self.cluster.run, &self.cluster.project);
-        labels.insert(
-            "com.docker.compose.network".to_owned(),
-            "default".to_owned(),
-        );
-        let network = NetworkCreateRequest {
-            name: self.cluster.network(),
-            labels: Some(labels),
-            ..NetworkCreateRequest::default()
-        };
-        let created = self.cluster.docker.create_network(network).await;
-        created.map(drop).map_err(|error| {
-            unusable(format!(
-                "cannot create a network ({}); remove unused networks with `trellis clean` and `docker network prune`, or run fewer scenarios in parallel",
-                readable::in_one_line(&error)
-            ))
-        })
-    }
+/// Creates the network of `project`.
+pub(crate) async fn create_network(
+    docker: &Docker,
+    run: &RunId,
+    project: &str,
+) -> Result<(), ProviderError> {
+    let mut labels = labels(run, project);
+    labels.insert(
+        "com.docker.compose.network".to_owned(),
+        "default".to_owned(),
+    );
+    let network = NetworkCreateRequest {
+        name: network_of(project),
+        labels: Some(labels),
+        ..NetworkCreateRequest::default()
+    };
+    docker.create_network(network).await.map(drop).map_err(|error| {
+        unusable(format!(
+            "cannot create a network ({}); remove unused networks with `trellis clean` and `docker network prune`, or run fewer scenarios in parallel",
+            readable::in_one_line(&error)
+        ))
+    })
 }
 
 #[async_trait]

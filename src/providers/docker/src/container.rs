@@ -6,7 +6,7 @@ use std::{
     collections::BTreeMap,
     fmt, io,
     path::PathBuf,
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
 
@@ -16,7 +16,7 @@ use bollard::{
     models::{ContainerInspectResponse, ContainerState},
     query_parameters::{KillContainerOptions, LogsOptions, WaitContainerOptions},
 };
-use futures::{StreamExt as _, TryStreamExt as _};
+use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use trellis_bootstrap::{
     Address, DynError, Instance, PortSpec, Transport,
     backend::{NodeProcess, NodeRun, RunEnd, Signal},
@@ -40,6 +40,8 @@ pub(crate) struct Container {
     /// The container of its network helper, which publishes them, if it has one.
     pub(crate) helper: Option<String>,
     pub(crate) run: NodeRun,
+    /// Added to the status of an end with exit code 0.
+    pub(crate) advice_on_success: OnceLock<&'static str>,
 }
 
 /// A port of a container that is published on the host.
@@ -113,6 +115,7 @@ impl Container {
             ports,
             helper,
             run: NodeRun::new(node, log),
+            advice_on_success: OnceLock::new(),
         })
     }
 
@@ -153,34 +156,65 @@ impl Container {
         let container = self.clone();
         let log = tokio::spawn(async move { container.write_log().await });
         let state = self.until_ended().await;
-        self.run
-            .finish(state.map_or_else(RunEnd::because, end_of), log)
-            .await;
+        let mut end = state.map_or_else(RunEnd::because, end_of);
+        if let Some(advice) = self.advice_on_success.get()
+            && end == RunEnd::of_code(0)
+        {
+            end.status = format!("{}; {advice}", end.status);
+        }
+        self.run.finish(end, log).await;
     }
 
     /// Copies the log until the container has ended.
     async fn write_log(&self) -> io::Result<()> {
-        let options = LogsOptions {
-            follow: true,
-            stdout: true,
-            stderr: true,
-            timestamps: true,
-            ..LogsOptions::default()
-        };
         loop {
-            let lines = self.docker.logs(&self.name, Some(options.clone()));
-            let lines = lines.map_ok(|line| line.into_bytes().to_vec());
-            let copied = self.run.log().copy(lines.map_err(io::Error::other)).await;
+            let (mut count, mut last) = (0, Vec::new());
+            let lines = self.lines(true, "all").inspect_ok(|line| {
+                count += 1;
+                last.clone_from(line);
+            });
+            let copied = self.run.log().copy(lines).await;
             // The stream also ends if the engine restarts.
             let has_ended = match self.inspect().await {
                 Ok(seen) => seen.state.and_then(|state| state.running) != Some(true),
                 Err(error) => is_missing(&error),
             };
             if has_ended {
-                return copied;
+                copied?;
+                return self.complete_log(count, &last).await;
             }
             tokio::time::sleep(RETRY_AFTER).await;
         }
+    }
+
+    /// An engine may close the stream of an ended container early. Appends the lines after the first `count`, which end with `last`.
+    async fn complete_log(&self, count: usize, last: &[u8]) -> io::Result<()> {
+        // Fails for a container that was removed, whose end is reported.
+        let Ok(end) = self.lines(false, "1").try_collect::<Vec<_>>().await else {
+            return Ok(());
+        };
+        if end.last().is_none_or(|end| end == last) {
+            return Ok(());
+        }
+        // The missing lines may have the timestamp of the last one.
+        self.run.log().change_source().await;
+        let rest = self.lines(false, "all").skip(count);
+        self.run.log().copy(rest).await
+    }
+
+    /// The last `tail` lines of the log, with their timestamps.
+    fn lines(&self, follow: bool, tail: &str) -> impl Stream<Item = io::Result<Vec<u8>>> + use<> {
+        let options = LogsOptions {
+            follow,
+            stdout: true,
+            stderr: true,
+            timestamps: true,
+            tail: tail.to_owned(),
+            ..LogsOptions::default()
+        };
+        let lines = self.docker.logs(&self.name, Some(options));
+        let lines = lines.map_ok(|line| line.into_bytes().to_vec());
+        lines.map_err(io::Error::other)
     }
 
     /// Waits for the end of the container, even if the engine restarts. The error is the reason for an unknown end.

@@ -1,6 +1,6 @@
 //! The deployer for Docker.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use async_trait::async_trait;
 use bollard::Docker;
@@ -14,13 +14,13 @@ use trellis_domain::{Capability, CapabilitySet};
 use crate::{
     DockerConfig,
     cluster::DockerCluster,
-    engine::{self, BACKEND, RUN, unusable},
+    engine::{self, BACKEND, Endpoint, RUN, unusable},
     helper::Helpers,
     image::{self, Images},
     removal::Removal,
 };
 
-/// Runs nodes as containers on the engine in `DOCKER_HOST`, or on the local one.
+/// Runs nodes as containers on the engine of the `docker` command.
 ///
 /// Containers keep running after the harness was killed. [`Deployer::reap`] finds them by the label of the run.
 #[derive(Debug, Default)]
@@ -44,7 +44,7 @@ impl DockerDeployer {
     }
 
     async fn docker(&self) -> Result<&Docker, ProviderError> {
-        self.docker.get_or_try_init(engine::connect).await
+        self.docker.get_or_try_init(engine::connect_for_nodes).await
     }
 }
 
@@ -80,18 +80,33 @@ impl Deployer for DockerDeployer {
     }
 
     async fn reap(&self, run: &AbandonedRun) -> Result<ReapReport, ReapError> {
-        let run = run.run();
-        let docker = match self.docker().await {
-            Ok(docker) => docker,
-            Err(error) => return ReapReport::default().into_result(run, vec![error.to_string()]),
-        };
-        let mut removal = Removal::run(docker, RUN, run.as_str()).await;
-        removal.repeat().await;
-        removal.done.into_result(run, removal.left)
+        let entries = run.left().iter().filter(|it| it.backend == BACKEND);
+        let mut engines: BTreeSet<_> = entries.map(|it| Endpoint::of_ledger_id(&it.id)).collect();
+        if engines.is_empty() {
+            engines.insert(None);
+        }
+        let (mut done, mut left) = (ReapReport::default(), Vec::new());
+        for endpoint in engines {
+            let docker = match endpoint {
+                Some(endpoint) => engine::connect_to(&endpoint).await,
+                None => engine::connect().await,
+            };
+            match docker {
+                Ok(docker) => {
+                    let mut removal = Removal::run(&docker, RUN, run.run().as_str()).await;
+                    removal.repeat().await;
+                    done.ended.extend(removal.done.ended);
+                    done.removed.extend(removal.done.removed);
+                    left.extend(removal.left);
+                }
+                Err(error) => left.push(error.to_string()),
+            }
+        }
+        done.into_result(run.run(), left)
     }
 
     async fn remove_images(&self) -> Result<Vec<String>, ProviderError> {
-        let removed = image::remove_all(self.docker().await?).await;
+        let removed = image::remove_all(&engine::connect().await?).await;
         removed.map_err(|error| unusable(readable::in_one_line(&error)))
     }
 

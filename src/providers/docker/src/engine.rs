@@ -1,10 +1,14 @@
 //! The connection to the Docker engine, its error messages, and the labels of our resources.
 
-use std::{collections::HashMap, env, fmt::Display, io};
+mod endpoint;
+
+use std::{collections::HashMap, fmt::Display, io, sync::Arc};
 
 use bollard::{ClientVersion, Docker, errors::Error};
-use trellis_bootstrap::{DynError, ProviderError};
+use trellis_bootstrap::{DynError, ProviderError, RunLedger, backend::LedgerEntry};
 use trellis_domain::RunId;
+
+pub(crate) use self::endpoint::Endpoint;
 
 /// The name of this backend in features, reports and ledgers.
 pub(crate) const BACKEND: &str = "docker";
@@ -22,15 +26,39 @@ const VERSION_MIN: ClientVersion = ClientVersion {
     minor_version: 41,
 };
 
-/// Connects to the engine in `DOCKER_HOST`, or to the local one.
+/// The engine of the `docker` command.
+pub(crate) async fn current() -> Result<&'static Endpoint, ProviderError> {
+    let found = tokio::task::spawn_blocking(Endpoint::current).await;
+    let found = found.map_err(|error| error.to_string()).flatten();
+    found.map_err(unusable)
+}
+
+/// Connects to the engine of the `docker` command.
 ///
 /// # Errors
 /// No engine, no permission for its socket, or an engine that is too old; each with advice.
 pub(crate) async fn connect() -> Result<Docker, ProviderError> {
-    let connecting = async { Docker::connect_with_defaults()?.negotiate_version().await };
+    connect_to(current().await?).await
+}
+
+/// Like [`connect`], for containers whose ports the harness must reach.
+pub(crate) async fn connect_for_nodes() -> Result<Docker, ProviderError> {
+    let endpoint = current().await?;
+    let is_here = tokio::task::spawn_blocking(|| endpoint.is_on_this_machine()).await;
+    if is_here.is_ok_and(|is_here| !is_here) {
+        return Err(unusable(format!(
+            "the engine at {endpoint} is on another machine, where the ports of nodes cannot be reached; run Trellis there, or choose another engine with `docker context use`"
+        )));
+    }
+    connect_to(endpoint).await
+}
+
+/// Like [`connect`], for any engine.
+pub(crate) async fn connect_to(endpoint: &Endpoint) -> Result<Docker, ProviderError> {
+    let connecting = async { endpoint.client()?.negotiate_version().await };
     let docker = connecting
         .await
-        .map_err(|error| unusable(unreachable(&error)))?;
+        .map_err(|error| unusable(unreachable(endpoint, &error)))?;
     let version = docker.client_version();
     if version < VERSION_MIN {
         return Err(unusable(format!(
@@ -40,13 +68,17 @@ pub(crate) async fn connect() -> Result<Docker, ProviderError> {
     Ok(docker)
 }
 
-fn unreachable(error: &Error) -> String {
-    let host = env::var("DOCKER_HOST").ok().filter(|host| !host.is_empty());
-    let host = host.unwrap_or_else(|| "unix:///var/run/docker.sock".to_owned());
+/// Adds `project` to the ledger, with its engine.
+pub(crate) fn record(ledger: &Arc<RunLedger>, project: &str) -> Result<LedgerEntry, ProviderError> {
+    let id = Endpoint::current().map_err(unusable)?.ledger_id(project);
+    LedgerEntry::record(ledger, BACKEND, "project", &id)
+}
+
+fn unreachable(host: &Endpoint, error: &Error) -> String {
     let advice = if io_kind(error) == Some(io::ErrorKind::PermissionDenied) {
         "add your user to its group with `sudo usermod -aG docker \"$USER\"` and log in again"
     } else {
-        "start Docker, or set DOCKER_HOST to its address"
+        "start Docker, or choose another engine with `docker context use` or DOCKER_HOST"
     };
     format!(
         "cannot connect to Docker at {host} ({}); {advice}",

@@ -11,7 +11,10 @@ use bollard::{
     errors::Error,
     query_parameters::{DownloadFromContainerOptions, UploadToContainerOptions},
 };
-use futures::{StreamExt as _, TryStreamExt as _, stream::BoxStream};
+use futures::{
+    StreamExt as _, TryStreamExt as _,
+    stream::{self, BoxStream},
+};
 use trellis_bootstrap::ArtifactFile;
 
 use crate::{engine::is_missing, owner::Owner};
@@ -20,6 +23,8 @@ use crate::{engine::is_missing, owner::Owner};
 pub(crate) const HOME: &str = "/trellis";
 pub(crate) const CONFIG: &str = "/trellis/config";
 pub(crate) const DATA: &str = "/trellis/data";
+
+type Download = BoxStream<'static, Result<Vec<u8>, Error>>;
 
 /// Writes `artifacts` to the configuration folder, for `owner`.
 ///
@@ -76,27 +81,68 @@ fn data_folder_mode(owner: Owner) -> u32 {
     if owner.may_change { 0o777 } else { 0o755 }
 }
 
-/// Copies the data folder between stopped containers, with its owners and modes.
-pub(crate) async fn copy_data(docker: &Docker, from: &str, to: &str) -> Result<(), Error> {
-    // The engine unpacks an archive only in a folder that exists.
-    let mut home = Archive::new(Owner::default());
-    home.folder(inside(HOME), 0o755)?;
-    home.upload(docker, to, "/").await?;
-    let data = download(docker, from, DATA).map_ok(Into::into);
-    let data = body_try_stream(data.map_err(io::Error::other));
-    docker.upload_to_container(to, target(HOME), data).await
+/// Copies the file or folder `name` in `folder` from one stopped container to another, with its owners and modes. Both must have `folder`.
+pub(crate) async fn copy(
+    docker: &Docker,
+    (from, to): (&str, &str),
+    folder: &str,
+    name: &str,
+) -> Result<(), Error> {
+    let path = format!("{folder}/{name}");
+    let mut archive = download(docker, from, &path);
+    let head = read_head(&mut archive).await?;
+    let mut destination = folder;
+    // Podman leaves out the name of a mount point.
+    if let Some(root) = first_header(&head)?.filter(|it| *it.path_bytes() == *b"/") {
+        let mut named = Archive::new(Owner::of_header(&root)?);
+        named.folder(name.as_ref(), root.mode()?)?;
+        named.upload(docker, to, folder).await?;
+        destination = &path;
+    }
+    let archive = stream::iter([Ok(head)]).chain(archive).map_ok(Into::into);
+    let archive = body_try_stream(archive.map_err(io::Error::other));
+    docker
+        .upload_to_container(to, target(destination), archive)
+        .await
+}
+
+/// Creates the folder `name` in `folder`.
+pub(crate) async fn create_folder(
+    docker: &Docker,
+    container: &str,
+    folder: &str,
+    name: &str,
+) -> Result<(), Error> {
+    let mut archive = Archive::new(Owner::default());
+    archive.folder(name.as_ref(), 0o755)?;
+    archive.upload(docker, container, folder).await
+}
+
+/// Reads enough of `archive` for [`first_header`].
+pub(crate) async fn read_head(archive: &mut Download) -> Result<Vec<u8>, Error> {
+    const HEAD_BYTES: usize = 8 << 10;
+    let mut head = Vec::new();
+    while head.len() < HEAD_BYTES
+        && let Some(part) = archive.try_next().await?
+    {
+        head.extend(part);
+    }
+    Ok(head)
+}
+
+/// The first entry of an archive, which is the file or folder that was requested.
+pub(crate) fn first_header(head: &[u8]) -> io::Result<Option<tar::Header>> {
+    let mut archive = tar::Archive::new(head);
+    let first = archive.entries()?.next().transpose()?;
+    Ok(first.map(|entry| entry.header().clone()))
 }
 
 /// The file or folder `path` of a container, as an archive.
-pub(crate) fn download(
-    docker: &Docker,
-    container: &str,
-    path: &str,
-) -> BoxStream<'static, Result<Vec<u8>, Error>> {
+pub(crate) fn download(docker: &Docker, container: &str, path: &str) -> Download {
     let path = path.to_owned();
     let options = DownloadFromContainerOptions { path };
     let archive = docker.download_from_container(container, Some(options));
-    archive.map_ok(Vec::from).boxed()
+    archive.map_ok(Vec::from).fuse().boxed()
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "the client takes an option")]

@@ -23,6 +23,7 @@ use trellis_bootstrap::NodeCommand;
 use crate::{
     engine::{connect, explain, is_conflict, is_missing},
     files::HOME,
+    registry::push,
 };
 
 /// The repository of all built images.
@@ -71,7 +72,7 @@ impl ContainerProgram {
     }
 }
 
-/// Chooses the images of nodes, and builds them on the engine in `DOCKER_HOST` or on the local one.
+/// Chooses the images of nodes, and builds them on the engine of the `docker` command.
 #[derive(Debug, Default)]
 pub struct Images {
     always_build: bool,
@@ -164,54 +165,13 @@ impl Images {
     }
 }
 
-/// Uses the `docker` command, which knows the credentials of the user.
-async fn push(image: &str) -> Result<(), String> {
-    let mut push = tokio::process::Command::new("docker");
-    let pushed = push.args(["push", image]).kill_on_drop(true).output().await;
-    let error = match pushed {
-        Ok(output) if output.status.success() => return Ok(()),
-        Ok(output) => String::from_utf8_lossy(&output.stderr).trim().to_owned(),
-        Err(error) => format!("cannot run docker: {error}"),
-    };
-    Err(format!(
-        "cannot push the image {image} ({error}); check --registry and `docker login`"
-    ))
-}
-
-async fn has(docker: &Docker, image: &str) -> Result<bool, String> {
+/// Whether the engine has `image`.
+pub(crate) async fn has(docker: &Docker, image: &str) -> Result<bool, String> {
     match docker.inspect_image(image).await {
         Ok(_) => Ok(true),
         Err(error) if is_missing(&error) => Ok(false),
         Err(error) => Err(readable::in_one_line(&error)),
     }
-}
-
-/// Pulls `image` if it is missing.
-///
-/// # Errors
-/// The reason, with advice.
-pub(crate) async fn pull(docker: &Docker, image: &str) -> Result<(), String> {
-    if has(docker, image).await? {
-        return Ok(());
-    }
-    // Without a tag, the engine would pull all tags.
-    let name = image.rsplit('/').next().unwrap_or(image);
-    let is_exact = name.contains(':') || name.contains('@');
-    let from = if is_exact {
-        image.to_owned()
-    } else {
-        format!("{image}:latest")
-    };
-    let options = CreateImageOptions {
-        from_image: Some(from),
-        ..CreateImageOptions::default()
-    };
-    let pulled = docker.create_image(Some(options), None, None);
-    let pulled = pulled.try_for_each(|_| async { Ok(()) }).await;
-    pulled.map_err(|error| {
-        let error = explain(&error);
-        format!("cannot pull the image {image} ({error}); try `docker pull {image}`, or run the program of this machine with --build-images")
-    })
 }
 
 /// Removes all built images that are not in use, and returns their names.

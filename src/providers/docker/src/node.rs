@@ -37,7 +37,9 @@ use crate::{
     export::Created,
     files::{CONFIG, DATA, HOME},
     helper::Helpers,
-    image::{ContainerProgram, Images, pull},
+    image::{ContainerProgram, Images},
+    proxy::Proxies,
+    registry::pull,
 };
 
 /// The shared state of all nodes of a cluster.
@@ -57,6 +59,9 @@ pub(crate) struct Cluster {
     pub(crate) reaches: Vec<String>,
     /// Set for a scenario with network faults.
     pub(crate) helpers: Option<Helpers>,
+    pub(crate) proxies: Option<Proxies>,
+    /// The host names of the placed nodes.
+    pub(crate) hosts: Mutex<Vec<String>>,
 }
 
 /// A placed node.
@@ -90,6 +95,7 @@ impl ContainerNode for Node {
     }
 
     async fn place(&self) -> Result<Placement, DynError> {
+        self.cluster.hosts.lock().await.push(self.host.clone());
         Ok(Placement {
             ports: self.ports.clone(),
             config_dir: CONFIG.into(),
@@ -172,8 +178,9 @@ impl Node {
     ) -> Result<(), DynError> {
         let StartRequest { command, files, .. } = request;
         self.remove_container(self.container.name()).await?;
+        self.create_volume().await?;
         let variables = command.env.keys().cloned().collect();
-        let body = self.body(command, program);
+        let mut body = self.body(command, program);
         let created = Created {
             node: self.name.clone(),
             host: self.host.clone(),
@@ -185,6 +192,10 @@ impl Node {
             .lock()
             .await
             .insert(self.name.clone(), created);
+        // Not in the exported file: they may have passwords, and Compose adds them by itself.
+        if let Some(proxies) = &self.cluster.proxies {
+            proxies.add_to(body.env.get_or_insert_default(), self.peer_hosts().await?);
+        }
         Box::pin(self.create_in_network(body)).await?;
         let detail = "cannot upload its files";
         self.upload(&files).await.map_err(failed(detail))
@@ -288,7 +299,7 @@ impl Node {
     }
 }
 
-fn network_of(project: &str) -> String {
+pub(crate) fn network_of(project: &str) -> String {
     format!("{project}_default")
 }
 

@@ -1,11 +1,14 @@
 //! The user that gets the files of a node, found without running anything in its container.
 
-use std::io::Read as _;
+use std::io::{self, Read as _};
 
 use bollard::{Docker, errors::Error, models::ContainerConfig};
 use futures::TryStreamExt as _;
 
-use crate::{engine::is_missing, files::download};
+use crate::{
+    engine::is_missing,
+    files::{HOME, download, first_header, read_head},
+};
 
 /// The user and group that run the program of an image.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -66,7 +69,7 @@ impl Owner {
         let mut folders = config.volumes.unwrap_or_default();
         folders.sort();
         folders.extend(config.working_dir);
-        folders.retain(|folder| !["", "/", crate::files::HOME].contains(&folder.as_str()));
+        folders.retain(|folder| !["", "/", HOME].contains(&folder.as_str()));
         for folder in folders {
             match Self::of_path(docker, container, &folder).await {
                 Ok(Some(owner)) if owner.uid != 0 => return Ok(Some(owner)),
@@ -79,22 +82,20 @@ impl Owner {
 
     /// Reads only the first entry of the archive of `path`.
     async fn of_path(docker: &Docker, container: &str, path: &str) -> Result<Option<Self>, Error> {
-        const HEAD_BYTES_MAX: usize = 8 << 10;
-        let (mut archive, mut head) = (download(docker, container, path), Vec::new());
-        while head.len() < HEAD_BYTES_MAX
-            && let Some(part) = archive.try_next().await?
-        {
-            head.extend(part);
-        }
-        let mut head = tar::Archive::new(head.as_slice());
-        let Some(first) = head.entries()?.next().transpose()? else {
-            return Ok(None);
-        };
-        Ok(Some(Self {
-            uid: first.header().uid()?,
-            gid: first.header().gid()?,
+        let head = read_head(&mut download(docker, container, path)).await?;
+        Ok(first_header(&head)?
+            .as_ref()
+            .map(Self::of_header)
+            .transpose()?)
+    }
+
+    /// The owner of an entry of an archive.
+    pub(crate) fn of_header(header: &tar::Header) -> io::Result<Self> {
+        Ok(Self {
+            uid: header.uid()?,
+            gid: header.gid()?,
             may_change: false,
-        }))
+        })
     }
 }
 

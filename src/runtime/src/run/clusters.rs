@@ -160,6 +160,11 @@ impl Run {
         mut plan: ClusterPlan,
         journal: &Journal,
     ) -> Result<(), BootstrapError> {
+        if let Some(own) = plan.app.own_deployer(self.request.deployer.name()) {
+            plan.deployer = Some(own);
+            // It must join the network for faults, or refuse.
+            plan.faults.network |= plan.fault_deployer.is_some();
+        }
         self.prepare_faults(&mut plan)?;
         // Borrowed nodes have their own.
         if !plan.dependencies.is_empty() && !plan.spec.sources.managed().is_empty() {

@@ -154,7 +154,7 @@ async fn discover(docker: &Docker, containers: &[Container]) -> Result<Discovery
             continue;
         }
         let details = docker.inspect_container(&container.name, None).await?;
-        let ports = ports(&published(&details), &[])?;
+        let ports = ports(published(&details), &[])?;
         let addresses = all_addresses(&container.name, &ports, &details).into_iter();
         let endpoints = addresses.map(|(name, address)| address.endpoint(name));
         found.nodes.push(DiscoveredNode {

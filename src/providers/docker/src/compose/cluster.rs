@@ -1,7 +1,7 @@
 //! One copy of a Compose project: Compose creates its containers and starts them in the order of their dependencies; all later operations use the engine directly.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, HashMap},
     net::{Ipv4Addr, SocketAddr},
     sync::Arc,
 };
@@ -12,7 +12,7 @@ use bollard::{
     models::{ContainerStateStatusEnum as Status, HealthStatusEnum},
 };
 use serde_json::Value;
-use tokio::sync::OnceCell;
+use tokio::sync::{Mutex, OnceCell};
 use trellis_bootstrap::{
     ArtifactFile, ClusterRequest, DynError, Instance, NetworkControl, NodeAction, NodePort,
     Placement, PortSpec, Probe, ProviderError,
@@ -24,16 +24,21 @@ use trellis_domain::{NodeName, Operation};
 use super::{
     command,
     endpoints::{container_endpoint, ports},
+    health,
     helpers::helper_of,
     model::ServiceContainer,
+    mounts,
     services::readiness,
 };
 use crate::{
     container::Container,
-    engine::{BACKEND, PROJECT, unusable},
+    engine::{self, PROJECT, SERVICE, explain, unusable},
     helper::Helpers,
     removal::Removal,
 };
+
+/// For a node that ends with exit code 0.
+const JOB_ADVICE: &str = r#"if the service is a job, give it the label trellis.node: "false""#;
 
 /// The resources of one copy.
 pub(super) struct ComposeCluster {
@@ -50,7 +55,8 @@ struct ProjectCopy {
     docker: Docker,
     project: String,
     /// The model of the copy, for the standard input of Compose.
-    model: Vec<u8>,
+    model: Mutex<Value>,
+    labels: HashMap<String, String>,
     builds: bool,
     helpers: Option<Helpers>,
     services: BTreeMap<NodeName, Service>,
@@ -86,7 +92,7 @@ impl ComposeCluster {
                 .iter()
                 .filter(|port| port.is_tcp())
                 .map(|port| port.target);
-            let ports = ports(&numbers.collect(), &it.ports);
+            let ports = ports(numbers, &it.ports);
             let ports = ports.map_err(|error| unusable(format!("port of {}: {error}", it.name)))?;
             let name = format!("{project}-{}", it.suffix);
             let log = log_file(&request.logs, &it.name);
@@ -104,14 +110,19 @@ impl ComposeCluster {
                 ),
                 is_node: it.is_node,
             };
+            service
+                .container
+                .advice_on_success
+                .get_or_init(|| JOB_ADVICE);
             services.insert(it.name.clone(), service);
         }
-        let entry = LedgerEntry::record(&request.ledger, BACKEND, "project", &project)?;
+        let entry = engine::record(&request.ledger, &project)?;
         let mut all = model["services"].as_object().into_iter().flatten();
         let copy = Arc::new(ProjectCopy {
             docker,
+            labels: engine::labels(entry.run(), &project),
             project,
-            model: model.to_string().into_bytes(),
+            model: Mutex::new(model.clone()),
             builds: all.any(|(_, service)| service["build"].is_object()),
             helpers,
             services,
@@ -124,7 +135,8 @@ impl ComposeCluster {
 
 impl ProjectCopy {
     async fn compose(&self, subcommand: &'static str) -> Result<(), String> {
-        let done = command::run(&self.project, self.model.clone(), subcommand).await;
+        let model = self.model.lock().await.to_string().into_bytes();
+        let done = command::run(&self.project, model, subcommand).await;
         done.map_err(|error| readable::in_one_line(&error))
     }
 
@@ -134,7 +146,30 @@ impl ProjectCopy {
             // First, since other services may use the images, too.
             self.compose("build").await?;
         }
-        self.compose("create").await
+        let mut model = self.model.lock().await;
+        let replaced = mounts::replace(&self.docker, &self.project, &self.labels, &mut model).await;
+        replaced.map_err(|error| format!("cannot copy mounted folders: {}", explain(&error)))?;
+        drop(model);
+        self.compose("create").await?;
+        if self.shorten_health_checks().await? {
+            // Replaces only the changed containers.
+            self.compose("create").await?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the model changed.
+    async fn shorten_health_checks(&self) -> Result<bool, String> {
+        let (mut model, mut has_changed) = (self.model.lock().await, false);
+        for Service { container, .. } in self.services.values() {
+            let seen = container.inspect().await.map_err(|error| explain(&error))?;
+            let config = seen.config.unwrap_or_default();
+            let name = config.labels.and_then(|mut labels| labels.remove(SERVICE));
+            if let Some((name, check)) = name.zip(config.healthcheck) {
+                has_changed |= health::shorten(&mut model["services"][name], &check);
+            }
+        }
+        Ok(has_changed)
     }
 
     /// Starts everything, and follows the containers that were started.

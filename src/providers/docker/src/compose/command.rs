@@ -8,6 +8,8 @@ use std::{
 
 use thiserror::Error;
 
+use crate::engine::Endpoint;
+
 /// Why a `docker compose` command failed.
 #[derive(Debug, Error)]
 pub(super) enum CommandError {
@@ -64,8 +66,13 @@ pub(super) async fn run(
     finish(subcommand, output).map(drop)
 }
 
+/// The `docker` command for the engine of the run. If that is unknown, the command reports why.
+fn docker() -> Command {
+    Endpoint::current().map_or_else(|_| Command::new("docker"), Endpoint::command)
+}
+
 fn compose() -> Command {
-    let mut command = Command::new("docker");
+    let mut command = docker();
     command.args(["compose", "--ansi", "never", "--progress", "plain"]);
     // It would change the names of containers.
     command.env_remove("COMPOSE_COMPATIBILITY");
@@ -91,7 +98,7 @@ fn finish(subcommand: &'static str, output: io::Result<Output>) -> Result<Output
 
 /// Checks that an engine answers. Blocks. The error is the last line of `docker version`.
 pub(super) fn find_engine() -> Result<(), String> {
-    let mut command = Command::new("docker");
+    let mut command = docker();
     command.args(["version", "--format", "{{.Server.Version}}"]);
     let output = command.stdin(Stdio::null()).output();
     let output = output.map_err(|error| error.to_string())?;

@@ -15,19 +15,19 @@ use crate::container::{PublishedPort, addresses};
 /// The endpoint with the name of the container. It also identifies services without ports.
 const CONTAINER: &str = "container";
 
-/// The endpoints of the TCP ports `numbers`.
+/// The endpoints of the TCP ports `numbers`, which are in the order of the file.
 ///
 /// A port has the name that the file gives it. Without one, the first is `http`, the port of requests that name none, and each other is `tcp-9000`.
 ///
 /// # Errors
 /// A port name that is not valid for an endpoint.
 pub(super) fn ports(
-    numbers: &BTreeSet<u16>,
+    numbers: impl IntoIterator<Item = u16>,
     specified: &[ServicePort],
 ) -> Result<Vec<PublishedPort>, DynError> {
     let mut is_first = true;
-    let port = |number: &u16| {
-        let specified = specified.iter().find(|port| port.target == *number);
+    let port = |number: u16| {
+        let specified = specified.iter().find(|port| port.target == number);
         let (name, protocol) = specified.map_or((None, None), |port| {
             (port.name.clone(), port.app_protocol.clone())
         });
@@ -42,7 +42,9 @@ pub(super) fn ports(
             inside: format!("{number}/tcp"),
         })
     };
-    numbers.iter().map(port).collect()
+    let mut seen = BTreeSet::new();
+    let numbers = numbers.into_iter().filter(|number| seen.insert(*number));
+    numbers.map(port).collect()
 }
 
 /// The TCP ports that a container publishes.
@@ -106,7 +108,7 @@ mod tests {
             protocol: None,
             app_protocol: Some("https".to_owned()),
         };
-        let ports = ports(&published(&container), &[admin]).unwrap();
+        let ports = ports(published(&container), &[admin]).unwrap();
         let addresses = all_addresses("shop-Web_1", &ports, &container);
         let shown = addresses.iter().map(|(name, address)| {
             let endpoint = address.endpoint(name.clone()).unwrap();

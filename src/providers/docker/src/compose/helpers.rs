@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value, json};
 use trellis_network::HelperMode;
 
+use super::isolation::image_name;
 use crate::image::ContainerProgram;
 
 /// The keys of a service that belong to its network namespace.
@@ -94,7 +95,7 @@ fn expand_replicas(
         let count = take(&mut service, "scale").or(deployed).unwrap_or(1);
         if service["build"].is_object() {
             // The name that other services of the copy know it by.
-            service["image"] = json!(format!("{project}-{name}"));
+            service["image"] = json!(image_name(project, &name));
         }
         let copies = replicas.entry(name.clone()).or_default();
         for number in 1..=count {

@@ -1,6 +1,6 @@
 //! Isolation: a copy of a Compose project runs next to the original and to other copies.
 //!
-//! Resources that copies would share are replaced, or rejected if a replacement would change the project.
+//! Resources that copies would share are replaced; see `mounts` for folders, and `obstacles` for those that cannot be.
 
 use serde_json::{Map, Value, json};
 use trellis_domain::RunId;
@@ -9,56 +9,21 @@ use crate::engine;
 
 type Object = Map<String, Value>;
 
-/// Describes the resources that copies would share and that cannot be replaced.
-pub(super) fn shared(model: &Value) -> Vec<String> {
-    let mut shared = Vec::new();
-    for (name, service) in entries(model, "services") {
-        let mut refuse = |reason: String| shared.push(format!("service {name:?} {reason}"));
-        for key in ["network_mode", "pid", "ipc"] {
-            let value = service[key].as_str().unwrap_or_default();
-            if value.starts_with("container:") || (value, key) == ("host", "network_mode") {
-                refuse(format!("has {key}: {value:?}"));
-            }
-        }
-        if service["external_links"].is_array() {
-            refuse("has external_links".to_owned());
-        }
-        let volumes_from = service["volumes_from"].as_array().into_iter().flatten();
-        if volumes_from
-            .filter_map(Value::as_str)
-            .any(|from| from.starts_with("container:"))
-        {
-            refuse("has volumes of a container of another project".to_owned());
-        }
-        for (network, settings) in entries(service, "networks") {
-            for key in ["ipv4_address", "ipv6_address"] {
-                if let Some(address) = settings[key].as_str() {
-                    refuse(format!(
-                        "has the fixed address {address} in network {network:?}"
-                    ));
-                }
-            }
-        }
-    }
-    for (kind, section) in [("network", "networks"), ("volume", "volumes")] {
-        for (name, settings) in entries(model, section) {
-            if settings["external"] == true {
-                shared.push(format!("{kind} {name:?} is external"));
-            } else if let Some(device) = settings["driver_opts"]["device"].as_str() {
-                shared.push(format!("{kind} {name:?} is on the device {device:?}"));
-            }
-        }
-    }
-    shared
-}
-
-/// Removes fixed names, host ports, subnets and restart policies, and makes folders of this machine read-only.
+/// Removes fixed names, host ports, subnets, log drivers and restart policies.
 ///
 /// The copy is called `project`; everything that it creates has the label of `run`.
 pub(super) fn isolate(mut model: Value, project: &str, run: &RunId) -> Value {
     let label = json!({ engine::RUN: run.as_str() });
     let built = built_images(&model, project);
+    keep_host_names(&mut model);
     for service in objects_mut(&mut model, "services") {
+        // Another log driver would send the log to the servers of the original.
+        if service
+            .get("logging")
+            .is_some_and(|it| it["driver"] != "none")
+        {
+            service.remove("logging");
+        }
         for fixed in ["container_name", "profiles"] {
             service.remove(fixed);
         }
@@ -72,7 +37,7 @@ pub(super) fn isolate(mut model: Value, project: &str, run: &RunId) -> Value {
             add(build, "labels", &label);
             // The original could use images with these names.
             build.remove("tags");
-            service.remove("image");
+            build.remove("cache_to");
         } else if let Some(image) = service.get_mut("image") {
             let own = built.iter().find(|(name, _)| image == name);
             if let Some((_, own)) = own {
@@ -83,11 +48,10 @@ pub(super) fn isolate(mut model: Value, project: &str, run: &RunId) -> Value {
             port.remove("published");
             port.insert("host_ip".to_owned(), json!("127.0.0.1"));
         }
-        for mount in items_mut(service, "volumes") {
-            if mount.get("type").is_some_and(|kind| kind == "bind") {
-                mount.insert("read_only".to_owned(), json!(true));
-                mount.insert("bind".to_owned(), json!({"create_host_path": false}));
-            }
+    }
+    for (name, service) in model["services"].as_object_mut().into_iter().flatten() {
+        if service["build"].is_object() {
+            service["image"] = json!(image_name(project, name));
         }
     }
     for section in ["networks", "volumes"] {
@@ -95,10 +59,43 @@ pub(super) fn isolate(mut model: Value, project: &str, run: &RunId) -> Value {
             settings.remove("name");
             settings.remove("ipam");
             add(settings, "labels", &label);
+            if let Some(Value::Object(options)) = settings.get_mut("driver_opts") {
+                options.remove("com.docker.network.bridge.name");
+            }
+            if settings.get("enable_ipv6") == Some(&json!(true)) {
+                // Engines before 27 choose no IPv6 subnet by themselves.
+                let [a, b, c] = [(); 3].map(|()| fastrand::u16(..));
+                let subnet = format!("fd00:{a:x}:{b:x}:{c:x}::/64");
+                settings.insert("ipam".to_owned(), json!({"config": [{"subnet": subnet}]}));
+            }
         }
     }
     model["name"] = json!(project);
     model
+}
+
+/// Services may call each other by the names of their containers, so those become aliases.
+fn keep_host_names(model: &mut Value) {
+    let original = model["name"].as_str().unwrap_or_default().to_owned();
+    for (name, service) in model["services"].as_object_mut().into_iter().flatten() {
+        let replicas = [&service["scale"], &service["deploy"]["replicas"]];
+        if replicas.iter().any(|count| count.as_u64() > Some(1)) {
+            continue;
+        }
+        let host = service["container_name"].as_str().map(str::to_owned);
+        let host = host.unwrap_or_else(|| format!("{original}-{name}-1"));
+        for network in objects_mut(service, "networks") {
+            let aliases = network.entry("aliases").or_insert_with(|| json!([]));
+            if let Value::Array(aliases) = aliases {
+                aliases.push(json!(host));
+            }
+        }
+    }
+}
+
+/// The name of the image that the copy `project` builds for `service`.
+pub(super) fn image_name(project: &str, service: &str) -> String {
+    format!("{project}-{}", service.to_ascii_lowercase())
 }
 
 /// The names of built images in the file, with their names in the copy.
@@ -107,7 +104,7 @@ fn built_images(model: &Value, project: &str) -> Vec<(String, String)> {
     built
         .filter_map(|(name, service)| {
             let image = service["image"].as_str()?;
-            Some((image.to_owned(), format!("{project}-{name}")))
+            Some((image.to_owned(), image_name(project, name)))
         })
         .collect()
 }
@@ -120,12 +117,18 @@ fn add(parent: &mut Object, key: &str, label: &Value) {
     }
 }
 
-fn entries<'a>(parent: &'a Value, key: &str) -> impl Iterator<Item = (&'a String, &'a Value)> {
+pub(super) fn entries<'a>(
+    parent: &'a Value,
+    key: &str,
+) -> impl Iterator<Item = (&'a String, &'a Value)> {
     parent[key].as_object().into_iter().flatten()
 }
 
 /// The objects at `key`. An entry without settings becomes an empty one.
-fn objects_mut<'a>(parent: &'a mut Value, key: &str) -> impl Iterator<Item = &'a mut Object> {
+pub(super) fn objects_mut<'a>(
+    parent: &'a mut Value,
+    key: &str,
+) -> impl Iterator<Item = &'a mut Object> {
     let section = parent.get_mut(key).and_then(Value::as_object_mut);
     section.into_iter().flatten().filter_map(|(_, value)| {
         if value.is_null() {
@@ -135,7 +138,10 @@ fn objects_mut<'a>(parent: &'a mut Value, key: &str) -> impl Iterator<Item = &'a
     })
 }
 
-fn items_mut<'a>(parent: &'a mut Object, key: &str) -> impl Iterator<Item = &'a mut Object> {
+pub(super) fn items_mut<'a>(
+    parent: &'a mut Object,
+    key: &str,
+) -> impl Iterator<Item = &'a mut Object> {
     let items = parent.get_mut(key).and_then(Value::as_array_mut);
     items.into_iter().flatten().filter_map(Value::as_object_mut)
 }
@@ -143,6 +149,11 @@ fn items_mut<'a>(parent: &'a mut Object, key: &str) -> impl Iterator<Item = &'a 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn shared(model: &Value) -> Vec<String> {
+        let found = crate::compose::obstacles::shared(model).into_iter();
+        found.map(|obstacle| obstacle.reason).collect()
+    }
 
     /// A project with everything fixed.
     fn fixed() -> Value {
@@ -188,7 +199,6 @@ mod tests {
         let services = &copy["services"];
         assert_eq!(services["worker"]["image"], "copy-web");
         assert_eq!(services["db"]["ports"][0]["host_ip"], "127.0.0.1");
-        assert_eq!(services["db"]["volumes"][1]["read_only"], true);
         let db = &services["db"];
         for labelled in [
             db,

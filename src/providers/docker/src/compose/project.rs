@@ -21,8 +21,9 @@ use super::{
     cluster::ComposeCluster,
     command::{self, CommandError},
     helpers::{add_helpers, obstacles},
-    isolation::{isolate, shared},
+    isolation::isolate,
     model::{Model, ServiceContainer},
+    obstacles::shared,
 };
 use crate::{engine, helper::Helpers, image::Images};
 
@@ -60,7 +61,7 @@ impl ClusterFiles for ComposeFiles {
         if let Err(message) = engine {
             return Err(unavailable("a running Docker engine", message.clone()));
         }
-        let project = ComposeProject::parse(&config).map_err(ClusterFileError::Invalid)?;
+        let project = ComposeProject::parse(&config, files).map_err(ClusterFileError::Invalid)?;
         let nodes = project.containers.iter().filter(|it| it.is_node);
         let described = DescribedCluster {
             app: self.application().name().clone(),
@@ -84,9 +85,10 @@ struct ComposeProject {
 }
 
 impl ComposeProject {
-    fn parse(config: &[u8]) -> Result<Self, DynError> {
+    fn parse(config: &[u8], files: &[PathBuf]) -> Result<Self, DynError> {
         let model: Value = serde_json::from_slice(config)?;
         let shared = shared(&model);
+        let shared: Vec<String> = shared.iter().map(|it| it.describe(files)).collect();
         if !shared.is_empty() {
             let message = format!(
                 "a copy of the project would share resources with other copies:\n  {}\nchange that in a second file for tests, and name both, such as \"compose.yaml:compose.test.yaml\"",
@@ -120,7 +122,7 @@ impl Deployer for ComposeProject {
     }
 
     async fn check(&self) -> Result<(), ProviderError> {
-        let docker = engine::connect().await?;
+        let docker = engine::connect_for_nodes().await?;
         match &self.helpers {
             Some(helpers) => helpers.check(&docker).await,
             None => Ok(()),
@@ -147,7 +149,7 @@ impl Deployer for ComposeProject {
     }
 
     async fn open(&self, request: ClusterRequest) -> Result<Arc<dyn NodeControl>, ProviderError> {
-        let docker = engine::connect().await?;
+        let docker = engine::connect_for_nodes().await?;
         let project = engine::project(&request.network);
         let mut model = isolate(self.model.clone(), &project, request.ledger.run());
         if let Some(helpers) = &self.helpers {

@@ -4,7 +4,7 @@ use std::sync::{MutexGuard, PoisonError};
 
 use bollard::{
     errors::Error,
-    models::{ContainerCreateBody, HostConfig, Mount, MountType, MountVolumeOptions},
+    models::{ContainerCreateBody, HostConfig, Mount, MountType, VolumeCreateRequest},
     query_parameters::RemoveVolumeOptions,
 };
 use trellis_bootstrap::{ArtifactFile, DynError};
@@ -13,7 +13,7 @@ use trellis_domain::NodeName;
 use super::Node;
 use crate::{
     engine::{failed, is_missing, labels},
-    files::{DATA, copy_data, upload_config, upload_data},
+    files::{DATA, HOME, copy, upload_config, upload_data},
     owner::Owner,
 };
 
@@ -47,16 +47,27 @@ impl Node {
         Ok(())
     }
 
-    /// The data volume, which is created with the first container.
+    /// Creates the data volume, unless it exists. Podman would create it without labels.
+    pub(super) async fn create_volume(&self) -> Result<(), DynError> {
+        if self.data_state().is_prepared {
+            return Ok(());
+        }
+        let request = VolumeCreateRequest {
+            name: Some(self.volume()),
+            labels: Some(labels(&self.cluster.run, &self.cluster.project)),
+            ..VolumeCreateRequest::default()
+        };
+        let created = self.cluster.docker.create_volume(request).await;
+        created
+            .map(drop)
+            .map_err(failed("cannot create its volume"))
+    }
+
     pub(super) fn data_mount(&self) -> Mount {
         Mount {
             typ: Some(MountType::VOLUME),
             source: Some(self.volume()),
             target: Some(DATA.to_owned()),
-            volume_options: Some(MountVolumeOptions {
-                labels: Some(labels(&self.cluster.run, &self.cluster.project)),
-                ..MountVolumeOptions::default()
-            }),
             ..Mount::default()
         }
     }
@@ -68,11 +79,16 @@ impl Node {
     /// Copies the data to a container that is never started.
     pub(super) async fn save(&self, label: &str) -> Result<(), DynError> {
         let (docker, container) = (&self.cluster.docker, self.container.name());
-        let copy = format!("{container}-copy-{:08x}", fastrand::u32(..));
-        self.create_idle(&copy, container, None).await?;
-        let copied = copy_data(docker, container, &copy).await;
+        let saved = format!("{container}-copy-{:08x}", fastrand::u32(..));
+        // A volume without a name is removed with its container.
+        let volume = Mount {
+            source: None,
+            ..self.data_mount()
+        };
+        self.create_idle(&saved, container, volume).await?;
+        let copied = copy(docker, (container, &saved), HOME, "data").await;
         copied.map_err(failed("cannot copy its data"))?;
-        match self.cluster.copies.insert(label, &self.name, copy) {
+        match self.cluster.copies.insert(label, &self.name, saved) {
             Some(replaced) => self.remove_container(&replaced).await,
             None => Ok(()),
         }
@@ -80,7 +96,7 @@ impl Node {
 
     /// Replaces the data by the copy of `source`.
     pub(super) async fn restore(&self, label: &str, source: &NodeName) -> Result<(), DynError> {
-        let copy = self.cluster.copies.find(label, source)?;
+        let saved = self.cluster.copies.find(label, source)?;
         let (docker, container) = (&self.cluster.docker, self.container.name());
         self.remove_container(container).await?;
         let volume = self.volume();
@@ -89,21 +105,18 @@ impl Node {
             Err(error) if is_missing(&error) => {}
             other => other.map_err(failed("cannot remove its data"))?,
         }
-        let data = Some(vec![self.data_mount()]);
-        self.create_idle(container, &copy, data).await?;
-        let copied = copy_data(docker, &copy, container).await;
+        self.data_state().is_prepared = false;
+        self.create_volume().await?;
+        self.create_idle(container, &saved, self.data_mount())
+            .await?;
+        let copied = copy(docker, (&saved, container), HOME, "data").await;
         copied.map_err(failed("cannot restore the copy"))?;
         self.data_state().is_prepared = true;
         Ok(())
     }
 
     /// Creates a container with the image of the container `like`, which is never started.
-    async fn create_idle(
-        &self,
-        name: &str,
-        like: &str,
-        mounts: Option<Vec<Mount>>,
-    ) -> Result<(), DynError> {
+    async fn create_idle(&self, name: &str, like: &str, data: Mount) -> Result<(), DynError> {
         let seen = self.cluster.docker.inspect_container(like, None);
         let detail = format!("cannot inspect container {like}");
         let seen = seen.await.map_err(failed(detail))?;
@@ -112,7 +125,7 @@ impl Node {
             entrypoint: Some(vec!["never-run".to_owned()]),
             labels: Some(labels(&self.cluster.run, &self.cluster.project)),
             host_config: Some(HostConfig {
-                mounts,
+                mounts: Some(vec![data]),
                 ..HostConfig::default()
             }),
             ..ContainerCreateBody::default()

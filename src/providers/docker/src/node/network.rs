@@ -1,11 +1,14 @@
 //! Puts the container of a node into its networks: directly, or through its network helper.
 
-use bollard::models::{ContainerCreateBody, NetworkConnectRequest};
+use bollard::{
+    models::{ContainerCreateBody, NetworkConnectRequest},
+    query_parameters::ListContainersOptions,
+};
 use trellis_bootstrap::DynError;
 
 use super::{Node, network_of};
 use crate::{
-    engine::{failed, labels, project},
+    engine::{PROJECT, SERVICE, failed, labels, project},
     helper::Helpers,
 };
 
@@ -31,6 +34,25 @@ impl Node {
         config.network_mode = Some(format!("container:{helper}"));
         config.port_bindings = None;
         self.create_container(name, body).await
+    }
+
+    /// The host names of the nodes that it can reach now.
+    pub(super) async fn peer_hosts(&self) -> Result<Vec<String>, DynError> {
+        let mut hosts = self.cluster.hosts.lock().await.clone();
+        for other in &self.cluster.reaches {
+            let label = format!("{PROJECT}={}", project(other));
+            let options = ListContainersOptions {
+                filters: Some([("label".to_owned(), vec![label])].into()),
+                ..ListContainersOptions::default()
+            };
+            let found = self.cluster.docker.list_containers(Some(options)).await;
+            for container in found.map_err(failed("cannot list the nodes that it needs"))? {
+                let names = container.names.into_iter().flatten();
+                hosts.extend(names.map(|name| name.trim_start_matches('/').to_owned()));
+                hosts.extend(container.labels.and_then(|mut it| it.remove(SERVICE)));
+            }
+        }
+        Ok(hosts)
     }
 
     async fn start_helper(
