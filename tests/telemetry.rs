@@ -193,3 +193,43 @@ async fn a_run_is_exported_as_one_trace_with_metrics() {
     refused.assert(1, &["cannot export to the OTLP/HTTP receiver", "404"]);
     assert!(!format!("{refused:?}").contains("secret-key"));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn the_standard_variables_of_opentelemetry_apply() {
+    let (sender, received) = mpsc::channel();
+    let receive = async move |body: Bytes| sender.send(body).unwrap();
+    let routes = Router::new().route("/v1/traces", post(receive));
+    let routes = routes.route("/v1/metrics", post(async || ()));
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(axum::serve(listener, routes).into_future());
+    let trellis = TrellisCommand::new(env!("CARGO_BIN_EXE_trellis-command"));
+    let app = concat!(include_str!("support/sleeper.toml"), "ready = []");
+    trellis.write("apps/sleeper.toml", app);
+    trellis.write_scenario("Given a cluster of 1 node");
+    // The names of the services that were exported, and the messages of the run.
+    let run = |path: &str, variables: &[(&str, &str)]| {
+        let mut test = trellis.command(&["test"]);
+        test.env("OTEL_EXPORTER_OTLP_ENDPOINT", format!("{url}{path}"));
+        let output = test.envs(variables.iter().copied()).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let requests = received.try_iter();
+        let spans = requests.flat_map(|it| {
+            ExportTraceServiceRequest::decode(it)
+                .unwrap()
+                .resource_spans
+        });
+        let attributes = spans.flat_map(|it| it.resource.unwrap().attributes);
+        let names: Vec<_> = attributes.filter(|it| it.key == "service.name").collect();
+        (
+            format!("{names:?}"),
+            String::from_utf8(output.stderr).unwrap(),
+        )
+    };
+    assert!(run("", &[]).0.contains("\"trellis\""));
+    let (names, _) = run("/v1/traces", &[("OTEL_SERVICE_NAME", "nightly")]);
+    assert!(names.contains("\"nightly\""), "{names}");
+    assert_eq!(run("", &[("OTEL_SDK_DISABLED", "true")]).0, "[]");
+    let (_, messages) = run("/wrong", &[]);
+    assert!(messages.contains("warning: cannot export"), "{messages}");
+}

@@ -1,6 +1,6 @@
 //! Exports the spans and metrics of a run by OTLP over HTTP.
 
-use std::{fmt::Display, mem, path::Path, time::Duration};
+use std::{env, fmt::Display, mem, path::Path, time::Duration};
 
 use async_trait::async_trait;
 use opentelemetry::{
@@ -29,22 +29,56 @@ const ANSWER_BYTES_MAX: usize = 1 << 20;
 /// The maximum number of spans in one request.
 const SPANS_MAX: usize = 512;
 
+const TRACES: &str = "/v1/traces";
+const METRICS: &str = "/v1/metrics";
+const GRPC_PORT: u16 = 4317;
+
 /// Exports the run in `folder` to the receiver at `url`, and returns after the last event of the run.
+///
+/// `url` may end with the path of traces or metrics. With `OTEL_SDK_DISABLED=true`, nothing is exported.
 ///
 /// # Errors
 /// A receiver that rejects data, or events that cannot be read.
 pub async fn export(url: &Url, folder: &Path) -> Result<(), PublishError> {
-    let (url, events) = (NodeUrl::from(url), EventReader::open(folder)?);
+    if env::var("OTEL_SDK_DISABLED").is_ok_and(|it| it.eq_ignore_ascii_case("true")) {
+        return Ok(());
+    }
+    let advice = match url.port() {
+        Some(GRPC_PORT) => "; port 4317 is usually for gRPC, and 4318 for HTTP",
+        _ => "",
+    };
+    let (url, events) = (
+        NodeUrl::from(without_signal(url)),
+        EventReader::open(folder)?,
+    );
     let shown = url.to_string();
     let failed = |error: &dyn Display| PublishError::Export {
         url: shown.clone(),
-        reason: error.to_string(),
+        reason: format!("{error}{advice}"),
     };
     // The exporters block their thread between retries.
     let exported = spawn_blocking(move || follow(url, events)).await;
     exported
         .map_err(|error| failed(&error))?
         .map_err(|error| failed(&error))
+}
+
+fn without_signal(url: &Url) -> Url {
+    let (mut base, path) = (url.clone(), url.path().trim_end_matches('/'));
+    if let Some(path) = path.strip_suffix(TRACES).or(path.strip_suffix(METRICS)) {
+        base.set_path(path);
+    }
+    base
+}
+
+/// The service is `trellis`, unless the standard variables name one.
+fn resource() -> Resource {
+    let detected = Resource::builder().build();
+    let name = detected.get(&"service.name".into());
+    if name.is_some_and(|name| !name.as_str().starts_with("unknown_service")) {
+        return detected;
+    }
+    Resource::builder().with_service_name("trellis").build()
 }
 
 fn follow(url: NodeUrl, mut events: EventReader) -> Result<(), HttpError> {
@@ -54,16 +88,16 @@ fn follow(url: NodeUrl, mut events: EventReader) -> Result<(), HttpError> {
         http: node_http::client(),
         runtime: runtime.clone(),
     };
-    let resource = Resource::builder().with_service_name("trellis").build();
+    let resource = resource();
     let mut traces = SpanExporter::builder()
         .with_http()
-        .with_endpoint("/v1/traces")
+        .with_endpoint(TRACES)
         .with_http_client(client.clone())
         .build()?;
     traces.set_resource(&resource);
     let metrics = MetricExporter::builder()
         .with_http()
-        .with_endpoint("/v1/metrics")
+        .with_endpoint(METRICS)
         .with_http_client(client)
         .build()?;
     let metrics = PeriodicReader::builder(metrics)

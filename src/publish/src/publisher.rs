@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use async_nats::{
-    ConnectError, ConnectOptions, HeaderMap,
+    ConnectError, ConnectOptions, HeaderMap, ServerAddr,
     connection::State,
     header::NATS_MESSAGE_ID,
     jetstream::{
@@ -12,6 +12,7 @@ use async_nats::{
         stream,
     },
 };
+use percent_encoding::percent_decode_str;
 use thiserror::Error;
 use tokio::time::timeout;
 
@@ -59,13 +60,30 @@ pub enum StoreError {
 #[derive(Debug, Clone)]
 pub struct Publisher(Context);
 
+/// The client takes credentials only from its options.
+fn with_credentials_of(url: &str) -> ConnectOptions {
+    // The connection reports an invalid address.
+    let Ok(address) = url.parse::<ServerAddr>() else {
+        return ConnectOptions::new();
+    };
+    let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
+    match (address.username(), address.password()) {
+        (None, None) => ConnectOptions::new(),
+        (Some(token), None) => ConnectOptions::with_token(decoded(token)),
+        (user, Some(password)) => {
+            let user = decoded(user.unwrap_or_default());
+            ConnectOptions::with_user_and_password(user, decoded(password))
+        }
+    }
+}
+
 impl Publisher {
     /// Connects to the server at `url`, and creates `stream` for `subjects` if it does not exist.
     ///
     /// # Errors
     /// A server that cannot be used.
     pub async fn open(url: &str, stream: &str, subjects: &str) -> Result<Self, OpenError> {
-        let options = ConnectOptions::new()
+        let options = with_credentials_of(url)
             .connection_timeout(CONNECTED_WITHIN)
             .reconnect_delay_callback(|_| RECONNECT_INTERVAL);
         let mut context = jetstream::new(options.connect(url).await?);

@@ -25,6 +25,7 @@ async fn main() -> ExitCode {
     let filter = env::args().nth(1).filter(|it| !it.starts_with('-'));
     if filter.is_none_or(|filter| "published_events_are_folded_into_views".contains(&filter)) {
         published_events_are_folded_into_views().await;
+        credentials_in_the_address_are_used().await;
     }
     ExitCode::SUCCESS
 }
@@ -106,6 +107,27 @@ async fn published_events_are_folded_into_views() {
     );
     let result = view(&node, &program, "results", "run-1/a.feature:3");
     assert_eq!(result["status"], "passed");
+}
+
+async fn credentials_in_the_address_are_used() {
+    let Some(program) = nats::servers().into_iter().find(|it| it.is_file()) else {
+        return nats::skip_without_process();
+    };
+    let password = ["--user", "qa", "--pass", "p@ss"];
+    for (arguments, right) in [
+        (&password[..], "qa:p%40ss"),
+        (&["--auth", "token"], "token"),
+    ] {
+        let server = nats::Nats::start_with(&program, arguments);
+        for (credentials, is_accepted) in [(right, true), ("qa:wrong", false)] {
+            let url = format!(
+                "nats://{credentials}@{}",
+                server.url().replace("nats://", "")
+            );
+            let opened = trellis_publish::Publisher::open(&url, "events", "events.>").await;
+            assert_eq!(opened.is_ok(), is_accepted, "{credentials}: {opened:?}");
+        }
+    }
 }
 
 /// The view, as soon as all seven events are in it.

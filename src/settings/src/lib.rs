@@ -11,6 +11,7 @@ mod limits;
 mod nodes;
 mod run;
 mod settings;
+mod telemetry;
 mod toml_file;
 mod version;
 

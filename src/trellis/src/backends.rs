@@ -92,6 +92,16 @@ pub(crate) async fn publish(settings: RunSettings, folder: PathBuf) -> crate::St
         };
         trellis_publish::export(url, &folder).await
     };
-    tokio::try_join!(events, telemetry)?;
+    // The variable may be set for other programs, so its receiver cannot fail the run.
+    let standard = async {
+        use std::io::Write as _;
+        if let Some(url) = settings.standard_otlp_endpoint()
+            && let Err(error) = trellis_publish::export(&url, &folder).await
+        {
+            let _ = writeln!(std::io::stderr(), "warning: {error}");
+        }
+        Ok(())
+    };
+    tokio::try_join!(events, telemetry, standard)?;
     Ok(())
 }

@@ -133,7 +133,8 @@ impl Harness {
             let _inside = runtime.enter();
             let signals = Signals::install().map_err(HarnessError::Runtime)?;
             runtime.spawn(signals.handle(cancel.clone(), screen.clone()));
-            let publishing = publisher.filter(|_| options.run.publishes());
+            let is_exported = options.run.standard_otlp_endpoint().is_some();
+            let publishing = publisher.filter(|_| is_exported || options.run.publishes());
             let publishing = publishing.map(|publisher| {
                 let folder = run.folder().path().to_owned();
                 let screen = screen.clone();
