@@ -98,6 +98,32 @@ async fn repeated_server_kills_lose_and_double_nothing() {
     stop(node).await;
 }
 
+/// Some servers report another time of creation afterwards.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stream_that_was_updated_between_restarts_is_the_same() {
+    let Some(mut group) = Group::new().await else {
+        return;
+    };
+    if !group.nats.can_be_restarted() {
+        return group::nats::skip_without_process();
+    }
+    group.publish_all(1..=20).await;
+    let node = group.start("a", "").await;
+    until(&node, |status| status.has_reached(20)).await;
+    for limit in [1_000, 2_000] {
+        group.nats.kill_and_restart();
+        let back = async || group.context.get_stream(&*STREAM).await.ok();
+        let stream = poll("the server is back", back).await;
+        let mut config = stream.cached_info().config.clone();
+        config.max_messages = limit;
+        group.context.update_stream(config).await.unwrap();
+    }
+    let last = group.publish_all(21..=30).await;
+    until(&node, |status| status.has_reached(last)).await;
+    assert_eq!(dump(&node.store()), group.clean_replay(last).await);
+    stop(node).await;
+}
+
 #[tokio::test]
 async fn a_recreated_stream_blocks_views_until_they_are_rebuilt() {
     let Some(group) = Group::new().await else {

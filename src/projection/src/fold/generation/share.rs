@@ -77,6 +77,14 @@ impl Share {
         source: &str,
         gap: u64,
     ) -> Result<(), BlockedReason> {
+        // Servers report another time of creation after an update and a restart. A known message identifies the stream too.
+        let end = self.head_start.as_ref();
+        let end = end.map(|(_, it)| (it.end(), it.published));
+        let (sequence, published) =
+            end.unwrap_or((self.checkpoint.sequence, self.checkpoint.published));
+        if published.is_some() && facts.published.get(&sequence) == published.as_ref() {
+            self.checkpoint.stream_created = facts.created;
+        }
         let Some((own_source, head_start)) = &self.head_start else {
             if self.checkpoint.published.is_none() {
                 self.checkpoint.stream_created = facts.created;
