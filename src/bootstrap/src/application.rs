@@ -19,7 +19,7 @@ use trellis_domain::{
     NodeHandle, NodeName, PeerId,
 };
 
-use crate::{DynError, PortAccess, Provisioning};
+use crate::{Deployer, DynError, PortAccess, Provisioning};
 
 /// One kind of node.
 ///
@@ -69,6 +69,12 @@ pub trait Application: Send + Sync + 'static {
 
     /// The kinds, initialisation and setup of its nodes, if it has any. Called on the result of [`Application::for_cluster`].
     fn provisioning(&self) -> Option<Arc<dyn Provisioning>> {
+        None
+    }
+
+    /// The deployer of an application that starts its nodes by itself, next to nodes on `backend`.
+    fn own_deployer(&self, backend: &str) -> Option<Arc<dyn Deployer>> {
+        let _ = backend;
         None
     }
 

@@ -1,6 +1,13 @@
 //! The test program: a node that executes requests, or a harness that is killed by a test.
 
-use std::{env, fs, path::Path, path::PathBuf, process::ExitCode, sync::Arc, time::Duration};
+use std::{
+    env, fs,
+    os::unix::process::CommandExt as _,
+    path::{Path, PathBuf},
+    process::{Command, ExitCode},
+    sync::Arc,
+    time::Duration,
+};
 
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
@@ -11,6 +18,7 @@ use tokio::{
 use trellis_bootstrap::{
     ArtifactFile, Deployer, NodeControl, ProviderError, RunLedger, in_one_line,
 };
+use trellis_docker::Images;
 use trellis_domain::Operation;
 
 use crate::cluster::{RUN, TestNode, ask, http, node, permit, request, serve, unique};
@@ -27,15 +35,28 @@ pub fn program(deployers: &[&dyn Deployer]) -> ExitCode {
         let found = deployers.find(|deployer| deployer.name() == name);
         *found.expect("the test names a backend")
     };
+    if let ["as", user, rest @ ..] = &args[..] {
+        // Like the entry points that start as root.
+        let user = user.parse().expect("the test gives a number");
+        let mut program = Command::new(env::current_exe().expect("the program has a path"));
+        panic!("{}", program.args(rest).uid(user).gid(user).exec());
+    }
     let runtime = tokio::runtime::Runtime::new().expect("the system has threads");
     match args[..] {
         ["node", listen, config, data, mode] => {
             runtime.block_on(run_node(listen, config.as_ref(), data.as_ref(), mode))
         }
+        ["init", data, code] => initialise(data.as_ref(), code),
         ["harness", backend, run, state] => {
             runtime.block_on(run_harness(on(backend), run, state.into()))
         }
         ["watch", backend, state] => runtime.block_on(watch_node(on(backend), state.as_ref())),
+        ["push", registry, program] => {
+            let images = Images::new(true, Some(registry.to_owned()));
+            let pushed = runtime.block_on(images.build(program.as_ref()));
+            say(&pushed.map_or_else(|error| error, |pushed| pushed.image));
+            ExitCode::SUCCESS
+        }
         ["check", backend] => match runtime.block_on(on(backend).check()) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {
@@ -53,15 +74,35 @@ fn say(line: &str) {
     let _ = writeln!(std::io::stdout(), "{line}");
 }
 
+/// The number of lines that [`initialise`] writes before its last one.
+pub(crate) const INIT_LINES: usize = 2000;
+
+/// Appends `code` to a data file, writes many lines, and ends at once with that code.
+fn initialise(data: &Path, code: &str) -> ExitCode {
+    let file = data.join("sub/seed");
+    let seed = fs::read_to_string(&file).expect("the test wrote the file");
+    fs::write(&file, format!("{seed}+{code}")).expect("the node can change its data");
+    for number in 0..INIT_LINES {
+        say(&format!("line {number}"));
+    }
+    say(&format!("initialised {code}"));
+    ExitCode::from(code.parse::<u8>().expect("the test gives a code"))
+}
+
 /// A node that answers one request per connection. A stubborn node ignores SIGTERM.
 async fn run_node(listen: &str, config: &Path, data: &Path, mode: &str) -> ExitCode {
     let mut terminate = signal(SignalKind::terminate()).expect("the system has signals");
+    let mut interrupt = signal(SignalKind::interrupt()).expect("the system has signals");
     let listener = TcpListener::bind(listen).await.expect("the port is free");
     say("up");
     loop {
         tokio::select! {
             _ = terminate.recv() => if mode != "stubborn" {
                 say("bye");
+                return ExitCode::SUCCESS;
+            },
+            _ = interrupt.recv() => {
+                say("interrupted");
                 return ExitCode::SUCCESS;
             },
             accepted = listener.accept() => {
@@ -80,6 +121,11 @@ async fn answer(mut stream: TcpStream, config: &Path, data: &Path) -> std::io::R
     let read = |path: PathBuf| fs::read_to_string(path).unwrap_or_else(|error| error.to_string());
     let answer = match words[..] {
         ["ping"] => "pong".to_owned(),
+        ["program"] => {
+            let program = env::current_exe()?;
+            let name = program.file_name().unwrap_or_default();
+            name.display().to_string()
+        }
         ["config", file] => read(config.join(file)),
         ["data", file] => read(data.join(file)),
         ["write", file, text] => {

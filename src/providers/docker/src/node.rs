@@ -2,6 +2,7 @@
 //!
 //! Each start creates a new container with the current files. The data is on a volume.
 
+mod data;
 mod network;
 
 use std::{
@@ -15,15 +16,12 @@ use std::{
 use async_trait::async_trait;
 use bollard::{
     Docker,
-    models::{
-        ContainerCreateBody, EndpointSettings, HostConfig, Mount, MountType, MountVolumeOptions,
-        NetworkingConfig, PortBinding,
-    },
-    query_parameters::{CreateContainerOptions, RemoveContainerOptions, RemoveVolumeOptions},
+    models::{ContainerCreateBody, EndpointSettings, HostConfig, NetworkingConfig, PortBinding},
+    query_parameters::{CreateContainerOptions, RemoveContainerOptions},
 };
 use tokio::sync::{Mutex, OnceCell};
 use trellis_bootstrap::{
-    DynError, Instance, NodeCommand, NodePort, Placement, PortSpec,
+    ArtifactFile, DynError, Instance, NodeCommand, NodePort, Placement, PortSpec,
     backend::{
         ContainerNode, NodeLock, NodeProcess, SavedCopies, StartRequest, container_ports, host_name,
     },
@@ -31,14 +29,17 @@ use trellis_bootstrap::{
 };
 use trellis_domain::{EndpointName, NodeName, RunId};
 
+use self::data::DataState;
 use crate::{
     DockerConfig,
     container::{Container, PublishedPort},
     engine::{SERVICE, failed, is_missing, labels},
     export::Created,
-    files::{CONFIG, DATA, HOME, Owner, copy_data, upload},
+    files::{CONFIG, DATA, HOME},
     helper::Helpers,
-    image::{ContainerProgram, Images, pull},
+    image::{ContainerProgram, Images},
+    proxy::Proxies,
+    registry::pull,
 };
 
 /// The shared state of all nodes of a cluster.
@@ -58,6 +59,9 @@ pub(crate) struct Cluster {
     pub(crate) reaches: Vec<String>,
     /// Set for a scenario with network faults.
     pub(crate) helpers: Option<Helpers>,
+    pub(crate) proxies: Option<Proxies>,
+    /// The host names of the placed nodes.
+    pub(crate) hosts: Mutex<Vec<String>>,
 }
 
 /// A placed node.
@@ -71,6 +75,7 @@ pub(crate) struct Node {
     published: Vec<PublishedPort>,
     /// Set when its network helper runs.
     helper: OnceCell<()>,
+    data: std::sync::Mutex<DataState>,
 }
 
 impl Cluster {
@@ -90,11 +95,17 @@ impl ContainerNode for Node {
     }
 
     async fn place(&self) -> Result<Placement, DynError> {
+        self.cluster.hosts.lock().await.push(self.host.clone());
         Ok(Placement {
             ports: self.ports.clone(),
             config_dir: CONFIG.into(),
             data_dir: DATA.into(),
         })
+    }
+
+    fn write_data(&self, files: &[ArtifactFile]) -> Result<(), DynError> {
+        self.data_state().pending.extend_from_slice(files);
+        Ok(())
     }
 
     async fn start(
@@ -155,6 +166,7 @@ impl Node {
             ports,
             published,
             helper: OnceCell::new(),
+            data: std::sync::Mutex::default(),
         }
     }
 
@@ -166,8 +178,9 @@ impl Node {
     ) -> Result<(), DynError> {
         let StartRequest { command, files, .. } = request;
         self.remove_container(self.container.name()).await?;
+        self.create_volume().await?;
         let variables = command.env.keys().cloned().collect();
-        let body = self.body(command, program);
+        let mut body = self.body(command, program);
         let created = Created {
             node: self.name.clone(),
             host: self.host.clone(),
@@ -179,14 +192,13 @@ impl Node {
             .lock()
             .await
             .insert(self.name.clone(), created);
+        // Not in the exported file: they may have passwords, and Compose adds them by itself.
+        if let Some(proxies) = &self.cluster.proxies {
+            proxies.add_to(body.env.get_or_insert_default(), self.peer_hosts().await?);
+        }
         Box::pin(self.create_in_network(body)).await?;
-        let (docker, container) = (&self.cluster.docker, self.container.name());
-        let uploaded = async {
-            let owner = Owner::of(docker, container).await?;
-            upload(docker, container, &files, owner).await
-        };
         let detail = "cannot upload its files";
-        uploaded.await.map_err(failed(detail))
+        self.upload(&files).await.map_err(failed(detail))
     }
 
     fn body(&self, command: NodeCommand, program: ContainerProgram) -> ContainerCreateBody {
@@ -229,7 +241,7 @@ impl Node {
                     .map(|port| (port.inside.clone(), Some(vec![binding()])))
                     .collect(),
             ),
-            mounts: Some(vec![self.data()]),
+            mounts: Some(vec![self.data_mount()]),
             // Without an init process, a program without a handler ignores SIGTERM. Existing images may have their own.
             init: Some(init),
             memory: config.memory_bytes.and_then(|bytes| bytes.try_into().ok()),
@@ -256,24 +268,6 @@ impl Node {
         ];
         labels.extend(compose.map(|(name, value)| (name.to_owned(), value.to_owned())));
         labels
-    }
-
-    /// The data volume, which is created with the first container.
-    fn data(&self) -> Mount {
-        Mount {
-            typ: Some(MountType::VOLUME),
-            source: Some(self.volume()),
-            target: Some(DATA.to_owned()),
-            volume_options: Some(MountVolumeOptions {
-                labels: Some(labels(&self.cluster.run, &self.cluster.project)),
-                ..MountVolumeOptions::default()
-            }),
-            ..Mount::default()
-        }
-    }
-
-    fn volume(&self) -> String {
-        format!("{}_{}", self.cluster.project, self.host)
     }
 
     async fn create_container(
@@ -303,62 +297,9 @@ impl Node {
             other => other.map_err(failed(format!("cannot remove container {name}"))),
         }
     }
-
-    /// Copies the data to a container that is never started.
-    async fn save(&self, label: &str) -> Result<(), DynError> {
-        let (docker, container) = (&self.cluster.docker, self.container.name());
-        let copy = format!("{container}-copy-{:08x}", fastrand::u32(..));
-        self.create_idle(&copy, container, None).await?;
-        let copied = copy_data(docker, container, &copy).await;
-        copied.map_err(failed("cannot copy its data"))?;
-        match self.cluster.copies.insert(label, &self.name, copy) {
-            Some(replaced) => self.remove_container(&replaced).await,
-            None => Ok(()),
-        }
-    }
-
-    /// Replaces the data by the copy of `source`.
-    async fn restore(&self, label: &str, source: &NodeName) -> Result<(), DynError> {
-        let copy = self.cluster.copies.find(label, source)?;
-        let (docker, container) = (&self.cluster.docker, self.container.name());
-        self.remove_container(container).await?;
-        let volume = self.volume();
-        let removed = docker.remove_volume(&volume, None::<RemoveVolumeOptions>);
-        match removed.await {
-            Err(error) if is_missing(&error) => {}
-            other => other.map_err(failed("cannot remove its data"))?,
-        }
-        let data = Some(vec![self.data()]);
-        self.create_idle(container, &copy, data).await?;
-        let copied = copy_data(docker, &copy, container).await;
-        copied.map_err(failed("cannot restore the copy"))
-    }
-
-    /// Creates a container with the image of the container `like`, which is never started.
-    async fn create_idle(
-        &self,
-        name: &str,
-        like: &str,
-        mounts: Option<Vec<Mount>>,
-    ) -> Result<(), DynError> {
-        let seen = self.cluster.docker.inspect_container(like, None);
-        let detail = format!("cannot inspect container {like}");
-        let seen = seen.await.map_err(failed(detail))?;
-        let body = ContainerCreateBody {
-            image: seen.image,
-            entrypoint: Some(vec!["never-run".to_owned()]),
-            labels: Some(labels(&self.cluster.run, &self.cluster.project)),
-            host_config: Some(HostConfig {
-                mounts,
-                ..HostConfig::default()
-            }),
-            ..ContainerCreateBody::default()
-        };
-        self.create_container(name, body).await
-    }
 }
 
-fn network_of(project: &str) -> String {
+pub(crate) fn network_of(project: &str) -> String {
     format!("{project}_default")
 }
 

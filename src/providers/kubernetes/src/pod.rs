@@ -5,13 +5,16 @@
 use std::{
     io,
     net::{IpAddr, Ipv4Addr},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
 use async_trait::async_trait;
 use futures::{FutureExt as _, future::OptionFuture};
-use k8s_openapi::{api::core::v1::Pod, apimachinery::pkg::apis::meta::v1::Status};
+use k8s_openapi::{
+    api::core::v1::{Event, Pod},
+    apimachinery::pkg::apis::meta::v1::Status,
+};
 use kube::{
     Api,
     api::{AttachParams, LogParams},
@@ -22,60 +25,23 @@ use tokio::{
 };
 use tracing::warn;
 use trellis_bootstrap::{
-    DynError,
+    DynError, LogTail,
     backend::{NodeProcess, NodeRun, RunEnd, Signal},
 };
 
 use crate::{
     api::{self, CONTAINER, explain, failed, is_missing},
+    events,
     forward::Target,
     helper::Helper,
     log,
     pods::{PodState, Pods},
+    signal::{self, FOUND, NO_PROCESS, UNCONFIRMED},
+    tools::Tools,
 };
 
 /// The maximum time until the API server knows that a container has ended.
 const REPORTED_WITHIN: Duration = Duration::from_secs(10);
-
-/// Finds the first process of the container, which has no parent in the pod, and reports that before a signal is sent. A network helper is not part of the node.
-const FIND: &str = r#"
-helper=
-for file in /proc/[0-9]*/status; do
-    pid=${file#/proc/}; pid=${pid%/status}
-    while read -r key value; do
-        [ "$key$value" != Name:trellis-network ] || helper=$pid
-        if [ "$key$value" = PPid:0 ] && [ "$pid" != 1 ] && [ "$pid" != $$ ] && [ "$pid" != "$helper" ]; then
-            first="$first $pid"
-        fi
-    done <"$file"
-done 2>/dev/null
-[ "$first" ] || exit 3
-echo found
-"#;
-
-/// The output and the exit code of [`FIND`].
-const FOUND: &[u8] = b"found";
-/// Repeats `$signal` for 10 seconds at most, while a thread has a state that matches `$wrong`. The image may have no `sleep`.
-const CONFIRM: &str = r#"
-read -r began rest </proc/uptime
-while :; do
-    kill "-$signal" -1
-    [ -z "$helper" ] || kill -CONT "$helper"
-    left=
-    for file in /proc/[0-9]*/task/*/status; do
-        pid=${file#/proc/}; pid=${pid%%/*}
-        while read -r key state rest; do
-            case $key$state in State:$wrong) [ "$pid" = 1 ] || [ "$pid" = $$ ] || [ "$pid" = "$helper" ] || left=$pid ;; esac
-        done <"$file"
-    done 2>/dev/null
-    [ "$left" ] || exit 0
-    read -r now rest </proc/uptime
-    [ $((${now%.*} - ${began%.*})) -lt 10 ] || break
-done
-echo "unconfirmed $left"
-"#;
-const UNCONFIRMED: &str = "unconfirmed";
-const NO_PROCESS: &str = "3";
 
 /// The pod of a node. Each start creates another one.
 pub(crate) struct NodePod {
@@ -84,9 +50,18 @@ pub(crate) struct NodePod {
     /// The container that sends signals.
     shell: &'static str,
     pub(crate) helper: Option<Helper>,
-    /// The name of the current pod.
-    name: Mutex<String>,
+    current: Mutex<Current>,
     pub(crate) run: NodeRun,
+}
+
+/// The pod of the last start.
+struct Current {
+    name: String,
+    /// The claim with its data.
+    claim: String,
+    tools: Tools,
+    /// Whether the container of the node has started.
+    has_started: bool,
 }
 
 impl NodePod {
@@ -102,19 +77,43 @@ impl NodePod {
             pods,
             shell,
             helper,
-            name: Mutex::default(),
+            current: Mutex::new(Current {
+                name: String::new(),
+                claim: String::new(),
+                tools: Tools::Own,
+                has_started: false,
+            }),
             run,
         })
     }
 
+    fn current(&self) -> MutexGuard<'_, Current> {
+        self.current.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(crate) fn name(&self) -> String {
-        let name = self.name.lock().unwrap_or_else(PoisonError::into_inner);
-        name.clone()
+        self.current().name.clone()
+    }
+
+    /// Whether the pod `name` is the current one, and all its init containers have succeeded.
+    pub(crate) fn has_started(&self, name: &str) -> bool {
+        let current = self.current();
+        current.name == name && current.has_started
     }
 
     /// Follows a new pod until it has ended.
-    pub(crate) async fn follow(self: &Arc<Self>, name: &str) -> Result<(), DynError> {
-        name.clone_into(&mut self.name.lock().unwrap_or_else(PoisonError::into_inner));
+    pub(crate) async fn follow(
+        self: &Arc<Self>,
+        name: &str,
+        claim: String,
+        tools: Tools,
+    ) -> Result<(), DynError> {
+        *self.current() = Current {
+            name: name.to_owned(),
+            claim,
+            tools,
+            has_started: false,
+        };
         self.run.log().change_source().await;
         self.run.begin(format!("pod {name}")).await?;
         // Ends with the pod, which is ended by the teardown.
@@ -127,10 +126,40 @@ impl NodePod {
         let (Some(helper), pod) = (&self.helper, self.name()) else {
             return Ok(());
         };
-        tokio::select! {
+        let connected = tokio::select! {
             connected = helper.connect(&self.api, &pod, service) => connected,
             _ = self.pods.ended(&pod) => Ok(()),
+        };
+        // The helper of a short command may have been connected after its end.
+        if self.pods.ended(&pod).now_or_never().is_some() {
+            helper.disconnect().await;
+            return Ok(());
         }
+        connected
+    }
+
+    /// The events and the state of the current pod while it starts, in `lines` lines at most.
+    pub(crate) async fn pending(&self, lines: usize) -> Option<LogTail> {
+        let pod = self.name();
+        let claim = self.current().claim.clone();
+        if !self.run.is_running() || !self.pods.is_starting(&pod) {
+            return None;
+        }
+        let mut all = events::lines(&self.events(), &[&claim, &pod]).await;
+        all.push(format!(
+            "pod {pod} has not started: {}",
+            self.pods.obstacle(&pod)
+        ));
+        let namespace = self.api.namespace().unwrap_or_default();
+        Some(LogTail {
+            source: format!("kubectl -n {namespace} get events"),
+            lines: all.split_off(all.len().saturating_sub(lines)),
+        })
+    }
+
+    fn events(&self) -> Api<Event> {
+        let namespace = self.api.namespace().unwrap_or_default();
+        Api::namespaced(self.api.clone().into_client(), namespace)
     }
 
     async fn disconnect_helper(&self) {
@@ -150,8 +179,11 @@ impl NodePod {
 
     async fn until_ended(&self, pod: &str) -> RunEnd {
         let Err(reason) = self.pods.started(pod).await else {
+            let has_started = !self.pods.was_deleted(pod);
+            self.current().has_started = has_started;
             return self.pods.ended(pod).await;
         };
+        let reason = events::with_warnings(&reason, &self.events(), &[pod]).await;
         // It must not start later.
         if let Err(error) = api::delete(&self.api, pod).await {
             warn!(node = %self.run.node(), pod, error = explain(&error), "cannot delete a pod");
@@ -219,10 +251,11 @@ impl NodePod {
             return Ok(false);
         }
         let detail = detail.unwrap_or_default();
-        let detail = format!(
-            "cannot run `sh` in its container, which sends the signal: {detail}; for an image without `sh`, add a container called `shell` with --kube-pod"
-        );
-        Err(detail.into())
+        let advice = self.current().tools.advice();
+        Err(
+            format!("cannot run `sh` in its container, which sends the signal: {detail}{advice}")
+                .into(),
+        )
     }
 
     /// Appends the output of the shell to `output`.
@@ -232,9 +265,15 @@ impl NodePod {
         signal: &str,
         output: &mut Vec<u8>,
     ) -> kube::Result<Option<Status>> {
-        let script = format!("{FIND}{signal}");
+        let is_inside = self.shell == CONTAINER;
+        let tools = if is_inside {
+            self.current().tools.clone()
+        } else {
+            Tools::Own
+        };
+        let command = tools.shell(&signal::script(signal, is_inside));
         let params = AttachParams::default().container(self.shell).stderr(false);
-        let mut shell = self.api.exec(pod, ["sh", "-c", &script], &params).await?;
+        let mut shell = self.api.exec(pod, command, &params).await?;
         let status = shell.take_status();
         if let Some(mut stdout) = shell.stdout() {
             while stdout.read_buf(output).await.is_ok_and(|read| read > 0) {}
@@ -276,6 +315,11 @@ impl NodeProcess for NodePod {
         &self.run
     }
 
+    async fn is_alive(&self) -> bool {
+        // The state of a pod is reported late.
+        self.pods.is_starting(&self.name()) || self.execute("").await.unwrap_or(true)
+    }
+
     async fn send(&self, signal: Signal) -> Result<bool, DynError> {
         let pod = self.name();
         if matches!(signal, Signal::Pause | Signal::Resume) {
@@ -287,16 +331,7 @@ impl NodeProcess for NodePod {
             deleted.map_err(failed("cannot delete its pod"))?;
             return Ok(true);
         }
-        if matches!(signal, Signal::Kill) {
-            // The signal also ends the helper, which must not count as its failure.
-            self.disconnect_helper().await;
-        }
-        let script = match signal {
-            Signal::Stop => "kill -TERM $first; kill -CONT -1",
-            Signal::Kill => "kill -KILL -1",
-            Signal::Pause => &format!("signal=STOP wrong='[!TtZX]'{CONFIRM}"),
-            Signal::Resume => &format!("signal=CONT wrong=T{CONFIRM}"),
-        };
-        self.execute(script).await
+        self.execute(&signal::commands(signal, self.run.stop_signal()))
+            .await
     }
 }

@@ -1,4 +1,4 @@
-//! The states of all pods of a namespace, from one watch.
+//! The states of all pods of a cluster, from one watch.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,7 +9,9 @@ use std::{
 };
 
 use futures::StreamExt as _;
-use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod, PodStatus};
+use k8s_openapi::api::core::v1::{
+    ContainerStateTerminated, ContainerStateWaiting, ContainerStatus, Pod, PodStatus,
+};
 use kube::{
     Api, ResourceExt as _,
     runtime::{
@@ -26,6 +28,8 @@ use crate::api::CONTAINER;
 /// How long a pod may fail to start for a reason that may go away.
 const DELAY_MAX: Duration = Duration::from_secs(10);
 
+const DELETED: &str = "its pod was deleted";
+
 /// The last state of each pod, by name.
 #[derive(Clone, Default)]
 pub(crate) struct Pods(Arc<watch::Sender<BTreeMap<String, PodState>>>);
@@ -35,6 +39,8 @@ pub(crate) struct Pods(Arc<watch::Sender<BTreeMap<String, PodState>>>);
 pub(crate) enum PodState {
     /// It is starting.
     Waiting,
+    /// No machine can run it yet, for this reason. An autoscaler may add one at any time.
+    Unscheduled(String),
     /// It cannot start now, for this reason, which may go away.
     Delayed(String),
     /// It cannot start, for this reason.
@@ -60,7 +66,8 @@ impl Pods {
         let is_delayed = |state: &PodState| matches!(state, PodState::Delayed(_));
         loop {
             let state = self.until(pod, |state| {
-                (*state != PodState::Waiting).then(|| state.clone())
+                let is_waiting = matches!(state, PodState::Waiting | PodState::Unscheduled(_));
+                (!is_waiting).then(|| state.clone())
             });
             match state.await {
                 PodState::Stuck(reason) => return Err(reason),
@@ -99,9 +106,26 @@ impl Pods {
         )
     }
 
+    /// Why `pod` has not started, as far as its state tells.
+    pub(crate) fn obstacle(&self, pod: &str) -> String {
+        match self.0.borrow().get(pod) {
+            Some(PodState::Unscheduled(why) | PodState::Delayed(why) | PodState::Stuck(why)) => {
+                why.clone()
+            }
+            _ => "Pending".to_owned(),
+        }
+    }
+
+    /// Whether `pod` was deleted before its container had ended.
+    pub(crate) fn was_deleted(&self, pod: &str) -> bool {
+        let pods = self.0.borrow();
+        matches!(pods.get(pod), Some(PodState::Ended(end)) if end.status == DELETED)
+    }
+
     /// Updates the states, also after lost connections. Never returns.
-    pub(crate) async fn watch(self, api: Api<Pod>) {
-        let mut events = pin!(watcher(api, watcher::Config::default()).default_backoff());
+    pub(crate) async fn watch(self, api: Api<Pod>, selector: String) {
+        let selected = watcher::Config::default().labels(&selector);
+        let mut events = pin!(watcher(api, selected).default_backoff());
         let mut listed = BTreeSet::new();
         while let Some(event) = events.next().await {
             match event {
@@ -150,43 +174,59 @@ impl PodState {
         if let Some(terminated) = state.and_then(|state| state.terminated.as_ref()) {
             return Self::Ended(end(terminated));
         }
+        let mut inits = status.init_container_statuses.iter().flatten();
         if status.phase.as_deref() == Some("Failed") {
+            if let Some(reason) = inits.find_map(failure) {
+                return Self::Stuck(reason);
+            }
             let reason = because(status.reason.as_deref(), status.message.as_deref());
             return Self::Ended(RunEnd::because(reason));
         }
         if state.is_some_and(|state| state.running.is_some()) {
             return Self::Running(status.pod_ip.as_ref().and_then(|ip| ip.parse().ok()));
         }
-        let waiting = state.and_then(|state| state.waiting.as_ref());
-        let reason = waiting.and_then(|waiting| waiting.reason.as_deref());
-        let message = waiting.and_then(|waiting| waiting.message.as_deref());
-        match reason.unwrap_or_default() {
-            "ImagePullBackOff"
-            | "ErrImageNeverPull"
-            | "InvalidImageName"
-            | "CreateContainerConfigError" => Self::Stuck(because(reason, message)),
-            "ErrImagePull" | "ImageInspectError" | "CreateContainerError" | "RunContainerError" => {
-                Self::Delayed(because(reason, message))
-            }
-            _ => unschedulable(status).map_or(Self::Waiting, Self::Delayed),
-        }
+        let inits = inits.filter_map(|init| init.state.as_ref());
+        let mut states = inits.chain(state);
+        let waiting = states.find_map(|state| obstacle(state.waiting.as_ref()?));
+        let waiting = waiting.or_else(|| unschedulable(status).map(Self::Unscheduled));
+        waiting.unwrap_or(Self::Waiting)
     }
 
     fn deleted(self) -> Self {
         match self {
             Self::Ended(_) => self,
-            _ => Self::Ended(RunEnd::because("its pod was deleted")),
+            _ => Self::Ended(RunEnd::because(DELETED)),
         }
     }
+}
+
+/// The state of a pod with this waiting container, unless that is just starting.
+fn obstacle(waiting: &ContainerStateWaiting) -> Option<PodState> {
+    let reason = because(waiting.reason.as_deref(), waiting.message.as_deref());
+    match waiting.reason.as_deref()? {
+        "ImagePullBackOff"
+        | "ErrImageNeverPull"
+        | "InvalidImageName"
+        | "CreateContainerConfigError" => Some(PodState::Stuck(reason)),
+        "ErrImagePull" | "ImageInspectError" | "CreateContainerError" | "RunContainerError" => {
+            Some(PodState::Delayed(reason))
+        }
+        _ => None,
+    }
+}
+
+/// How an init container has failed, if it has.
+fn failure(init: &ContainerStatus) -> Option<String> {
+    let terminated = init.state.as_ref()?.terminated.as_ref()?;
+    let (name, status) = (&init.name, end(terminated).status);
+    (terminated.exit_code != 0).then(|| format!("its init container {name} has failed: {status}"))
 }
 
 /// Why no machine of the cluster can run the pod, if the scheduler has reported it.
 fn unschedulable(status: &PodStatus) -> Option<String> {
     let mut conditions = status.conditions.iter().flatten();
     let found = conditions.find(|it| it.reason.as_deref() == Some("Unschedulable"))?;
-    let reason = because(found.reason.as_deref(), found.message.as_deref());
-    // Every new pod waits for its volume, for as long as the storage class takes.
-    Some(reason).filter(|reason| !reason.contains("unbound immediate PersistentVolumeClaims"))
+    Some(because(found.reason.as_deref(), found.message.as_deref()))
 }
 
 fn end(terminated: &ContainerStateTerminated) -> RunEnd {
@@ -240,7 +280,7 @@ mod tests {
         let text = "Unschedulable: 0/3 nodes are available: 3 Insufficient memory.";
         check(
             json!({ "phase": "Pending", "conditions": [scheduled] }),
-            PodState::Delayed(text.to_owned()),
+            PodState::Unscheduled(text.to_owned()),
         );
         check(
             container(json!({ "waiting": { "reason": "ContainerCreating" } })),
