@@ -107,7 +107,10 @@ impl LocalControl {
 
     /// Closes the cluster and ends all its processes. Returns the remaining ones.
     async fn end_processes(&self) -> Vec<String> {
-        // All at once, so that no node fails because its peers are gone.
+        // Nodes that are asked to stop may end first because their peers are gone.
+        for process in self.nodes.all().iter().filter_map(|node| node.process()) {
+            process.expect_end();
+        }
         self.kill_all(|node| node.shutdown().is_none());
         let mut left = self.nodes.end_all(Node::end).await;
         let nodes = self.nodes.all();

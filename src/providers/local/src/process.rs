@@ -161,6 +161,11 @@ impl Process {
         self.signal(&leader, Signal::CONT);
     }
 
+    /// Counts a later end as requested.
+    pub(crate) fn expect_end(&self) {
+        self.mark_end_requested(&mut self.lock());
+    }
+
     /// Kills the whole group.
     pub(crate) fn kill(&self) {
         let mut leader = self.lock();
