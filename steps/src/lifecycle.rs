@@ -294,7 +294,7 @@ async fn restore(
         .await?)
 }
 
-/// Fails unless the node runs at this moment, and answers a readiness probe within 10 seconds, even with "not ready". An application whose probes do not ask the node, such as `log` and `port`, cannot show that it hangs. A node whose readiness was not awaited is starting, and fails it.
+/// Fails unless the node runs at this moment, and answers a readiness probe within 10 seconds, even with "not ready"; a probe that is a command must succeed. An application whose probes do not ask the node, such as `log` and `port`, cannot show that it hangs. A node whose readiness was not awaited is starting, and fails it.
 #[then(expr = "{node} is running")]
 async fn is_running(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let node = expect_state(world, &node, &NodeState::Running).await?;

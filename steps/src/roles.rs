@@ -133,7 +133,10 @@ impl TrellisWorld {
     }
 
     /// Like [`TrellisWorld::resolve`], also for the node of a dependency. Returns its cluster, too.
-    pub(crate) async fn locate(&self, node: &NodeRef) -> StepResult<(Cluster, NodeName)> {
+    ///
+    /// # Errors
+    /// As for [`TrellisWorld::resolve`].
+    pub async fn locate(&self, node: &NodeRef) -> StepResult<(Cluster, NodeName)> {
         if let Some(found) = node.name().and_then(|name| self.dependency(name)) {
             return Ok(found);
         }

@@ -35,6 +35,9 @@ const SILENCE_CANNOT_MATTER: &[(&str, &[&str])] = &[
         &[
             "the answer has {condition}",
             "the answer has:",
+            "the answer contains {string}",
+            "the answer does not contain {string}",
+            "the answer is {string}",
             "the answer is:",
             "the answer is, in any order:",
         ],

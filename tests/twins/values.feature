@@ -141,6 +141,15 @@ Feature: Twins of the phrases about values, requests, commands, logs and load
         | /role = follower |
         | /height = 6      |
 
+    Scenario Outline: The text of the answer
+      Then the answer <claim>
+
+      Examples:
+        | claim                       |
+        | contains "leader"           |
+        | does not contain "follower" |
+        | is "follower"               |
+
     Scenario Outline: The whole answer
       Then <claim>
         """

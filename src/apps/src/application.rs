@@ -70,7 +70,8 @@ impl FileApp {
     }
 
     /// The application of a checked file.
-    pub fn new(file: AppFile) -> Self {
+    pub fn new(mut file: AppFile) -> Self {
+        file.update_kinds();
         let file = Arc::new(file);
         Self {
             cluster: ClusterState::new(&file, Vec::new()),

@@ -94,6 +94,8 @@ pub struct AppFile {
     pub needs: BTreeMap<String, PathBuf>,
     known: Vocabulary,
     kinds: BTreeMap<KindName, Arc<Self>>,
+    /// For a kind: whether its `program` and its `image` are those of the file.
+    inherits: (bool, bool),
     /// For a kind: those that start before it.
     pub(crate) after: Vec<KindName>,
 }

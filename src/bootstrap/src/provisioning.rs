@@ -27,6 +27,9 @@ pub trait Provisioning: Send + Sync + 'static {
     /// The time that one probe may take, if the default is too short.
     fn probe_within(&self) -> Option<Duration>;
 
+    /// Whether a probe that finds `node` not ready shows that it answers. A failed command does not.
+    fn answers_when_not_ready(&self, node: &NodeHandle) -> bool;
+
     /// Called once, before any node starts.
     fn attach(&self, inventory: &SharedInventory);
 

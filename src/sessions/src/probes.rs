@@ -118,10 +118,14 @@ impl<'a> Probes<'a> {
     }
 
     async fn probe(&self, node: &NodeHandle, wanted: Wanted) -> Result<(), String> {
+        let is_answer = || {
+            let provisioning = self.0.app().provisioning();
+            provisioning.is_none_or(|it| it.answers_when_not_ready(node))
+        };
         let probe = async {
             let probe = self.0.app().probe(node).await;
             match probe.map_err(|error| readable::in_one_line(&*error))? {
-                Probe::NotYet(seen) if wanted == Wanted::Ready => Err(seen),
+                Probe::NotYet(seen) if wanted == Wanted::Ready || !is_answer() => Err(seen),
                 // A closed port may count as "not ready", and only the processes of managed nodes are watched.
                 _ if !node.is_managed() && refuses_connections(node).await => {
                     Err("none of its ports accepts connections".to_owned())

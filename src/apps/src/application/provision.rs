@@ -21,6 +21,7 @@ use crate::{
     file::{InitCommand, program_path},
     json,
     keys::as_text,
+    ready::Ready,
     template::{Variables, rendered},
     tls,
 };
@@ -54,6 +55,11 @@ impl Provisioning for FileApp {
     fn probe_within(&self) -> Option<Duration> {
         let limits = self.file.with_kinds().map(|(_, file)| file.answer_within);
         limits.max().flatten()
+    }
+
+    fn answers_when_not_ready(&self, node: &NodeHandle) -> bool {
+        let mut probes = self.file.of_kind(node.kind.as_ref()).ready.iter();
+        !probes.any(|it| matches!(it, Ready::Answers(request, _) if request.port().is_none()))
     }
 
     fn attach(&self, inventory: &SharedInventory) {

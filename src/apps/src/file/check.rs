@@ -177,6 +177,7 @@ impl<'a> Checker<'a> {
             // After all templates.
             tls: (is_https || self.uses_tls.get()).then_some(TlsSource::Generated),
             kinds: BTreeMap::new(),
+            inherits: (false, false),
             after: Vec::new(),
         })
     }

@@ -42,6 +42,20 @@ impl AppFile {
         leader_condition(node.as_str(), template)
     }
 
+    /// Passes a `program` or `image` that a caller has replaced on to the kinds that inherit it.
+    pub(crate) fn update_kinds(&mut self) {
+        for kind in self.kinds.values_mut().map(Arc::make_mut) {
+            let (program, image) = kind.inherits;
+            // A template may give each kind another value.
+            if program && kind.program_template.is_none() {
+                kind.program.clone_from(&self.program);
+            }
+            if image && kind.image_template.is_none() {
+                kind.image.clone_from(&self.image);
+            }
+        }
+    }
+
     /// The file of the nodes of `kind`.
     pub(crate) fn of_kind<'a>(self: &'a Arc<Self>, kind: Option<&KindName>) -> &'a Arc<Self> {
         kind.and_then(|kind| self.kinds.get(kind)).unwrap_or(self)

@@ -58,3 +58,17 @@ fn a_failed_command_is_shown_as_it_ran() {
         &["\"test 1 = 2\" on NODE_1"],
     );
 }
+
+#[test]
+fn a_failed_readiness_command_does_not_show_that_a_node_runs() {
+    let file = "program = 'sleep'\nargs = ['1000']\nready = ['run test ! -e {{ node.data }}/gone']";
+    let steps = format!(
+        "{ONE}\nThen NODE_1 is running\nWhen I run \"touch {{{{ node.data }}}}/gone\" on NODE_1
+        Then NODE_1 is running"
+    );
+    let parts = [
+        "✔ Then NODE_1 is running",
+        "for an answer to the readiness probe",
+    ];
+    assert_steps(&with_file(file), &steps, 1, &parts);
+}

@@ -39,6 +39,8 @@ impl Checker<'_> {
         for (kind, merged) in &kinds {
             let mut file = self.check(merged, Some(kind), &neighbours)?;
             file.after = self.after(kind, &kinds)?;
+            let own = raw.kinds[kind.as_str()].get_ref();
+            file.inherits = (own.program.is_none(), own.image.is_none());
             files.insert(kind.clone(), file);
         }
         self.check_roles(raw, &kinds)?;
