@@ -2,6 +2,7 @@
 
 mod check;
 mod kinds;
+mod lookup;
 mod raw;
 mod sample;
 mod spanned;
@@ -10,24 +11,23 @@ mod tests;
 mod vocabulary;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
 };
 
 use minijinja::Value;
-use trellis_bootstrap::{FileMode, InitStage, LogAlarms, PortSpec, Shutdown, Transport};
+use trellis_bootstrap::{FileMode, InitStage, LogAlarms, PortSpec, Shutdown};
 use trellis_domain::{AppName, KindName, NodeName};
-use trellis_settings::{TomlError, parse_versioned_toml, process_variable, read_text, suggest};
+use trellis_settings::{TomlError, parse_versioned_toml, process_variable, read_text};
 
 use crate::{
-    data,
     filter::Filter,
     keys::KeyRequests,
     ready::Ready,
     replica::ReplicaField,
-    request::{METRICS, Request},
+    request::Request,
     template::{self, Variables},
     tls::TlsSource,
     value::ValueRef,
@@ -36,7 +36,7 @@ use crate::{
 
 use check::Checker;
 use raw::RawFile;
-use vocabulary::{Scope, Vocabulary};
+use vocabulary::Vocabulary;
 
 const SECRET_OUTPUT_REFUSED: &str =
     "a secret output is not allowed in a command line, which every user of the machine can read";
@@ -222,118 +222,6 @@ impl AppFile {
         missing.map_or(Ok(()), |(name, variable)| {
             Err(format!("set the variable {variable} to the secret {name}"))
         })
-    }
-
-    /// The request that returns `value`: a watch, or the metrics of the node.
-    ///
-    /// # Errors
-    /// An unknown watch, with the nearest known one.
-    pub fn request_for(&self, value: &ValueRef) -> Result<Request, String> {
-        let name = match value {
-            ValueRef::Metric { .. } => Some(METRICS),
-            ValueRef::Watched { watch, .. } => watch.as_deref(),
-        };
-        let wanted = name.map_or("any watch".to_owned(), |name| format!("the watch {name:?}"));
-        let found = self.request_by_kind(&wanted, |file| match value {
-            ValueRef::Metric { .. } => Some(file.metrics_request()),
-            ValueRef::Watched { .. } => file.watch(name).cloned(),
-        });
-        found.ok_or_else(|| {
-            let known = self.with_kinds().flat_map(|(_, file)| &file.watch);
-            let mut known: Vec<&str> = known.map(|(name, _)| name.as_str()).collect();
-            let mut seen = BTreeSet::new();
-            known.retain(|name| seen.insert(*name));
-            let help = suggest(name.unwrap_or_default(), known.into_iter());
-            format!(
-                "the application {} does not have {wanted} for {value}; {help}",
-                self.name
-            )
-        })
-    }
-
-    /// The watch `name`, or the first one.
-    fn watch(&self, name: Option<&str>) -> Option<&Request> {
-        let mut watches = self.watch.iter();
-        let found = watches.find(|(known, _)| name.is_none_or(|name| known == name));
-        found.map(|(_, request)| request)
-    }
-
-    fn metrics_request(&self) -> Request {
-        let mut ports = self.ports.iter();
-        let has_port =
-            ports.any(|port| port.endpoint.as_str() == METRICS && port.transport == Transport::Tcp);
-        let own = self.watch(Some(METRICS)).cloned();
-        let mut request = own.unwrap_or_else(|| Request::metrics(has_port));
-        request.is_for_metrics = true;
-        request.answer_within = request.answer_within.or(self.answer_within);
-        request
-    }
-
-    /// A request as features write it: `GET /path`, or one that the file names.
-    ///
-    /// # Errors
-    /// An unknown name, with the nearest known one.
-    pub fn request(&self, text: &str) -> Result<Request, String> {
-        if text.contains(' ') {
-            return Request::parse(text);
-        }
-        let name = format!("the request {text:?}");
-        let found = self.request_by_kind(&name, |file| file.requests.get(text).cloned());
-        found.ok_or_else(|| {
-            let known = self.with_kinds().flat_map(|(_, file)| file.requests.keys());
-            let help = suggest(
-                text,
-                known
-                    .map(String::as_str)
-                    .collect::<BTreeSet<_>>()
-                    .into_iter(),
-            );
-            format!(
-                "the application {} does not name a request {text:?}; {help}",
-                self.name
-            )
-        })
-    }
-
-    /// Like [`AppFile::request`], for a request that is polled.
-    ///
-    /// # Errors
-    /// Also a method other than GET and HEAD.
-    pub fn repeatable_request(&self, text: &str) -> Result<Request, String> {
-        let request = self.request(text)?;
-        if request.is_repeatable() {
-            return Ok(request);
-        }
-        let text = request.text();
-        Err(format!(
-            "{text} cannot be repeated, only GET and HEAD can; send it once with `I send`"
-        ))
-    }
-
-    /// Checks the template variables in a step's command, except recorded values.
-    ///
-    /// # Errors
-    /// The first unknown one, with the nearest known one.
-    pub fn check_command(&self, text: &str) -> Result<(), String> {
-        let names = template::variables_in(&data::without_comments(text));
-        let names = names.map_err(|error| template::explain(&error))?;
-        let is_word = |c: char| c.is_alphanumeric() || c == '_';
-        let mut outputs = text.split("init.").skip(1);
-        let is_secret = |name: &str| self.secret_outputs.iter().any(|it| it == name);
-        if outputs.any(|rest| rest.split(|c| !is_word(c)).next().is_some_and(is_secret)) {
-            return Err(SECRET_OUTPUT_REFUSED.to_owned());
-        }
-        // Variables without a dot are recorded values. A file without ports leaves them to the application.
-        let names = names.iter().filter(|name| name.contains('.'));
-        let unknown = |file: &Self, name: &str| file.known.unknown(name, Scope::CommandLine);
-        let names = names.filter(|name| self.kinds.values().all(|it| unknown(it, name).is_some()));
-        let mut unknown = names.filter_map(|name| unknown(self, name));
-        match unknown.next() {
-            Some(unknown) if !self.ports.is_empty() => {
-                Err(format!("{}; {}", unknown.message, unknown.help))
-            }
-            _ => Ok(()),
-        }
     }
 
     /// The values of all secrets that are set.
