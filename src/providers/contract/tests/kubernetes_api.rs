@@ -105,8 +105,10 @@ impl Server {
             kubeconfig,
             home,
         };
-        let ready = || server.try_admin("get namespace default", "").ok();
-        until("the API server", ready).await;
+        // Until it is ready, it lacks the default roles.
+        for request in ["get --raw /readyz", "get namespace default"] {
+            until("the API server", || server.try_admin(request, "").ok()).await;
+        }
         for (arguments, input) in [
             ("namespace qa", ""),
             ("serviceaccount default -n qa", ""),
@@ -125,6 +127,15 @@ impl Server {
             server
                 .try_admin(&format!("create {arguments}"), input)
                 .unwrap();
+        }
+        // The authorizer learns of roles through a cache.
+        for right in [
+            "get /version --as tenant",
+            "create pods -n qa --as tenant",
+            "create namespaces --as owner",
+        ] {
+            let granted = || server.try_admin(&format!("auth can-i {right}"), "").ok();
+            until(right, granted).await;
         }
         server
     }
