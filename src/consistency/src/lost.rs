@@ -1,0 +1,93 @@
+//! The check for lost writes: each final read must show the last acknowledged write of its key, or a write that can have followed it.
+//!
+//! Unlike linearizability, it allows stale reads before the end, and values that were written twice.
+
+use crate::{
+    Anomaly, History, Operation, Violation,
+    history::{Entry, Register},
+};
+
+impl History {
+    /// Each key with an acknowledged write, and the value of the last one.
+    pub fn acknowledged(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.keys.iter().filter_map(|(key, register)| {
+            let write = register.last_acknowledged(u64::MAX)?;
+            Some((key.as_str(), register.text(write.value())?.as_str()))
+        })
+    }
+
+    /// Adds final reads. A write counts as acknowledged for one of them if it ended by its begin.
+    pub fn add_final_reads(&mut self, reads: impl IntoIterator<Item = Operation>) {
+        self.final_reads.extend(reads);
+    }
+
+    /// Removes the final reads, before they are repeated.
+    pub fn clear_final_reads(&mut self) {
+        self.final_reads.clear();
+    }
+
+    /// The number of final reads.
+    pub fn final_reads(&self) -> usize {
+        self.final_reads.len()
+    }
+
+    /// One violation for each final read that lacks a write, the earliest write first. It has that write and the read.
+    pub fn lost_writes(&self) -> Vec<Violation> {
+        let lost = self.final_reads.iter().filter_map(|read| {
+            let (key, _, register) = self.keys.get_full(&read.key)?;
+            let write = register.last_acknowledged(read.begin_us)?;
+            let can_be_last = |it: &Entry| {
+                it.may_write()
+                    && it.latest_us() >= write.begin_us
+                    && register.text(it.value()).map(AsRef::as_ref) == read.action.value()
+            };
+            (!register.entries.iter().rev().any(can_be_last)).then(|| {
+                let operations = vec![self.operation(key, write), read.clone()];
+                self.violation(Anomaly::LostWrite, operations)
+            })
+        });
+        let mut lost: Vec<Violation> = lost.collect();
+        lost.sort_by_key(|it| it.operations[0].begin_us);
+        lost
+    }
+}
+
+impl Register {
+    /// Of the writes that were acknowledged by `at_us`, the one that began last.
+    fn last_acknowledged(&self, at_us: u64) -> Option<&Entry> {
+        let entries = self.entries.iter();
+        entries
+            .filter(|it| !it.is_read() && it.is_ok() && it.end_us <= at_us)
+            .max_by_key(|it| it.begin_us)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Action, Operation, Outcome, linearizable::tests::history};
+
+    #[test]
+    fn a_write_is_lost_unless_the_final_value_can_have_followed_it() {
+        for (text, value, is_lost) in [
+            ("w a 1 2", Some("a"), false),
+            ("w a 1 2", None, true),
+            ("w a 1 2", Some("other"), true),
+            ("w? a 1 2", None, false),
+            ("w a 1 2, w b 3 4", Some("a"), true),
+            ("w a 1 2, c a b 3 4", Some("a"), true),
+            ("w a 1 3, w b 3 4", Some("a"), false),
+            ("w? a 1 2, w b 3 4", Some("a"), false),
+            ("w a 1 2, w! b 3 4", Some("b"), true),
+            ("w a 1 2, w b 3 4, w a 5 6", Some("b"), true),
+            ("w a 1 2, w b 9 11", Some("a"), false),
+        ] {
+            let mut history = history(text);
+            let value = value.map(Into::into);
+            let read = Operation::new("B", "k", Action::Read { value }, 10);
+            history.add_final_reads([read.ended(Outcome::Ok, 12)]);
+            assert_eq!(history.lost_writes().len(), usize::from(is_lost), "{text}");
+            history.clear_final_reads();
+            assert_eq!(history.lost_writes(), []);
+        }
+    }
+}
