@@ -8,6 +8,7 @@
 //! - **Cut-off lines**: a line is written whole. Only a kill can leave a last line without a line break; readers ignore that line.
 //! - **Versions**: readers ignore fields that they do not know, and read an unknown `type` as [`Event::Unknown`]. A change that they could not ignore raises [`EVENTS_VERSION`].
 
+mod anomaly;
 mod links;
 mod masking;
 
@@ -16,6 +17,7 @@ use std::{fmt, time::Duration};
 use serde::{Deserialize, Serialize};
 use trellis_domain::{Evidence, NodeName};
 
+pub use anomaly::OperationRecord;
 pub use links::LinkRecord;
 
 use crate::Fact;
@@ -327,6 +329,17 @@ pub enum ClusterEvent {
         /// The packets that the router lost because it could not keep up.
         overload: u64,
     },
+    /// Operations of clients contradict each other.
+    Anomaly {
+        /// Its kind, such as `a stale read`.
+        anomaly: String,
+        /// The key of the operations.
+        key: String,
+        /// The operations.
+        operations: Vec<OperationRecord>,
+        /// When it was found, in microseconds since the attempt began.
+        attempt_us: u64,
+    },
     /// An event of a later version.
     #[serde(other)]
     Unknown,
@@ -381,6 +394,7 @@ impl fmt::Display for ClusterEvent {
             Self::FaultEnded { fault, effect } => write!(f, "ended: {fault}; {effect}"),
             Self::FaultFailed { error } => f.write_str(error),
             Self::Links { links, overload } => links::describe(f, links, *overload),
+            Self::Anomaly { anomaly, key, .. } => write!(f, "found {anomaly} of key {key:?}"),
             Self::Unknown => f.write_str("an event of a later version"),
         }
     }

@@ -17,8 +17,8 @@ mod table;
 mod version;
 
 pub use event::{
-    Attempt, ClusterEvent, EVENTS_VERSION, Event, FinishedStep, Hook, LinkRecord, Reason,
-    RecordedEvent, SelectedFeature, SelectedScenario, Status,
+    Attempt, ClusterEvent, EVENTS_VERSION, Event, FinishedStep, Hook, LinkRecord, OperationRecord,
+    Reason, RecordedEvent, SelectedFeature, SelectedScenario, Status,
 };
 pub use event_log::{EventLog, EventLogError, EventReadError, EventReader};
 pub use fact::{ChainFact, Fact, LeaderFact, NodeFact, ReorgFact};

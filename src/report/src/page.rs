@@ -8,8 +8,8 @@ use std::{
 use serde::Serialize;
 
 use crate::{
-    Attempt, AttemptHistory, ClusterEvent, Event, EventReadError, FinishedStep, History, Reason,
-    RecordedEvent, ReportError, Span, Status, reports::replace,
+    Attempt, AttemptHistory, ClusterEvent, Event, EventReadError, FinishedStep, History,
+    OperationRecord, Reason, RecordedEvent, ReportError, Span, Status, reports::replace,
 };
 
 const TEMPLATE: &str = include_str!("page.html");
@@ -101,6 +101,15 @@ struct Mark {
     is_pass: bool,
 }
 
+/// Operations that contradict each other.
+#[derive(Serialize)]
+struct Contradiction {
+    text: String,
+    /// The time of the run from which those of the operations count.
+    origin_us: u64,
+    operations: Vec<OperationRecord>,
+}
+
 /// The steps and operations of an attempt.
 #[derive(Default, Serialize)]
 struct Actions {
@@ -108,6 +117,7 @@ struct Actions {
     error: Option<String>,
     steps: Vec<StepBar>,
     events: Vec<Mark>,
+    anomalies: Vec<Contradiction>,
 }
 
 impl Actions {
@@ -116,6 +126,17 @@ impl Actions {
         match &recorded.event {
             Event::AttemptStarted => self.from_us = at_us,
             Event::StepFinished(step) => self.steps.push(StepBar::new(at_us, step)),
+            Event::Cluster(
+                event @ ClusterEvent::Anomaly {
+                    operations,
+                    attempt_us,
+                    ..
+                },
+            ) => self.anomalies.push(Contradiction {
+                text: event.to_string(),
+                origin_us: at_us.saturating_sub(*attempt_us),
+                operations: operations.clone(),
+            }),
             Event::Cluster(event) => self.events.push(Mark::new(at_us, event)),
             Event::AttemptFinished { reason, .. } => {
                 self.error = reason.as_ref().map(Reason::text).map(str::to_owned);

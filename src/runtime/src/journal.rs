@@ -88,6 +88,16 @@ impl Journal {
         }))
     }
 
+    /// The time since the attempt began, as its events show it, in microseconds.
+    pub fn elapsed_us(&self) -> u64 {
+        u64::try_from(self.0.began.elapsed().as_micros()).unwrap_or(u64::MAX)
+    }
+
+    /// Records that `subject` is missing in the run folder, which fails the scenario.
+    pub fn not_kept(&self, subject: String, error: String) {
+        self.record_incident(ClusterEvent::NotKept { subject, error });
+    }
+
     /// Records a text.
     pub fn note(&self, text: impl Into<String>) {
         self.record(ClusterEvent::Note { text: text.into() });
@@ -206,7 +216,7 @@ impl Journal {
         self.record_incident(ClusterEvent::NodeEnded {
             node: node.name().clone(),
             instance: node.instance.clone().unwrap_or_default(),
-            attempt_us: u64::try_from(self.0.began.elapsed().as_micros()).unwrap_or(u64::MAX),
+            attempt_us: self.elapsed_us(),
             status: text.lines().next().unwrap_or_default().to_owned(),
             log_lines: lines[last..].to_vec(),
         });

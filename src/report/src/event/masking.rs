@@ -94,6 +94,15 @@ impl ClusterEvent {
             } => log_lines.iter_mut().chain([status]).for_each(mask),
             Self::Alarm { node: _, lines } => lines.iter_mut().for_each(mask),
             Self::NotKept { subject, error } => [subject, error].into_iter().for_each(mask),
+            Self::Anomaly {
+                anomaly: _,
+                key,
+                operations,
+                attempt_us: _,
+            } => {
+                let texts = operations.iter_mut().map(|it| &mut it.text);
+                texts.chain([key]).for_each(mask);
+            }
             // Only names of nodes, and numbers.
             Self::FaultInjected { fault: _ }
             | Self::FaultEnded {
