@@ -51,8 +51,7 @@ pub(crate) enum TextForm {
 pub(crate) struct Received {
     /// Its value is not set yet.
     pub(crate) answer: Answer,
-    /// The input of a filter, if the text is not JSON.
-    pub(crate) text_form: TextForm,
+    text_form: TextForm,
     pub(crate) was_redirected: bool,
     /// The length of the text without stderr.
     length: usize,
@@ -105,6 +104,15 @@ impl Received {
         &self.answer.text[..self.length]
     }
 
+    /// The input of the filter of `request`, if the text is not JSON.
+    pub(crate) fn form_for(&self, request: &Request) -> TextForm {
+        if request.is_text {
+            TextForm::String
+        } else {
+            self.text_form
+        }
+    }
+
     /// Parses or filters the text. An error status is an answer even if that fails.
     pub(crate) async fn read(
         self,
@@ -133,11 +141,7 @@ impl Received {
             return Err(unreadable(problem.clone()));
         }
         if let Some(filter) = &request.filter {
-            let form = if request.is_text {
-                TextForm::String
-            } else {
-                self.text_form
-            };
+            let form = self.form_for(request);
             let filtered = filter.apply(self.body(), form, within).await;
             return filtered.map_err(|problem| RequestError::Filter {
                 request: request.text().to_owned(),

@@ -20,7 +20,7 @@ use url::Url;
 
 use crate::answer::Answer;
 use crate::{
-    AppFile,
+    AppFile, KeyConnection,
     answer::{BYTES_MAX, Received},
     cluster::ClusterState,
     data,
@@ -111,6 +111,7 @@ pub struct NodeClient {
     pub(crate) file: Arc<AppFile>,
     cluster: Arc<ClusterState>,
     http: Client,
+    pub(crate) connection: Option<KeyConnection>,
 }
 
 impl NodeClient {
@@ -129,6 +130,7 @@ impl NodeClient {
             node: node.clone(),
             file: Arc::clone(file.of_kind(node.kind.as_ref())),
             cluster,
+            connection: None,
         }
     }
 
@@ -148,6 +150,14 @@ impl NodeClient {
             Ok(command) => format!("run {}", escape::joined(&escape::words(&command))),
             Err(_) => request.text().to_owned(),
         }
+    }
+
+    /// The program and the arguments of `command` for this node.
+    pub(crate) fn words(&self, command: &Request) -> Result<Vec<String>, String> {
+        let text = command.templates()[0];
+        let rendered = Escape::Argument.render(text, &self.variables(&Variables::new()));
+        let failed = |error| format!("cannot render {text:?}: {}", template::explain(&error));
+        Ok(escape::words(&rendered.map_err(failed)?))
     }
 
     /// The form of `request` for the kind of its node.

@@ -24,7 +24,7 @@ use trellis_settings::{TomlError, parse_versioned_toml, process_variable, read_t
 
 use crate::{
     filter::Filter,
-    keys::KeyRequests,
+    keys::KeyAccess,
     ready::Ready,
     replica::ReplicaField,
     request::Request,
@@ -82,7 +82,7 @@ pub struct AppFile {
     /// The condition of each role, a template.
     pub(crate) roles: BTreeMap<String, String>,
     pub(crate) replica: BTreeMap<ReplicaField, ValueRef>,
-    pub(crate) client: Option<KeyRequests>,
+    pub(crate) client: Option<KeyAccess>,
     pub(crate) node_identity: Option<ValueRef>,
     pub(crate) network_identity: Option<ValueRef>,
     pub(crate) alarms: LogAlarms,

@@ -13,6 +13,7 @@ mod client;
 mod cluster;
 mod condition;
 pub mod data;
+mod driver;
 mod escape;
 mod file;
 mod filter;
@@ -40,7 +41,7 @@ pub use client::{NodeClient, RequestError};
 pub use condition::Condition;
 pub use file::{AppFile, BindingKey};
 pub use json::{json_text, parse_json, shown};
-pub use keys::KeyError;
+pub use keys::{KeyConnection, KeyError};
 #[allow(deprecated)]
 pub use legacy::ValuesObserver;
 pub use logs::{LogMarks, LogSearch};

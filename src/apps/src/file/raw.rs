@@ -68,7 +68,7 @@ pub(super) struct RawFile {
     /// Watched values for the steps about leaders, followers and voters.
     pub(super) replica: BTreeMap<ReplicaField, Text>,
     /// Requests for the steps about keys.
-    pub(super) client: Option<RawClient>,
+    pub(super) client: Option<Spanned<RawClient>>,
     /// The watched values that identify a node and its cluster.
     pub(super) identity: RawIdentity,
     /// Patterns of log lines.
@@ -233,9 +233,13 @@ pub(super) struct RawAlarms {
 #[serde(deny_unknown_fields)]
 pub(super) struct RawClient {
     /// Writes `value` at `key`.
-    pub(super) write: Spanned<RawRequest>,
+    pub(super) write: Option<Spanned<RawRequest>>,
     /// Reads `key`.
-    pub(super) read: Spanned<RawRequest>,
+    pub(super) read: Option<Spanned<RawRequest>>,
+    /// Writes `value` at `key` if that has the value `old`; its result tells whether it had.
+    pub(super) cas: Option<Spanned<RawRequest>>,
+    /// Instead of requests, a program that reads operations as JSON lines.
+    pub(super) driver: Option<Spanned<RawDriver>>,
     /// Reads `key` from the node's own copy.
     pub(super) local_read: Option<Spanned<RawRequest>>,
     /// Texts of answers that mean that nothing was written.
@@ -244,6 +248,30 @@ pub(super) struct RawClient {
     /// Texts of answers that mean that there is no quorum.
     #[serde(default)]
     pub(super) no_quorum: Vec<Text>,
+}
+
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "expected a command such as \"run ./client\", or { command = \"run ./client\", cas = true }"
+)]
+pub(super) enum RawDriver {
+    Short(String),
+    Long {
+        /// The command, such as "run ./client {{ node.client.address }}".
+        command: String,
+        /// Whether it has a compare-and-swap.
+        #[serde(default)]
+        cas: bool,
+    },
+}
+
+impl RawClient {
+    pub(super) fn requests(&self) -> impl Iterator<Item = &Spanned<RawRequest>> {
+        let all = [&self.write, &self.read, &self.local_read, &self.cas];
+        all.into_iter().flatten()
+    }
 }
 
 impl RawFile {

@@ -10,6 +10,10 @@ use serde::Deserialize;
 pub(super) struct Spanned<T>(toml::Spanned<T>);
 
 impl<T> Spanned<T> {
+    pub(super) fn new(span: Range<usize>, value: T) -> Self {
+        Self(toml::Spanned::new(span, value))
+    }
+
     pub(super) fn get_ref(&self) -> &T {
         self.0.get_ref()
     }

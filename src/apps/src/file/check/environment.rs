@@ -17,8 +17,7 @@ impl Checker<'_> {
         let args = raw.args.iter().map(|it| (it.get_ref().text(), it.span()));
         let env = raw.env.values();
         let texts = args.chain(env.map(|text| (text.get_ref().as_str(), text.span())));
-        let client = raw.client.iter();
-        let client = client.flat_map(|it| [&it.write, &it.read].into_iter().chain(&it.local_read));
+        let client = raw.client.iter().flat_map(|it| it.get_ref().requests());
         let requests = raw
             .watch
             .values()

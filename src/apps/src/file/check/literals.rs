@@ -15,7 +15,7 @@ static TAG: LazyLock<Regex> = LazyLock::new(|| {
 
 impl Checker<'_> {
     pub(super) fn refuse_templates(&self, raw: &RawFile) -> Checked {
-        let client = raw.client.iter();
+        let client = raw.client.iter().map(Spanned::get_ref);
         let texts = [
             ("`install`", raw.install.iter().collect::<Vec<_>>()),
             ("`needs`", raw.needs.values().collect()),

@@ -5,21 +5,52 @@ use std::collections::BTreeMap;
 use super::{Checked, Checker};
 use crate::{
     ReplicaField, Request, ValueRef,
-    file::raw::{RawClient, RawFile, RawRequest, Spanned, Text},
-    keys::KeyRequests,
+    file::raw::{RawClient, RawDriver, RawFile, RawRequest, Spanned, Text},
+    keys::{KeyAccess, KeyRequests},
     template,
 };
 
 impl Checker<'_> {
-    pub(super) fn client(&self, raw: &RawClient) -> Checked<KeyRequests> {
-        let read = |raw| self.key_request(raw, &["key"]);
-        Ok(KeyRequests {
-            write: self.key_request(&raw.write, &["key", "value"])?,
-            read: read(&raw.read)?,
-            local_read: raw.local_read.as_ref().map(read).transpose()?,
+    pub(super) fn client(&self, table: &Spanned<RawClient>) -> Checked<KeyAccess> {
+        let raw = table.get_ref();
+        if let Some(driver) = &raw.driver {
+            let texts = raw.refused.iter().chain(&raw.no_quorum).map(Text::span);
+            return match raw.requests().map(Spanned::span).chain(texts).next() {
+                Some(span) => Err(self.at(span, "a [client] with a `driver` has no other keys")),
+                None => self.driver(driver),
+            };
+        }
+        let (Some(write), Some(read)) = (&raw.write, &raw.read) else {
+            let key = if raw.write.is_none() { "write" } else { "read" };
+            let error = self.at(table.span(), format!("missing key `{key}`"));
+            return Err(error.with_help("[client] needs `write` and `read`, or a `driver`"));
+        };
+        let optional = |raw: &Option<_>, operands| {
+            let request = raw.as_ref().map(|raw| self.key_request(raw, operands));
+            request.transpose()
+        };
+        Ok(KeyAccess::Requests(Box::new(KeyRequests {
+            write: self.key_request(write, &["key", "value"])?,
+            read: self.key_request(read, &["key"])?,
+            local_read: optional(&raw.local_read, &["key"][..])?,
+            cas: optional(&raw.cas, &["key", "value", "old"][..])?,
             refused: self.error_texts(&raw.refused)?,
             no_quorum: self.error_texts(&raw.no_quorum)?,
-        })
+        })))
+    }
+
+    fn driver(&self, raw: &Spanned<RawDriver>) -> Checked<KeyAccess> {
+        let (text, has_cas) = match raw.get_ref() {
+            RawDriver::Short(command) => (command, false),
+            RawDriver::Long { command, cas } => (command, *cas),
+        };
+        let request = Spanned::new(raw.span(), RawRequest::Short(text.clone()));
+        let command = Box::new(self.key_request(&request, &[])?);
+        if command.port().is_some() || command.filter.is_some() {
+            let error = self.at(raw.span(), "a driver is a command without a filter");
+            return Err(error.with_help("for example \"run ./client {{ node.client.address }}\""));
+        }
+        Ok(KeyAccess::Driver { command, has_cas })
     }
 
     pub(super) fn replica(&self, raw: &RawFile) -> Checked<BTreeMap<ReplicaField, ValueRef>> {
