@@ -38,6 +38,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("outside-crate", &[]),
     ("trellis-domain", &["readable"]),
+    ("trellis-consistency", &[]),
     ("trellis-gherkin", &[]),
     ("trellis-cucumber", &[]),
     ("cfgsync-artifacts", &[]),
@@ -101,6 +102,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-apps",
             "trellis-bootstrap",
             "trellis-chain",
+            "trellis-consistency",
             "trellis-domain",
             "trellis-observation",
             "trellis-report",
@@ -228,6 +230,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-cucumber",
             "trellis-docker",
             "trellis-domain",
+            "trellis-gherkin",
             "trellis-network",
             "trellis-kubernetes",
             "trellis-local",
@@ -389,8 +392,11 @@ fn every_file_begins_with_a_description() {
 #[test]
 fn steps_do_not_sleep_or_poll() {
     let folders = ["steps/src", "src/sessions/src/kv", "src/sessions/src/chain"];
-    // The harness prints progress.
-    for file in rust_files(&folders).filter(|file| !file.starts_with("steps/src/harness")) {
+    // The harness prints progress, and a client of a history has time limits and pauses after errors.
+    let has_timers = ["steps/src/harness", "src/sessions/src/kv/client.rs"];
+    for file in
+        rust_files(&folders).filter(|file| !has_timers.iter().any(|it| file.starts_with(it)))
+    {
         assert_absent(&file, &["sleep(", "interval("], "wait on an observation");
     }
 }

@@ -1,8 +1,13 @@
-//! Replicated key-value applications: the port, the observed replicas, writes, and the check that none is lost.
+//! Replicated key-value applications: the port, the observed replicas, clients, and the checks of their history.
 
+mod client;
+mod clients;
 mod file;
+mod judge;
 mod observer;
 mod port;
+mod preflight;
+mod recorder;
 mod session;
 mod verify;
 mod view;
@@ -12,6 +17,7 @@ pub use file::FileKv;
 pub use observer::ReplicaObserver;
 pub use port::{KvError, KvFeature, Read, ReplicatedKv};
 pub use session::KvSession;
+pub use trellis_consistency::{self as consistency, Anomaly};
 pub use view::{MemberView, ReplicaView};
 pub use writer::WriteCounts;
 

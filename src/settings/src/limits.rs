@@ -24,6 +24,8 @@ impl Limit {
     pub const RATE: Self = Self::new(1_000_000, "operations a second or a block");
     /// The clients of one workload.
     pub const CLIENTS: Self = Self::new(10_000, "clients in a workload");
+    /// The keys that the clients of a history share.
+    pub const KEYS: Self = Self::new(10_000, "keys that clients share");
     /// The wallets of one workload.
     pub const WALLETS: Self = Self::new(10_000, "wallets in a workload");
 

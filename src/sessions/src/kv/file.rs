@@ -10,7 +10,7 @@ use std::{
 use async_trait::async_trait;
 use futures::future::join_all;
 use tokio::time::timeout;
-use trellis_apps::{FileApp, KeyError, ReplicaField, ReplicaState};
+use trellis_apps::{FileApp, KeyConnection, KeyError, NodeClient, ReplicaField, ReplicaState};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_observation::ObservedSource;
 
@@ -27,6 +27,7 @@ type States = BTreeMap<NodeName, Result<ReplicaState, String>>;
 /// The key-value port of an application file.
 pub struct FileKv {
     app: FileApp,
+    connection: KeyConnection,
     seen: Mutex<Seen>,
 }
 
@@ -44,17 +45,24 @@ impl FileKv {
     pub fn of(app: &FileApp) -> Option<Self> {
         (app.file().has_leader() || app.file().has_client()).then(|| Self {
             app: app.clone(),
+            connection: KeyConnection::default(),
             seen: Mutex::default(),
         })
     }
 
+    fn client(&self, node: &NodeHandle) -> NodeClient {
+        self.app.client(node).through(&self.connection)
+    }
+
     async fn state(&self, node: &NodeHandle) -> Result<ReplicaState, String> {
-        let client = self.app.client(node);
+        let client = self.client(node);
         if !self.app.file().has_leader() {
             let within = self.answer_within().unwrap_or(PROBE_WITHIN);
             match timeout(within, client.read_key(PROBE_KEY, true)).await {
                 Err(_) => return Err(format!("no answer within {within:?}")),
-                Ok(Err(KeyError::NoAnswer(text) | KeyError::Other(text))) => return Err(text),
+                Ok(Err(
+                    KeyError::NoAnswer(text) | KeyError::Driver(text) | KeyError::Other(text),
+                )) => return Err(text),
                 Ok(_) => {}
             }
         }
@@ -100,6 +108,7 @@ impl FileKv {
             KeyError::Refused(_) => KvError::NotLeader { leader: None, text },
             KeyError::NoQuorum(_) => KvError::NoQuorum(text),
             KeyError::NoAnswer(_) => KvError::Unreachable(text),
+            KeyError::Driver(_) => KvError::Client(text),
             _ => KvError::Other(text),
         }
     }
@@ -133,6 +142,17 @@ impl ReplicatedKv for FileKv {
         Some(Arc::new(Self::of(&self.app)?))
     }
 
+    fn for_client(&self) -> Option<Arc<dyn ReplicatedKv>> {
+        Some(Arc::new(Self {
+            connection: KeyConnection::patient(),
+            ..Self::of(&self.app)?
+        }))
+    }
+
+    fn can_swap(&self) -> bool {
+        self.app.file().has_cas()
+    }
+
     fn is_replica(&self, node: &NodeHandle) -> bool {
         self.app.client(node).is_replica()
     }
@@ -148,7 +168,7 @@ impl ReplicatedKv for FileKv {
     }
 
     async fn put(&self, node: &NodeHandle, key: &str, value: &str) -> Result<(), KvError> {
-        let written = self.app.client(node).write_key(key, value).await;
+        let written = self.client(node).write_key(key, value).await;
         written.map_err(Self::error)
     }
 
@@ -158,12 +178,19 @@ impl ReplicatedKv for FileKv {
         key: &str,
         read: Read,
     ) -> Result<Option<String>, KvError> {
-        let value = self
-            .app
-            .client(node)
-            .read_key(key, read == Read::Local)
-            .await;
+        let value = self.client(node).read_key(key, read == Read::Local).await;
         value.map_err(Self::error)
+    }
+
+    async fn swap(
+        &self,
+        node: &NodeHandle,
+        key: &str,
+        old: &str,
+        value: &str,
+    ) -> Result<bool, KvError> {
+        let swapped = self.client(node).swap_key(key, old, value).await;
+        swapped.map_err(Self::error)
     }
 
     async fn add_learner(&self, leader: &NodeHandle, _: &NodeHandle) -> Result<(), KvError> {

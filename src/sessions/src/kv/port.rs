@@ -38,6 +38,9 @@ pub enum KvError {
     /// The node did not answer.
     #[error("{0}")]
     Unreachable(String),
+    /// The client itself is broken, so no further operation can succeed.
+    #[error("{0}")]
+    Client(String),
     /// Any other error of the node.
     #[error("{0}")]
     Other(String),
@@ -73,6 +76,16 @@ pub trait ReplicatedKv: Send + Sync + 'static {
     /// The port for one cluster, if it keeps state between polls.
     fn for_cluster(&self) -> Option<Arc<dyn ReplicatedKv>> {
         None
+    }
+
+    /// The port for one client of a history, if it can have a connection of its own. The client sets the time limits.
+    fn for_client(&self) -> Option<Arc<dyn ReplicatedKv>> {
+        None
+    }
+
+    /// Whether it implements [`ReplicatedKv::swap`].
+    fn can_swap(&self) -> bool {
+        false
     }
 
     /// Whether `node` holds keys or can lead. Other nodes, such as monitors, are left out of all steps.
@@ -115,6 +128,22 @@ pub trait ReplicatedKv: Send + Sync + 'static {
         key: &str,
         read: Read,
     ) -> Result<Option<String>, KvError>;
+
+    /// Compare-and-swap: sets a key to `value` if it has the value `old`. Returns whether it had.
+    ///
+    /// # Errors
+    /// As for [`ReplicatedKv::put`].
+    async fn swap(
+        &self,
+        node: &NodeHandle,
+        key: &str,
+        old: &str,
+        value: &str,
+    ) -> Result<bool, KvError> {
+        let _ = (node, key, old, value);
+        let text = "the port does not implement `ReplicatedKv::swap`";
+        Err(KvError::Client(text.to_owned()))
+    }
 
     /// Adds `node` as a learner, through `leader`.
     async fn add_learner(&self, leader: &NodeHandle, node: &NodeHandle) -> Result<(), KvError>;

@@ -1,4 +1,4 @@
-//! The key-value side of a running cluster: writes, waits on the replicas, and the record of acknowledged writes.
+//! The key-value side of a running cluster: writes, waits on the replicas, and the history of all operations.
 
 use std::{
     collections::BTreeMap,
@@ -10,12 +10,15 @@ use std::{
 };
 
 use tokio::{sync::watch, time::Instant};
+use trellis_consistency::Action;
 use trellis_domain::{Evidence, NoEvidence, NodeHandle, NodeName};
 use trellis_observation::ObservationHandle;
 use trellis_runtime::Cluster;
 
 use super::{
-    KvError, KvFeature, ReplicaObserver, ReplicaView, ReplicatedKv,
+    KvError, KvFeature, Read, ReplicaObserver, ReplicaView, ReplicatedKv,
+    clients::Clients,
+    recorder::Recorder,
     writer::{WriteCounts, Writer},
 };
 use crate::{Needs, StepError, StepResult, Waiter};
@@ -34,11 +37,12 @@ pub struct KvSession {
     cluster: Cluster,
     waiter: Waiter,
     state: Arc<Mutex<State>>,
+    pub(super) recorder: Recorder,
+    pub(super) clients: Arc<Clients>,
 }
 
 #[derive(Default)]
 struct State {
-    acknowledged: BTreeMap<String, String>,
     /// How many writes each node has acknowledged.
     acknowledgements: BTreeMap<NodeName, u64>,
     keys_used: u64,
@@ -53,8 +57,11 @@ impl KvSession {
     pub fn new(port: Arc<dyn ReplicatedKv>, cluster: Cluster) -> Self {
         let port = crate::legacy::with_views(port.for_cluster().unwrap_or(port), &cluster);
         let had_leader = Arc::default();
+        let replicas = ReplicaObserver::start(Arc::clone(&port), &cluster, Arc::clone(&had_leader));
         Self {
-            replicas: ReplicaObserver::start(Arc::clone(&port), &cluster, Arc::clone(&had_leader)),
+            recorder: Recorder::start(&cluster, &replicas),
+            clients: Arc::default(),
+            replicas,
             had_leader,
             port,
             waiter: Waiter::of(&cluster),
@@ -240,7 +247,9 @@ impl KvSession {
 
     /// Every acknowledged key with its last value.
     pub fn acknowledged(&self) -> BTreeMap<String, String> {
-        self.state().acknowledged.clone()
+        let history = self.recorder.history();
+        let owned = |(key, value): (&str, &str)| (key.to_owned(), value.to_owned());
+        history.acknowledged().map(owned).collect()
     }
 
     /// A key that this session did not use before.
@@ -272,17 +281,29 @@ impl KvSession {
         };
         let mut state = self.state();
         match &result {
-            Ok(node) => {
-                *state.acknowledgements.entry(node.clone()).or_default() += 1;
-                let acknowledged = &mut state.acknowledged;
-                acknowledged.insert(key.to_owned(), value.to_owned());
-            }
+            Ok(node) => *state.acknowledgements.entry(node.clone()).or_default() += 1,
             Err(error) => {
                 state.last_error = Some(error.to_string());
                 state.failed_writes += 1;
             }
         }
         result.map(drop)
+    }
+
+    /// Reads a key from `node`, as an operation of the history, which must be linearizable whatever `read` is.
+    ///
+    /// # Errors
+    /// The answer of the node.
+    pub async fn get(
+        &self,
+        node: &NodeHandle,
+        key: &str,
+        read: Read,
+    ) -> Result<Option<String>, KvError> {
+        let pending = self
+            .recorder
+            .begin(None, node, key, Action::Read { value: None });
+        pending.read(self.port.get(node, key, read).await)
     }
 
     /// Writes a key until a node acknowledges it. The caller sets the deadline.
@@ -360,7 +381,14 @@ impl KvSession {
         key: &str,
         value: &str,
     ) -> Result<NodeName, KvError> {
-        let result = self.port.put(&node, key, value).await;
+        let put = async |node: &NodeHandle| {
+            let action = Action::Write {
+                value: value.into(),
+            };
+            let pending = self.recorder.begin(None, node, key, action);
+            pending.written(self.port.put(node, key, value).await)
+        };
+        let result = put(&node).await;
         let result = result.map(|()| node.name().clone());
         // The node's answer is newer than the last view.
         let Err(KvError::NotLeader {
@@ -373,17 +401,23 @@ impl KvSession {
         let Ok(leader) = self.cluster.node(leader) else {
             return result;
         };
-        self.port.put(&leader, key, value).await?;
+        put(&leader).await?;
         Ok(leader.name().clone())
     }
 
     fn gateway(&self) -> Option<NodeHandle> {
+        let failed_writes = self.state().failed_writes;
+        self.leader_or(failed_writes)
+    }
+
+    /// The leader, or else the running node whose `turn` it is.
+    pub(super) fn leader_or(&self, turn: usize) -> Option<NodeHandle> {
         let leader = self.latest().leader;
         let running = self.running();
         let leading = running
             .iter()
             .find(|node| Some(node.name()) == leader.as_ref());
-        let next = || running.get(self.state().failed_writes.checked_rem(running.len())?);
+        let next = || running.get(turn.checked_rem(running.len())?);
         leading.or_else(next).cloned()
     }
 

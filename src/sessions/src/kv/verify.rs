@@ -3,10 +3,11 @@
 //! After a restart, all replicas can lack the last entries for a moment, until a leader knows that these are committed. Equal replicas are therefore no proof.
 //! The leader is read first, linearizably, and only then are the others compared with it.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
-use futures::{StreamExt, stream};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::Instant;
+use trellis_consistency::{Action, Operation, Outcome, Violation};
 use trellis_domain::{Evidence, NodeHandle};
 
 use super::{KvError, KvFeature, KvSession, Read, ReplicaView};
@@ -17,12 +18,25 @@ const CONCURRENT_READS_MAX: usize = 16;
 /// How many lost keys an error names.
 const LOST_SHOWN: usize = 5;
 
-/// Why a node does not have all writes.
-enum Failure {
-    /// It did not answer a read; it may have lost the leadership.
-    Unread(KvError),
-    /// It answered a read with another value.
-    Lost(StepError),
+/// Why the check did not pass.
+pub(super) enum Failure {
+    /// A node did not answer a read; it may have lost the leadership.
+    Unread(StepError),
+    /// A node answered a read with another value. The first violation explains it.
+    Lost(StepError, Box<Violation>),
+    Other(StepError),
+}
+
+impl From<StepError> for Failure {
+    fn from(error: StepError) -> Self {
+        Self::Other(error)
+    }
+}
+
+/// The keys with a write that was acknowledged when the check began. Later writes may not be everywhere yet.
+struct Acknowledged {
+    keys: Vec<String>,
+    at_us: u64,
 }
 
 impl KvSession {
@@ -31,7 +45,8 @@ impl KvSession {
     /// # Errors
     /// The lost writes; replicas that are not equal in time; or no acknowledged write at all.
     pub async fn verify_everywhere(&self, within: Duration) -> StepResult<usize> {
-        Ok(self.read_everywhere(within).await?.0)
+        let read = self.read_everywhere(within).await;
+        Ok(read.map_err(|failure| self.report(failure))?.0)
     }
 
     /// Like [`KvSession::verify_everywhere`], for an assertion. The evidence is one read of each key from each running node.
@@ -39,16 +54,19 @@ impl KvSession {
     /// # Errors
     /// As for [`KvSession::verify_everywhere`].
     pub async fn confirm_everywhere(&self, within: Duration) -> StepResult<Evidence> {
-        let (count, evidence) = self.read_everywhere(within).await?;
+        let read = self.read_everywhere(within).await;
+        let (count, evidence) = read.map_err(|failure| self.report(failure))?;
         let note = format!("{count} acknowledged writes are on every running node");
         self.cluster().journal().note(note);
         Ok(self.cluster().with_left_out(evidence))
     }
 
-    async fn read_everywhere(&self, within: Duration) -> StepResult<(usize, Evidence)> {
+    pub(super) async fn read_everywhere(
+        &self,
+        within: Duration,
+    ) -> Result<(usize, Evidence), Failure> {
         let began = Instant::now();
         let deadline = began + within;
-        // Later writes may not be everywhere yet.
         let acknowledged = self.to_verify()?;
         if self.has(KvFeature::Leader) {
             self.verify_leader(&acknowledged, within).await?;
@@ -63,7 +81,7 @@ impl KvSession {
         loop {
             match self.verify_running(Read::Local, &acknowledged).await {
                 Ok(nodes) => {
-                    let count = acknowledged.len();
+                    let count = acknowledged.keys.len();
                     return Ok((count, evidence(&nodes, count, began)?));
                 }
                 Err(error) if has_caught_up || Instant::now() >= deadline => return Err(error),
@@ -88,38 +106,55 @@ impl KvSession {
         let began = Instant::now();
         let acknowledged = self.to_verify()?;
         let nodes = if self.has(KvFeature::Leader) {
-            vec![self.verify_leader(&acknowledged, within).await?]
+            let leader = self.verify_leader(&acknowledged, within).await;
+            leader.map(|leader| vec![leader])
         } else {
-            self.verify_running(Read::Linearizable, &acknowledged)
-                .await?
+            self.verify_running(Read::Linearizable, &acknowledged).await
         };
-        evidence(&nodes, acknowledged.len(), began)
+        let nodes = nodes.map_err(|failure| self.report(failure))?;
+        evidence(&nodes, acknowledged.keys.len(), began)
     }
 
-    fn to_verify(&self) -> StepResult<BTreeMap<String, String>> {
-        let acknowledged = Some(self.acknowledged()).filter(|writes| !writes.is_empty());
-        acknowledged
-            .ok_or_else(|| StepError::new("there is nothing to check: no write was acknowledged"))
+    /// The error for `failure`. A lost write is recorded as an anomaly.
+    pub(super) fn report(&self, failure: Failure) -> StepError {
+        match failure {
+            Failure::Lost(error, violation) => {
+                self.recorder.record(&violation);
+                error
+            }
+            Failure::Unread(error) | Failure::Other(error) => error,
+        }
+    }
+
+    fn to_verify(&self) -> StepResult<Acknowledged> {
+        let mut history = self.recorder.history();
+        history.clear_final_reads();
+        let keys = history.acknowledged().map(|(key, _)| key.to_owned());
+        let (keys, at_us): (Vec<_>, _) = (keys.collect(), self.recorder.now_us());
+        if keys.is_empty() {
+            let text = "there is nothing to check: no write was acknowledged";
+            return Err(StepError::new(text));
+        }
+        Ok(Acknowledged { keys, at_us })
     }
 
     /// Returns the nodes that were read.
     async fn verify_running(
         &self,
         read: Read,
-        acknowledged: &BTreeMap<String, String>,
-    ) -> StepResult<Vec<NodeHandle>> {
+        acknowledged: &Acknowledged,
+    ) -> Result<Vec<NodeHandle>, Failure> {
         let running = self.running();
         if running.is_empty() {
-            return Err(StepError::new("no node is running"));
+            return Err(StepError::new("no node is running").into());
         }
+        self.recorder.history().clear_final_reads();
         for node in &running {
-            let reads = self.verify_node(node, read, acknowledged);
-            match self.waiter().interruptible(reads).await? {
-                Ok(()) => {}
-                Err(Failure::Lost(error)) => return Err(error),
+            match self.verify_node(node, read, acknowledged).await {
                 Err(Failure::Unread(error)) => {
-                    return Err(StepError::from(error).within(format!("cannot read from {node}")));
+                    return Err(error.within(format!("cannot read from {node}")).into());
                 }
+                result => result?,
             }
         }
         Ok(running)
@@ -128,57 +163,64 @@ impl KvSession {
     /// Returns the leader that was read.
     async fn verify_leader(
         &self,
-        acknowledged: &BTreeMap<String, String>,
+        acknowledged: &Acknowledged,
         within: Duration,
-    ) -> StepResult<NodeHandle> {
+    ) -> Result<NodeHandle, Failure> {
         let deadline = Instant::now() + within;
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
-            let leader = self.cluster().node(&self.leader(left).await?)?;
-            let reads = self.verify_node(&leader, Read::Linearizable, acknowledged);
-            match self.waiter().interruptible(reads).await? {
-                Ok(()) => return Ok(leader),
-                Err(Failure::Lost(error)) => return Err(error),
+            let leader = self.cluster().node(&self.leader(left).await?);
+            let leader = leader.map_err(StepError::from)?;
+            let verified = self.verify_node(&leader, Read::Linearizable, acknowledged);
+            match verified.await {
                 Err(Failure::Unread(error)) if Instant::now() >= deadline => {
-                    return Err(StepError::from(error).within(format!(
+                    return Err(Failure::Other(error.within(format!(
                         "waited {within:?} to read all keys from a leader; the last one was {leader}"
-                    )));
+                    ))));
                 }
                 Err(Failure::Unread(_)) => self.await_leader().await,
+                result => return result.map(|()| leader),
             }
         }
     }
 
-    /// Reads every key from one node and compares.
+    /// Reads every key from one node, and checks these final reads.
     async fn verify_node(
         &self,
         node: &NodeHandle,
         read: Read,
-        expected: &BTreeMap<String, String>,
+        acknowledged: &Acknowledged,
     ) -> Result<(), Failure> {
-        let reads = expected.iter().map(|(key, value)| async move {
-            (key, value, self.port().get(node, key, read).await)
+        let reads = acknowledged.keys.iter().map(|key| async move {
+            let value = self.port().get(node, key, read).await?.map(Into::into);
+            let (node, action) = (node.name().as_str(), Action::Read { value });
+            let read = Operation::new(node, key, action, acknowledged.at_us);
+            Ok::<_, KvError>(read.ended(Outcome::Ok, self.recorder.now_us()))
         });
         let reads: Vec<_> = reads.collect();
-        let mut reads = stream::iter(reads).buffer_unordered(CONCURRENT_READS_MAX);
-        let mut lost = Vec::new();
-        while let Some((key, value, found)) = reads.next().await {
-            let found = found.map_err(Failure::Unread)?;
-            if found.as_ref() != Some(value) {
-                lost.push(format!("{key} reads {found:?}, not {value:?}"));
-            }
-        }
-        if lost.is_empty() {
+        let reads = stream::iter(reads).buffer_unordered(CONCURRENT_READS_MAX);
+        let reads = self.waiter().interruptible(reads.try_collect::<Vec<_>>());
+        let reads = reads.await?.map_err(|it| Failure::Unread(it.into()))?;
+        let mut history = self.recorder.history();
+        history.add_final_reads(reads);
+        let lost = history.lost_writes();
+        let Some(first) = lost.first() else {
             return Ok(());
-        }
-        lost.sort();
-        let count = lost.len();
-        lost.truncate(LOST_SHOWN);
-        Err(Failure::Lost(StepError::new(format!(
-            "{count} of {} acknowledged writes are not on {node}:\n  {}",
-            expected.len(),
-            lost.join("\n  ")
-        ))))
+        };
+        let line = |lost: &Violation| {
+            let [write, read] = [0, 1].map(|index| &lost.operations[index]);
+            let (found, value) = (read.action.value(), write.action.value());
+            let value = value.unwrap_or_default();
+            format!("{} reads {found:?}, not {value:?}", read.key)
+        };
+        let lines: Vec<String> = lost.iter().take(LOST_SHOWN).map(line).collect();
+        let error = StepError::new(format!(
+            "{} of {} acknowledged writes are not on {node}:\n  {}\n{first}",
+            lost.len(),
+            acknowledged.keys.len(),
+            lines.join("\n  ")
+        ));
+        Err(Failure::Lost(error, Box::new(first.clone())))
     }
 }
 
