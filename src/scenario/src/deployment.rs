@@ -128,6 +128,10 @@ impl Deployment {
 
     /// Stops all nodes, removes the resources of the run, and completes its record. Adds incidents and cleanup errors to `failures`.
     pub(crate) async fn release(&mut self, failures: &mut Vec<Failure>) {
+        if let Some(kv) = &self.context.kv {
+            kv.save_history(self.run.folder().path().join("history.ndjson"))
+                .await;
+        }
         self.owned.halt().await;
         let incidents = self.context.cluster.journal().incidents().into_iter();
         let incidents = incidents.map(|event| StepError::new(event.to_string()));

@@ -137,7 +137,7 @@ impl Expectation for AllSubmitted {
     }
 }
 
-/// Every acknowledged write is on every node with its last value.
+/// Every acknowledged write is on every node with its last value. The history of [`Clients`](crate::Clients) must also have enough evidence.
 #[derive(Debug, Clone, Copy)]
 pub struct NothingLost(Duration);
 
@@ -158,10 +158,11 @@ impl fmt::Display for NothingLost {
 impl Expectation for NothingLost {
     fn plan(&self, plan: &mut Plan) {
         plan.require_kv(self);
+        plan.history.is_judged = true;
     }
 
     async fn evaluate(&self, context: &Context) -> StepResult {
-        let evidence = context.kv()?.confirm_everywhere(self.0).await?;
+        let evidence = context.kv()?.confirm_nothing_lost(self.0).await?;
         context.record_evidence(self, evidence);
         Ok(())
     }

@@ -1,6 +1,8 @@
 //! Scenario files: the Rust API as TOML, for an application given by name or file.
 
 mod network;
+#[cfg(test)]
+mod tests;
 
 use std::{
     collections::BTreeMap,
@@ -19,9 +21,11 @@ use trellis_settings::{
 
 use self::network::NetworkTable;
 use crate::{
-    AllSubmitted, Always, Convergence, Faults, Finally, Kills, Latency, Liveness, NothingLost,
-    Pauses, Query, Reads, Requests, Restarts, Scenario, ScenarioApp, ScenarioBuilder, Shape,
-    StepError, StepResult, Topology, Transfers, Writes, kv::Read,
+    AllSubmitted, Always, Clients, Convergence, FaultKind, Faults, Finally, Kills, Latency,
+    Linearizable, Liveness, NothingLost, Pauses, Query, RandomFaults, Reads, Requests, Restarts,
+    Scenario, ScenarioApp, ScenarioBuilder, Shape, Shows, StepError, StepResult, Topology,
+    Transfers, Writes,
+    kv::{Anomaly, Read},
 };
 
 /// A scenario that a file describes.
@@ -79,6 +83,16 @@ enum WorkloadTable {
         clients: usize,
     },
     Reads {},
+    Clients {
+        clients: usize,
+        keys: usize,
+        #[serde(default, deserialize_with = "trellis_settings::deserialize_duration")]
+        #[schemars(with = "Option<String>")]
+        give_up_after: Option<Duration>,
+    },
+    RandomFaults {
+        faults: Vec<FaultKind>,
+    },
     Transfers {
         per_second: Option<u32>,
         per_block: Option<u32>,
@@ -144,6 +158,12 @@ enum ExpectTable {
         #[serde(deserialize_with = "duration")]
         #[schemars(with = "String")]
         within: Duration,
+    },
+    Linearizable {},
+    Shows {
+        #[serde(deserialize_with = "anomaly")]
+        #[schemars(with = "String")]
+        anomaly: Anomaly,
     },
     Liveness {
         #[serde(deserialize_with = "duration")]
@@ -213,7 +233,9 @@ impl ScenarioFile {
             scenario = scenario.override_config(path, value);
         }
         let workloads = self.workloads.iter().cloned();
-        scenario = workloads.fold(scenario, |scenario, table| table.add_to(scenario));
+        scenario = workloads.fold(scenario, |scenario, table| {
+            table.add_to(scenario, self.run_for)
+        });
         let expectations = self.expectations.iter().cloned();
         expectations.fold(scenario, |scenario, table| table.add_to(scenario))
     }
@@ -263,7 +285,7 @@ fn workloads<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<WorkloadT
 }
 
 impl WorkloadTable {
-    fn add_to(self, scenario: ScenarioBuilder) -> ScenarioBuilder {
+    fn add_to(self, scenario: ScenarioBuilder, run_for: Duration) -> ScenarioBuilder {
         match self {
             Self::Requests {
                 request,
@@ -277,6 +299,15 @@ impl WorkloadTable {
                 })
             }
             Self::Reads {} => scenario.workload(Reads::after_writes(Read::Linearizable)),
+            Self::Clients {
+                clients,
+                keys,
+                give_up_after,
+            } => {
+                let clients = Clients::sharing(clients, keys);
+                scenario.workload(give_up_after.map_or(clients, |it| clients.giving_up_after(it)))
+            }
+            Self::RandomFaults { faults } => scenario.workload(RandomFaults::of(faults, run_for)),
             Self::Writes { clients } => scenario.workload(Writes::by_clients(clients)),
             Self::Transfers {
                 per_second,
@@ -328,6 +359,8 @@ impl ExpectTable {
             } => scenario
                 .expect(Query::stays_below(query, below).for_percent(percent.unwrap_or(100.0))),
             Self::NothingLost { within } => scenario.expect(NothingLost::within(within)),
+            Self::Linearizable {} => scenario.expect(Linearizable::history()),
+            Self::Shows { anomaly } => scenario.expect(Shows::anomaly(anomaly)),
             Self::Liveness { blocks_every } => {
                 scenario.expect(Liveness::blocks_every(blocks_every))
             }
@@ -362,6 +395,12 @@ fn duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::E
     Ok(duration.unwrap_or_default())
 }
 
+fn anomaly<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Anomaly, D::Error> {
+    String::deserialize(deserializer)?
+        .parse()
+        .map_err(D::Error::custom)
+}
+
 /// `"10s..30s"`, or `"10s"` for a constant interval.
 fn interval<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Range<Duration>, D::Error> {
     let text = String::deserialize(deserializer)?;
@@ -374,87 +413,4 @@ fn interval<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Range<Duration
         .ok()
         .filter(|it| it.start <= it.end && !it.end.is_zero());
     interval.ok_or_else(|| D::Error::custom("expected an interval such as \"10s..30s\""))
-}
-
-#[cfg(test)]
-mod tests {
-    use std::fs;
-
-    use super::*;
-
-    fn load(text: &str) -> Result<ScenarioFile, TomlError> {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("churn.toml");
-        fs::write(&path, text).unwrap();
-        ScenarioFile::load(&path)
-    }
-
-    #[test]
-    fn invalid_files_are_rejected() {
-        for (text, message) in [
-            ("run_for = \"long\"", "expected a duration"),
-            ("run_for = \"9s\"\nnode = 3", "unknown key node"),
-            (
-                "run_for = '9s'\n[[workload]]\ntype = 'transfers'\nper_second = 9\nper_block = 1",
-                "not both",
-            ),
-            (
-                "run_for = \"9s\"\n[[workload]]\ntype = \"kills\"\nevery = \"9s..3s\"",
-                "expected an interval",
-            ),
-        ] {
-            let error = load(text).unwrap_err().to_string();
-            assert!(error.contains(message), "{error}");
-        }
-    }
-
-    #[test]
-    fn a_mistake_in_a_table_is_shown_with_its_key_and_line() {
-        let start = "run_for = '9s'\n[[workload]]\ntype = 'reads'\n";
-        for (table, message, line) in [
-            (
-                "[[workload]]\nper_second = 2.5\ntype = 'requests'\nrequest = 'a'",
-                "workload.per_second: expected a whole number",
-                5,
-            ),
-            (
-                "[[expect]]\ntype = 'latency'\nwithin = '1s'\npercent = 'all'",
-                "expect.percent: expected a number",
-                7,
-            ),
-            (
-                "[[workload]]\ntype = 'pauses'\nevery = '1s'\nlasting = 'long'",
-                "workload.lasting: expected a duration",
-                7,
-            ),
-            (
-                "[[workload]]\ntype = 'kills'\nevery = '1s'\nsparing = 'NODE_1'",
-                "workload.sparing: expected a list",
-                7,
-            ),
-            (
-                "[[workload]]\ntype = 'writes'\nclient = 1",
-                "unknown key workload.client",
-                6,
-            ),
-            (
-                "[[workload]]\ntype = 'kill'",
-                "workload.type: expected one of",
-                5,
-            ),
-            ("[[workload]]\ntype = 'writes'", "missing key `clients`", 4),
-        ] {
-            let shown = load(&format!("{start}{table}")).unwrap_err().render(false);
-            let place = format!("churn.toml:{line}:");
-            assert!(shown.contains(message) && shown.contains(&place), "{shown}");
-        }
-    }
-
-    #[test]
-    fn the_application_is_a_name_or_a_file_beside_this_one() {
-        let named = load("run_for = \"9s\"\napp = \"devchain\"").unwrap();
-        assert_eq!(named.app_file(), None);
-        let file = load("run_for = \"9s\"\napp = \"apps/etcd.toml\"").unwrap();
-        assert!(file.app_file().unwrap().ends_with("apps/etcd.toml"));
-    }
 }

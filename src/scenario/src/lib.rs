@@ -34,9 +34,11 @@ mod command_file;
 mod deployment;
 mod expectations;
 mod file;
+mod history;
 mod latency;
 mod monitoring;
 mod publishing;
+mod random;
 mod runner;
 mod scenario;
 mod share;
@@ -49,9 +51,11 @@ pub use command_file::CommandFile;
 pub use deployment::DeployScenario;
 pub use expectations::{AllSubmitted, Always, Convergence, Finally, Liveness, NothingLost};
 pub use file::ScenarioFile;
+pub use history::{Clients, Linearizable, Shows};
 pub use latency::{Latencies, Latency, RequestSummary};
 pub use monitoring::{Monitoring, Query};
 pub use publishing::Publishing;
+pub use random::{FaultKind, RecordedRound, Schedule};
 pub use runner::{Failure, Load, Report, Runner, ScenarioFailed};
 pub use scenario::{InvalidScenario, Scenario, ScenarioBuilder};
 pub use topology::{Shape, Topology};
@@ -61,5 +65,6 @@ pub use trellis_sessions::{Needs, ScenarioApp, StepError, StepResult, Waiter, ch
 pub use values::NodeValues;
 pub use workload::{Context, Expectation, Plan, Workload};
 pub use workloads::{
-    Faults, Kills, NetworkFaults, Pauses, Reads, Requests, Restarts, Transfers, Writes, keep_mining,
+    Faults, Kills, NetworkFaults, Pauses, RandomFaults, Reads, Requests, Restarts, Transfers,
+    Writes, keep_mining,
 };

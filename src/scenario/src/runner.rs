@@ -159,6 +159,9 @@ impl Load {
         for expectation in &self.expectations {
             expectation.plan(plan);
         }
+        if let Some(mistake) = plan.history.mistake() {
+            plan.refuse(mistake);
+        }
     }
 
     /// Runs all workloads, waits until all nodes are ready, and evaluates all expectations. Returns all failures.

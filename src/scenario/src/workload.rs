@@ -20,6 +20,7 @@ use crate::{
     Latencies, Monitoring, NodeValues, StepError, StepResult,
     arbiter::Arbiter,
     chain::{ChainOptions, ChainSession},
+    history::HistoryUse,
     kv::KvSession,
     values::parse_claim,
 };
@@ -85,6 +86,7 @@ pub struct Plan {
     /// How long the workloads run.
     pub run_for: Duration,
     pub(crate) queries_metrics: bool,
+    pub(crate) history: HistoryUse,
     has_kv: bool,
     has_chain: bool,
     pub(crate) operations: Vec<PlannedOperation>,
@@ -102,6 +104,7 @@ impl Plan {
             file: Arc::clone(without_file().file()),
             run_for: Duration::ZERO,
             queries_metrics: false,
+            history: HistoryUse::default(),
             has_kv,
             has_chain,
             operations: Vec::new(),

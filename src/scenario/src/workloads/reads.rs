@@ -79,20 +79,16 @@ impl Reads {
                 return Ok((answered, last_error));
             }
             let nodes = kv.running();
-            let reads = nodes.iter().map(|node| kv.port().get(node, &key, self.0));
+            let reads = nodes.iter().map(|node| kv.get(node, &key, self.0));
             let before = answered;
             last_error = None;
             for (node, read) in nodes.iter().zip(join_all(reads).await) {
                 match read {
-                    Ok(Some(value)) if value == key => answered += 1,
-                    Ok(value) => {
-                        return Err(StepError::new(format!(
-                            "stale read: {node} returned {value:?} for {key} after its write was acknowledged"
-                        )));
-                    }
+                    Ok(_) => answered += 1,
                     Err(refusal) => last_error = Some(format!("{node}: {refusal}")),
                 }
             }
+            kv.check_linearizable(Some(&key))?;
             // One answer is enough: followers may refuse by design.
             delivery.spend(&mut since, answered > before);
         }

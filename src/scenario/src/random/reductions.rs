@@ -1,0 +1,54 @@
+//! The simpler schedules that shrinking tries.
+
+use super::{Round, Schedule};
+
+/// Shorter waits leave clients no time for an operation.
+const WAIT_MS_MIN: u64 = 500;
+
+impl Schedule {
+    /// Schedules with fewer faults, the most promising first: none at all, the last round alone, and then without ever smaller parts.
+    pub fn with_fewer_faults(&self) -> Vec<Self> {
+        let count = self.rounds.len();
+        let without = |start: usize, length: usize| {
+            let mut rounds = self.rounds.clone();
+            rounds.drain(start..count.min(start + length));
+            Self { rounds }
+        };
+        let mut simpler = vec![Self::default(), without(0, count.saturating_sub(1))];
+        let mut length = count / 2;
+        while length > 0 {
+            simpler.extend((0..count).step_by(length).map(|it| without(it, length)));
+            length /= 2;
+        }
+        for (index, round) in self.rounds.iter().enumerate() {
+            for kept in round.faults.iter().filter(|_| round.faults.len() > 1) {
+                let mut alone = kept.clone();
+                alone.lasting_ms = round.duration_ms() - round.quiet_ms;
+                simpler.push(self.changed(index, |round| round.faults = vec![alone]));
+            }
+        }
+        simpler.retain(|it| it.faults() < self.faults());
+        simpler
+    }
+
+    /// Schedules in which the waits of one round, before or during its faults, take half as long.
+    pub fn with_shorter_waits(&self) -> Vec<Self> {
+        let halve = |ms: &mut u64| *ms = (*ms / 200 * 100).max(WAIT_MS_MIN.min(*ms));
+        let mut simpler = Vec::new();
+        for index in 0..self.rounds.len() {
+            simpler.push(self.changed(index, |round| {
+                let waits = round.faults.iter_mut().map(|it| &mut it.lasting_ms);
+                waits.for_each(halve);
+            }));
+            simpler.push(self.changed(index, |round| halve(&mut round.quiet_ms)));
+        }
+        simpler.retain(|it| it != self);
+        simpler
+    }
+
+    fn changed(&self, index: usize, change: impl FnOnce(&mut Round)) -> Self {
+        let mut changed = self.clone();
+        change(&mut changed.rounds[index]);
+        changed
+    }
+}
