@@ -13,6 +13,7 @@ use crate::{
     cluster::require_reachable,
 };
 
+mod histories;
 mod keys;
 mod leaders;
 
@@ -46,7 +47,7 @@ pub(crate) fn features_of(path: &str, expression: &str) -> &'static [KvFeature] 
         &[]
     } else if has("to the voters") {
         &[Membership]
-    } else if path.ends_with("keys.rs") {
+    } else if path.ends_with("keys.rs") || path.ends_with("histories.rs") {
         &[Keys]
     } else if has("follows the leader") {
         &[Leader, Followers]

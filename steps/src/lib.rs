@@ -23,6 +23,7 @@ mod lifecycle;
 mod monitoring;
 mod network;
 mod parameters;
+mod random;
 mod roles;
 mod scenario;
 mod serial;

@@ -57,6 +57,7 @@ effects! {
     "I stop all nodes" => |_| Ok(vec![Effect::DoesToAll(Operation::Stop)]),
     "I stop a majority of the nodes" => |_| Ok(vec![Effect::DoesToAll(Operation::Stop)]),
     "I start the stopped nodes" => |_| Ok(vec![Effect::DoesToAll(Operation::Start)]),
+    "I resume the paused nodes" => |_| Ok(vec![Effect::DoesToAll(Operation::Resume)]),
     "I restart all nodes" => |_| Ok(vec![Effect::DoesToAll(Operation::Restart)]),
     "I restart all nodes one after the other" => |_| Ok(vec![Effect::DoesToAll(Operation::Restart)]),
     "I create a snapshot {string} of {node}" => |step| step.does(Operation::SaveData, 1),
@@ -190,6 +191,16 @@ async fn pause(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 async fn resume(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let (cluster, name) = world.locate(&node).await?;
     Ok(cluster.resume(&name).await?)
+}
+
+/// Resumes all managed nodes that are paused, each as by `I resume {node}`.
+#[when(expr = "I resume the paused nodes")]
+async fn resume_paused(world: &mut TrellisWorld) -> StepResult {
+    let cluster = world.cluster()?;
+    for node in managed_nodes(cluster, |state| *state == NodeState::Paused) {
+        cluster.resume(&node).await?;
+    }
+    Ok(())
 }
 
 /// Stops a node unless it is down, starts it with the same data, and waits until it is ready (up to 30 seconds by default).

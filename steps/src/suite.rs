@@ -63,6 +63,8 @@ pub(crate) struct Suite {
     pub(crate) plans: HashMap<ScenarioKey, ScenarioPlan>,
     /// The settings of the run, with named clusters and external nodes.
     pub(crate) settings: Arc<Settings>,
+    /// The seed of random faults.
+    pub(crate) seed: u64,
     /// Counts clusters, so that each has its own network.
     pub(crate) clusters: AtomicU64,
 }

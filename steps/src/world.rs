@@ -169,9 +169,14 @@ impl TrellisWorld {
 
     /// The folder for the logs and configurations of the cluster's nodes.
     pub(crate) fn nodes_folder(&self) -> PathBuf {
+        self.cluster_path("nodes")
+    }
+
+    /// The path of `name` in the folder of the attempt, with the number of the cluster from the second one on.
+    pub(crate) fn cluster_path(&self, name: &str) -> PathBuf {
         match self.earlier_clusters {
-            0 => self.folder.join("nodes"),
-            earlier => self.folder.join(format!("nodes-{}", earlier + 1)),
+            0 => self.folder.join(name),
+            earlier => self.folder.join(format!("{name}-{}", earlier + 1)),
         }
     }
 

@@ -134,7 +134,7 @@ pub(super) fn parameters() -> Vec<(String, String)> {
         parameters.extend(parameters_of(&text, with_roles));
     }
     parameters.sort();
-    assert_eq!(parameters.len(), 13, "the parameter types are found");
+    assert_eq!(parameters.len(), 15, "the parameter types are found");
     parameters
 }
 

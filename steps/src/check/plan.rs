@@ -297,10 +297,9 @@ impl Planner<'_> {
         }
         if self.facts.missing_is_error {
             for program in &self.plan.missing {
-                let help = format!(
-                    "{}; or skip the scenario with --missing skip",
-                    program.install()
-                );
+                let install = Some(program.install()).filter(|it| !it.is_empty());
+                let install = install.unwrap_or("install it");
+                let help = format!("{install}; or skip the scenario with --missing skip");
                 self.problems
                     .add(at(program.missing_message()).with_help(help));
             }

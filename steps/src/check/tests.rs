@@ -248,6 +248,8 @@ fn no_phrase_is_ambiguous() {
             .replace("{duration}", "5 seconds");
         let text = text
             .replace("{count}", "3")
+            .replace("{anomaly}", "a stale read")
+            .replace("{faults}", "kills, pauses and partitions")
             .replace("{int}", "3")
             .replace("{float}", "0.5")
             .replace("{percent}", "99.9 %")

@@ -51,6 +51,7 @@ struct Evidence {
     journal: Vec<String>,
     log_lines: Vec<LogLine>,
     bundle: PathBuf,
+    seed: Option<u64>,
 }
 
 impl Context {
@@ -86,12 +87,13 @@ impl Context {
             journal: evidence.journal,
             log_lines: evidence.log_lines,
             bundle: evidence.bundle,
-            again: self.again(&key.scenario),
+            again: self.again(&key.scenario, evidence.seed),
         }
     }
 
-    fn again(&self, scenario: &ScenarioKey) -> String {
-        format!("{} {}", self.command, quoted(&scenario.to_string()))
+    fn again(&self, scenario: &ScenarioKey, seed: Option<u64>) -> String {
+        let seed = seed.map(|it| format!(" --seed {it}")).unwrap_or_default();
+        format!("{}{seed} {}", self.command, quoted(&scenario.to_string()))
     }
 
     /// Counts a new attempt of the scenario and returns its number.
@@ -175,6 +177,7 @@ impl Context {
             journal: entries.iter().map(ToString::to_string).collect(),
             log_lines: log_lines(world),
             bundle: world.folder.clone(),
+            seed: world.used_seed(),
         };
         let released = world.release().await;
         if passed && !keep && released.is_ok() {

@@ -80,6 +80,9 @@ pub(crate) struct HarnessOptions {
     /// Prints the manifest for --inside and runs nothing
     #[arg(long, requires = "inside")]
     pub(crate) print: bool,
+    /// Seed of random faults; a failed scenario shows it [default: random]
+    #[arg(long, value_name = "N")]
+    pub(crate) seed: Option<u64>,
     /// Shows the evidence of each assertion; twice for doc strings too
     #[arg(short, action = ArgAction::Count)]
     pub(crate) verbose: u8,

@@ -211,6 +211,7 @@ impl Harness {
             pending_evidence: (options.verbose > 0).then(PendingEvidence::default),
             plans,
             settings,
+            seed: options.seed.unwrap_or_else(|| fastrand::u32(..).into()),
             clusters: AtomicU64::new(0),
         };
         let command = rerun_command(self.command, options);

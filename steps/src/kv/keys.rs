@@ -72,11 +72,10 @@ async fn replicated(world: &mut TrellisWorld, within: Within) -> Verdict {
     world.passed(world.kv()?.confirm_everywhere(*within).await?)
 }
 
-/// Stops the background writer, if there is one, and checks the same as `every node has every acknowledged write within {duration}`, with 30 seconds. Unreachable nodes are left out: a write that all others have is not lost.
+/// Stops the background writer, if there is one, and the clients, like `the history is linearizable`. Then checks the same as `every node has every acknowledged write within {duration}`, with 30 seconds. Unreachable nodes are left out: a write that all others have is not lost.
 #[then(expr = "no acknowledged write is lost")]
 async fn nothing_lost(world: &mut TrellisWorld) -> Verdict {
-    world.kv()?.stop_writing().await;
-    world.passed(world.kv()?.confirm_everywhere(REPLICATE_WITHIN).await?)
+    world.passed(world.kv()?.confirm_nothing_lost(REPLICATE_WITHIN).await?)
 }
 
 /// Reads every acknowledged key from the leader, linearizably, and compares it with the last acknowledged value. Follows a change of leader, for at most 15 seconds.

@@ -27,6 +27,13 @@ async fn agree(world: &mut TrellisWorld, within: Within) -> Verdict {
     wait_for(world, Needs::All(nodes.clone()), &goal, within, &agree).await
 }
 
+/// Waits until one node is the leader, as `the leader` finds it: a quorum of the voters agrees on it, or, without `replica.voters`, all running nodes answer and no other has the role.
+#[then(expr = "a leader is agreed on within {duration}")]
+async fn a_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
+    let any = |view: &ReplicaView| view.leader.is_some();
+    wait_for(world, Needs::AnyNode, "a leader", within, &any).await
+}
+
 /// Waits until a quorum of the voters agrees on a leader other than the former one. Fails if no earlier step named the leader.
 #[then(expr = "another leader is agreed on within {duration}")]
 async fn another_leader(world: &mut TrellisWorld, within: Within) -> Verdict {

@@ -17,6 +17,7 @@ impl TrellisWorld {
     }
 
     pub(super) async fn halt_cluster(&mut self) {
+        self.finish_history().await;
         self.finish_load().await;
         self.finish_invariants().await;
         if let Some(monitoring) = self.sessions.get::<Monitoring>() {

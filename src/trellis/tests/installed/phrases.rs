@@ -4,11 +4,13 @@ use std::{fmt::Write as _, fs, path::Path};
 
 use super::{assert_steps, trellis};
 
-const SAMPLES: [(&str, &str); 16] = [
+const SAMPLES: [(&str, &str); 18] = [
     ("amount", "exactly 3"),
+    ("anomaly", "a stale read"),
     ("condition", "metric up = 1"),
     ("count", "3"),
     ("duration", "3 seconds"),
+    ("faults", "kills"),
     ("float", "1.5"),
     ("int", "3"),
     ("node", "NODE_1"),
