@@ -2,10 +2,12 @@
 //!
 //! A test crate can have its own binary, which registers applications written in Rust and calls [`Trellis::main`].
 
+mod check_history;
 mod clean;
 mod cluster;
 mod console;
 mod exit;
+mod explore;
 mod history;
 mod init;
 #[cfg(feature = "kubernetes")]
@@ -21,6 +23,7 @@ mod test;
 mod up;
 
 use std::{
+    ffi::OsString,
     path::{Path, PathBuf},
     process::ExitCode,
     sync::Arc,
@@ -42,7 +45,7 @@ const OUT: &str = "target/trellis";
 
 /// The commands that are not in the list of `--help`.
 const MORE: &str = "\
-During or after a run: history
+During or after a run: history, check-history
 With a cluster that is up: status, logs, start, stop, restart, network, down
 With nodes of a public chain: sync-check
 For editors: schema";
@@ -70,7 +73,10 @@ struct Arguments {
 enum Command {
     Init(init::Arguments),
     Test(test::Arguments),
+    Explore(explore::Arguments),
     Run(run::Arguments),
+    #[command(hide = true)]
+    CheckHistory(check_history::Arguments),
     #[command(hide = true)]
     History(history::Arguments),
     Up(up::Arguments),
@@ -116,6 +122,17 @@ impl StateArguments {
         let mut settings = RunSettings::from_environment()?.or(settings.run);
         settings.state = self.state.clone().or(settings.state);
         Ok(settings)
+    }
+
+    /// These options, for another call of the command.
+    fn to_arguments(&self) -> Vec<OsString> {
+        let paths = [("--state", &self.state), ("--config", &self.config)];
+        let given = paths
+            .into_iter()
+            .filter_map(|(option, path)| Some((option, path.as_ref()?)));
+        given
+            .flat_map(|(option, path)| [option.into(), path.into()])
+            .collect()
     }
 
     /// The state folder. With `--state` no settings are read, so that `trellis clean` works despite an invalid file.
@@ -191,6 +208,8 @@ impl Trellis {
             Command::Init(arguments) => init::run(&arguments),
             Command::Schema(arguments) => schema::run(&arguments),
             Command::Test(arguments) => return test::run(self, &state, arguments),
+            Command::Explore(arguments) => explore::run(&state, &arguments),
+            Command::CheckHistory(arguments) => check_history::run(&arguments),
             Command::Run(arguments) => run::run(&self, &state, &arguments),
             Command::Up(arguments) => up::run(&self, &state, &arguments),
             Command::Down(arguments) => cluster::down(&self, &state, &arguments),
@@ -281,10 +300,10 @@ mod tests {
     }
 
     #[test]
-    fn help_lists_five_commands_in_the_order_of_their_use() {
+    fn help_lists_the_main_commands_in_the_order_of_their_use() {
         let command = Arguments::command();
         let shown = command.get_subcommands().filter(|it| !it.is_hide_set());
         let names: Vec<&str> = shown.map(clap::Command::get_name).collect();
-        assert_eq!(names, ["init", "test", "run", "up", "clean"]);
+        assert_eq!(names, ["init", "test", "explore", "run", "up", "clean"]);
     }
 }

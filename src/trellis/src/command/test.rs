@@ -28,12 +28,7 @@ pub(crate) struct Arguments {
 pub(crate) fn run(trellis: Trellis, state: &StateArguments, arguments: Arguments) -> ExitCode {
     let mut all = vec![OsString::from("trellis")];
     // Options that were written before `test`.
-    let paths = [("--state", &state.state), ("--config", &state.config)];
-    for (option, path) in paths {
-        if let Some(path) = path {
-            all.extend([option.into(), path.into()]);
-        }
-    }
+    all.extend(state.to_arguments());
     all.extend(arguments.arguments);
     let mut harness = crate::harness(FEATURES)
         .command("trellis test")

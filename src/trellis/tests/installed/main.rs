@@ -1,7 +1,9 @@
 //! The `trellis` command as users install it, in empty folders.
 
 mod clusters;
+mod explore;
 mod faults;
+mod histories;
 mod invariants;
 mod keys;
 mod kinds;

@@ -1,0 +1,194 @@
+//! The explored scenario, which can be written with a schedule in place of its random steps.
+
+use std::{
+    fmt::Write as _,
+    fs,
+    path::{Path, PathBuf},
+};
+
+use trellis_gherkin::{Pickle, PickleStep, StepType};
+use trellis_scenario::Schedule;
+
+use crate::command::exit::Failure;
+
+const RANDOM: &str = "I inject random ";
+
+/// One scenario with the steps of its backgrounds and the values of its example.
+pub(super) struct Template {
+    pub(super) path: PathBuf,
+    /// The line by which `trellis test` selects it.
+    pub(super) line: usize,
+    feature: String,
+    name: String,
+    tags: Vec<String>,
+    steps: Vec<Step>,
+}
+
+struct Step {
+    text: String,
+    /// With its keyword, and its table or doc string.
+    written: String,
+}
+
+impl Template {
+    /// Reads the scenario that `selected` names, as `FILE` or `FILE:LINE`.
+    pub(super) fn load(selected: &str) -> Result<Self, Failure> {
+        let split = selected.rsplit_once(':');
+        let split = split.and_then(|(path, line)| Some((path, line.parse().ok()?)));
+        let (path, line) = split.map_or((selected, None), |(path, line)| (path, Some(line)));
+        let text = fs::read_to_string(path);
+        let text = text.map_err(|error| Failure::usage(format!("cannot read {path}: {error}")))?;
+        Self::parse(path.as_ref(), &text, line)
+            .map_err(|it| Failure::usage(format!("{path}: {it}")))
+    }
+
+    fn parse(path: &Path, text: &str, line: Option<usize>) -> Result<Self, String> {
+        let document = trellis_gherkin::parse(text).map_err(|errors| errors.to_string())?;
+        let is_random = |it: &Pickle<'_>| it.steps().any(|step| step.text().starts_with(RANDOM));
+        let random: Vec<Pickle<'_>> = document.pickles().filter(is_random).collect();
+        let is_selected = |it: &&Pickle<'_>| line.is_none_or(|line| line == it.location().line);
+        let [pickle] = random.iter().filter(is_selected).collect::<Vec<_>>()[..] else {
+            let lines = random.iter().map(|it| it.location().line.to_string());
+            return Err(match lines.collect::<Vec<_>>().join(", ") {
+                lines if lines.is_empty() => {
+                    format!("no scenario has a step such as `{RANDOM}kills for 30 seconds`")
+                }
+                lines => format!(
+                    "select a scenario with random faults as FILE:LINE; their lines are: {lines}"
+                ),
+            });
+        };
+        Ok(Self {
+            path: path.to_owned(),
+            line: pickle.location().line,
+            feature: pickle.feature.name.clone(),
+            name: pickle.name().into_owned(),
+            tags: pickle.tags().map(|tag| tag.name.clone()).collect(),
+            steps: pickle.steps().map(|step| Step::of(&step)).collect(),
+        })
+    }
+
+    /// Whether `text` is one of its own steps, and none that injects random faults or comes from their schedule.
+    pub(super) fn has_step(&self, text: &str) -> bool {
+        !text.starts_with(RANDOM) && self.steps.iter().any(|step| step.text == text)
+    }
+
+    /// A feature with this scenario alone. `comment` is its first lines.
+    pub(super) fn with(&self, schedule: &Schedule, comment: &str) -> String {
+        let (mut text, mut sources) = (String::new(), 0..);
+        let mut add = |indent: &str, lines: &str| {
+            for line in lines.lines() {
+                // Writing to a string cannot fail.
+                let _ = writeln!(text, "{indent}{line}");
+            }
+        };
+        add("# ", comment);
+        add("", &format!("Feature: {}\n\n", self.feature));
+        let tags = self
+            .tags
+            .iter()
+            .map(|it| format!("@{}", it.trim_start_matches('@')));
+        add("  ", &tags.collect::<Vec<_>>().join(" "));
+        add("  ", &format!("Scenario: {}", self.name));
+        for step in &self.steps {
+            if !step.text.starts_with(RANDOM) {
+                add("    ", &step.written);
+                continue;
+            }
+            let part = schedule.of_source(sources.next().expect("there is no last one"));
+            match part.to_string() {
+                // Some failures need only time.
+                steps if steps.is_empty() => add("    ", "When the cluster runs for 3 s"),
+                steps => add("    ", &steps),
+            }
+        }
+        text
+    }
+}
+
+impl Step {
+    fn of(step: &PickleStep<'_>) -> Self {
+        let keyword = match step.step_type {
+            StepType::Context => "Given",
+            StepType::Action => "When",
+            StepType::Outcome => "Then",
+            StepType::Unknown => "*",
+        };
+        let mut lines = vec![format!("{keyword} {}", step.text())];
+        for row in step.table() {
+            let cell = |it: &str| {
+                it.replace('\\', r"\\")
+                    .replace('|', r"\|")
+                    .replace('\n', r"\n")
+            };
+            let cells: Vec<String> = row.map(|it| cell(&it)).collect();
+            lines.push(format!("  | {} |", cells.join(" | ")));
+        }
+        if let Some(doc) = step.doc_string() {
+            lines.push(format!(r#"  """{}"#, doc.media_type.unwrap_or_default()));
+            let content = doc.content.replace(r#"""""#, r#"\"\"\""#);
+            lines.extend(content.split('\n').map(|line| format!("  {line}")));
+            lines.push(r#"  """"#.to_owned());
+        }
+        Self {
+            text: step.text().into_owned(),
+            written: lines.join("\n"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FEATURE: &str = r#"@slow
+Feature: F
+  Background:
+    Given a table:
+      | a\|b | c\nd | e\\ |
+  Scenario Outline: <size> nodes
+    And a text:
+      ```json
+        """<size>
+
+      ```
+    When I inject random kills for 9 s
+    * the end
+    Examples:
+      | size |
+      | 3    |
+      | 5    |
+"#;
+
+    fn steps(text: &str) -> Vec<String> {
+        let document = trellis_gherkin::parse(text).unwrap();
+        let pickle = document.pickles().last().unwrap();
+        let tags = pickle.tags().map(|tag| tag.name.clone());
+        let steps = pickle.steps().map(|step| {
+            let table: Vec<Vec<_>> = step.table().map(Iterator::collect).collect();
+            let doc = step.doc_string().map(|it| (it.media_type, it.content));
+            format!("{:?} {} {table:?} {doc:?}", step.step_type, step.text())
+        });
+        tags.chain(steps).collect()
+    }
+
+    #[test]
+    fn all_other_steps_are_written_as_they_were_read() {
+        let template = Template::parse("a".as_ref(), FEATURE, Some(17)).unwrap();
+        let written = template.with(&Schedule::default(), "a\nb");
+        let expected = FEATURE.replace("I inject random kills for 9", "the cluster runs for 3");
+        assert_eq!(steps(&written), steps(&expected), "{written}");
+    }
+
+    #[test]
+    fn exactly_one_scenario_with_random_faults_must_be_selected() {
+        for (text, line, expected) in [
+            (FEATURE, None, "their lines are: 16, 17"),
+            (FEATURE, Some(2), "their lines are: 16, 17"),
+            ("Feature: F\nScenario: S\nGiven a", None, "no scenario has"),
+        ] {
+            let error = Template::parse("a".as_ref(), text, line).err().unwrap();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! Shrinks the schedule of a failure, measures its hit rate, and writes it as a feature.
+
+use std::{
+    collections::HashSet,
+    fs::{self, File},
+    io,
+    path::{Path, PathBuf},
+};
+
+use futures::{StreamExt as _, stream};
+use tokio_util::sync::CancellationToken;
+use trellis_scenario::Schedule;
+
+use super::{
+    Arguments, counted,
+    trial::{Trial, Trials, cannot_write},
+    verdict::Verdict,
+};
+use crate::command::{console::print_progress, exit::Failure};
+
+/// Fewer faults are kept if one of so many runs fails. At a hit rate of 60 %, all of them pass in 3 % of the cases.
+const REMOVAL: Test = Test { runs: 4, hits: 1 };
+/// Shorter waits are kept only if they cost no reliability.
+const SHORTENING: Test = Test { runs: 4, hits: 4 };
+
+#[derive(Debug, Clone, Copy)]
+struct Test {
+    runs: usize,
+    /// The failures that it needs; it ends as soon as it has them, or cannot get them.
+    hits: usize,
+}
+
+struct Shrinker<'a> {
+    trials: &'a Trials,
+    found: Trial,
+    kind: String,
+    best: Schedule,
+    /// The last run of `best` that failed.
+    example: Option<Trial>,
+    output: PathBuf,
+}
+
+/// Returns the last lines of the command.
+pub(super) async fn shrink(
+    trials: &Trials,
+    found: Trial,
+    arguments: &Arguments,
+) -> Result<String, Failure> {
+    let Verdict::Failed { kind, .. } = found.verdict.clone() else {
+        unreachable!("the search returns failures");
+    };
+    let mut shrinker = Shrinker {
+        output: create_beside(&trials.template.path)?,
+        best: found.schedule.clone(),
+        example: None,
+        trials,
+        found,
+        kind,
+    };
+    shrinker.save("not measured")?;
+    print_progress(format_args!(
+        "shrinking for up to {}: {}; it came after {}",
+        humantime::format_duration(arguments.shrink_for),
+        shrinker.kind,
+        counted(shrinker.best.faults(), "fault")
+    ));
+    let stop = trials.interrupt.child_token();
+    let budget = async {
+        tokio::time::sleep(arguments.shrink_for).await;
+        print_progress("the time for shrinking is over");
+        stop.cancel();
+        std::future::pending::<()>().await;
+    };
+    tokio::select! {
+        reduced = shrinker.reduce(&stop) => reduced?,
+        () = budget => {}
+    }
+    let rate = shrinker.measure(arguments.confirm.get()).await?;
+    let comment = shrinker.save(&rate)?;
+    let example = shrinker.example.as_mut().and_then(Trial::keep);
+    let example = example.map(|it| format!("\na failed run of it: {}", it.display()));
+    let (output, example) = (shrinker.output.display(), example.unwrap_or_default());
+    Ok(format!("{comment}\nwritten to {output}{example}"))
+}
+
+impl Shrinker<'_> {
+    /// Takes the first simpler schedule that still fails, until there is none.
+    async fn reduce(&mut self, stop: &CancellationToken) -> Result<(), Failure> {
+        let mut tried = HashSet::new();
+        while !stop.is_cancelled() {
+            let fewer = self
+                .best
+                .with_fewer_faults()
+                .into_iter()
+                .map(|it| (it, REMOVAL));
+            let shorter = self.best.with_shorter_waits().into_iter();
+            let mut candidates = fewer.chain(shorter.map(|it| (it, SHORTENING)));
+            let Some((candidate, test)) = candidates.find(|(it, _)| tried.insert(it.clone()))
+            else {
+                break;
+            };
+            let (mut hits, runs) = self.repeat(&candidate, Some(test), test.runs, stop).await?;
+            if runs == 0 {
+                break;
+            }
+            print_progress(format_args!(
+                "  {} in {:.1} s: {} of {runs} runs fail",
+                counted(candidate.faults(), "fault"),
+                candidate.duration().as_secs_f64(),
+                hits.len()
+            ));
+            if hits.len() >= test.hits {
+                (self.best, self.example) = (candidate, hits.pop());
+                self.save("not measured")?;
+            }
+        }
+        Ok(())
+    }
+
+    /// By new runs, because those that selected the schedule would overstate it.
+    async fn measure(&mut self, runs: usize) -> Result<String, Failure> {
+        let stop = &self.trials.interrupt;
+        if !stop.is_cancelled() {
+            print_progress(format_args!("measuring the hit rate with {runs} runs"));
+        }
+        let (mut hits, runs) = self.repeat(&self.best, None, runs, stop).await?;
+        let rate = match runs {
+            0 => "not measured".to_owned(),
+            _ => format!("{} of {runs} runs", hits.len()),
+        };
+        self.example = hits.pop().or(self.example.take());
+        Ok(rate)
+    }
+
+    /// The runs of `schedule` that fail in the same way, and the number of all that ended. A `test` ends when it is decided.
+    async fn repeat(
+        &self,
+        schedule: &Schedule,
+        test: Option<Test>,
+        runs: usize,
+        stop: &CancellationToken,
+    ) -> Result<(Vec<Trial>, usize), Failure> {
+        let stop = stop.child_token();
+        let due = (0..runs).take_while(|_| !stop.is_cancelled());
+        let trials = stream::iter(due).map(|_| self.trials.run_schedule(schedule, &stop));
+        let mut trials = trials.buffer_unordered(self.trials.jobs);
+        let (mut hits, mut ended, mut error) = (Vec::new(), 0, None);
+        // All that have begun are awaited, so that they release their nodes.
+        while let Some(trial) = trials.next().await {
+            match trial {
+                Ok(trial) if trial.verdict == Verdict::Interrupted => {}
+                Ok(trial) => {
+                    ended += 1;
+                    if matches!(&trial.verdict, Verdict::Failed { kind, .. } if *kind == self.kind)
+                    {
+                        hits.push(trial);
+                    }
+                }
+                Err(failure) => error = error.or(Some(failure)),
+            }
+            let possible = hits.len() + runs - ended;
+            if error.is_some() || test.is_some_and(|it| hits.len() >= it.hits || possible < it.hits)
+            {
+                stop.cancel();
+            }
+        }
+        error.map_or(Ok((hits, ended)), Err)
+    }
+
+    /// Replaces the feature with the best so far, and returns its comment.
+    fn save(&self, rate: &str) -> Result<String, Failure> {
+        let (template, found) = (&self.trials.template, &self.found);
+        let comment = format!(
+            "Found in {}:{} with the seed {}: {}.\nShrunk from {} to {}. Hit rate: {rate}.",
+            template.path.display(),
+            template.line,
+            found.seed,
+            self.kind,
+            counted(found.injected, "fault"),
+            self.best.faults(),
+        );
+        let fresh = self.output.with_extension("new");
+        let text = template.with(&self.best, &readable::text(&comment));
+        let written = fs::write(&fresh, text).and_then(|()| fs::rename(&fresh, &self.output));
+        written.map_err(cannot_write(&self.output))?;
+        Ok(comment)
+    }
+}
+
+/// Creates `NAME-shrunk.feature`, or the first free name with a number after that.
+fn create_beside(feature: &Path) -> Result<PathBuf, Failure> {
+    let stem = feature.file_stem().unwrap_or_default().to_string_lossy();
+    let (mut number, mut suffix) = (1, String::new());
+    loop {
+        let path = feature.with_file_name(format!("{stem}-shrunk{suffix}.feature"));
+        match File::create_new(&path) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
+            created => return created.map_err(cannot_write(&path)).map(|_| path.clone()),
+        }
+        suffix = format!("-{number}");
+    }
+}

@@ -1,0 +1,198 @@
+//! Trials: each is one call of `trellis test`, in a process and a folder of its own.
+
+use std::{
+    cell::Cell,
+    env,
+    ffi::OsString,
+    fs::{self, File},
+    io,
+    path::{Path, PathBuf},
+    process::Stdio,
+};
+
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::process::Command;
+use tokio_util::sync::CancellationToken;
+use trellis_scenario::Schedule;
+
+use super::{
+    scenario::Template,
+    verdict::{Record, Verdict},
+};
+use crate::command::exit::Failure;
+
+/// What all trials of one call have in common.
+pub(super) struct Trials {
+    pub(super) template: Template,
+    pub(super) jobs: usize,
+    pub(super) interrupt: CancellationToken,
+    folder: PathBuf,
+    options: Vec<OsString>,
+    count: Cell<usize>,
+}
+
+/// A run that has ended. Dropping it removes its folder, unless that is kept.
+pub(super) struct Trial {
+    pub(super) seed: u64,
+    pub(super) verdict: Verdict,
+    /// The number of random faults that it has injected.
+    pub(super) injected: usize,
+    /// Those of them that began before its failure.
+    pub(super) schedule: Schedule,
+    folder: Temporary,
+}
+
+/// A file or a folder that is removed when this is dropped.
+struct Temporary(Option<PathBuf>);
+
+impl Trials {
+    pub(super) fn new(
+        template: Template,
+        out: &Path,
+        options: Vec<OsString>,
+        jobs: usize,
+        interrupt: CancellationToken,
+    ) -> Result<Self, Failure> {
+        let now = humantime::format_rfc3339_seconds(std::time::SystemTime::now());
+        let now = now.to_string().replace([':', '-'], "");
+        let folder = out.join(format!("explore-{now}-{}", std::process::id()));
+        fs::create_dir_all(&folder).map_err(cannot_write(&folder))?;
+        let trials = Self {
+            template,
+            jobs,
+            interrupt,
+            folder,
+            options,
+            count: Cell::new(0),
+        };
+        // Found now, and not after the search.
+        trials.write_feature(&Schedule::default())?;
+        Ok(trials)
+    }
+
+    /// Runs the scenario as it is, with `seed`.
+    pub(super) async fn run_seed(
+        &self,
+        seed: u64,
+        stop: &CancellationToken,
+    ) -> Result<Trial, Failure> {
+        let mut selected = self.template.path.clone().into_os_string();
+        selected.push(format!(":{}", self.template.line));
+        self.run(selected.into(), seed, stop).await
+    }
+
+    /// Runs it with `schedule` in place of its random steps.
+    pub(super) async fn run_schedule(
+        &self,
+        schedule: &Schedule,
+        stop: &CancellationToken,
+    ) -> Result<Trial, Failure> {
+        let file = self.write_feature(schedule)?;
+        self.run(file.0.clone().unwrap_or_default(), 0, stop).await
+    }
+
+    /// Beside the original, because steps may name files relative to their feature. Its extension keeps it out of other runs.
+    fn write_feature(&self, schedule: &Schedule) -> Result<Temporary, Failure> {
+        let name = format!(
+            ".explore-{}-{}.trial",
+            std::process::id(),
+            self.next_number()
+        );
+        let path = self.template.path.with_file_name(name);
+        let file = Temporary(Some(path.clone()));
+        fs::write(&path, self.template.with(schedule, "")).map_err(cannot_write(&path))?;
+        Ok(file)
+    }
+
+    async fn run(
+        &self,
+        feature: PathBuf,
+        seed: u64,
+        stop: &CancellationToken,
+    ) -> Result<Trial, Failure> {
+        let path = self.folder.join(self.next_number().to_string());
+        let is_kept = self.options.iter().any(|it| it == "--keep");
+        let folder = Temporary(Some(path.clone()).filter(|_| !is_kept));
+        let log = path.join("output.txt");
+        let output = fs::create_dir(&path).and_then(|()| File::create(&log));
+        let output = output.map_err(cannot_write(&log))?;
+        let mut child = Command::new(env::current_exe()?)
+            .arg("test")
+            .args(&self.options)
+            .args([
+                "--retry",
+                "0",
+                "--missing",
+                "fail",
+                "--seed",
+                &seed.to_string(),
+            ])
+            .args(["--out".as_ref(), &*path, "--input".as_ref(), &*feature])
+            .stdin(Stdio::null())
+            .stdout(output.try_clone()?)
+            .stderr(output)
+            // Ctrl-C would reach it twice, and the second signal skips its cleanup.
+            .process_group(0)
+            .spawn()?;
+        let status = if let Some(status) = stop.run_until_cancelled(child.wait()).await {
+            status?
+        } else {
+            if let Some(pid) = child.id().and_then(|id| Pid::from_raw(id.cast_signed())) {
+                // It may have ended meanwhile.
+                let _ = kill_process(pid, Signal::TERM);
+            }
+            child.wait().await?
+        };
+        let record = match status.code() {
+            _ if stop.is_cancelled() => Some(Record::default()),
+            Some(code @ (0 | 1)) if path.join("latest").exists() => {
+                Record::read(&path.join("latest"), &self.template)?
+                    .filter(|it| (it.verdict == Verdict::Passed) == (code == 0))
+            }
+            _ => None,
+        };
+        let record = record.ok_or_else(|| {
+            let printed = fs::read_to_string(&log).unwrap_or_default();
+            let text = format!("`trellis test` gave no verdict on one scenario ({status}):");
+            Failure::usage(format!("{text}\n{}", printed.trim_end()))
+        })?;
+        Ok(Trial {
+            seed,
+            verdict: record.verdict,
+            injected: record.injected,
+            schedule: record.schedule,
+            folder,
+        })
+    }
+
+    fn next_number(&self) -> usize {
+        self.count.replace(self.count.get() + 1)
+    }
+}
+
+impl Drop for Trials {
+    fn drop(&mut self) {
+        // It stays if a run in it is kept.
+        let _ = fs::remove_dir(&self.folder);
+    }
+}
+
+impl Trial {
+    /// Keeps its run folder, and returns that the first time.
+    pub(super) fn keep(&mut self) -> Option<PathBuf> {
+        self.folder.0.take().map(|folder| folder.join("latest"))
+    }
+}
+
+impl Drop for Temporary {
+    fn drop(&mut self) {
+        // A leftover does no harm.
+        if let Some(path) = &self.0 {
+            let _ = fs::remove_file(path).or_else(|_| fs::remove_dir_all(path));
+        }
+    }
+}
+
+pub(super) fn cannot_write(path: &Path) -> impl FnOnce(io::Error) -> Failure {
+    move |error| Failure::usage(format!("cannot write {}: {error}", path.display()))
+}

@@ -1,0 +1,112 @@
+//! Reads the events of a trial: its verdict, the kind of its failure, and the random faults before that.
+
+use std::path::Path;
+
+use trellis_report::{ClusterEvent, Event, EventReader, Status};
+use trellis_scenario::{RecordedRound, Schedule};
+
+use super::scenario::Template;
+use crate::command::exit::Failure;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Passed,
+    Failed {
+        /// The same for runs that fail in the same way, whatever their nodes, times and numbers are.
+        kind: String,
+        report: String,
+    },
+    #[default]
+    Interrupted,
+}
+
+#[derive(Default)]
+pub(super) struct Record {
+    pub(super) verdict: Verdict,
+    pub(super) injected: usize,
+    pub(super) schedule: Schedule,
+}
+
+impl Record {
+    /// The record of the run in `folder`; `None` unless exactly one scenario has passed or failed in it.
+    pub(super) fn read(folder: &Path, template: &Template) -> Result<Option<Self>, Failure> {
+        let mut events = EventReader::open(folder)?;
+        let (mut rounds, mut ends) = (Vec::new(), Vec::new());
+        // Each with the time of the run at which it happened.
+        let (mut anomaly, mut failure) = (None, None);
+        while let Some(recorded) = events.next_event()? {
+            let at_us = recorded.at_us;
+            match recorded.event {
+                Event::Observed(fact) if fact.kind == RecordedRound::KIND => {
+                    rounds.push((at_us, fact.value));
+                }
+                Event::Cluster(ClusterEvent::Anomaly {
+                    anomaly: name,
+                    operations,
+                    attempt_us,
+                    ..
+                }) => {
+                    // A lost write shows only at the end, and a slow operation only with its answer.
+                    let ends = operations.iter().map(|it| it.end_us.unwrap_or(it.begin_us));
+                    let age_us = attempt_us.saturating_sub(ends.max().unwrap_or(attempt_us));
+                    anomaly = anomaly.or(Some((name, at_us.saturating_sub(age_us))));
+                }
+                // `the history shows ..` has expected it.
+                Event::Cluster(ClusterEvent::Passed { .. }) => anomaly = None,
+                Event::Cluster(event) => failure = failure.or(incident(&event).zip(Some(at_us))),
+                Event::StepFinished(step) if step.status == Status::Failed => {
+                    let kind = if template.has_step(&step.text) {
+                        let error = beginning(&step.error.unwrap_or_default());
+                        format!("`{}` fails: {error}", step.text)
+                    } else {
+                        "a fault cannot be injected or healed".to_owned()
+                    };
+                    failure = failure.or(anomaly.take()).or(Some((kind, at_us)));
+                }
+                Event::AttemptFinished { status, reason, .. } => ends.push((status, reason)),
+                _ => {}
+            }
+        }
+        let (verdict, failed_us) = match &ends[..] {
+            [(Status::Passed, _)] => (Verdict::Passed, u64::MAX),
+            [(Status::Failed, Some(reason))] => {
+                let (kind, at_us) = failure.unwrap_or((beginning(&reason.message), u64::MAX));
+                let report = reason.details.clone();
+                (Verdict::Failed { kind, report }, at_us)
+            }
+            _ => return Ok(None),
+        };
+        let until = |until_us| {
+            let begun = rounds.iter().filter(|(at_us, _)| *at_us <= until_us);
+            let begun =
+                begun.map(|(_, round)| serde_json::from_value::<RecordedRound>(round.clone()));
+            begun.collect::<Result<Schedule, _>>()
+        };
+        Ok(Some(Self {
+            verdict,
+            injected: until(u64::MAX)?.faults(),
+            schedule: until(failed_us)?,
+        }))
+    }
+}
+
+/// The kind of an event that fails a scenario by itself.
+fn incident(event: &ClusterEvent) -> Option<String> {
+    Some(match event {
+        ClusterEvent::NodeEnded { status, .. } => format!("a node ends by itself: {status}"),
+        ClusterEvent::StopCrashed { .. } => "a node crashes when it is stopped".to_owned(),
+        ClusterEvent::Alarm { .. } => "a node logs an alarm".to_owned(),
+        ClusterEvent::Violated { text, .. } => beginning(text),
+        _ => return None,
+    })
+}
+
+/// The first clause of a message, with `..` for each word that has a digit.
+fn beginning(message: &str) -> String {
+    let clause = message.split([':', ';', '\n']).next().unwrap_or_default();
+    let words = clause.split_whitespace().map(|word| {
+        let varies = word.contains(|it: char| it.is_ascii_digit());
+        if varies { ".." } else { word }
+    });
+    words.collect::<Vec<_>>().join(" ")
+}

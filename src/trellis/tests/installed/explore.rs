@@ -1,0 +1,112 @@
+//! `trellis explore`.
+
+use std::fs;
+
+use test_support::trellis_command::TrellisCommand;
+
+use super::{SLEEPER, histories::copy, trellis, with_file};
+
+/// A node that ends by itself when it is resumed.
+const FRAGILE: &str = "program = 'sh'\nargs = ['-c', 'trap \"exit 3\" CONT; echo up; sleep 1000 & wait']\nready = ['log up']\n";
+const FAULTS: &str = "Given a cluster of 2 nodes
+    When I inject random kills and pauses for 1 second
+    Then the cluster runs for 500 ms";
+
+fn shrunk(trellis: &TrellisCommand, name: &str) -> String {
+    let files = fs::read_dir(trellis.path("features")).unwrap();
+    assert_eq!(files.count(), 2, "only the original and the result stay");
+    trellis.assert_clean();
+    fs::read_to_string(trellis.path(&format!("features/{name}-shrunk.feature"))).unwrap()
+}
+
+#[test]
+fn a_deposed_leader_that_serves_reads_is_found_and_shrunk() {
+    let trellis = trellis();
+    copy(&trellis, "apps/deposed-leader.toml");
+    let file = fs::read_to_string(trellis.path("apps/deposed-leader.toml")).unwrap();
+    let program = format!("{:?}", env!("CARGO_BIN_EXE_trellis"));
+    trellis.write(
+        "apps/deposed-leader.toml",
+        &file.replacen("\"trellis\"", &program, 1),
+    );
+    trellis.write_scenario(
+        "Given a cluster of 3 nodes
+        And 6 clients keep reading and writing 2 keys
+        When I inject random kills and partitions for 1 second
+        Then the history is linearizable",
+    );
+    let explore = ["explore", "features/a.feature", "--seed", "1"];
+    let limits = ["--for", "3m", "--shrink-for", "10s", "--confirm", "2"];
+    let printed = trellis.call(&[&explore[..], &limits].concat());
+    printed.assert(
+        1,
+        &["the history shows a stale read", "faults then: isolation"],
+    );
+    let feature = shrunk(&trellis, "a");
+    assert!(
+        feature.contains("I isolate the leader") && !feature.contains("inject"),
+        "{feature}"
+    );
+}
+
+#[test]
+fn a_crash_is_shrunk_to_its_fault_and_the_result_fails() {
+    let trellis = with_file(FRAGILE);
+    trellis.write_scenario(FAULTS);
+    let explore = ["explore", "features/a.feature", "--seed", "1", "-j", "4"];
+    let printed = trellis.call(&[&explore[..], &["--confirm", "3"]].concat());
+    printed.assert(1, &["a node ends by itself", "to 1. Hit rate: 3 of 3 runs"]);
+    let feature = shrunk(&trellis, "a");
+    assert!(
+        feature.contains("I pause") && !feature.contains("I kill"),
+        "{feature}"
+    );
+    let again = trellis.call(&["test", "features/a-shrunk.feature"]);
+    again.assert(1, &["ended by itself"]);
+}
+
+#[test]
+fn an_interruption_keeps_the_best_schedule_so_far() {
+    let trellis = with_file(FRAGILE);
+    trellis.write_scenario(FAULTS);
+    let mut explore = trellis.start(&["explore", "features/a.feature", "--seed", "1"]);
+    explore.wait_for("shrinking for up to");
+    explore.signal("INT");
+    let (code, output) = explore.wait();
+    assert_eq!(code, Some(130), "{output}");
+    let feature = shrunk(&trellis, "a");
+    assert!(
+        feature.contains("not measured") && feature.contains("I pause"),
+        "{feature}"
+    );
+}
+
+#[test]
+fn no_failure_is_a_result_only_if_scenarios_ran_with_faults() {
+    let trellis = with_file(SLEEPER);
+    for (steps, code, expected) in [
+        (
+            FAULTS.replace(" and pauses", ""),
+            0,
+            "no failure in 1 run with",
+        ),
+        (format!("{FAULTS}\nThen nonsense"), 2, "undefined"),
+        (
+            FAULTS.replace("When", "And NODE_1 is stopped\nWhen"),
+            2,
+            "before its first random fault",
+        ),
+        (
+            "Given a cluster of 1 node".to_owned(),
+            2,
+            "no scenario has a step",
+        ),
+    ] {
+        trellis.write_scenario(&steps);
+        let printed = trellis.call(&["explore", "features/a.feature", "--for", "0s", "-j", "1"]);
+        printed.assert(code, &[expected]);
+    }
+    trellis.write_scenario(FAULTS);
+    let dry = trellis.call(&["explore", "features/a.feature", "--", "--dry-run"]);
+    dry.assert(2, &["gave no verdict"]);
+}
