@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use test_support::trellis_command::TrellisCommand;
+use test_support::{machine::has_namespaces, trellis_command::TrellisCommand};
 
 use super::{SLEEPER, histories::copy, trellis, with_file};
 
@@ -21,6 +21,9 @@ fn shrunk(trellis: &TrellisCommand, name: &str) -> String {
 
 #[test]
 fn a_deposed_leader_that_serves_reads_is_found_and_shrunk() {
+    if !has_namespaces() {
+        return;
+    }
     let trellis = trellis();
     copy(&trellis, "apps/deposed-leader.toml");
     let file = fs::read_to_string(trellis.path("apps/deposed-leader.toml")).unwrap();
@@ -32,6 +35,7 @@ fn a_deposed_leader_that_serves_reads_is_found_and_shrunk() {
     trellis.write_scenario(
         "Given a cluster of 3 nodes
         And 6 clients keep reading and writing 2 keys
+        And clients give up after 500 ms
         When I inject random kills and partitions for 1 second
         Then the history is linearizable",
     );

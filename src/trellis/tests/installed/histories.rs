@@ -2,8 +2,9 @@
 
 use std::{fs, path::Path};
 
+use serde_json::Value;
 use test_support::{
-    machine::{has, has_etcd},
+    machine::{has, has_etcd, has_namespaces},
     trellis_command::{TrellisCommand, is_alive},
 };
 
@@ -35,7 +36,7 @@ fn has_redis() -> bool {
 
 #[test]
 fn serializable_reads_of_etcd_are_stale() {
-    if has_etcd() {
+    if has_etcd() && has_namespaces() {
         assert_found_and_control_clean("etcd", "a stale read");
     }
 }
@@ -49,7 +50,7 @@ fn redis_loses_writes_without_an_append_only_file() {
 
 #[test]
 fn sentinels_lose_writes_in_a_partition() {
-    if has_redis() {
+    if has_redis() && has_namespaces() {
         assert_found_and_control_clean("sentinel", "a lost write");
     }
 }
@@ -58,6 +59,7 @@ fn sentinels_lose_writes_in_a_partition() {
 fn direct_gets_of_nats_are_stale() {
     if has(&["nats-server", "--version"], "apt-get install nats-server")
         && has(&["nc.openbsd", "-h"], "apt-get install netcat-openbsd")
+        && has_namespaces()
     {
         assert_found_and_control_clean("nats", "a stale read");
     }
@@ -96,6 +98,7 @@ for count, line in enumerate(sys.stdin):
     print(json.dumps({"ok": result}), flush=True)
 "#;
 
+const STORED: &str = "target/trellis/latest/scenarios/features-a/2-s/history.ndjson";
 const JUDGED: &str = "Given a cluster of 1 node
     And 3 clients keep reading and writing 2 keys
     And 300 more operations succeed within 30 seconds
@@ -121,10 +124,9 @@ fn a_driver_makes_a_history_that_can_be_checked_again() {
     trellis.call(&["test", "--keep"]).assert(0, &["1 passed"]);
     let helpers = fs::read_to_string(trellis.path("helpers")).unwrap();
     assert!(!helpers.lines().any(is_alive), "{helpers}");
-    let stored = "target/trellis/latest/scenarios/features-a/2-s/history.ndjson";
-    let checked = trellis.call(&["check-history", stored]);
+    let checked = trellis.call(&["check-history", STORED]);
     checked.assert(0, &["0 of", "final reads lack a write", "is linearizable"]);
-    let text = fs::read_to_string(trellis.path(stored)).unwrap();
+    let text = fs::read_to_string(trellis.path(STORED)).unwrap();
     assert!(text.contains(r#""op":"cas""#));
     for (changed, code, expected) in [
         (
@@ -239,6 +241,27 @@ fn steps_that_would_check_nothing_are_refused() {
             &[expected],
         );
     }
+}
+
+#[test]
+fn the_first_client_of_a_node_outwaits_its_pause() {
+    let trellis = trellis();
+    trellis.write_scenario(
+        "Given a cluster of 1 node
+        And 2 clients keep reading and writing 1 key
+        And clients give up after 1 second
+        And 20 more operations succeed within 30 seconds
+        When I pause NODE_1
+        And the clients work for 3 seconds
+        And I resume the paused nodes
+        Then the history is linearizable",
+    );
+    trellis.ok(&["test", "--keep", "--app", "openraft-kv"]);
+    let lines = fs::read_to_string(trellis.path(STORED)).unwrap();
+    let lines = lines.lines().map(|it| it.parse::<Value>().unwrap());
+    let took_us = |it: &Value| it["end_us"].as_u64().unwrap() - it["begin_us"].as_u64().unwrap();
+    let long = lines.filter(|it| it["type"] == "operation" && took_us(it) > 2_900_000);
+    assert_eq!(long.map(|it| it["client"].clone()).collect::<Vec<_>>(), [1]);
 }
 
 #[test]
