@@ -5,6 +5,7 @@
 mod assertions;
 mod describe;
 mod facts;
+mod feature;
 mod invariants;
 mod options;
 mod peers;
@@ -20,6 +21,7 @@ mod witnesses;
 pub use describe::{describe_chain, describe_reorg};
 #[doc(hidden)]
 pub use facts::{chain as chain_fact, reorg as reorg_fact};
+pub use feature::ChainFeature;
 pub use options::{ChainOptions, FeeSponsor, WalletResource};
 pub use peers::{PeersObserver, PeersView, describe_peers};
 pub use port::{ChainApp, ChainDeployment, Faucet};

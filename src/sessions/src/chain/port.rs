@@ -11,7 +11,7 @@ use trellis_chain::{
 };
 use trellis_domain::{Credential, Endpoint, ExternalNode, NodeHandle};
 
-use super::{ChainOptions, ChainWallets};
+use super::{ChainFeature, ChainOptions, ChainWallets};
 use crate::{StepError, StepResult};
 
 /// An application that can run chains with different options.
@@ -69,6 +69,12 @@ pub trait ChainApp: Send + Sync + 'static {
     /// The time without a new block after which `trellis sync-check` reports a stalled chain; `None` if blocks are rare.
     fn stalls_after(&self) -> Option<Duration> {
         Some(Duration::from_mins(1))
+    }
+
+    /// Why it does not have `feature`, and what to do about it. The check refuses the steps that need it.
+    fn lacks(&self, feature: ChainFeature) -> Option<String> {
+        let _ = feature;
+        None
     }
 
     /// Whether its nodes have a Blend service, whose providers a scenario can declare.
