@@ -48,6 +48,15 @@ impl Arbiter {
         self.lease(nodes.into_iter().cloned().collect(), guards)
     }
 
+    /// All nodes that a fault has asked for, when they are free. Cancel-safe.
+    pub(crate) async fn all(&self) -> Lease {
+        let nodes: Vec<NodeName> = {
+            let locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
+            locks.keys().cloned().collect()
+        };
+        self.all_of(&nodes).await
+    }
+
     /// Watches the number of disruptive faults that hold nodes.
     pub(crate) fn active(&self) -> watch::Receiver<usize> {
         self.active.subscribe()

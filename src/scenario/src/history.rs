@@ -66,6 +66,8 @@ impl Workload for Clients {
         }
         kv.start_clients(self.count, self.keys).await?;
         context.stop.cancelled().await;
+        // A fault that has begun goes on until it is healed, and would prove nothing without clients.
+        let _healed = context.arbiter.all().await;
         kv.stop_clients().await;
         Ok(())
     }

@@ -277,7 +277,8 @@ fn a_scenario_file_has_clients_and_random_faults() {
     let expect =
         "[[expect]]\ntype = 'linearizable'\n[[expect]]\ntype = 'nothing_lost'\nwithin = '30s'";
     trellis.write("a.toml", &format!("{file}{expect}"));
-    let printed = trellis.call(&["run", "a.toml", "-v"]);
+    // With this seed, a second kill is due when the time ends.
+    let printed = trellis.call(&["run", "a.toml", "-v", "--seed", "6951122365032246952"]);
     printed.assert(0, &["the history is linearizable"]);
     let stored = "target/trellis/latest/history.ndjson";
     assert!(
