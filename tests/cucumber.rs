@@ -17,7 +17,7 @@ use trellis::{
     systems::{
         bitcoin::{BitcoinApp, BitcoinPort},
         devchain,
-        logos::LogosPort,
+        logos::{self, LogosPort},
         openraft::OpenRaftPort,
     },
 };
@@ -31,7 +31,7 @@ fn main() -> ExitCode {
     }
     let devchain = env!("CARGO_BIN_EXE_devchain-node");
     let devchain_app = devchain::application("devchain", devchain);
-    let rehearsal = devchain::application("logos-rehearsal", devchain);
+    let rehearsal = logos::rehearsal(devchain);
     let litecoin = BitcoinApp::litecoin(foreign::secret());
     Programs {
         cfgsync_server: env!("CARGO_BIN_EXE_cfgsync-server-command").into(),
@@ -52,7 +52,7 @@ fn main() -> ExitCode {
                 .with_chain(BitcoinPort::new(litecoin))
                 .needs(Program::named("litecoind", "apt-get install litecoind")),
         )
-        // Shows that a settings file with templates is enough to run a Logos node.
+        // The binding for real Logos nodes.
         .app(SuiteApp::new(rehearsal.clone()).with_chain(LogosPort::new(rehearsal)))
         // Shows the result of scenarios whose application is incomplete.
         .app(

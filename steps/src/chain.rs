@@ -1,6 +1,7 @@
 //! Chain steps: phrases about nodes that keep one chain, for every application with a [`ChainApp`].
 
 mod branches;
+mod declared;
 mod faucet;
 mod genesis;
 mod manual_control;
@@ -28,6 +29,8 @@ use crate::{Extension, Port, StepResult, Subject, TrellisWorld};
 use public::PublicPeers;
 use records::ChainRecords;
 
+pub(crate) use declared::Declared;
+pub(crate) use genesis::plan as plan_genesis;
 pub(crate) use starting::await_online;
 
 pub(crate) const SUBJECT: Subject = Subject {

@@ -3,6 +3,7 @@
 //! It reads features, looks up their steps, and simulates the effects of each scenario (see `effect`).
 //! Preflight (`trellis-bootstrap`) checks the same operations again against the actual nodes.
 
+mod chains;
 mod companions;
 mod convert;
 mod definitions;

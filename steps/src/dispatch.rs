@@ -26,6 +26,7 @@ pub(crate) fn run_step(world: &mut TrellisWorld, context: Context) -> LocalBoxFu
     let step = &context.step;
     let text = format!("{} {}", step.keyword.trim(), step.value);
     world.journal.begin_step(text);
+    world.steps_begun += 1;
     world.role_wait.send_replace(Duration::ZERO);
     if step.ty == StepType::When {
         world.mark_logs();

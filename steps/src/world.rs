@@ -57,6 +57,8 @@ pub struct TrellisWorld {
     pub(crate) starting: Vec<(NodeName, JoinHandle<StepResult>)>,
     /// How long the current step has waited for nodes to have their roles.
     pub(crate) role_wait: watch::Sender<Duration>,
+    /// The number of steps of the feature that have begun.
+    pub(crate) steps_begun: u64,
     /// State of steps for as long as the cluster runs.
     sessions: Extensions,
     /// State of steps for the whole scenario.
@@ -106,6 +108,7 @@ impl TrellisWorld {
             public_chain: None,
             starting: Vec::new(),
             role_wait: watch::Sender::default(),
+            steps_begun: 0,
             sessions: Extensions::default(),
             extensions: Extensions::default(),
             ledger,
@@ -207,6 +210,14 @@ impl TrellisWorld {
     pub(crate) fn report(&self, text: &str) {
         self.suite.progress.note(text);
         self.journal.note(text);
+    }
+
+    /// Says on the screen and in the report that `part` of a step changes nothing.
+    pub(crate) fn no_effect(&self, part: &str, why: &str) {
+        self.report(&format!(
+            "note: {}: {part} has no effect: {why}",
+            self.title
+        ));
     }
 
     /// A number that is unique in this run.

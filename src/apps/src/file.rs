@@ -237,6 +237,16 @@ impl AppFile {
         self.files.contains_key(path)
     }
 
+    /// `values.NAME` as the file declares it.
+    pub fn value(&self, name: &str) -> Option<serde_json::Value> {
+        serde_json::to_value(self.values.get(name)?).ok()
+    }
+
+    /// The variables of `env` that are not templates.
+    pub fn literal_env(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.env.iter().filter(|(_, text)| !text.contains('{'))
+    }
+
     /// Whether an argument, a variable or a file uses `values.NAME`.
     pub fn uses_value(&self, name: &str) -> bool {
         let files = self.files.values().filter_map(|content| match content {

@@ -62,7 +62,9 @@ pub use crate::{
     inclusion::Inclusion,
     ledger::{Gap, GapReason, LedgerConfig},
     model::{Block, ChainIdentity, Head, Mode, Output, Peers, Transaction},
-    observer::{ChainEvent, ChainObserver, ChainObserverConfig, ChainState, Reorg, StartAt},
+    observer::{
+        ChainEvent, ChainObserver, ChainObserverConfig, ChainState, Reorg, ReportedWallets, StartAt,
+    },
     source::ChainSource,
     view::{ChainView, NodeView, WalletUnknown},
     wallet::{Submitted, Wallet},

@@ -11,6 +11,7 @@
 mod config;
 mod event;
 mod fetch;
+mod reported;
 mod state;
 
 use std::{sync::Arc, time::Duration};
@@ -19,9 +20,11 @@ use async_trait::async_trait;
 use tokio::time::timeout;
 use trellis_observation::{DynError, ObservedSource, Observer, PollFailure, poll_sources};
 
+pub(crate) use self::reported::Reports;
 pub use self::{
     config::{ChainObserverConfig, StartAt},
     event::{ChainEvent, Reorg},
+    reported::ReportedWallets,
     state::ChainState,
 };
 use crate::{source::ChainSource, view::ChainView};
@@ -92,6 +95,9 @@ impl Observer for ChainObserver {
         }
         let reorgs = state.update_nodes().into_iter().map(ChainEvent::Reorg);
         state.prune();
+        if let Some(wallets) = &self.config.reported {
+            wallets.refresh(sources, state).await;
+        }
         let blocks = std::mem::take(&mut state.discovered);
         let blocks = (!blocks.is_empty()).then_some(ChainEvent::Blocks(blocks));
         Ok(blocks.into_iter().chain(reorgs).collect())

@@ -3,9 +3,9 @@
 use async_trait::async_trait;
 
 use crate::{
-    error::SourceError,
+    error::{SourceError, SourceErrorKind},
     graph::Entry,
-    id::{BlockId, TxId},
+    id::{BlockId, OutputId, Owner, TxId},
     model::{Block, ChainIdentity, Head, Peers},
 };
 
@@ -52,6 +52,27 @@ pub trait ChainSource: Send + Sync + 'static {
     /// Connects the node to the peer at `address`.
     async fn connect(&self, address: &str) -> Result<(), SourceError>;
 
+    /// The unspent outputs of `owner` after the block `at`, with their values.
+    async fn outputs(
+        &self,
+        owner: &Owner,
+        at: BlockId,
+    ) -> Result<Vec<(OutputId, u64)>, SourceError> {
+        let _ = (owner, at);
+        Err(unsupported(self.name(), "the outputs of a wallet"))
+    }
+
+    /// Has the wallet of the node fund, sign and submit a payment. The first of `funding` gets the change.
+    async fn transfer(
+        &self,
+        funding: &[Owner],
+        to: &Owner,
+        value: u64,
+    ) -> Result<TxId, SourceError> {
+        let _ = (funding, to, value);
+        Err(unsupported(self.name(), "a payment by its wallet"))
+    }
+
     /// Checks whether the header of `id` hashes to that id and names `parent`, and returns the
     /// problem. `None` if it is valid, or if this kind of node does not support the check.
     async fn forged_header(
@@ -61,5 +82,13 @@ pub trait ChainSource: Send + Sync + 'static {
     ) -> Result<Option<String>, SourceError> {
         let _ = (id, parent);
         Ok(None)
+    }
+}
+
+fn unsupported(node: &str, call: &str) -> SourceError {
+    SourceError {
+        node: node.into(),
+        call: call.to_owned(),
+        kind: SourceErrorKind::Unsupported,
     }
 }

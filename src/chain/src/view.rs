@@ -14,6 +14,7 @@ use crate::{
     inclusion::{Inclusion, Inclusions},
     ledger::{Gap, Ledger},
     model::{Head, Mode},
+    observer::Reports,
     wallet::{Submitted, Wallet},
 };
 
@@ -28,6 +29,7 @@ pub struct ChainView {
     pub common_final: Option<BlockRef>,
     pub(crate) ledger: Option<Ledger>,
     pub(crate) inclusions: Inclusions,
+    pub(crate) reports: Option<Arc<Reports>>,
 }
 
 /// The last known state of a node.
@@ -118,6 +120,9 @@ pub enum WalletUnknown {
     /// The blocks do not contain enough data.
     #[error(transparent)]
     Gap(#[from] Gap),
+    /// No node has reported its outputs.
+    #[error("{0}")]
+    NotReported(Arc<str>),
 }
 
 impl ChainView {
@@ -210,6 +215,15 @@ impl ChainView {
         })
     }
 
+    /// Whether `block` is final for `node`, by its answer in the last cycle. `block` must be on a chain that `inclusion` reported.
+    pub fn is_final_for(&self, block: &BlockRef, node: &NodeView) -> bool {
+        node.current_final().is_some_and(|last| {
+            // A block that is no longer in the graph was pruned from the common chain.
+            let is_below = self.graph.is_on_chain_of(&block.id, &last.id);
+            is_below.unwrap_or(block.height <= last.height)
+        })
+    }
+
     /// The wallet of `owner` on the chain of a majority of these nodes. Outputs that `submitted`
     /// transactions spend are encumbered until the transaction is on that chain.
     pub fn wallet(
@@ -218,9 +232,17 @@ impl ChainView {
         nodes: &[&str],
         submitted: &Submitted,
     ) -> Result<Wallet, WalletUnknown> {
-        let ledger = self.ledger.as_ref().ok_or(WalletUnknown::NoLedger)?;
+        if self.ledger.is_none() && self.reports.is_none() {
+            return Err(WalletUnknown::NoLedger);
+        }
         let at = self.majority_head(nodes).ok_or(WalletUnknown::NoBlock)?;
-        let outputs = ledger.outputs(owner, &at)?;
+        let report = self.reports.as_ref();
+        let report = report.and_then(|it| it.get(&(at.id, owner.clone())));
+        let outputs = match (&self.ledger, report) {
+            (_, Some(report)) => report.clone().map_err(WalletUnknown::NotReported)?,
+            (Some(ledger), None) => ledger.outputs(owner, &at)?,
+            (None, None) => return Err(WalletUnknown::NotReported("not reported yet".into())),
+        };
         let pending = submitted.iter().filter(|transaction| {
             let block = self.inclusions.on_chain(&transaction.id, &self.graph, &at);
             block.is_none()

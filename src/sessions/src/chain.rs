@@ -3,6 +3,7 @@
 //! How a chain is observed is in `trellis-chain`.
 
 mod assertions;
+mod building;
 mod describe;
 mod facts;
 mod feature;
@@ -18,6 +19,7 @@ mod waits;
 mod wallets;
 mod witnesses;
 
+pub use building::FeeTerms;
 pub use describe::{describe_chain, describe_reorg};
 #[doc(hidden)]
 pub use facts::{chain as chain_fact, reorg as reorg_fact};
@@ -26,7 +28,7 @@ pub use options::{ChainOptions, FeeSponsor, WalletResource};
 pub use peers::{PeersObserver, PeersView, describe_peers};
 pub use port::{ChainApp, ChainDeployment, Faucet};
 pub use session::ChainSession;
-pub use signing::{AccountRef, BuiltTransaction, ChainWallets, Defect};
+pub use signing::{AccountRef, BuiltTransaction, ChainWallets, Defect, FeeByInputs};
 pub use stalls::{BlockStall, PaymentStall};
 pub use transactions::{Payload, SentTransaction};
 pub use wallets::{NamedWallet, WalletRegistry, WalletView, funding_wallet};

@@ -1,21 +1,55 @@
 //! Logos nodes, and nodes with the same interface.
 
 mod application;
+mod generated;
+pub(crate) mod genesis;
+mod keys;
+mod mantle;
 mod port;
+mod wallets;
 
-use std::{env, path::Path};
+use std::{
+    env,
+    path::{Path, PathBuf},
+};
 
 use trellis_apps::{AppFile, FileApp};
 use trellis_sessions::{Program, ScenarioApp};
 use trellis_settings::{TomlError, read_text};
 
-use crate::legacy::logos_file;
+use crate::{legacy::logos_file, node_program};
 
 pub use application::{LogosApp, LogosError};
 pub use port::LogosPort;
 
 /// The variable with the path of the file for the application `logos`.
 pub const VARIABLE: &str = "TRELLIS_LOGOS_NODE";
+
+pub(crate) const FILE: &str = include_str!("../apps/logos.toml");
+pub(crate) const REHEARSAL: &str = "logos-rehearsal";
+
+/// The application `logos-rehearsal`: the file for real nodes, with the devchain node at `program` in their place.
+///
+/// # Panics
+/// Never: the shipped file is valid.
+pub fn rehearsal(program: impl Into<PathBuf>) -> LogosApp {
+    let run_as = format!(
+        "env = {{ {} = \"devchain\" }}\nports =",
+        node_program::RUN_AS
+    );
+    let text = FILE
+        .replace("ports =", &run_as)
+        .replace("\"3000/udp\"", "3000")
+        .replace("\"1.000000000\"", "\"0.025000000\"");
+    let mut file = AppFile::parse(REHEARSAL.as_ref(), &text).expect("the shipped file is valid");
+    file.program = Some(program.into());
+    file.install = Some(node_program::INSTALL.to_owned());
+    LogosApp::new(file)
+}
+
+pub(crate) fn shipped_rehearsal() -> ScenarioApp {
+    rehearsal(node_program::program()).file_app().clone().into()
+}
 
 pub(crate) fn bind(app: ScenarioApp, file: &FileApp) -> ScenarioApp {
     let logos = LogosApp::of(file.clone());

@@ -29,6 +29,7 @@ pub fn applications() -> AppRegistry {
         });
     }
     apps.add_with(Shipped, "logos", logos::from_environment);
+    apps.add_with(Shipped, logos::REHEARSAL, || Ok(logos::shipped_rehearsal()));
     apps.add_with(Shipped, "openraft-kv", || Ok(openraft::shipped()));
     apps
 }

@@ -18,7 +18,7 @@ const STARTERS: &[Starter] = &[
         .with_feature(include_str!("../features/litecoin.feature")),
     Starter {
         is_complete: false,
-        ..Starter::new("logos-node", "logos", include_str!("../apps/logos.toml"))
+        ..Starter::new("logos-node", "logos", crate::logos::FILE)
     },
     Starter::new(
         "mosquitto",

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use cucumber::{gherkin::Step, given, when};
 use trellis_domain::NodeName;
-use trellis_sessions::chain::{ChainApp, FeeSponsor, WalletResource};
+use trellis_sessions::chain::{ChainApp, ChainOptions, FeeSponsor, WalletResource};
 
 use crate::{
     StepError, StepResult, TrellisWorld, Within,
-    effect::Effect,
+    effect::{Effect, StepArguments},
     effects,
     table::{cell, rows_of},
 };
@@ -25,6 +25,34 @@ effects! {
         Ok(vec![Effect::OverridesDeployment(step.get(0)?, step.get(1)?)])
     },
     "we will have distinct node groups to query wallet balances:" => |step| groups(step).map(|_| Vec::new()),
+}
+
+/// Sets the options of the step `expression` that an application may refuse, for the check.
+pub(crate) fn plan(expression: &str, step: &StepArguments, options: &mut ChainOptions) {
+    let is = |begin| expression.starts_with(begin);
+    let seconds = || step.get(0).ok().map(Duration::from_secs);
+    if is("the genesis block has") {
+        options
+            .resources
+            .extend(resources(step).unwrap_or_default());
+    } else if is("we have a sponsored") {
+        let sponsor = step.get(0).ok().zip(step.get(1).ok());
+        options.sponsor = sponsor.map(|(tokens, value)| FeeSponsor { tokens, value });
+    } else if is("the first {int} nodes are declared") {
+        options.blend_providers = step.get(0).ok();
+    } else if is("no nodes are declared") {
+        options.blend_providers = None;
+    } else if is("the chain starts") {
+        options.begins_in = seconds().map(|it| it.min(Duration::from_hours(24)));
+    } else if is("the cluster uses cryptarchia security") {
+        options.security_parameter = step.get(0).ok();
+    } else if is("the cluster uses prolonged") {
+        options.prolonged_bootstrap = seconds();
+    } else if is("we use IBD peers") || is("I have IBD peers") {
+        options.uses_ibd = true;
+    } else if is("we join an external") || is("I have a devnet") {
+        options.joins_existing = true;
+    }
 }
 
 fn resources(step: &Step) -> Result<Vec<WalletResource>, String> {
@@ -81,7 +109,7 @@ fn sponsor(world: &mut TrellisWorld, tokens: u64, value: u64) -> StepResult {
     Ok(())
 }
 
-/// Declares the first nodes as providers of the Blend service in the genesis block. An application without Blend accepts it, and the journal notes that. Must come before the first node.
+/// Declares the first nodes as providers of the Blend service in the genesis block. An application without Blend accepts it, and says that it has no effect. Must come before the first node.
 #[given(expr = "the first {int} nodes are declared as blend providers")]
 fn blend_providers(world: &mut TrellisWorld, count: usize) -> StepResult {
     declare_blend(world, count)
@@ -97,10 +125,8 @@ fn declare_blend(world: &mut TrellisWorld, providers: usize) -> StepResult {
     world.draft()?.chain.blend_providers = Some(providers);
     let app = world.app()?;
     if !app.chain().is_some_and(ChainApp::has_blend) {
-        world.journal.note(format!(
-            "{} has no Blend service; no node is declared as a provider",
-            app.name()
-        ));
+        let why = format!("{} has no Blend service", app.name());
+        world.no_effect("the declaration of Blend providers", &why);
     }
     Ok(())
 }
@@ -119,7 +145,7 @@ fn use_ibd_peers(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Makes every node download the chain from these nodes before it takes part, in a table with the column `ibd_peer`. Only nodes that are its peers count. There may be several tables. Must come before the first node.
+/// Makes every node download the chain from these nodes before it takes part, in a table with the column `ibd_peer`: names of nodes, of which only its peers count, or peer ids of Logos nodes. There may be several tables. Must come before the first node.
 #[given(expr = "I have IBD peers:")]
 fn have_ibd_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let peers = ibd_peers(step).map_err(StepError::new)?;

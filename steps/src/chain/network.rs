@@ -80,6 +80,17 @@ async fn at_height(
     await_height(world, &name, height, within).await
 }
 
+/// The same as `{node} is at height {int} in {duration}`, which needs no other node either.
+#[then(expr = "{node} alone reaches height {int} in {duration}")]
+async fn alone_at_height(
+    world: &mut TrellisWorld,
+    node: NodeRef,
+    height: u64,
+    within: Within,
+) -> Verdict {
+    at_height(world, node, height, within).await
+}
+
 async fn await_height(
     world: &TrellisWorld,
     name: &NodeName,

@@ -1,9 +1,9 @@
 //! Records: the heights, blocks and transactions to which steps gave a name, and the starts that they began.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tokio::sync::oneshot;
-use trellis_chain::BlockRef;
+use trellis_chain::{BlockRef, Owner, SourceError};
 use trellis_domain::NodeName;
 use trellis_sessions::chain::BuiltTransaction;
 
@@ -26,13 +26,25 @@ impl Extension for ChainRecords {}
 #[derive(Debug, Clone)]
 pub(super) struct NamedTransaction {
     pub(super) built: BuiltTransaction,
-    /// The name of the wallet that built it; `None` if it is invalid.
+    /// The name of the wallet that built it; `None` if submitting it does not count for a wallet.
     pub(super) wallet: Option<String>,
+    /// The node to which it was submitted last, and its answer.
+    pub(super) answer: Option<(NodeName, Result<(), SourceError>)>,
+    /// The step that submitted it last, and the nodes that listed it in their mempools then.
+    pub(super) listed: (u64, BTreeSet<NodeName>),
+    /// For a self-transfer: the owner, and its balance before.
+    pub(super) debits: Option<(Owner, u128)>,
 }
 
 impl TrellisWorld {
     pub(super) fn chain_records(&mut self) -> StepResult<&mut ChainRecords> {
         self.session_mut(SUBJECT.name)
+    }
+
+    /// The transaction called `label`, to change its record.
+    pub(super) fn named_transaction(&mut self, label: &str) -> StepResult<&mut NamedTransaction> {
+        let named = self.chain_records()?.transactions.get_mut(label);
+        named.ok_or_else(|| StepError::new(format!("no transaction is called {label:?}")))
     }
 
     /// The height that was recorded as `label`.

@@ -1,14 +1,16 @@
 //! Transactions: phrases that build, sign and submit transactions of the scenario's wallets.
 
+mod fees;
+mod funding;
 mod inclusion;
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use cucumber::{gherkin::Step, when};
 use trellis_chain::{Owner, SourceError};
 use trellis_domain::{NodeName, Operation};
 use trellis_sessions::chain::{
-    BuiltTransaction, ChainSession, Defect, Payload, WalletView, funding_wallet,
+    BuiltTransaction, ChainSession, Defect, FeeTerms, Payload, WalletView, funding_wallet,
 };
 
 use super::{
@@ -33,17 +35,17 @@ fn recalls(step: &StepArguments) -> Result<Vec<Effect>, String> {
     Ok(vec![Effect::Recalls(Recorded::Transaction, step.get(0)?)])
 }
 
-/// The effects of a phrase that builds the transaction which it names first, with these wallets.
-fn builds(step: &StepArguments, wallets: &[usize]) -> Result<Vec<Effect>, String> {
+/// The effects of a phrase that builds the transaction whose name is at the position `alias`, with these wallets.
+fn builds(step: &StepArguments, alias: usize, wallets: &[usize]) -> Result<Vec<Effect>, String> {
     let mut effects = step.wallets(wallets)?;
-    effects.push(Effect::Records(Recorded::Transaction, step.get(0)?));
+    effects.push(Effect::Records(Recorded::Transaction, step.get(alias)?));
     Ok(effects)
 }
 
 /// The effects of a phrase that submits an invalid transaction to the node that it names next.
 fn submits_invalid(step: &StepArguments) -> Result<Vec<Effect>, String> {
     let submits = Effect::Does(Operation::Submit, step.get(1)?);
-    Ok([builds(step, &[])?, vec![submits]].concat())
+    Ok([builds(step, 0, &[])?, vec![submits]].concat())
 }
 
 effects! {
@@ -54,12 +56,12 @@ effects! {
         step.wallets(&[2, 3])
     },
     "I do a coin split for {string} of {int} UTXOs valued at {int} LGO tokens each" => |step| step.wallets(&[0]),
-    "I submit inscription transaction {string} of {int} KiB from wallet {string}" => |step| builds(step, &[2]),
+    "I submit inscription transaction {string} of {int} KiB from wallet {string}" => |step| builds(step, 0, &[2]),
     "I submit funded transfer transaction {string} of {int} LGO from wallet {string} to wallet {string}" => |step| {
-        builds(step, &[2, 3])
+        builds(step, 0, &[2, 3])
     },
     "I prepare transfer transaction {string} of {int} LGO from wallet {string} to wallet {string}" => |step| {
-        builds(step, &[2, 3])
+        builds(step, 0, &[2, 3])
     },
     "I submit prepared transaction {string} to nodes:" => |step| {
         let nodes = node_names(step)?;
@@ -70,6 +72,9 @@ effects! {
     "I try to submit invalid transaction {string} to {node}" => submits_invalid,
     "transaction {string} is included on {node} in {duration}" => |step| {
         Ok([recalls(step)?, vec![Effect::Mentions(step.get(1)?)]].concat())
+    },
+    "all transactions with prefix {string} are finalized on {node} in {duration}" => |step| {
+        Ok(vec![Effect::Mentions(step.get(1)?)])
     },
     "transaction {string} is not included in {duration}" => recalls,
     "transaction {string} is not included for {int} blocks in {duration}" => recalls,
@@ -154,8 +159,8 @@ async fn inscribe(world: &mut TrellisWorld, alias: String, kib: usize, from: Str
     let wallet = wallet(world, &from).await?;
     let bytes: Vec<u8> = alias.bytes().cycle().take(kib * KIB).collect();
     let built = build(world, &wallet, Payload::Inscription(&bytes)).await?;
-    record(world, alias, &built, Some(from))?;
-    submit(world, &wallet, &built).await
+    record(world, alias.clone(), &built, Some(from))?;
+    submit(world, &wallet, &built, &alias).await
 }
 
 /// Submits a payment, which later steps call by this name.
@@ -169,8 +174,8 @@ async fn submit_named(
     from: String,
     to: String,
 ) -> StepResult {
-    let (wallet, built) = prepared(world, alias, value, from, &to).await?;
-    submit(world, &wallet, &built).await
+    let (wallet, built) = prepared(world, alias.clone(), value, from, &to).await?;
+    submit(world, &wallet, &built, &alias).await
 }
 
 /// Builds and signs a payment, which later steps call by this name, and does not submit it. Other transactions of the scenario do not spend the same outputs.
@@ -192,14 +197,13 @@ async fn prepare(
 async fn submit_prepared(world: &mut TrellisWorld, alias: String, step: &Step) -> StepResult {
     let nodes = node_names(step).map_err(StepError::new)?;
     let named = world.recorded_transaction(&alias)?;
-    let chain = world.chain()?;
     for (position, node) in nodes.iter().enumerate() {
-        let submitted = submit_to(world, chain, node, &named.built).await?;
+        let submitted = submit_to(world, node, &alias).await?;
         submitted.map_err(|error| {
             StepError::from(error).within(format!("{node} did not accept {alias:?}"))
         })?;
         if let (0, Some(wallet)) = (position, &named.wallet) {
-            chain.record_sent(wallet, &named.built);
+            world.chain()?.record_sent(wallet, &named.built);
         }
     }
     Ok(())
@@ -228,14 +232,11 @@ async fn try_invalid(
     alias: &str,
     node: &NodeName,
 ) -> StepResult<Result<(), SourceError>> {
-    let built = if let Ok(known) = world.recorded_transaction(alias) {
-        known.built
-    } else {
+    if world.recorded_transaction(alias).is_err() {
         let built = world.interruptible(invalid(world.chain()?, node)).await??;
         record(world, alias.to_owned(), &built, None)?;
-        built
-    };
-    let submitted = submit_to(world, world.chain()?, node, &built).await?;
+    }
+    let submitted = submit_to(world, node, alias).await?;
     world.journal.note(match &submitted {
         Ok(()) => format!("{node} accepted the invalid transaction {alias:?}"),
         Err(error) => format!("{node} did not accept the invalid transaction {alias:?}: {error}"),
@@ -265,17 +266,50 @@ async fn invalid(chain: &ChainSession, node: &NodeName) -> StepResult<BuiltTrans
         .await
 }
 
+/// Submits the transaction `alias` to `node`, and keeps the answer.
 async fn submit_to(
-    world: &TrellisWorld,
-    chain: &ChainSession,
+    world: &mut TrellisWorld,
     node: &NodeName,
-    built: &BuiltTransaction,
+    alias: &str,
 ) -> StepResult<Result<(), SourceError>> {
+    let signed = world.recorded_transaction(alias)?.built.signed;
+    if signed.is_empty() {
+        let text = format!("cannot submit {alias:?}: only the node that funded it has it");
+        return Err(StepError::new(text));
+    }
+    let chain = world.chain()?;
     let source = chain.source(&chain.cluster().node(node)?)?;
-    world.interruptible(source.submit(&built.signed)).await
+    let answer = world.interruptible(source.submit(&signed)).await?;
+    keep_answer(world, node, alias, answer.clone()).await?;
+    Ok(answer)
 }
 
-pub(super) async fn split_coins(
+/// Also reads the mempool of a node that has accepted the transaction, which may be in a block before the next poll.
+async fn keep_answer(
+    world: &mut TrellisWorld,
+    node: &NodeName,
+    alias: &str,
+    answer: Result<(), SourceError>,
+) -> StepResult {
+    let chain = world.chain()?;
+    let source = chain.source(&chain.cluster().node(node)?)?;
+    let pending = match answer {
+        Ok(()) => world.interruptible(source.mempool()).await?.ok(),
+        Err(_) => None,
+    };
+    let step = world.steps_begun;
+    let named = world.named_transaction(alias)?;
+    if named.listed.0 != step {
+        named.listed = (step, BTreeSet::new());
+    }
+    if pending.is_some_and(|ids| ids.contains(&named.built.effect.id)) {
+        named.listed.1.insert(node.clone());
+    }
+    named.answer = Some((node.clone(), answer));
+    Ok(())
+}
+
+async fn split_coins(
     world: &TrellisWorld,
     wallet: &WalletView,
     outputs: usize,
@@ -284,13 +318,19 @@ pub(super) async fn split_coins(
     pay(world, wallet, &vec![(wallet.owner.clone(), value); outputs]).await
 }
 
-pub(super) async fn pay(
+async fn pay(world: &TrellisWorld, from: &WalletView, outputs: &[(Owner, u64)]) -> StepResult {
+    pay_on(world, FeeTerms::default(), from, outputs).await
+}
+
+pub(super) async fn pay_on(
     world: &TrellisWorld,
+    terms: FeeTerms,
     from: &WalletView,
     outputs: &[(Owner, u64)],
 ) -> StepResult {
-    let built = build(world, from, Payload::Payment(outputs)).await?;
-    submit(world, from, &built).await
+    let built = build_on(world, terms, from, Payload::Payment(outputs)).await?;
+    let submitted = world.chain()?.submit(from, &built);
+    world.interruptible(submitted).await?
 }
 
 async fn build(
@@ -298,8 +338,17 @@ async fn build(
     wallet: &WalletView,
     payload: Payload<'_>,
 ) -> StepResult<BuiltTransaction> {
+    build_on(world, FeeTerms::default(), wallet, payload).await
+}
+
+async fn build_on(
+    world: &TrellisWorld,
+    terms: FeeTerms,
+    wallet: &WalletView,
+    payload: Payload<'_>,
+) -> StepResult<BuiltTransaction> {
     let chain = world.chain()?;
-    let build = chain.build(wallet, payload, PAID_WITHIN);
+    let build = chain.build_on(terms, wallet, payload, PAID_WITHIN);
     let goal = format!("coins of {}", wallet.wallet.name);
     let seen = || chain.describe_wallet(wallet);
     world
@@ -307,9 +356,17 @@ async fn build(
         .await?
 }
 
-async fn submit(world: &TrellisWorld, from: &WalletView, built: &BuiltTransaction) -> StepResult {
-    let submitted = world.chain()?.submit(from, built);
-    world.interruptible(submitted).await?
+/// Submits the transaction `alias` through the node of its wallet.
+async fn submit(
+    world: &mut TrellisWorld,
+    from: &WalletView,
+    built: &BuiltTransaction,
+    alias: &str,
+) -> StepResult {
+    let chain = world.chain()?;
+    let gateway = chain.gateway(from)?;
+    world.interruptible(chain.submit(from, built)).await??;
+    keep_answer(world, gateway.name(), alias, Ok(())).await
 }
 
 async fn prepared(
@@ -338,7 +395,13 @@ fn record(
         let text = format!("{alias:?} is already the name of a transaction");
         return Err(StepError::new(text));
     }
-    let built = built.clone();
-    known.insert(alias, NamedTransaction { built, wallet });
+    let named = NamedTransaction {
+        built: built.clone(),
+        wallet,
+        answer: None,
+        listed: (0, BTreeSet::new()),
+        debits: None,
+    };
+    known.insert(alias, named);
     Ok(())
 }

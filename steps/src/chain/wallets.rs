@@ -201,7 +201,7 @@ async fn has_encumbered(
     await_wallet(world, &name, &goal, *within, &holds).await
 }
 
-/// Waits until every submitted transaction of the wallet is in a block that is final for all running nodes.
+/// Waits until every submitted transaction of the wallet is in a block that is final for all running nodes of its node's group, or of the cluster without groups.
 #[then(expr = "wallet {string} has all submitted transactions settled in {duration}")]
 async fn all_settled(world: &mut TrellisWorld, name: String, within: Within) -> Verdict {
     await_transactions(world, &name, "settled", within, |inclusion| {

@@ -1,91 +1,16 @@
-//! Workloads: phrases that send transactions for a longer time, and scenarios that are declared as a whole.
+//! Workloads: phrases that send transactions for a longer time.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
-use cucumber::{codegen::submit, given, then, when};
-use trellis_domain::{Evidence, NodeName};
-use trellis_report::ClusterEvent;
-use trellis_scenario::{Context, Convergence, Liveness, Load, Plan, Transfers, chain::WalletView};
+use cucumber::when;
+use trellis_chain::Inclusion;
+use trellis_sessions::chain::{ChainFeature, FeeTerms, WalletView};
 
-use super::{
-    transactions::{pay, split_coins},
-    wallets::Wallets,
-};
-use crate::{
-    Draft, Extension, StepError, StepResult, TrellisWorld, Verdict,
-    check::{Companions, Position},
-    effect::Effect,
-    effects,
-};
+use super::{transactions::pay_on, wallets::Wallets};
+use crate::{StepError, StepResult, TrellisWorld};
 
 /// The deadline of phrases without a timeout.
 pub(super) const DONE_WITHIN: Duration = Duration::from_mins(10);
-/// The longest time without a new block that counts as liveness.
-const BLOCK_WITHIN: Duration = Duration::from_secs(30);
-/// How long all nodes may take to be on one chain after the transactions.
-const CONVERGED_WITHIN: Duration = Duration::from_mins(1);
-/// The seed of declared scenarios.
-const SEED: u64 = 1;
-/// How many blocks a node may be behind by default.
-const LAG: u64 = 5;
-
-fn founds(nodes: usize) -> Result<Vec<Effect>, String> {
-    match nodes {
-        0 => Err("a topology has at least one node".to_owned()),
-        nodes => Ok(vec![Effect::Founds(Draft::checked_names(nodes)?)]),
-    }
-}
-
-effects! {
-    "topology has {int} validators" => |step| founds(step.get(0)?),
-    "topology has {int} validators and {int} executors" => |step| {
-        founds(step.get::<usize>(0)?.saturating_add(step.get(1)?))
-    },
-}
-
-const RUN: &str = "run scenario";
-const VERDICT: &str = "scenario should succeed";
-const TOPOLOGY: &str = "topology has";
-const FUNDS: &str = "wallets total funds is";
-const RATE: &str = "transactions rate is";
-const LIVENESS: &str = "expect consensus liveness";
-const ALLOWANCE: &str = "consensus liveness lag allowance is";
-
-submit!(Companions {
-    file: file!(),
-    needs: &[
-        ("deployer is", Position::Later, RUN),
-        ("run duration is", Position::Later, RUN),
-        (TOPOLOGY, Position::Later, RUN),
-        (RATE, Position::Later, RUN),
-        (FUNDS, Position::Later, RUN),
-        (FUNDS, Position::Anywhere, RATE),
-        (LIVENESS, Position::Later, RUN),
-        (LIVENESS, Position::Later, VERDICT),
-        (ALLOWANCE, Position::Later, RUN),
-        (ALLOWANCE, Position::Anywhere, LIVENESS),
-        (RUN, Position::Earlier, TOPOLOGY),
-        (VERDICT, Position::Earlier, RUN),
-    ],
-});
-
-/// A scenario that is declared by phrases, and its result.
-#[derive(Clone, Default)]
-struct Declared {
-    nodes: usize,
-    /// How many of the nodes, the last ones, are executors.
-    executors: usize,
-    run_for: Duration,
-    funds: Option<u64>,
-    users: Option<u64>,
-    per_block: u32,
-    expects_liveness: bool,
-    lag: Option<u64>,
-    /// The observations on which it succeeded.
-    evidence: Option<Evidence>,
-}
-
-impl Extension for Declared {}
 
 /// Every cycle, each named wallet splits its coins into this many outputs of this value each, and then sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final. The deadline for the whole step is 10 minutes.
 #[when(
@@ -99,8 +24,27 @@ async fn continuous(
     value: u64,
     cycles: usize,
 ) -> StepResult {
-    let (split, payments) = (Some((outputs, output_value)), (transactions, value));
-    let cycle = Cycle { split, payments };
+    continuous_with_headroom(world, outputs, output_value, transactions, value, cycles, 0).await
+}
+
+/// The same with fees that suffice for this many epochs of rising prices, at most 255. It has no effect with fixed fees.
+#[when(
+    expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles with {int} epochs headroom"
+)]
+async fn continuous_with_headroom(
+    world: &mut TrellisWorld,
+    outputs: usize,
+    output_value: u64,
+    transactions: usize,
+    value: u64,
+    cycles: usize,
+    headroom_epochs: u8,
+) -> StepResult {
+    let cycle = Cycle {
+        split: Some((outputs, output_value)),
+        payments: (transactions, value),
+        headroom_epochs,
+    };
     perform(world, Wallets::User, cycle, cycles, DONE_WITHIN).await
 }
 
@@ -117,8 +61,12 @@ async fn continuous_within(
     cycles: usize,
     seconds: u64,
 ) -> StepResult {
-    let (split, payments) = (Some((outputs, output_value)), (transactions, value));
-    let (cycle, within) = (Cycle { split, payments }, Duration::from_secs(seconds));
+    let cycle = Cycle {
+        split: Some((outputs, output_value)),
+        payments: (transactions, value),
+        headroom_epochs: 0,
+    };
+    let within = Duration::from_secs(seconds);
     perform(world, Wallets::User, cycle, cycles, within).await
 }
 
@@ -132,9 +80,24 @@ async fn stress(
     transactions: usize,
     value: u64,
 ) -> StepResult {
+    stress_with_headroom(world, cycles, transactions, value, 0).await
+}
+
+/// The same with fees that suffice for this many epochs of rising prices, at most 255. It has no effect with fixed fees.
+#[when(
+    expr = "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet with {int} epochs headroom"
+)]
+async fn stress_with_headroom(
+    world: &mut TrellisWorld,
+    cycles: usize,
+    transactions: usize,
+    value: u64,
+    headroom_epochs: u8,
+) -> StepResult {
     let cycle = Cycle {
         split: None,
         payments: (transactions, value),
+        headroom_epochs,
     };
     perform(world, Wallets::User, cycle, cycles, DONE_WITHIN).await
 }
@@ -146,6 +109,8 @@ pub(super) struct Cycle {
     pub(super) split: Option<(usize, u64)>,
     /// The number of payments to the next wallet, and the value of each.
     pub(super) payments: (usize, u64),
+    /// The epochs of rising prices for which fees suffice.
+    pub(super) headroom_epochs: u8,
 }
 
 pub(super) async fn perform(
@@ -156,17 +121,29 @@ pub(super) async fn perform(
     within: Duration,
 ) -> StepResult {
     let wallets = &wallets.open(world).await?;
+    let chain = world.app()?.chain();
+    let is_fixed = chain.and_then(|chain| chain.lacks(ChainFeature::RisingFees));
+    if let Some(why) = is_fixed.filter(|_| cycle.headroom_epochs > 0) {
+        world.no_effect("the headroom for fees", &why);
+    }
     let work = async {
         for number in 1..=cycles {
             let done = perform_cycle(world, wallets, cycle).await;
             done.map_err(|error| error.within(format!("cycle {number} of {cycles}")))?;
         }
         let chain = world.chain()?;
-        let is_final =
-            |inclusion: &_| matches!(inclusion, trellis_chain::Inclusion::Finalised { .. });
-        chain
-            .wait_for_transactions(None, "settled", within, is_final)
-            .await
+        let is_final = |inclusion: &_| matches!(inclusion, Inclusion::Finalised { .. });
+        // Each group may have a chain of its own.
+        for wallet in wallets.iter().filter(|it| !it.group.is_empty()) {
+            let settled = chain.wait_for_transactions(Some(wallet), "settled", within, is_final);
+            settled.await?;
+        }
+        if wallets.iter().any(|it| it.group.is_empty()) {
+            chain
+                .wait_for_transactions(None, "settled", within, is_final)
+                .await?;
+        }
+        Ok(())
     };
     let done = tokio::time::timeout(within, work).await;
     done.unwrap_or_else(|_| {
@@ -177,185 +154,25 @@ pub(super) async fn perform(
 }
 
 async fn perform_cycle(world: &TrellisWorld, wallets: &[WalletView], cycle: Cycle) -> StepResult {
+    let mut terms = FeeTerms::default();
+    terms.headroom_epochs = cycle.headroom_epochs.into();
     for wallet in wallets {
         if let Some((outputs, value)) = cycle.split {
-            split_coins(world, wallet, outputs, value).await?;
+            pay_on(
+                world,
+                terms,
+                wallet,
+                &vec![(wallet.owner.clone(), value); outputs],
+            )
+            .await?;
         }
     }
     let (transactions, value) = cycle.payments;
     let next = wallets.iter().cycle().skip(1);
     for (from, to) in wallets.iter().zip(next) {
         for _ in 0..transactions {
-            pay(world, from, &[(to.owner.clone(), value)]).await?;
+            pay_on(world, terms, from, &[(to.owner.clone(), value)]).await?;
         }
     }
     Ok(())
-}
-
-/// Names the deployer of a declared scenario. It has no effect: `--on` chooses the backend of a run.
-#[given(expr = "deployer is {string}")]
-fn deployer(world: &mut TrellisWorld, name: String) {
-    let backend = world.suite.run.backend();
-    world
-        .journal
-        .note(format!("the deployer {name:?} is {backend} in this run"));
-}
-
-/// Declares a scenario with this many nodes, which are connected through the first one.
-#[given(expr = "topology has {int} validators")]
-fn validators(world: &mut TrellisWorld, nodes: usize) {
-    let declared = world.extension_mut::<Declared>();
-    (declared.nodes, declared.executors) = (nodes, 0);
-}
-
-/// The same with this many more nodes. They have the kinds `validator` and `executor`, where the application file has those.
-#[given(expr = "topology has {int} validators and {int} executors")]
-fn validators_and_executors(world: &mut TrellisWorld, validators: usize, executors: usize) {
-    let declared = world.extension_mut::<Declared>();
-    (declared.nodes, declared.executors) = (validators + executors, executors);
-}
-
-/// Sets how long the transactions of a declared scenario are sent.
-#[given(expr = "run duration is {int} seconds")]
-fn run_duration(world: &mut TrellisWorld, seconds: u64) {
-    world.extension_mut::<Declared>().run_for = Duration::from_secs(seconds);
-}
-
-/// Sets the wallets of a declared scenario and their total funds in the genesis block.
-#[given(expr = "wallets total funds is {int} split across {int} users")]
-fn total_funds(world: &mut TrellisWorld, funds: u64, users: u64) -> StepResult {
-    let declared = world.extension_mut::<Declared>();
-    let each = funds.checked_div(users);
-    declared.funds = Some(each.ok_or_else(|| StepError::new("there are no users"))?);
-    declared.users = Some(users);
-    Ok(())
-}
-
-/// Makes a declared scenario send this many transactions after each block.
-#[given(expr = "transactions rate is {int} per block")]
-fn rate(world: &mut TrellisWorld, per_block: u32) {
-    world.extension_mut::<Declared>().per_block = per_block;
-}
-
-/// The same between this many wallets.
-#[given(expr = "transactions rate is {int} per block using {int} users")]
-fn rate_of_users(world: &mut TrellisWorld, per_block: u32, users: u64) {
-    let declared = world.extension_mut::<Declared>();
-    declared.per_block = per_block;
-    declared.users = Some(users);
-}
-
-/// Makes a declared scenario fail if there is no new block for 30 seconds, or if a node is more than 5 blocks behind in the end. Needs `run scenario` and `scenario should succeed` after it.
-#[given(expr = "expect consensus liveness")]
-fn expect_liveness(world: &mut TrellisWorld) {
-    world.extension_mut::<Declared>().expects_liveness = true;
-}
-
-/// Sets how many blocks a node may be behind in the end.
-#[given(expr = "consensus liveness lag allowance is {int}")]
-fn lag_allowance(world: &mut TrellisWorld, blocks: u64) {
-    world.extension_mut::<Declared>().lag = Some(blocks);
-}
-
-/// Starts the nodes of the declared scenario, runs it, and fails with all of its failures.
-#[when(expr = "run scenario")]
-async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
-    let declared = world.extension_mut::<Declared>().clone();
-    let names: Vec<NodeName> = Draft::names(declared.nodes).collect();
-    let Some(first) = names.first() else {
-        return Err(StepError::new(
-            "the scenario has no nodes; add the step `topology has 3 validators` first",
-        ));
-    };
-    let load = declared.load();
-    let options = world.draft()?.chain.clone();
-    let mut plan = Plan::new(names.clone(), options, false, true);
-    load.plan(&mut plan);
-    if !plan.mistakes.is_empty() {
-        return Err(StepError::new(plan.mistakes.join("\n")));
-    }
-    let file = world.app()?.file();
-    let draft = world.draft()?;
-    draft.chain = plan.chain;
-    for (index, name) in names.iter().enumerate() {
-        let is_executor = index + declared.executors >= names.len();
-        let kind = if is_executor { "executor" } else { "validator" };
-        let kind = file.kinds().find(|known| known.as_str() == kind);
-        draft
-            .kinds
-            .extend(kind.map(|it| (name.clone(), it.clone())));
-    }
-    for name in &names[1..] {
-        draft
-            .connections
-            .insert(name.clone(), [first.clone()].into());
-    }
-    world.boot(names).await?;
-    let chain = world.chain()?.clone();
-    let context = Context::new(chain.cluster().clone(), None, Some(chain), SEED);
-    let began = world.journal.entries().last().map(|entry| entry.at);
-    let failures = world.interruptible(load.run(&Arc::new(context))).await?;
-    if !failures.is_empty() {
-        let failures: Vec<String> = failures.iter().map(ToString::to_string).collect();
-        return Err(StepError::new(failures.join("\n")));
-    }
-    let evidence = evidence_since(world, began).await?;
-    world.extension_mut::<Declared>().evidence = Some(evidence);
-    Ok(())
-}
-
-/// The evidence of the expectations that passed after `began`. Without any, the scenario only claims that its nodes still answer.
-async fn evidence_since(world: &TrellisWorld, began: Option<Duration>) -> StepResult<Evidence> {
-    let entries = world.journal.entries().into_iter();
-    let entries = entries.filter(|entry| Some(entry.at) > began);
-    let passed = entries.filter_map(|entry| match entry.event {
-        ClusterEvent::Passed { evidence, .. } => Some(evidence),
-        _ => None,
-    });
-    if let Some(evidence) = passed.reduce(Evidence::and) {
-        return Ok(evidence);
-    }
-    let view = world.interruptible(world.chain()?.now()).await??;
-    let nodes = view.nodes.values();
-    let answered = nodes.filter(|node| node.observed && node.failing.is_none());
-    let names: Vec<&str> = answered.map(|node| &*node.name).collect();
-    let evidence = Evidence::new(&names, names.len() as u64, Duration::ZERO)?;
-    Ok(world.cluster()?.with_left_out(evidence))
-}
-
-/// Passes with the evidence of the declared scenario, which `run scenario` must have run.
-#[then(expr = "scenario should succeed")]
-fn succeeded(world: &mut TrellisWorld) -> Verdict {
-    let evidence = world.extension_mut::<Declared>().evidence.clone();
-    world.passed(
-        evidence.ok_or_else(|| {
-            StepError::new("no scenario was run; add the step `run scenario` first")
-        })?,
-    )
-}
-
-impl Declared {
-    fn load(&self) -> Load {
-        let mut load = Load {
-            run_for: self.run_for,
-            ..Load::default()
-        };
-        if self.per_block > 0 {
-            let mut transfers = Transfers::per_block(self.per_block);
-            if let Some(funds) = self.funds {
-                transfers = transfers.funded_with(funds);
-            }
-            if let Some(users) = self.users {
-                transfers = transfers.between(users);
-            }
-            load.workloads.push(Arc::new(transfers));
-        }
-        if self.expects_liveness {
-            let converged = Convergence::to(self.lag.unwrap_or(LAG), CONVERGED_WITHIN);
-            load.expectations
-                .push(Arc::new(Liveness::blocks_every(BLOCK_WITHIN)));
-            load.expectations.push(Arc::new(converged));
-        }
-        load
-    }
 }

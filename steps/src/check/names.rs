@@ -43,6 +43,19 @@ impl Planner<'_> {
         self.names.recorded.entry(kind).or_default().insert(name);
     }
 
+    /// Refuses a prefix that no earlier transaction has.
+    pub(super) fn recall_prefix(&mut self, prefix: &str, step: &Step) {
+        let mut known = self
+            .names
+            .recorded
+            .get(&Recorded::Transaction)
+            .into_iter()
+            .flatten();
+        if !known.any(|name| name.starts_with(prefix)) {
+            self.recall(Recorded::Transaction, &format!("{prefix}.."), step);
+        }
+    }
+
     /// Refuses a name that no earlier step has recorded.
     pub(super) fn recall(&mut self, kind: Recorded, name: &str, step: &Step) {
         let known = self.names.recorded.get(&kind);

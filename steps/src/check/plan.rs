@@ -9,6 +9,7 @@ use trellis_sessions::FindError;
 
 use super::{
     AppFacts, SuiteFacts,
+    chains::{PlannedChain, Refusals},
     definitions::{Definition, Definitions, Found},
     load::LoadedFeature,
     names::Names,
@@ -26,6 +27,7 @@ use crate::{
 pub(crate) struct Lookup {
     steps: HashMap<String, Found>,
     samples: Samples,
+    refusals: Refusals,
 }
 
 impl Lookup {
@@ -62,6 +64,7 @@ pub(super) struct Planner<'a> {
     /// The names that its steps have defined.
     pub(super) names: Names,
     pub(super) overrides: Overrides,
+    pub(super) chain: PlannedChain,
     /// The programs that it needs and that this machine lacks.
     pub(super) lacks: Vec<Program>,
     /// A step is undefined or malformed, so there may be unknown nodes.
@@ -93,6 +96,7 @@ pub(crate) fn plan(
         uses_kinds: false,
         names: Names::default(),
         overrides: Overrides::default(),
+        chain: PlannedChain::default(),
         lacks: Vec::new(),
         uncertain: false,
         plan: ScenarioPlan::default(),
@@ -103,6 +107,7 @@ pub(crate) fn plan(
     }
     planner.check_companions(&defined);
     planner.check_overrides(&mut lookup.samples);
+    planner.check_chain_options(&mut lookup.refusals);
     planner.finish()
 }
 
@@ -128,6 +133,7 @@ impl Planner<'_> {
         };
         self.check_subjects(definition, step);
         let values = &values;
+        self.check_chain(definition, &StepArguments { step, values });
         self.check_kinds(&definition.expression, values, step);
         if self.is_about_dependency(&definition.expression, values) {
             return Some(definition);

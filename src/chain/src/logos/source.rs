@@ -1,15 +1,17 @@
 //! [`ChainSource`] for Logos nodes.
 
+use std::collections::BTreeMap;
+
 use async_trait::async_trait;
 use serde::{Deserialize, de::DeserializeOwned};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{block::RawBlock, info::LogosInfo};
 use crate::{
     error::{SourceError, SourceErrorKind},
     graph::Entry,
     http::{HttpAnswer, HttpClient, HttpConfig, HttpConfigError, decode},
-    id::{BlockId, TxId},
+    id::{BlockId, OutputId, Owner, TxId},
     model::{Block, ChainIdentity, Head, Peers},
     source::ChainSource,
 };
@@ -84,9 +86,20 @@ impl LogosSource {
         self.get(&call).await
     }
 
-    async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, SourceError> {
+    /// The JSON answer of any route.
+    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, SourceError> {
         let answer = self.send(path, None).await?;
         decode(&answer.body).map_err(|kind| self.http.error(format!("GET {path}"), kind))
+    }
+
+    /// The same for a POST request.
+    pub async fn post<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &Value,
+    ) -> Result<T, SourceError> {
+        let answer = self.send(path, Some(body.to_string())).await?;
+        decode(&answer.body).map_err(|kind| self.http.error(format!("POST {path}"), kind))
     }
 
     /// Sends a GET request, or a POST request with `json`.
@@ -207,6 +220,50 @@ impl ChainSource for LogosSource {
             count: network.n_peers,
             ids: network.connected_peers,
         })
+    }
+
+    async fn outputs(
+        &self,
+        owner: &Owner,
+        at: BlockId,
+    ) -> Result<Vec<(OutputId, u64)>, SourceError> {
+        #[derive(Deserialize)]
+        struct Balance {
+            tip: BlockId,
+            notes: BTreeMap<OutputId, u64>,
+        }
+        let path = format!("/wallet/{owner}/balance?tip={at}");
+        let Balance { tip, notes } = self.get(&path).await?;
+        if tip != at {
+            let kind = SourceErrorKind::UnexpectedAnswer {
+                path: "tip".to_owned(),
+                reason: format!("the balance is that of block {}", tip.short()),
+            };
+            return Err(self.http.error(format!("GET {path}"), kind));
+        }
+        Ok(notes.into_iter().collect())
+    }
+
+    async fn transfer(
+        &self,
+        funding: &[Owner],
+        to: &Owner,
+        value: u64,
+    ) -> Result<TxId, SourceError> {
+        #[derive(Deserialize)]
+        struct Submitted {
+            hash: TxId,
+        }
+        let funding: Vec<&str> = funding.iter().map(Owner::as_str).collect();
+        let body = json!({
+            "tip": null,
+            "funding_public_keys": funding,
+            "change_public_key": funding.first(),
+            "recipient_public_key": to.as_str(),
+            "amount": value,
+        });
+        let submitted = self.post("/wallet/transactions/transfer-funds", &body);
+        submitted.await.map(|Submitted { hash }| hash)
     }
 
     async fn connect(&self, address: &str) -> Result<(), SourceError> {

@@ -1,5 +1,6 @@
 //! Configuration of the observer.
 
+use super::ReportedWallets;
 use crate::ledger::LedgerConfig;
 
 /// The first block of the observation.
@@ -18,6 +19,7 @@ pub enum StartAt {
 pub struct ChainObserverConfig {
     pub(super) start: StartAt,
     pub(super) ledger: Option<LedgerConfig>,
+    pub(super) reported: Option<ReportedWallets>,
     pub(super) mempools: bool,
 }
 
@@ -31,6 +33,12 @@ impl ChainObserverConfig {
     /// Also observes wallets.
     pub fn with_ledger(mut self, ledger: LedgerConfig) -> Self {
         self.ledger = Some(ledger);
+        self
+    }
+
+    /// Also observes these wallets, with [`ChainSource::outputs`](crate::ChainSource::outputs) instead of a ledger.
+    pub fn with_reported_wallets(mut self, wallets: ReportedWallets) -> Self {
+        self.reported = Some(wallets);
         self
     }
 

@@ -35,6 +35,7 @@ pub struct ChainState {
     common_final: Option<BlockRef>,
     ledger: Option<Ledger>,
     inclusions: Inclusions,
+    pub(super) reports: Option<Arc<super::Reports>>,
 }
 
 impl ChainState {
@@ -48,6 +49,7 @@ impl ChainState {
             common_final: None,
             ledger: ledger.map(Ledger::new),
             inclusions: Inclusions::default(),
+            reports: None,
         }
     }
 
@@ -58,6 +60,7 @@ impl ChainState {
             common_final: self.common_final,
             ledger: self.ledger.clone(),
             inclusions: self.inclusions.clone(),
+            reports: self.reports.clone(),
         }
     }
 

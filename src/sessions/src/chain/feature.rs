@@ -10,6 +10,10 @@ pub enum ChainFeature {
     Inscriptions,
     /// Transactions that the wallet of a node funds and signs by itself.
     NodeFunding,
+    /// Transactions with a chosen fee, or without inputs.
+    ExactFees,
+    /// Fees that can rise.
+    RisingFees,
     /// The list of pending transactions.
     Mempool,
     /// A last irreversible block.

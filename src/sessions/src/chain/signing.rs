@@ -4,7 +4,11 @@ use async_trait::async_trait;
 use trellis_chain::{OutputId, Owner, Transaction};
 use trellis_domain::{NodeHandle, NodeName};
 
-use crate::StepResult;
+use super::Payload;
+use crate::{StepError, StepResult};
+
+/// The fee of a transaction, by the number of its inputs.
+pub type FeeByInputs = Box<dyn Fn(usize) -> u64 + Send + Sync>;
 
 /// An account of a chain.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -27,6 +31,8 @@ pub enum Defect {
     BadSignature,
     /// It spends an output that does not exist.
     UnknownInput,
+    /// It spends nothing.
+    NoInputs,
 }
 
 /// A signed transaction that was not submitted yet.
@@ -91,4 +97,50 @@ pub trait ChainWallets: Send + Sync + 'static {
 
     /// The highest fee of a transaction with this many outputs and inscribed bytes.
     fn fee_max(&self, outputs: usize, bytes: usize) -> u64;
+
+    /// The fee of `payload` with this many outputs of change, at the prices that `node` may have after `epochs`. By default [`ChainWallets::fee_max`].
+    ///
+    /// # Errors
+    /// A node that does not answer.
+    async fn fee(
+        &self,
+        node: &NodeHandle,
+        payload: Payload<'_>,
+        changes: usize,
+        epochs: u32,
+    ) -> StepResult<FeeByInputs> {
+        let _ = (node, changes, epochs);
+        let fee = match payload {
+            Payload::Payment(outputs) => self.fee_max(outputs.len(), 0),
+            Payload::Inscription(bytes) => self.fee_max(0, bytes.len()),
+        };
+        Ok(Box::new(move |_| fee))
+    }
+
+    /// Signs `payload` as [`ChainWallets::pay`] or [`ChainWallets::inscribe`] does, with this `fee`. By default these choose the fee, and a lower one is an error.
+    ///
+    /// # Errors
+    /// As for those methods.
+    async fn sign(
+        &self,
+        from: &AccountRef,
+        node: &NodeHandle,
+        coins: &[(OutputId, u64)],
+        payload: Payload<'_>,
+        sponsor: &[(OutputId, u64)],
+        fee: u64,
+    ) -> StepResult<BuiltTransaction> {
+        if fee < self.fee(node, payload, 0, 0).await?(coins.len() + sponsor.len()) {
+            return Err(StepError::new(
+                "the wallets of this chain cannot pay a lower fee",
+            ));
+        }
+        match payload {
+            Payload::Payment(outputs) => self.pay(from, node, coins, outputs, sponsor).await,
+            Payload::Inscription(bytes) => {
+                self.inscribe(from, node, coins, bytes.to_vec(), sponsor)
+                    .await
+            }
+        }
+    }
 }

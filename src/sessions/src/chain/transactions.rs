@@ -1,18 +1,14 @@
-//! Transactions: selects coins of a wallet, signs, submits, and records the submitted transactions.
+//! Transactions: submits them, and records the submitted ones.
 
 use std::{fmt::Write as _, time::Duration};
 
-use trellis_chain::{ChainView, Inclusion, OutputId, Owner, Submitted, TxId};
+use trellis_chain::{Inclusion, Owner, Submitted, TxId};
 use trellis_domain::NodeHandle;
 
 use super::{
-    AccountRef, BuiltTransaction, ChainSession, NamedWallet, WalletView, describe_chain,
-    wallets::observed_nodes,
+    AccountRef, BuiltTransaction, ChainSession, NamedWallet, WalletView, wallets::observed_nodes,
 };
 use crate::{StepError, StepResult};
-
-/// Unspent outputs with their values.
-type Coins = Vec<(OutputId, u64)>;
 
 /// The content of a transaction.
 #[derive(Debug, Clone, Copy)]
@@ -32,73 +28,11 @@ pub struct SentTransaction {
     pub signed: String,
     /// The name of the wallet that submitted it.
     pub wallet: String,
-    /// Its fee.
+    /// Its fee; 0 if a node chose it, or if the wallet paid it instead of the sponsor.
     pub fee: u64,
 }
 
-impl Payload<'_> {
-    fn value(&self) -> StepResult<u128> {
-        let Self::Payment(outputs) = self else {
-            return Ok(0);
-        };
-        let mut values = outputs.iter().map(|(_, value)| *value);
-        let value = values.try_fold(0u64, u64::checked_add);
-        value
-            .map(u128::from)
-            .ok_or_else(|| StepError::new("the sum of the outputs does not fit in 64 bits"))
-    }
-
-    /// The number of outputs and of inscribed bytes.
-    fn size(&self) -> (usize, usize) {
-        match self {
-            Self::Payment(outputs) => (outputs.len(), 0),
-            Self::Inscription(bytes) => (0, bytes.len()),
-        }
-    }
-}
-
 impl ChainSession {
-    /// Builds a transaction of `wallet` out of unspent coins, which count as spent from then on. Waits for pending coins.
-    ///
-    /// # Errors
-    /// Insufficient funds at the deadline, with the last balance.
-    pub async fn build(
-        &self,
-        wallet: &WalletView,
-        payload: Payload<'_>,
-        within: Duration,
-    ) -> StepResult<BuiltTransaction> {
-        let selecting = self.selecting().await;
-        let signer = self.signer()?;
-        let (outputs, bytes) = payload.size();
-        let fee = u128::from(signer.fee_max(outputs, bytes));
-        let value = payload.value()?;
-        let (coins, fee_coins) = if self.options().sponsor.is_some() {
-            let sponsor = self.sponsor(wallet).await?;
-            // An inscription needs no coin of its own then.
-            let coins = match value {
-                0 => Coins::new(),
-                value => self.coins(wallet, value, within).await?,
-            };
-            (coins, self.coins(&sponsor, fee, within).await?)
-        } else {
-            let coins = self.coins(wallet, value + fee, within).await?;
-            (coins, Coins::new())
-        };
-        let gateway = self.gateway(wallet)?;
-        let account = &wallet.wallet.account;
-        let built = match payload {
-            Payload::Payment(outputs) => signer.pay(account, &gateway, &coins, outputs, &fee_coins),
-            Payload::Inscription(bytes) => {
-                signer.inscribe(account, &gateway, &coins, bytes.to_vec(), &fee_coins)
-            }
-        };
-        let built = built.await?;
-        self.state().spent.add(built.effect.clone());
-        drop(selecting);
-        Ok(built)
-    }
-
     /// Submits a transaction of `wallet` through its home node, or another one of its group if that is down.
     ///
     /// # Errors
@@ -112,7 +46,7 @@ impl ChainSession {
         };
         // Without an answer the node may have accepted it, and its coins would be spent twice.
         if error.is_answer() {
-            self.state().spent.give_up(&built.effect.id);
+            self.give_up(&built.effect.id);
         }
         let context = format!("{} did not accept a transaction of {name}", node.name());
         Err(StepError::from(error).within(context))
@@ -152,7 +86,8 @@ impl ChainSession {
         let nodes = observed_nodes(&view);
         let is_lost = |sent: &SentTransaction| {
             let inclusion = view.inclusion(&sent.id, &nodes);
-            matches!(inclusion, Some(Inclusion::Unseen))
+            // The bytes of a transaction that a node has built are not known.
+            matches!(inclusion, Some(Inclusion::Unseen)) && !sent.signed.is_empty()
         };
         let Some(node) = self.cluster().running().into_iter().next() else {
             return Ok(());
@@ -181,6 +116,11 @@ impl ChainSession {
             state.spent.give_up(&sent.id);
         }
         Ok(())
+    }
+
+    /// Makes the inputs of a built transaction available again.
+    pub fn give_up(&self, transaction: &TxId) {
+        self.state().spent.give_up(transaction);
     }
 
     /// All submitted transactions, in that order.
@@ -228,33 +168,6 @@ impl ChainSession {
         })
     }
 
-    /// Unspent coins of a wallet that are worth `needed`, once there are enough.
-    async fn coins(
-        &self,
-        wallet: &WalletView,
-        needed: u128,
-        within: Duration,
-    ) -> StepResult<Coins> {
-        let spent = self.spent();
-        let goal = format!("{} to have {needed} LGO to spend", wallet.wallet.name);
-        let mut coins = None;
-        let enough = |view: &ChainView| {
-            let held = wallet.read(view, &spent).ok();
-            coins = held.and_then(|held| {
-                let available = held.available().map(|(id, value)| (id.clone(), value));
-                select_coins(available, needed)
-            });
-            coins.is_some()
-        };
-        // A stale view is sufficient, because only this session spends the coins.
-        let waited = self.chain().wait_for(&*goal, within, enough).await;
-        waited.map_err(|error| {
-            let text = error.describe_with(describe_chain);
-            StepError::new(format!("{text}\n{}", self.describe_wallet(wallet)))
-        })?;
-        Ok(coins.unwrap_or_default())
-    }
-
     /// The balance of a wallet in the last view, as text.
     pub fn describe_wallet(&self, wallet: &WalletView) -> String {
         match self.chain().latest() {
@@ -271,48 +184,5 @@ impl ChainSession {
             write!(text, "\n  {line}").expect("a String takes any text");
         }
         text
-    }
-}
-
-/// The fewest coins, largest first, that are worth `needed`; `None` if all of them are worth less.
-fn select_coins(coins: impl IntoIterator<Item = (OutputId, u64)>, needed: u128) -> Option<Coins> {
-    let mut coins: Coins = coins.into_iter().collect();
-    coins.sort_by(|(left_id, left), (right_id, right)| {
-        right.cmp(left).then_with(|| left_id.cmp(right_id))
-    });
-    let mut sum = 0;
-    let mut selected = Vec::new();
-    for (id, value) in coins {
-        if sum >= needed && !selected.is_empty() {
-            break;
-        }
-        sum += u128::from(value);
-        selected.push((id, value));
-    }
-    (sum >= needed && !selected.is_empty()).then_some(selected)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn selected(values: &[u64], needed: u128) -> Option<Vec<u64>> {
-        let coin = |(n, value): (usize, &u64)| (OutputId::from(format!("coin-{n}")), *value);
-        let selected = select_coins(values.iter().enumerate().map(coin), needed)?;
-        Some(selected.into_iter().map(|(_, value)| value).collect())
-    }
-
-    #[test]
-    fn the_fewest_coins_are_selected_and_none_if_all_are_worth_too_little() {
-        assert_eq!(selected(&[1, 7, 5], 7), Some(vec![7]));
-        assert_eq!(selected(&[1, 7, 5], 8), Some(vec![7, 5]));
-        assert_eq!(selected(&[1, 7, 5], 13), Some(vec![7, 5, 1]));
-        assert_eq!(selected(&[1, 7, 5], 14), None);
-        assert_eq!(selected(&[], 0), None);
-        assert_eq!(selected(&[3], 0), Some(vec![3]));
-        assert_eq!(
-            selected(&[u64::MAX, u64::MAX], u128::from(u64::MAX) * 2),
-            Some(vec![u64::MAX; 2])
-        );
     }
 }

@@ -121,9 +121,21 @@ impl WalletView {
         view.wallet(&self.owner, &self.voters(view), submitted)
     }
 
-    /// The state of `transaction` on the chain that counts for this wallet.
+    /// The state of `transaction` on the chain that counts for this wallet. It is final if it is so for the running nodes of its group.
     pub fn inclusion(&self, view: &ChainView, transaction: &TxId) -> Option<Inclusion> {
-        view.inclusion(transaction, &self.voters(view))
+        let voters = self.voters(view);
+        let inclusion = view.inclusion(transaction, &voters)?;
+        let Inclusion::Included { block } = inclusion else {
+            return Some(inclusion);
+        };
+        let nodes = voters.iter().filter_map(|name| view.node(name));
+        let mut nodes = nodes.filter(|node| node.observed);
+        let is_final = !self.group.is_empty() && nodes.all(|node| view.is_final_for(&block, node));
+        Some(if is_final {
+            Inclusion::Finalised { block }
+        } else {
+            inclusion
+        })
     }
 
     fn voters<'a>(&'a self, view: &'a ChainView) -> Vec<&'a str> {

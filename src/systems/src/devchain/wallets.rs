@@ -1,7 +1,5 @@
 //! The wallets and the ledger of devchain, for the port of Logos nodes.
 
-use std::fmt::Write as _;
-
 use async_trait::async_trait;
 use devchain::{
     Account, FEE, Genesis, Id, NoteId, Notes, Wallet,
@@ -11,15 +9,15 @@ use trellis_chain::{LedgerConfig, Output, OutputId, Owner, Transaction};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_sessions::{
     StepResult,
-    chain::{AccountRef, BuiltTransaction, ChainOptions, ChainWallets, Defect},
+    chain::{self, AccountRef, BuiltTransaction, ChainOptions, ChainWallets, Defect},
 };
+
+use crate::logos::genesis::FUNDS_OF_NODE;
 
 /// The account of the sponsor. Features use small account numbers.
 const SPONSOR: u64 = 1 << 48;
 /// The first account of the funding wallets of nodes.
 const FUNDING: u64 = 1 << 49;
-/// The funds of a node's wallet in the genesis block, in one note.
-const FUNDS_OF_NODE: u64 = 1_000_000;
 
 /// The accounts in the genesis block.
 pub(crate) fn accounts(options: &ChainOptions) -> Vec<Account> {
@@ -85,32 +83,9 @@ impl DevchainWallets {
         };
         Wallet::new(&self.0, index)
     }
-
-    /// Signs `inscription`, or a transfer of `outputs`. `from` pays the fee unless the sponsor has coins.
-    fn build(
-        &self,
-        from: &AccountRef,
-        inscription: Option<Payload>,
-        coins: &[(OutputId, u64)],
-        outputs: Vec<Note>,
-        sponsor: &[(OutputId, u64)],
-    ) -> StepResult<BuiltTransaction> {
-        let (wallet, sponsor_wallet) = (self.wallet(from), self.wallet(&AccountRef::Sponsor));
-        let mut ops = Vec::new();
-        ops.extend(inscription.map(|inscription| (inscription.into(), &wallet)));
-        if !coins.is_empty() {
-            let fee = if sponsor.is_empty() { FEE } else { 0 };
-            ops.push((wallet.transfer(&notes(coins)?, outputs, fee)?, &wallet));
-        }
-        if !sponsor.is_empty() {
-            let pay = sponsor_wallet.transfer(&notes(sponsor)?, Vec::new(), FEE)?;
-            ops.push((pay, &sponsor_wallet));
-        }
-        built(&Wallet::sign(ops))
-    }
 }
 
-fn built(signed: &SignedTransaction) -> StepResult<BuiltTransaction> {
+fn built(signed: &SignedTransaction, fee: u64) -> StepResult<BuiltTransaction> {
     let outputs = signed.outputs().into_iter();
     let effect = Transaction {
         id: signed.id().to_string().parse()?,
@@ -120,7 +95,7 @@ fn built(signed: &SignedTransaction) -> StepResult<BuiltTransaction> {
     Ok(BuiltTransaction {
         signed: serde_json::to_string(signed)?,
         effect,
-        fee: FEE,
+        fee,
     })
 }
 
@@ -144,33 +119,61 @@ impl ChainWallets for DevchainWallets {
     async fn pay(
         &self,
         from: &AccountRef,
-        _: &NodeHandle,
+        node: &NodeHandle,
         coins: &[(OutputId, u64)],
         outputs: &[(Owner, u64)],
         sponsor: &[(OutputId, u64)],
     ) -> StepResult<BuiltTransaction> {
-        let outputs = outputs.iter().map(|(owner, value)| note(owner, *value));
-        let outputs = outputs.collect::<StepResult<_>>()?;
-        self.build(from, None, coins, outputs, sponsor)
+        let payment = chain::Payload::Payment(outputs);
+        self.sign(from, node, coins, payment, sponsor, FEE).await
     }
 
     async fn inscribe(
         &self,
         from: &AccountRef,
-        _: &NodeHandle,
+        node: &NodeHandle,
         coins: &[(OutputId, u64)],
         bytes: Vec<u8>,
         sponsor: &[(OutputId, u64)],
     ) -> StepResult<BuiltTransaction> {
-        let mut inscription = String::with_capacity(2 * bytes.len());
-        for byte in bytes {
-            write!(inscription, "{byte:02x}")?;
+        let inscription = chain::Payload::Inscription(&bytes);
+        self.sign(from, node, coins, inscription, sponsor, FEE)
+            .await
+    }
+
+    async fn sign(
+        &self,
+        from: &AccountRef,
+        _: &NodeHandle,
+        coins: &[(OutputId, u64)],
+        payload: chain::Payload<'_>,
+        sponsor: &[(OutputId, u64)],
+        fee: u64,
+    ) -> StepResult<BuiltTransaction> {
+        let (wallet, sponsor_wallet) = (self.wallet(from), self.wallet(&AccountRef::Sponsor));
+        let (mut ops, mut paid) = (Vec::new(), Vec::new());
+        match payload {
+            chain::Payload::Payment(outputs) => {
+                let outputs = outputs.iter().map(|(owner, value)| note(owner, *value));
+                paid = outputs.collect::<StepResult<_>>()?;
+            }
+            chain::Payload::Inscription(bytes) => {
+                let inscription = Payload::Inscription {
+                    channel_id: wallet.public_key(),
+                    inscription: hex::encode(bytes),
+                };
+                ops.push((inscription.into(), &wallet));
+            }
         }
-        let inscription = Payload::Inscription {
-            channel_id: self.wallet(from).public_key(),
-            inscription,
-        };
-        self.build(from, Some(inscription), coins, Vec::new(), sponsor)
+        if !coins.is_empty() {
+            let own_fee = if sponsor.is_empty() { fee } else { 0 };
+            ops.push((wallet.transfer(&notes(coins)?, paid, own_fee)?, &wallet));
+        }
+        if !sponsor.is_empty() {
+            let pay = sponsor_wallet.transfer(&notes(sponsor)?, Vec::new(), fee)?;
+            ops.push((pay, &sponsor_wallet));
+        }
+        built(&Wallet::sign(ops), fee)
     }
 
     async fn defective(
@@ -187,16 +190,16 @@ impl ChainWallets for DevchainWallets {
         };
         let paid = match defect {
             Defect::Unbalanced => value * 2,
-            _ => value - FEE,
+            _ => value.saturating_sub(FEE).max(1),
         };
         let signer = match defect {
             Defect::BadSignature => Wallet::new(&self.0, u64::MAX),
             _ => self.wallet(from),
         };
-        let inputs = vec![input];
+        let inputs = Vec::from_iter((defect != Defect::NoInputs).then_some(input));
         let outputs = vec![note(to, paid)?];
         let transfer = Payload::Transfer { inputs, outputs };
-        built(&Wallet::sign(vec![(transfer.into(), &signer)]))
+        built(&Wallet::sign(vec![(transfer.into(), &signer)]), FEE)
     }
 
     fn fee_max(&self, _: usize, _: usize) -> u64 {

@@ -28,6 +28,7 @@ use trellis_domain::{
     NodeHandle, NodeName, PeerId,
 };
 
+use super::{generated::Generated, keys::is_peer_id};
 use crate::legacy::logos_file::Untranslated;
 
 /// The port for clients.
@@ -64,6 +65,8 @@ pub struct LogosApp {
     ibd_peers: Option<BTreeSet<NodeName>>,
     existing_deployment: Option<String>,
     deployment_overrides: BTreeMap<String, String>,
+    /// Set if the templates ask for keys.
+    pub(super) generated: Option<Arc<Generated>>,
     /// Set if the file has the schema of 9009a13.
     untranslated: Option<Arc<Untranslated>>,
 }
@@ -81,6 +84,7 @@ impl LogosApp {
             ibd_peers: None,
             existing_deployment: None,
             deployment_overrides: BTreeMap::new(),
+            generated: None,
             untranslated: None,
         };
         app.with_genesis_time(SystemTime::now())
@@ -174,8 +178,8 @@ impl LogosApp {
         let text = match &self.existing_deployment {
             Some(text) => text.clone(),
             None => self
-                .file
-                .shared_file(self.deployment_path(), network)
+                .file_for(network)
+                .and_then(|file| file.shared_file(self.deployment_path(), network))
                 .map_err(LogosError::Deployment)?,
         };
         if self.deployment_overrides.is_empty() {
@@ -186,6 +190,16 @@ impl LogosApp {
             &text,
             &self.deployment_overrides,
         )?)
+    }
+
+    /// The file with the values that were generated for the chain on `network`.
+    fn file_for(&self, network: &str) -> Result<FileApp, DynError> {
+        Ok(match &self.generated {
+            Some(generated) => generated
+                .for_chain(self.file.clone(), network)
+                .map_err(text)?,
+            None => self.file.clone(),
+        })
     }
 
     /// A chain source for `node`, with its credential.
@@ -218,7 +232,14 @@ impl LogosApp {
             port: address.port(),
             scheme: "".into(),
         };
-        Ok(self.multiaddress(&address))
+        let address = self.multiaddress(&address);
+        // A node that joins through this address may need the id, for its download.
+        Ok(match &self.generated {
+            Some(it) if node.is_managed() => {
+                format!("{address}/p2p/{}", it.node_key(node.name()).peer_id())
+            }
+            _ => address,
+        })
     }
 
     /// `/ip4/127.0.0.1/udp/3000/quic-v1` or `/dns/node-1/tcp/3000`.
@@ -237,6 +258,26 @@ impl LogosApp {
             Transport::Tcp => format!("/{kind}/{host}/tcp/{port}"),
             Transport::Udp => format!("/{kind}/{host}/udp/{port}/quic-v1"),
         }
+    }
+
+    /// The ids of the peers from which `node` downloads the chain.
+    fn ibd_peer_ids(
+        &self,
+        generated: &Generated,
+        node: &NodePlan,
+        peers: &[PeerPlan],
+    ) -> Vec<String> {
+        let managed = peers
+            .iter()
+            .filter(|it| it.index.is_some() && it.name != node.name);
+        let managed = managed.filter(|peer| self.downloads_from(node, &peer.name));
+        let managed = managed.map(|peer| generated.node_key(&peer.name).peer_id());
+        let listed = self.ibd_peers.iter().flatten().map(NodeName::as_str);
+        let takes_all = self.ibd_peers.as_ref().is_some_and(BTreeSet::is_empty);
+        let outside = self.initial_peers.iter().filter(|_| takes_all);
+        let outside = outside.filter_map(|address| Some(address.rsplit_once("/p2p/")?.1));
+        let others = listed.chain(outside).filter(|id| is_peer_id(id));
+        managed.chain(others.map(str::to_owned)).collect()
     }
 
     /// Whether `node` downloads the chain from `peer` before it goes online.
@@ -283,7 +324,11 @@ impl Application for LogosApp {
                 earlier.with_values(self.file.clone(), node, [&initial, &ibd], multiaddress)?;
             return earlier.artifacts(&app, node, peers, &self.deployment_overrides);
         }
-        let app = self.file.clone().with_value("peers", initial);
+        let mut app = self.file_for(&node.network)?.with_value("peers", initial);
+        if let Some(generated) = &self.generated {
+            app = generated.for_node(app, &node.name).map_err(text)?;
+            app = app.with_value("ibd_peer_ids", self.ibd_peer_ids(generated, node, peers));
+        }
         let mut files = app.with_value("ibd_peers", ibd).artifacts(node, peers)?;
         if let Some(file) = files.iter_mut().find(|file| file.path == DEPLOYMENT) {
             file.content = self.deployment(&node.network)?.into_bytes();
@@ -341,6 +386,11 @@ impl Application for LogosApp {
             },
         })
     }
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
+fn text(error: trellis_sessions::StepError) -> DynError {
+    error.to_string().into()
 }
 
 fn source(

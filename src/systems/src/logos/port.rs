@@ -1,6 +1,6 @@
 //! Logos nodes behind the port of chain applications: real ones, and devchain, which has the same interface.
 //!
-//! A scenario can change the values that the templates of the nodes use. Only devchain has wallets, since its keys are known; see `devchain`.
+//! A scenario can change the values that the templates of the nodes use. The keys of devchain are known; real nodes get theirs in their configuration, if the templates ask for them.
 
 use std::{sync::Arc, time::SystemTime};
 
@@ -8,15 +8,22 @@ use async_trait::async_trait;
 use devchain::{DevchainClient, Genesis};
 use trellis_bootstrap::Application;
 use trellis_chain::{
-    ChainObserverConfig, ChainSource, StartAt, http::HttpConfig, logos::LogosSource,
+    ChainObserverConfig, ChainSource, ReportedWallets, StartAt, http::HttpConfig,
+    logos::LogosSource,
 };
 use trellis_domain::{ExternalNode, NoEndpoint, NodeHandle};
 use trellis_sessions::{
     StepError, StepResult,
-    chain::{ChainApp, ChainDeployment, ChainOptions, ChainWallets, Faucet},
+    chain::{ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainWallets, Faucet},
 };
 
-use super::LogosApp;
+use super::{
+    LogosApp,
+    generated::{self, Generated},
+    genesis,
+    keys::{KEYS, KeySupply},
+    wallets::LogosWallets,
+};
 use crate::devchain::{
     faucet::FaucetClient,
     wallets::{DevchainWallets, accounts, ledger},
@@ -26,19 +33,31 @@ use crate::devchain::{
 pub struct LogosPort {
     app: LogosApp,
     is_devchain: bool,
+    /// Set if the templates ask for keys.
+    keys: Option<KeySupply>,
 }
 
 impl LogosPort {
     /// For real nodes.
     pub fn new(app: LogosApp) -> Self {
-        let is_devchain = false;
-        Self { app, is_devchain }
+        Self {
+            keys: app.file().uses_value(KEYS).then(KeySupply::default),
+            app,
+            is_devchain: false,
+        }
     }
 
-    /// For devchain nodes, which have wallets.
+    /// For devchain nodes, whose keys are known.
     pub fn devchain(app: LogosApp) -> Self {
-        let is_devchain = true;
-        Self { app, is_devchain }
+        Self {
+            app,
+            is_devchain: true,
+            keys: None,
+        }
+    }
+
+    fn makes_genesis(&self) -> bool {
+        self.keys.is_some() && self.app.file().uses_value(genesis::OUTPUTS)
     }
 
     /// The names that the options change, with their values.
@@ -56,10 +75,13 @@ impl LogosPort {
         if self.is_devchain {
             add("leaders", Some(options.nodes.len().max(1).to_string()));
             add("accounts", Some(serde_json::to_string(&accounts(options))?));
-        } else if !options.resources.is_empty() || options.sponsor.is_some() {
-            return Err(StepError::new(
-                "cannot fund wallets on these nodes: their application file defines the genesis block",
-            ));
+        } else if !self.makes_genesis() {
+            let is_funded = options.resources.iter().any(|it| it.token_count > 0);
+            if is_funded || options.sponsor.is_some() {
+                return Err(StepError::new(
+                    "cannot fund wallets on these nodes: their application file defines the genesis block; see values.genesis_outputs in the file of `trellis init logos`",
+                ));
+            }
         }
         Ok(values)
     }
@@ -77,7 +99,11 @@ impl ChainApp for LogosPort {
     fn deploy(&self, options: &ChainOptions) -> StepResult<Arc<dyn ChainDeployment>> {
         let genesis_time = SystemTime::now() + options.begins_in.unwrap_or_default();
         let mut app = self.app.clone().with_genesis_time(genesis_time);
-        let names = ["genesis_time", "genesis_time_unix_ms"];
+        let names = [
+            "genesis_time",
+            "genesis_time_unix_ms",
+            "genesis_inscription",
+        ];
         if options.begins_in.is_some() && !names.iter().any(|name| app.file().uses_value(name)) {
             return Err(not_used("genesis_time"));
         }
@@ -91,7 +117,11 @@ impl ChainApp for LogosPort {
             app = app.with_ibd_peers(options.ibd_peers.clone());
         }
         if let Some(existing) = &options.existing_deployment {
-            app = app.with_deployment(existing.clone());
+            app = app.with_deployment(generated::split(existing).0.to_owned());
+        }
+        if let Some(supply) = &self.keys {
+            let generated = Generated::new(app.file(), supply, options, genesis_time)?;
+            app.generated = Some(Arc::new(generated));
         }
         let app = app
             .with_initial_peers(options.initial_peers.clone())
@@ -107,7 +137,28 @@ impl ChainApp for LogosPort {
                 StepError::from(error).within("deployment.yaml is not a genesis of devchain")
             })?;
         }
-        Ok(Arc::new(Logos { app, is_devchain }))
+        Ok(Arc::new(Logos {
+            app,
+            is_devchain,
+            reported: ReportedWallets::default(),
+        }))
+    }
+
+    fn lacks(&self, feature: ChainFeature) -> Option<String> {
+        use ChainFeature::{
+            ExactFees, Inscriptions, Mining, NodeFunding, RefusingPeers, RisingFees, Wallets,
+        };
+        let why = match feature {
+            Mining => "its nodes make blocks by themselves",
+            RisingFees if self.is_devchain => "its fees are fixed",
+            _ if self.is_devchain => return None,
+            RefusingPeers => "its nodes cannot refuse peers; partition the network instead",
+            Wallets | Inscriptions | NodeFunding | ExactFees if self.keys.is_none() => {
+                "its nodes get no keys; see values.zk_keys in the file of `trellis init logos`"
+            }
+            _ => return None,
+        };
+        Some(why.to_owned())
     }
 
     async fn existing_deployment(&self, nodes: &[ExternalNode]) -> StepResult<Option<String>> {
@@ -142,7 +193,7 @@ impl ChainApp for LogosPort {
     }
 
     fn faucet(&self) -> Option<Arc<dyn Faucet>> {
-        self.is_devchain.then(|| Arc::new(FaucetClient) as _)
+        (self.is_devchain || self.keys.is_some()).then(|| Arc::new(FaucetClient) as _)
     }
 }
 
@@ -150,6 +201,7 @@ impl ChainApp for LogosPort {
 struct Logos {
     app: LogosApp,
     is_devchain: bool,
+    reported: ReportedWallets,
 }
 
 impl Logos {
@@ -183,7 +235,11 @@ impl ChainDeployment for Logos {
             return config.with_start(StartAt::Genesis).with_ledger(ledger);
         }
         // A public chain may be long, and no step uses its old blocks.
-        config.with_start(StartAt::Lib)
+        let config = config.with_start(StartAt::Lib);
+        match self.app.generated {
+            Some(_) => config.with_reported_wallets(self.reported.clone()),
+            None => config,
+        }
     }
 
     fn peer_address(&self, node: &NodeHandle) -> StepResult<String> {
@@ -191,12 +247,22 @@ impl ChainDeployment for Logos {
     }
 
     fn wallets(&self, network: &str) -> Option<Arc<dyn ChainWallets>> {
-        let wallets = || DevchainWallets(self.genesis(network));
-        self.is_devchain.then(|| Arc::new(wallets()) as _)
+        if self.is_devchain {
+            return Some(Arc::new(DevchainWallets(self.genesis(network))));
+        }
+        Some(Arc::new(LogosWallets {
+            generated: self.app.generated.clone()?,
+            app: self.app.clone(),
+            reported: self.reported.clone(),
+        }))
     }
 
     fn shared_settings(&self, cluster: &str) -> Option<String> {
-        self.app.deployment(cluster).ok()
+        let deployment = self.app.deployment(cluster).ok()?;
+        match &self.app.generated {
+            Some(generated) => generated.shared_settings(&deployment),
+            None => Some(deployment),
+        }
     }
 
     async fn refuse_peers(&self, node: &NodeHandle, others: &[NodeHandle]) -> StepResult {

@@ -2,6 +2,8 @@
 
 use std::{fmt::Display, str::FromStr, time::Duration};
 
+use trellis_domain::NodeName;
+
 use crate::chain::{
     wallets::{Amount, OutputState, Wallets},
     workloads::Cycle,
@@ -60,7 +62,7 @@ impl Fields<'_> {
             )),
             "SEND" => Command::Step(format!(
                 "I send {} transactions of {} LGO each from wallet {:?} to wallet {:?}",
-                self.take::<usize>("transactions")?,
+                self.transactions()?,
                 self.take::<u64>("value")?,
                 self.take::<String>("from")?,
                 self.take::<String>("to")?
@@ -78,8 +80,35 @@ impl Fields<'_> {
                 Command::ClearEncumbrances(Wallets::Named(self.take("wallet")?))
             }
             "CLEAR_ENCUMBRANCES_ALL_WALLETS" => Command::ClearEncumbrances(Wallets::All),
-            "CONTINUOUS_USER_WALLETS" => self.continuous(Wallets::User)?,
-            "CONTINUOUS_FUNDING_WALLETS" => self.continuous(Wallets::Funding)?,
+            "CONTINUOUS_USER_WALLETS" | "CONTINUOUS_ROUND_ROBIN_USER_WALLETS" => {
+                self.continuous(Wallets::User, true)?
+            }
+            "CONTINUOUS_FUNDING_WALLETS" => self.continuous(Wallets::Funding, true)?,
+            "CONTINUOUS_NEXT_WALLET_USER_WALLETS" => self.continuous(Wallets::User, false)?,
+            "COIN_SPLIT_ALL_USER_WALLETS" => Command::Step(format!(
+                "I perform {} coin split transactions for each user wallet with {} outputs of {} LGO each",
+                self.take::<usize>("splits_per_wallet")?,
+                self.take::<u16>("outputs")?,
+                self.take::<u64>("value")?
+            )),
+            "VERIFY_MIN_AVAILABLE_OUTPUTS_ALL_USER_WALLETS" => Command::Step(format!(
+                "I verify each wallet has minimum {} outputs \"available\" in {} seconds",
+                self.take::<usize>("min_outputs")?,
+                self.take::<u32>("timeout_seconds")?
+            )),
+            "CREATE_SNAPSHOT_ALL_NODES" => Command::Step(format!(
+                "I create a snapshot {:?} of all nodes",
+                self.take::<String>("snapshot_name")?
+            )),
+            "CREATE_SNAPSHOT_NODE" => Command::Step(format!(
+                "I create a snapshot {:?} of node \"{}\"",
+                self.take::<String>("snapshot_name")?,
+                self.take::<NodeName>("node_name")?
+            )),
+            "RESTART_NODE" => Command::Step(format!(
+                "I restart node \"{}\"",
+                self.take::<NodeName>("node_name")?
+            )),
             "FAUCET_ALL_USER_WALLETS" => self.faucet("user")?,
             "FAUCET_ALL_FUNDING_WALLETS" => self.faucet("funding")?,
             "CRYPTARCHIA_INFO_ALL_NODES" => {
@@ -94,20 +123,28 @@ impl Fields<'_> {
     }
 
     fn verify(&mut self, amount: fn(u128) -> Amount) -> Result<Command, String> {
+        let (outputs, value) = (self.optional("outputs")?, self.optional("value")?);
+        if outputs.or(value).is_none() {
+            return Err("missing field \"outputs\" or \"value\"".to_owned());
+        }
         Ok(Command::Verify {
             wallet: self.take("wallet")?,
             state: self.take("wallet_state_type")?,
-            outputs: amount(self.take("outputs")?),
-            value: amount(self.take("value")?),
+            outputs: outputs.map_or(Amount::AtLeast(0), amount),
+            value: value.map_or(Amount::AtLeast(0), amount),
             within: Duration::from_secs(self.take::<u32>("time_out")?.into()),
         })
     }
 
-    fn continuous(&mut self, wallets: Wallets) -> Result<Command, String> {
-        let outputs: u16 = self.take("coin_split_outputs")?;
+    fn continuous(&mut self, wallets: Wallets, splits: bool) -> Result<Command, String> {
+        let mut split = || -> Result<_, String> {
+            let outputs: u16 = self.take("coin_split_outputs")?;
+            Ok((outputs.into(), self.take("coin_split_value")?))
+        };
         let cycle = Cycle {
-            split: Some((outputs.into(), self.take("coin_split_value")?)),
-            payments: (self.take("transactions")?, self.take("value")?),
+            split: splits.then(&mut split).transpose()?,
+            payments: (self.transactions()?, self.take("value")?),
+            headroom_epochs: self.optional("epochs_headroom")?.unwrap_or(0),
         };
         Ok(Command::Continuous(wallets, cycle, self.take("cycles")?))
     }
@@ -117,6 +154,16 @@ impl Fields<'_> {
         Ok(Command::Step(format!(
             "I request {rounds} rounds of faucet funds for all {kind} wallets"
         )))
+    }
+
+    fn transactions(&mut self) -> Result<usize, String> {
+        let earlier = self.optional("transactions")?;
+        earlier.map_or_else(|| self.take("num_transactions"), Ok)
+    }
+
+    fn optional<T: FromStr<Err: Display>>(&mut self, key: &str) -> Result<Option<T>, String> {
+        let is_there = self.0.iter().any(|(name, _)| *name == key);
+        is_there.then(|| self.take(key)).transpose()
     }
 
     fn take<T: FromStr<Err: Display>>(&mut self, key: &str) -> Result<T, String> {
@@ -139,6 +186,8 @@ mod tests {
     fn an_invalid_line_names_its_problem() {
         for (line, problem) in [
             ("HALT", "unknown command \"HALT\""),
+            ("SEND, value 1", "missing field \"num_transactions\""),
+            ("VERIFY_MIN, wallet 'A'", "missing field \"outputs\" or"),
             ("BALANCE", "missing field \"wallet\""),
             (
                 "BALANCE, wallet 'A', wallet 'B'",

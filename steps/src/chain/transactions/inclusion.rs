@@ -1,7 +1,9 @@
 //! Inclusion: phrases about whether a named transaction is in a mempool or in a block.
 
+use std::collections::BTreeSet;
+
 use cucumber::{gherkin::Step, then};
-use trellis_chain::{ChainView, TxId};
+use trellis_chain::{ChainView, Inclusion, TxId};
 use trellis_domain::{Evidence, NodeName};
 use trellis_sessions::chain::Witnesses;
 
@@ -23,6 +25,44 @@ async fn included(
     let chain = world.chain()?;
     let waited = chain.confirm(Witnesses::node(&name), &goal, *within, is_included);
     with_inclusion(world, &alias, &id, waited.await)
+}
+
+/// Waits until all transactions whose names begin with this text are in final blocks of the node. Two names for one transaction fail the step.
+#[then(expr = "all transactions with prefix {string} are finalized on {node} in {duration}")]
+async fn finalized(
+    world: &mut TrellisWorld,
+    prefix: String,
+    node: NodeRef,
+    within: Within,
+) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let all = world.chain_records()?.transactions.iter();
+    let named = all.filter(|(alias, _)| alias.starts_with(&prefix));
+    let mut open: Vec<_> = named
+        .map(|(alias, it)| (alias.clone(), it.built.effect.id))
+        .collect();
+    let mut ids = BTreeSet::new();
+    if let Some((alias, id)) = open.iter().find(|(_, id)| !ids.insert(*id)) {
+        let text = format!("{alias:?} is the same transaction as an earlier one: {id}");
+        return Err(StepError::new(text));
+    }
+    if open.is_empty() {
+        let text = format!("the name of no transaction begins with {prefix:?}");
+        return Err(StepError::new(text));
+    }
+    let goal = format!("{} transactions to be final on {name}", open.len());
+    let are_final = |view: &ChainView| {
+        open.retain(|(_, id)| !is_final(view, id, name.as_str()));
+        open.is_empty()
+    };
+    let chain = world.chain()?;
+    let waited = chain
+        .confirm(Witnesses::node(&name), &goal, *within, are_final)
+        .await;
+    match open.first() {
+        Some((alias, id)) => with_inclusion(world, alias, id, waited),
+        None => world.passed(waited?),
+    }
 }
 
 /// Checks for this long that the transaction is in no block on the chain of any running node. After that time all of them must answer, and 10 seconds without the answers of all fail the step.
@@ -52,22 +92,33 @@ async fn not_included_for(
     with_inclusion(world, &alias, &id, checked.await)
 }
 
-/// Waits until the transaction is in the mempools of all nodes in a table with the column `node_name`, at the same time.
+/// Waits until the transaction is in the mempools of all nodes in a table with the column `node_name`, at the same time. If the step before submitted it, the mempool that a node listed right after that counts too. Fails as soon as the transaction is final.
 #[then(expr = "transaction {string} is pending in mempool of nodes in {duration}:")]
 async fn pending(world: &mut TrellisWorld, alias: String, within: Within, step: &Step) -> Verdict {
     let nodes = node_names(step).map_err(StepError::new)?;
     let id = id_of(world, &alias)?;
     let goal = format!("{alias:?} to be in the mempools");
+    let (submitted_in, mut listed) = world.recorded_transaction(&alias)?.listed;
+    listed.retain(|_| submitted_in + 1 == world.steps_begun);
     let is_pending = |view: &ChainView| {
         let has = |node: &NodeName| {
-            view.node(node.as_str())
-                .is_some_and(|it| it.has_pending(&id))
+            listed.contains(node)
+                || view
+                    .node(node.as_str())
+                    .is_some_and(|it| it.has_pending(&id))
         };
         nodes.iter().all(has)
     };
+    let is_over = |view: &ChainView| {
+        let mut open = nodes.iter().filter(|node| !listed.contains(*node));
+        let node = open.find(|node| is_final(view, &id, node.as_str()))?;
+        Some(format!("it is in a final block of {node}"))
+    };
     let each = Witnesses::Each(nodes.clone());
     let chain = world.chain()?;
-    let waited = chain.confirm(each, &goal, *within, is_pending).await;
+    let waited = chain
+        .confirm_unless(is_over, each, &goal, *within, is_pending)
+        .await;
     with_inclusion(world, &alias, &id, waited)
 }
 
@@ -108,6 +159,15 @@ fn id_of(world: &TrellisWorld, alias: &str) -> StepResult<TxId> {
 fn is_included(view: &ChainView, id: &TxId, node: &str) -> bool {
     let inclusion = view.inclusion(id, &[node]);
     inclusion.is_some_and(|inclusion| inclusion.is_included())
+}
+
+fn is_final(view: &ChainView, id: &TxId, node: &str) -> bool {
+    match (view.inclusion(id, &[node]), view.node(node)) {
+        (Some(Inclusion::Included { block } | Inclusion::Finalised { block }), Some(node)) => {
+            view.is_final_for(&block, node)
+        }
+        _ => false,
+    }
 }
 
 fn included_anywhere(view: &ChainView, id: &TxId) -> bool {

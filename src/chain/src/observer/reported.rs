@@ -1,0 +1,104 @@
+//! Wallets as nodes report them, for chains whose blocks do not name their outputs.
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+
+use futures::{StreamExt as _, stream};
+use tokio::time::timeout;
+use trellis_observation::ObservedSource;
+
+use super::state::ChainState;
+use crate::{
+    id::{BlockId, Owner},
+    ledger::Outputs,
+    source::ChainSource,
+};
+
+/// The deadline for all requests of one cycle.
+const REPORTED_WITHIN: Duration = Duration::from_millis(1_200);
+const CONCURRENT_MAX: usize = 16;
+
+type Source = ObservedSource<Arc<dyn ChainSource>>;
+type Report = Result<Outputs, Arc<str>>;
+
+/// The outputs of owners after blocks, or why no node has reported them.
+pub(crate) type Reports = HashMap<(BlockId, Owner), Report>;
+
+/// The owners whose outputs an observer requests from the nodes. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub struct ReportedWallets(Arc<Mutex<BTreeSet<Owner>>>);
+
+impl ReportedWallets {
+    /// Adds an owner, from the next cycle on.
+    pub fn watch(&self, owner: Owner) {
+        let mut owners = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        owners.insert(owner);
+    }
+
+    /// Replaces the reports of `state` by those for its present heads.
+    pub(super) async fn refresh(&self, sources: &[Source], state: &mut ChainState) {
+        let owners = self
+            .0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
+        let earlier = state.reports.clone().unwrap_or_default();
+        let (mut reports, mut requests) = (Reports::new(), Vec::new());
+        for (block, holders) in shared_blocks(sources, state) {
+            for key in owners.iter().map(|owner| (block, owner.clone())) {
+                if let Some(Ok(outputs)) = earlier.get(&key) {
+                    reports.insert(key, Ok(outputs.clone()));
+                } else {
+                    requests.push(request(holders.clone(), key));
+                }
+            }
+        }
+        let mut answers = stream::iter(requests).buffer_unordered(CONCURRENT_MAX);
+        let collected = async {
+            while let Some((key, report)) = answers.next().await {
+                reports.insert(key, report);
+            }
+        };
+        if timeout(REPORTED_WITHIN, collected).await.is_err() {
+            tracing::debug!("not all wallets were reported in this cycle");
+        }
+        state.reports = Some(Arc::new(reports));
+    }
+}
+
+/// Each block that can be the highest one that some nodes share, with the nodes that have it.
+fn shared_blocks(
+    sources: &[Source],
+    state: &ChainState,
+) -> Vec<(BlockId, Vec<Arc<dyn ChainSource>>)> {
+    let head = |it: &Source| Some(state.nodes.get(it.name.as_str())?.current_head()?.id);
+    let heads: BTreeSet<BlockId> = sources.iter().filter_map(head).collect();
+    let pairs = heads.iter();
+    let pairs = pairs.flat_map(|one| heads.range(one..).map(move |other| (one, other)));
+    let shared = pairs.filter_map(|(one, other)| state.graph.common_ancestor(one, other));
+    let shared: BTreeSet<BlockId> = shared.map(|block| block.id).collect();
+    let with_holders = |block: BlockId| {
+        let has = |head| state.graph.is_on_chain_of(&block, &head) == Some(true);
+        let holders = sources.iter().filter(|it| head(it).is_some_and(has));
+        (block, holders.map(|it| Arc::clone(&it.source)).collect())
+    };
+    shared.into_iter().map(with_holders).collect()
+}
+
+/// Asks the nodes in turn, since not all of them may have the key.
+async fn request(
+    nodes: Vec<Arc<dyn ChainSource>>,
+    key: (BlockId, Owner),
+) -> ((BlockId, Owner), Report) {
+    let mut failure = "no node has the block".into();
+    for node in nodes {
+        match node.outputs(&key.1, key.0).await {
+            Ok(outputs) => return (key, Ok(outputs.into_iter().collect())),
+            Err(error) => failure = readable::in_one_line(&error).into(),
+        }
+    }
+    (key, Err(failure))
+}

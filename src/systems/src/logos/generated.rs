@@ -1,0 +1,118 @@
+//! What the binding generates for one cluster, if the templates ask for it: keys, peer ids, and a genesis block.
+
+use std::{
+    collections::BTreeSet,
+    time::{SystemTime, UNIX_EPOCH},
+};
+
+use trellis_apps::{AppFile, FileApp};
+use trellis_domain::NodeName;
+use trellis_sessions::{
+    StepError, StepResult,
+    chain::{AccountRef, ChainOptions},
+};
+
+use super::{
+    genesis::{self, Genesis},
+    keys::{self, ChainKeys, Holder, KeySupply, NodeKey},
+    mantle::{Bytes32, Note},
+};
+
+/// In the shared settings of a chain, the keys follow the deployment file after this text.
+const KEYS_FOLLOW: &str = "\n# keys: ";
+
+/// The keys and the genesis block of a cluster.
+pub(super) struct Generated {
+    pub(super) keys: ChainKeys,
+    /// `None` if the deployment file has its own.
+    genesis: Option<Genesis>,
+    /// The Ed25519 keys of the nodes derive from it.
+    seed: Bytes32,
+}
+
+/// The deployment file in the shared settings of a chain, and the keys after it.
+pub(super) fn split(settings: &str) -> (&str, Option<&str>) {
+    let parts = settings.rsplit_once(KEYS_FOLLOW);
+    parts.map_or((settings, None), |(deployment, keys)| {
+        (deployment, Some(keys))
+    })
+}
+
+impl Generated {
+    pub(super) fn new(
+        file: &AppFile,
+        supply: &KeySupply,
+        options: &ChainOptions,
+        genesis_time: SystemTime,
+    ) -> StepResult<Self> {
+        let existing = options.existing_deployment.as_deref();
+        let makes_genesis = file.uses_value(genesis::OUTPUTS) && existing.is_none();
+        if makes_genesis && options.joins_existing {
+            return Err(StepError::new(
+                "cannot join an existing network: the application file generates a genesis block; replace its deployment.yaml by that of the network, with { from = \"FILE\" }",
+            ));
+        }
+        let funds = makes_genesis.then(|| genesis::funds(options)).transpose()?;
+        let keys = if let Some(keys) = existing.and_then(|it| split(it).1) {
+            serde_json::from_str(keys)?
+        } else {
+            let users = options.resources.iter();
+            let users = users.map(|it| AccountRef::Index(it.account_index));
+            let nodes = options.nodes.iter().cloned().map(AccountRef::Node);
+            let accounts = users.chain(nodes).map(|account| Holder::of(&account));
+            let funded = funds.iter().flatten().map(|(holder, _)| holder.clone());
+            supply.assign(file, accounts.chain(funded).collect::<BTreeSet<_>>())?
+        };
+        let genesis = funds.map(|funds| {
+            let note = |(holder, value)| {
+                Ok(Note {
+                    value,
+                    pk: keys.public(&holder)?,
+                })
+            };
+            let seconds = genesis_time.duration_since(UNIX_EPOCH)?.as_secs();
+            // Rounded up, so that a chain never begins earlier than it was asked to.
+            let seconds = seconds + u64::from(options.begins_in.is_some());
+            StepResult::Ok(Genesis {
+                outputs: funds.into_iter().map(note).collect::<StepResult<_>>()?,
+                unix_seconds: seconds.try_into()?,
+            })
+        });
+        Ok(Self {
+            genesis: genesis.transpose()?,
+            keys,
+            seed: keys::random(),
+        })
+    }
+
+    pub(super) fn node_key(&self, node: &NodeName) -> NodeKey {
+        NodeKey::derive(&self.seed, node)
+    }
+
+    /// `file` with the values of the deployment file.
+    pub(super) fn for_chain(&self, file: FileApp, chain_id: &str) -> StepResult<FileApp> {
+        match &self.genesis {
+            Some(genesis) => genesis.apply(file, chain_id),
+            None => Ok(file),
+        }
+    }
+
+    /// `file` with the values of the configuration of `node`.
+    pub(super) fn for_node(&self, file: FileApp, node: &NodeName) -> StepResult<FileApp> {
+        let funding = Holder::of(&AccountRef::Node(node.clone()));
+        let funding = self.keys.public(&funding)?;
+        let (keys, own) = (self.keys.of_node(node), self.node_key(node));
+        Ok(file
+            .with_value("leader_key", &keys[0].public)
+            .with_value("funding_key", funding)
+            .with_value(keys::KEYS, keys)
+            .with_value("node_key", hex::encode(own.secret))
+            .with_value("node_key_id", hex::encode(own.public)))
+    }
+
+    /// The settings with which another cluster continues the chain of `deployment`.
+    pub(super) fn shared_settings(&self, deployment: &str) -> Option<String> {
+        let keys = serde_json::to_string(&self.keys).ok()?;
+        Some(format!("{deployment}{KEYS_FOLLOW}{keys}"))
+    }
+}

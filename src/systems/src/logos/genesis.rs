@@ -1,0 +1,113 @@
+//! The genesis block of a Logos chain, as values for its template.
+
+use trellis_apps::FileApp;
+use trellis_sessions::{StepError, StepResult, chain::ChainOptions};
+
+use super::{
+    keys::Holder,
+    mantle::{Note, OUTPUTS_MAX, Op, hash, transaction_hash},
+};
+use trellis_sessions::chain::AccountRef;
+
+/// The value by which a template asks for a generated genesis block.
+pub(super) const OUTPUTS: &str = "genesis_outputs";
+/// The funds of a node's wallet, in one note.
+pub(crate) const FUNDS_OF_NODE: u64 = 1_000_000;
+/// All stakes are this many times all other funds. Every node has the keys of those, and would lead in the same slots.
+const STAKE_FACTOR: u64 = 10;
+
+/// The notes at the start of a chain, and its time.
+pub(super) struct Genesis {
+    pub(super) outputs: Vec<Note>,
+    pub(super) unix_seconds: u32,
+}
+
+/// The holder and the value of each note of the genesis block.
+pub(super) fn funds(options: &ChainOptions) -> StepResult<Vec<(Holder, u64)>> {
+    let users = options.resources.iter();
+    let users = users.map(|it| {
+        (
+            AccountRef::Index(it.account_index),
+            it.token_count,
+            it.token_amount,
+        )
+    });
+    let sponsor = options
+        .sponsor
+        .map(|it| (AccountRef::Sponsor, it.tokens, it.value));
+    let nodes = options.nodes.iter();
+    let nodes = nodes.map(|node| (AccountRef::Node(node.clone()), 1, FUNDS_OF_NODE));
+    let rows: Vec<_> = users.chain(sponsor).chain(nodes).collect();
+    let stakers = options.nodes.len() as u64;
+    let count = rows
+        .iter()
+        .fold(stakers, |sum, row| sum.saturating_add(row.1));
+    if count > OUTPUTS_MAX as u64 {
+        return Err(StepError::new(format!(
+            "a Logos genesis block has at most {OUTPUTS_MAX} outputs; this one needs {count}, of which each node has 2; use fewer and larger ones"
+        )));
+    }
+    let total = rows.iter().try_fold(0_u64, |sum, (_, count, value)| {
+        sum.checked_add(count.checked_mul(*value)?)
+    });
+    let total = total.filter(|it| it.checked_mul(STAKE_FACTOR + 1).is_some());
+    let total = total.ok_or_else(|| {
+        StepError::new("the funds and stakes of the genesis block do not fit in 64 bits")
+    })?;
+    let notes = rows.iter().filter(|(.., value)| *value > 0);
+    let notes = notes
+        .flat_map(|(account, count, value)| (0..*count).map(|_| (Holder::of(account), *value)));
+    let stakes = options.nodes.iter();
+    let stakes = stakes.map(|node| (Holder::stake(node), total * STAKE_FACTOR / stakers));
+    Ok(stakes.chain(notes).collect())
+}
+
+impl Genesis {
+    /// `file` with the values of the genesis block of the chain `chain_id`.
+    pub(super) fn apply(&self, file: FileApp, chain_id: &str) -> StepResult<FileApp> {
+        let (inscription, root) = self.encode(chain_id)?;
+        Ok(file
+            .with_value(OUTPUTS, &self.outputs)
+            .with_value("genesis_inscription", inscription)
+            .with_value("genesis_body_root", root))
+    }
+
+    /// Its inscription and its body root, in hexadecimal digits.
+    fn encode(&self, chain_id: &str) -> StepResult<(String, String)> {
+        let length = [u8::try_from(chain_id.len())?];
+        let time = self.unix_seconds.to_le_bytes();
+        let content = [&length, chain_id.as_bytes(), &time, &[0; 32]].concat();
+        let inscription = hex::encode(&content);
+        let transaction = transaction_hash(&[
+            Op::Transfer {
+                inputs: Vec::new(),
+                outputs: self.outputs.clone(),
+            },
+            Op::Inscription {
+                channel: [0; 32],
+                content,
+                signer: [0; 32],
+            },
+        ])?;
+        let root = hash(&[b"BODY_ROOT_V1", &[0], &transaction]);
+        Ok((inscription, hex::encode(root)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_body_root_matches_the_reference_vector() {
+        let pk = format!("01{}", "00".repeat(31));
+        let genesis = Genesis {
+            outputs: vec![Note { value: 1000, pk }],
+            unix_seconds: 1_800_000_000,
+        };
+        assert_eq!(
+            genesis.encode("test").unwrap().1,
+            "803eba3cefb943b8bd685bbd5254ef8885560604ffa82fcd0bba8e39d9ebf0ab"
+        );
+    }
+}

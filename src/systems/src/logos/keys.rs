@@ -1,0 +1,283 @@
+//! The keys of a Logos chain.
+//!
+//! A public ZK key can only be computed with the circuits of Logos, so these keys come from the application file or from the node program. Ed25519 keys are made here.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    io::{Read as _, Seek as _},
+    process::{Command, Stdio},
+    sync::{Mutex, MutexGuard, PoisonError},
+    thread,
+    time::{Duration, Instant},
+};
+
+use ring::{
+    rand::SystemRandom,
+    signature::{Ed25519KeyPair, KeyPair as _},
+};
+use serde::{Deserialize, Serialize};
+use trellis_apps::AppFile;
+use trellis_domain::NodeName;
+use trellis_sessions::{StepError, StepResult, chain::AccountRef};
+
+use super::mantle::{Bytes32, decode, hash};
+
+/// The value by which a template asks for keys.
+pub(super) const KEYS: &str = "zk_keys";
+/// Keys for wallets that the genesis block does not name. Nodes read their keys when they start.
+const SPARE: usize = 10;
+/// The time limit of the command that makes keys.
+const MADE_WITHIN: Duration = Duration::from_secs(30);
+/// What comes before an Ed25519 key in a libp2p peer id.
+const PEER_ID_PREFIX: [u8; 6] = [0, 0x24, 8, 1, 0x12, 0x20];
+
+/// A ZK key, in hexadecimal digits.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct KeyPair {
+    pub(super) public: String,
+    secret: String,
+}
+
+/// The purpose of a key. Snapshots store these names.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Holder(String);
+
+/// The keys that an application has. All its chains use the same.
+#[derive(Default)]
+pub(super) struct KeySupply(Mutex<Vec<KeyPair>>);
+
+/// The ZK keys of one chain.
+#[derive(Serialize, Deserialize)]
+pub(super) struct ChainKeys(Mutex<Assigned>);
+
+#[derive(Serialize, Deserialize)]
+struct Assigned {
+    held: BTreeMap<Holder, KeyPair>,
+    spare: Vec<KeyPair>,
+}
+
+/// The Ed25519 key of a node.
+pub(super) struct NodeKey {
+    pub(super) secret: Bytes32,
+    pub(super) public: Bytes32,
+}
+
+impl Holder {
+    pub(super) fn of(account: &AccountRef) -> Self {
+        Self(match account {
+            AccountRef::Index(index) => format!("account {index}"),
+            AccountRef::Node(node) => format!("the wallet of {node}"),
+            AccountRef::Sponsor => "the sponsor".to_owned(),
+        })
+    }
+
+    pub(super) fn stake(node: &NodeName) -> Self {
+        Self(format!("stake of {node}"))
+    }
+
+    fn is_stake(&self) -> bool {
+        self.0.starts_with("stake of ")
+    }
+}
+
+impl KeySupply {
+    /// Gives each of `holders` a key of `file`.
+    pub(super) fn assign(
+        &self,
+        file: &AppFile,
+        holders: BTreeSet<Holder>,
+    ) -> StepResult<ChainKeys> {
+        let mut keys = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if keys.is_empty() {
+            *keys = listed(file)?;
+        }
+        let args: Vec<String> = setting(file, "key_args")?;
+        while keys.len() < holders.len() + SPARE && !args.is_empty() {
+            let made = make(file, &args).map_err(|error| {
+                error.within(format!("cannot make keys with `{}`", args.join(" ")))
+            })?;
+            let known = keys.len();
+            for pair in made {
+                if !keys.contains(&pair) {
+                    keys.push(pair);
+                }
+            }
+            if keys.len() == known {
+                return Err(StepError::new(format!(
+                    "`{}` made no new key; it must print or write lines such as `PUBLIC: !Zk SECRET`",
+                    args.join(" ")
+                )));
+            }
+        }
+        if keys.len() < holders.len() {
+            return Err(StepError::new(format!(
+                "the scenario needs {} keys, and values.key_pairs has {}; add more, or set values.key_args",
+                holders.len(),
+                keys.len()
+            )));
+        }
+        let mut keys = keys.iter().cloned();
+        let held = holders.into_iter().zip(&mut keys).collect();
+        let spare = keys.take(SPARE).collect();
+        Ok(ChainKeys(Mutex::new(Assigned { held, spare })))
+    }
+}
+
+fn listed(file: &AppFile) -> StepResult<Vec<KeyPair>> {
+    let pairs: Vec<KeyPair> = setting(file, "key_pairs")?;
+    let mut seen = BTreeSet::new();
+    for (number, pair) in (1..).zip(&pairs) {
+        let is_new = decode(&pair.public).is_ok_and(|key| seen.insert(key));
+        if !is_new || decode(&pair.secret).is_err() {
+            return Err(StepError::new(format!(
+                "entry {number} of values.key_pairs must have two keys of 64 hexadecimal digits, and differ from the others"
+            )));
+        }
+    }
+    Ok(pairs)
+}
+
+fn setting<T: Default + serde::de::DeserializeOwned>(file: &AppFile, name: &str) -> StepResult<T> {
+    let value = file.value(name).map(serde_json::from_value).transpose();
+    let value = value.map_err(|error| StepError::from(error).within(format!("values.{name}")));
+    Ok(value?.unwrap_or_default())
+}
+
+/// Runs the node program in an empty folder, and finds keys in its output and its files.
+fn make(file: &AppFile, args: &[String]) -> StepResult<Vec<KeyPair>> {
+    let program = file.program.as_ref();
+    let program = program.ok_or_else(|| {
+        StepError::new("the application has no `program`; list keys in values.key_pairs")
+    })?;
+    // The command runs in another folder.
+    let program = match program.components().count() {
+        1 => program.clone(),
+        _ => std::path::absolute(program)?,
+    };
+    let (folder, mut output) = (tempfile::tempdir()?, tempfile::tempfile()?);
+    let mut child = Command::new(&program)
+        .args(args)
+        .envs(file.literal_env())
+        .current_dir(folder.path())
+        .stdin(Stdio::null())
+        .stdout(output.try_clone()?)
+        .stderr(output.try_clone()?)
+        .spawn()
+        .map_err(|error| StepError::from(error).within(program.display().to_string()))?;
+    let begun = Instant::now();
+    while child.try_wait()?.is_none() {
+        if begun.elapsed() > MADE_WITHIN {
+            child.kill()?;
+            child.wait()?;
+            return Err(StepError::new(format!("no end within {MADE_WITHIN:?}")));
+        }
+        thread::sleep(Duration::from_millis(2));
+    }
+    let status = child.wait()?;
+    let mut text = String::new();
+    output.rewind()?;
+    output.take(1 << 20).read_to_string(&mut text)?;
+    if !status.success() {
+        let last = text.trim_end().lines().last().unwrap_or("no output");
+        return Err(StepError::new(format!("{status}: {last}")));
+    }
+    for entry in fs::read_dir(folder.path())? {
+        text += "\n";
+        text += &fs::read_to_string(entry?.path()).unwrap_or_default();
+    }
+    Ok(text.lines().filter_map(pair_in).collect())
+}
+
+/// The key of a line `PUBLIC: !Zk SECRET`.
+fn pair_in(line: &str) -> Option<KeyPair> {
+    let (public, secret) = line.split_once(": !Zk ")?;
+    let digits = |text: &str| {
+        decode(text.trim().trim_matches(['\'', '"']))
+            .ok()
+            .map(hex::encode)
+    };
+    Some(KeyPair {
+        public: digits(public)?,
+        secret: digits(secret)?,
+    })
+}
+
+impl ChainKeys {
+    fn assigned(&self) -> MutexGuard<'_, Assigned> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The public key of `holder`, which gets a spare one if it has none.
+    pub(super) fn public(&self, holder: &Holder) -> StepResult<String> {
+        let Assigned { held, spare } = &mut *self.assigned();
+        if !held.contains_key(holder) {
+            let key = spare.pop().ok_or_else(|| {
+                StepError::new(format!(
+                    "no key is left for {}; give it a row in the genesis block, which may have 0 tokens",
+                    holder.0
+                ))
+            })?;
+            held.insert(holder.clone(), key);
+        }
+        Ok(held[holder].public.clone())
+    }
+
+    /// The keys in the configuration of `node`: all but the stakes of others. Its own stake comes first, if it has one.
+    pub(super) fn of_node(&self, node: &NodeName) -> Vec<KeyPair> {
+        let Assigned { held, spare } = &*self.assigned();
+        let shared = held.iter().filter(|(holder, _)| !holder.is_stake());
+        let own = held.get(&Holder::stake(node)).into_iter();
+        own.chain(shared.map(|(_, key)| key))
+            .chain(spare)
+            .cloned()
+            .collect()
+    }
+}
+
+/// Random bytes, from which the nodes of a cluster get their keys.
+pub(super) fn random() -> Bytes32 {
+    let random = ring::rand::generate(&SystemRandom::new());
+    random.expect("the system has random numbers").expose()
+}
+
+impl NodeKey {
+    pub(super) fn derive(seed: &Bytes32, node: &NodeName) -> Self {
+        Self::of(hash(&[seed, node.as_str().as_bytes()]))
+    }
+
+    fn of(secret: Bytes32) -> Self {
+        let pair = Ed25519KeyPair::from_seed_unchecked(&secret);
+        let pair = pair.expect("any 32 bytes are a key");
+        let public = pair.public_key().as_ref().try_into();
+        let public = public.expect("it has 32 bytes");
+        Self { secret, public }
+    }
+
+    /// Its libp2p peer id.
+    pub(super) fn peer_id(&self) -> String {
+        bs58::encode([&PEER_ID_PREFIX[..], &self.public].concat()).into_string()
+    }
+}
+
+/// Whether `text` is a libp2p peer id, and not the name of a node.
+pub(super) fn is_peer_id(text: &str) -> bool {
+    let bytes = bs58::decode(text).into_vec().unwrap_or_default();
+    // A multihash: its function, its length, and that many bytes.
+    matches!(bytes[..], [0 | 0x12, length, ..] if length >= 32 && bytes.len() == usize::from(length) + 2)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The Ed25519 test vector of the libp2p specification of peer ids.
+    #[test]
+    fn a_peer_id_has_the_public_key() {
+        let secret = decode("7e0830617c4a7de83925dfb2694556b12936c477a0e1feb2e148ec9da60fee7d");
+        let id = NodeKey::of(secret.unwrap()).peer_id();
+        assert_eq!(id, "12D3KooWBtg3aaRMjxwedh83aGiUkwSxDwUZkzuJcfaqUmo7R3pq");
+        assert!(is_peer_id(&id) && !is_peer_id("NODE_1") && !is_peer_id(&id[..51]));
+    }
+}

@@ -1,0 +1,160 @@
+//! Mantle, the transaction format of Logos: its encoding, its hash and its fees.
+
+use serde::Serialize;
+use serde_json::{Value, json};
+use trellis_sessions::{StepError, StepResult};
+
+/// The most inputs of a transfer: one signature covers this many keys.
+pub(super) const INPUTS_MAX: usize = 32;
+/// The most outputs of a transfer.
+pub(super) const OUTPUTS_MAX: usize = 255;
+
+/// A key, or the id of a note or a transaction.
+pub(super) type Bytes32 = [u8; 32];
+
+/// A value with its owner.
+#[derive(Debug, Clone, Serialize)]
+pub(super) struct Note {
+    pub(super) value: u64,
+    pub(super) pk: String,
+}
+
+/// An operation of a transaction.
+pub(super) enum Op {
+    Transfer {
+        inputs: Vec<String>,
+        outputs: Vec<Note>,
+    },
+    /// The first one of its channel.
+    Inscription {
+        channel: Bytes32,
+        content: Vec<u8>,
+        signer: Bytes32,
+    },
+}
+
+/// The prices of a unit of execution gas, and of a stored byte.
+#[derive(Debug, Clone, Copy, serde::Deserialize)]
+pub(super) struct Prices {
+    execution_base_gas_price: u64,
+    storage_gas_price: u64,
+}
+
+impl Op {
+    pub(super) fn to_json(&self) -> Value {
+        match self {
+            Self::Transfer { inputs, outputs } => {
+                json!({"opcode": 0, "payload": {"inputs": inputs, "outputs": outputs}})
+            }
+            Self::Inscription {
+                channel,
+                content,
+                signer,
+            } => json!({"opcode": 0x11, "payload": {
+                "channel_id": hex::encode(channel),
+                "inscription": hex::encode(content),
+                "parent": hex::encode([0; 32]),
+                "signer": hex::encode(signer),
+            }}),
+        }
+    }
+
+    fn encode(&self, bytes: &mut Vec<u8>) -> StepResult {
+        match self {
+            Self::Transfer { inputs, outputs } => {
+                bytes.extend([0, count(inputs.len(), "inputs")?]);
+                for input in inputs {
+                    bytes.extend(decode(input)?);
+                }
+                bytes.push(count(outputs.len(), "outputs, with the change")?);
+                for note in outputs {
+                    bytes.extend(note.value.to_le_bytes());
+                    bytes.extend(decode(&note.pk)?);
+                }
+            }
+            Self::Inscription {
+                channel,
+                content,
+                signer,
+            } => {
+                bytes.push(0x11);
+                bytes.extend(channel);
+                bytes.extend(u32::try_from(content.len())?.to_le_bytes());
+                bytes.extend(content);
+                bytes.extend([0; 32].iter().chain(signer));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The id of the transaction of `ops`, which signatures cover.
+pub(super) fn transaction_hash(ops: &[Op]) -> StepResult<Bytes32> {
+    let mut bytes = vec![count(ops.len(), "operations")?];
+    ops.iter().try_for_each(|op| op.encode(&mut bytes))?;
+    Ok(hash(&[b"MANTLE_TXHASH_V1", &bytes]))
+}
+
+/// BLAKE2b-256 of `parts`.
+pub(super) fn hash(parts: &[&[u8]]) -> Bytes32 {
+    let hash = blake2b_simd::Params::new()
+        .hash_length(32)
+        .hash(&parts.concat());
+    hash.as_bytes().try_into().expect("it has 32 bytes")
+}
+
+fn count(count: usize, items: &str) -> StepResult<u8> {
+    u8::try_from(count).map_err(|_| {
+        StepError::new(format!(
+            "a Logos transaction has at most 255 {items}; this one has {count}"
+        ))
+    })
+}
+
+pub(super) fn decode(digits: &str) -> StepResult<Bytes32> {
+    let mut bytes = [0; 32];
+    let decoded = hex::decode_to_slice(digits.trim_start_matches("0x"), &mut bytes);
+    decoded.map_err(|_| StepError::new(format!("{digits:?} is not 64 hexadecimal digits")))?;
+    Ok(bytes)
+}
+
+impl Prices {
+    /// The prices after this many epochs, in each of which storage gets dearer by an eighth at most.
+    pub(super) fn after(mut self, epochs: u32) -> Self {
+        for _ in 0..epochs {
+            let price = self.storage_gas_price;
+            self.storage_gas_price = price.saturating_add(price.div_ceil(8));
+        }
+        self
+    }
+
+    /// The lowest fee of a transaction, whose inputs are spread over as few transfers as possible.
+    pub(super) fn fee(self, inputs: usize, outputs: usize, inscribed: Option<usize>) -> u64 {
+        let transfers = inputs.div_ceil(INPUTS_MAX);
+        // An operation has its code, its counts or ids, and its signature.
+        let size = 1
+            + transfers * (3 + 128)
+            + 32 * inputs
+            + 40 * outputs
+            + inscribed.map_or(0, |bytes| 101 + bytes + 64);
+        let gas = 590 * transfers + inscribed.map_or(0, |_| 59);
+        let execution = self.execution_base_gas_price.saturating_mul(gas as u64);
+        execution.saturating_add(self.storage_gas_price.saturating_mul(size as u64))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fee_pays_for_gas_and_for_the_signed_size() {
+        let prices = Prices {
+            execution_base_gas_price: 2,
+            storage_gas_price: 1,
+        };
+        assert_eq!(prices.fee(1, 2, None), 2 * 590 + 244);
+        assert_eq!(prices.fee(33, 0, None), 4 * 590 + 263 + 33 * 32);
+        assert_eq!(prices.after(3).fee(1, 2, None), 2 * 590 + 4 * 244);
+    }
+}

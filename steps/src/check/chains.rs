@@ -1,0 +1,124 @@
+//! Chains in a plan: refuses steps and options that the application does not support.
+
+use std::collections::HashMap;
+
+use cucumber::gherkin::Step;
+use trellis_sessions::chain::{ChainApp, ChainFeature, ChainOptions};
+
+use super::{definitions::Definition, plan::Planner};
+use crate::{StepArguments, chain, subject::Subject};
+
+/// The features that a chain phrase needs if it contains these words.
+const NEEDS: &[(ChainFeature, &[&str])] = &[
+    (
+        ChainFeature::Wallets,
+        &[
+            "wallet {string}",
+            "transaction {string}",
+            "each wallet",
+            "user wallet",
+            "wallets into",
+            "wallet balances for",
+            "wallet fees",
+            "faucet funds",
+            "coin split",
+            "transactions rate",
+            "with prefix",
+            "concurrently fund",
+        ],
+    ),
+    (ChainFeature::Inscriptions, &["inscription"]),
+    (ChainFeature::NodeFunding, &["I fund ", "concurrently fund"]),
+    (
+        ChainFeature::ExactFees,
+        &["self-transfer", "stateless-invalid"],
+    ),
+    (ChainFeature::Mempool, &["mempool"]),
+    (
+        ChainFeature::Finality,
+        &["LIB", "settled", "finalized", "continuous"],
+    ),
+    (ChainFeature::Peers, &["peers within"]),
+    (ChainFeature::Dialing, &["at runtime"]),
+    (ChainFeature::RefusingPeers, &["each other as peers"]),
+    (ChainFeature::Mining, &["I mine "]),
+];
+
+/// Why an application refuses options, by both.
+pub(crate) type Refusals = HashMap<String, Option<String>>;
+
+/// The options of the chain of a scenario.
+#[derive(Default)]
+pub(super) struct PlannedChain {
+    pub(super) declared: chain::Declared,
+    options: ChainOptions,
+    /// The options after each step that changed them.
+    changes: Vec<(ChainOptions, Step)>,
+    has_public_chain: bool,
+}
+
+impl Planner<'_> {
+    /// Refuses a chain step that needs what the application lacks, and notes the options that it sets.
+    pub(super) fn check_chain(&mut self, definition: &Definition, step: &StepArguments) {
+        if !Subject::of(definition.location.path).any(|it| it.name == chain::SUBJECT.name) {
+            return;
+        }
+        let expression = &definition.expression;
+        let needs = NEEDS.iter();
+        let mut needs = needs.filter(|(_, words)| words.iter().any(|it| expression.contains(it)));
+        let app = self.app_facts().and_then(|app| app.registered.as_ref());
+        let lacking = app.and_then(|app| {
+            let why = needs.find_map(|(feature, _)| app.chain()?.lacks(*feature))?;
+            Some(format!(
+                "the application {} cannot run this step: {why}",
+                app.name()
+            ))
+        });
+        if let Some(message) = lacking {
+            self.problem(step, message, None);
+        }
+        if expression.contains("with prefix") {
+            self.recall_prefix(&step.values[0], step);
+        }
+        let planned = &mut self.chain;
+        planned.has_public_chain |= expression.starts_with("a local public chain");
+        let mut options = planned.options.clone();
+        chain::plan_genesis(expression, step, &mut options);
+        planned.declared.plan(expression, step, &mut options);
+        if options != planned.options {
+            planned.changes.push((options.clone(), step.step.clone()));
+            planned.options = options;
+        }
+    }
+
+    /// Refuses the first step whose options the application refuses.
+    pub(super) fn check_chain_options(&mut self, known: &mut Refusals) {
+        let planned = std::mem::take(&mut self.chain);
+        let app = self.app_facts().filter(|app| app.missing.is_empty());
+        let Some(app) = app.and_then(|app| app.registered.clone()) else {
+            return;
+        };
+        let Some(chain) = app.chain() else { return };
+        let nodes = &self.plan.nodes | &self.managed;
+        let mut refusal = |options: &ChainOptions| {
+            let options = ChainOptions {
+                nodes: nodes.clone(),
+                joins_existing: options.joins_existing && !planned.has_public_chain,
+                ..options.clone()
+            };
+            let known = known.entry(format!("{} {options:?}", app.name()));
+            known.or_insert_with(|| refusal(chain, &options)).clone()
+        };
+        if planned.changes.is_empty() || refusal(&planned.options).is_none() {
+            return;
+        }
+        let mut changes = planned.changes.iter();
+        if let Some((why, step)) = changes.find_map(|(it, step)| Some((refusal(it)?, step))) {
+            self.problem(step, why, None);
+        }
+    }
+}
+
+fn refusal(chain: &dyn ChainApp, options: &ChainOptions) -> Option<String> {
+    chain.deploy(options).err().map(|error| error.to_string())
+}
