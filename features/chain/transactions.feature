@@ -1,9 +1,12 @@
 Feature: Payments on a chain
 
+  Scenarios with the tag for wallets also run on "logos-rehearsal", in a test of the installed command.
+
   Background:
     Given the application is "devchain"
     And the cluster uses cryptarchia security parameter 6
 
+  @wallets
   Rule: A payment changes the balances of both wallets
 
     Background:
@@ -62,6 +65,7 @@ Feature: Payments on a chain
       And transaction "forged" is not pending in mempool of all nodes in 5 seconds
       And wallet "ALICE" has exactly 100000 LGO in 5 seconds
 
+  @wallets @large-genesis
   Rule: Many wallets can pay each other
 
     Scenario: Transfers over ten nodes
@@ -93,6 +97,7 @@ Feature: Payments on a chain
       And wallet "W1" has exactly 4000 LGO in 20 seconds
       And all nodes converged to within 2 blocks in 30 seconds
 
+  @wallets
   Rule: A wallet pays its fees unless a sponsor does
 
     Scenario: A wallet pays its own fees
@@ -135,11 +140,11 @@ Feature: Payments on a chain
       And it prints "no running node makes blocks"
       And the harness took less than 120 seconds
 
+  @wallets
   Rule: Each node has a funding wallet
 
     Scenario: It has funds from the genesis block
       Given no nodes are declared as blend providers
-      And the first 1 nodes are declared as blend providers
       And I have a cluster with capacity of 2 nodes
       And I start nodes with wallet resources:
         | node_name | account_index | wallet_name | connected_to |

@@ -1,5 +1,6 @@
 Feature: Transactions under load settle
 
+  @wallets
   Scenario: Wallets pay each other in cycles
     Given the application is "devchain"
     And the cluster uses cryptarchia security parameter 4
@@ -15,6 +16,7 @@ Feature: Transactions under load settle
     And I perform 1 stress continuous cycles with 3 transactions of 10 LGO to the next user wallet
     Then all nodes converged to within 2 blocks in 30 seconds
 
+  @wallets
   Scenario: A scenario is declared as a whole
     Given the application is "devchain"
     And deployer is "local"
@@ -46,7 +48,7 @@ Feature: Transactions under load settle
     Given the harness finds the file "commands":
       """
       COIN_SPLIT, wallet 'ALICE', outputs 3, value 500
-      SEND, transactions 2, value 100, from 'ALICE', to 'BOB'
+      SEND, num_transactions 2, value 100, from 'ALICE', to 'BOB'
       VERIFY, wallet 'BOB', wallet_state_type 'on-chain', outputs 4, value 20200, time_out 30
       SNED, transactions 1
       VERIFY_MAX, wallet 'ALICE', wallet_state_type 'encumbered', outputs 0, value 0, time_out 30
@@ -84,6 +86,39 @@ Feature: Transactions under load settle
     And it prints "CRYPTARCHIA_INFO_ALL_NODES: done"
     And it does not print "BALANCE_ALL_WALLETS"
     And the exit code is 1
+
+  Scenario: Commands for all wallets, for snapshots and for restarts
+    Given the harness finds the file "commands":
+      """
+      COIN_SPLIT_ALL_USER_WALLETS, splits_per_wallet 2, outputs 3, value 100
+      VERIFY_MIN_AVAILABLE_OUTPUTS_ALL_USER_WALLETS, min_outputs 8, timeout_seconds 30
+      VERIFY_MAX, wallet 'ALICE', wallet_state_type 'on-chain', value 19980, time_out 30
+      CONTINUOUS_NEXT_WALLET_USER_WALLETS, cycles 1, num_transactions 2, value 5, epochs_headroom 0
+      CONTINUOUS_ROUND_ROBIN_USER_WALLETS, coin_split_outputs 2, coin_split_value 50, num_transactions 1, value 5, cycles 1, epochs_headroom 0
+      CREATE_SNAPSHOT_ALL_NODES, snapshot_name 'all'
+      CREATE_SNAPSHOT_NODE, snapshot_name 'one', node_name 'NODE_1'
+      RESTART_NODE, node_name 'NODE_1'
+      VERIFY_MIN, wallet 'ALICE', wallet_state_type 'available', outputs 13, time_out 30
+      STOP
+      """
+    And the harness has the path of "commands" in the variable CUCUMBER_MANUAL_COMMAND_FILE
+    When I run the harness on this feature:
+      """
+      Feature: Manual control
+        Scenario: Commands
+          Given the application is "devchain"
+          And the cluster uses cryptarchia security parameter 1
+          And the genesis block has the following wallet resources:
+            | account_index | token_count | token_amount |
+            | 1             | 2           | 10000        |
+          And I start nodes with wallet resources:
+            | node_name | account_index | wallet_name | connected_to |
+            | NODE_1    | 1             | ALICE       |              |
+          When I perform manual control of transactions for all wallets no time-out
+          Then wallet "ALICE" has exactly 19940 LGO in 30 seconds
+      """
+    Then the exit code is 0
+    And it prints "RESTART_NODE, node_name 'NODE_1': done"
 
   Scenario: A command releases the outputs of a pending transaction
     Given the harness finds the file "commands":

@@ -34,12 +34,44 @@ Feature: Claims about wallets and transactions fail when they are false or unkno
         | wallet "BOB" has 1 or more encumbered outputs in 1 seconds         |
         | I verify each wallet has minimum 2 outputs "on-chain" in 1 seconds |
 
+    # fails with: waited 1s for 1 transactions to be final on NODE_1
+    @false
+    Scenario: One of the transactions is not final
+      Then all transactions with prefix "ke" are finalized on NODE_1 in 1 seconds
+
+    # fails with: NODE_1 accepted "paid"
+    @false
+    Scenario: The node has refused only another transaction
+      When I submit a stateless-invalid transfer transaction "empty" to NODE_1
+      Then transaction "paid" is rejected during preverification
+
+    # fails with: BOB to have 100 LGO less its fee of 10
+    @false
+    Scenario: The wallet has lost more than the fee
+      When I submit an exactly funded self-transfer from wallet "BOB" via NODE_1 as "own"
+      And I send 1 transactions of 1 LGO each from wallet "BOB" to wallet "ALICE"
+      And wallet "BOB" has exactly 89 LGO in 30 seconds
+      Then wallet "BOB" is debited exactly the fee of transaction "own" in 1 seconds
+
+    # fails with: NODE_1: no answer
+    @silent
+    Scenario: An earlier answer does not show the debit
+      When I submit an exactly funded self-transfer from wallet "BOB" via NODE_1 as "own"
+      And wallet "BOB" has exactly 90 LGO in 30 seconds
+      And NODE_1 hangs
+      Then wallet "BOB" is debited exactly the fee of transaction "own" in 2 seconds
+
+    # fails with: waited 1s for NODE_1 to be at height 100000
+    @false
+    Scenario: The node is not that high
+      Then NODE_1 alone reaches height 100000 in 1 seconds
+
     # fails with: waited 1s for "kept" to be in a block
     @false
     Scenario: The transaction is in no block
       Then transaction "kept" is included on NODE_1 in 1 seconds
 
-    # fails with: waited 1s for "paid" to be in the mempools
+    # fails with: "paid" to be in the mempools: it is in a final block of NODE_1
     @false
     Scenario: The transaction has left the mempool
       Then transaction "paid" is pending in mempool of nodes in 1 seconds:
@@ -81,6 +113,8 @@ Feature: Claims about wallets and transactions fail when they are false or unkno
         | wallet "ALICE" has all submitted transactions settled in 2 seconds  |
         | transaction "paid" is included on NODE_1 in 2 seconds               |
         | tracked wallet fees equal sponsored fee account spent fees          |
+        | all transactions with prefix "paid" are finalized on NODE_1 in 2 s  |
+        | NODE_1 alone reaches height 1 in 2 seconds                          |
 
   Rule: A payment stays in the mempool
 
@@ -104,6 +138,15 @@ Feature: Claims about wallets and transactions fail when they are false or unkno
         | wallet "ALICE" has all submitted transactions included in 1 seconds     |
         | wallet "ALICE" has all submitted transactions settled in 1 seconds      |
         | transaction "stuck" is not pending in mempool of all nodes in 1 seconds |
+
+    # fails with: waited 1s for "late" to be in the mempools
+    @false
+    Scenario: A listing at the submission counts only for the next step
+      When I submit funded transfer transaction "late" of 100 LGO from wallet "ALICE" to wallet "ALICE"
+      And I restart NODE_1
+      Then transaction "late" is pending in mempool of nodes in 1 seconds:
+        | node_name |
+        | NODE_1    |
 
     # fails with: "stuck" staying out of all mempools did not last
     @false

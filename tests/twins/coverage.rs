@@ -40,6 +40,7 @@ const SILENCE_CANNOT_MATTER: &[(&str, &[&str])] = &[
             "the answer is {string}",
             "the answer is:",
             "the answer is, in any order:",
+            "transaction {string} is rejected during preverification",
         ],
     ),
     (

@@ -82,8 +82,7 @@ async fn projection_node() -> ExitCode {
 
 fn harness() -> ExitCode {
     let kv = OpenRaftKv::new(env!("CARGO_BIN_EXE_openraft-kv-node"));
-    let [devchain, rehearsal] = ["devchain", "logos-rehearsal"]
-        .map(|name| devchain::application(name, env!("CARGO_BIN_EXE_devchain-node")));
+    let devchain = devchain::application("devchain", env!("CARGO_BIN_EXE_devchain-node"));
     let litecoin = BitcoinApp::litecoin(foreign::secret());
     let (named, path) = (env::var_os(SERVER_VARIABLE), env::var_os("PATH"));
     let (nats, nats_program) = server(named.as_deref(), path.as_deref());
@@ -91,7 +90,6 @@ fn harness() -> ExitCode {
     trellis::harness(root().join("tests/twins"))
         .app(SuiteApp::new(kv.clone()).with_kv(OpenRaftPort::new(kv)))
         .app(SuiteApp::new(devchain.clone()).with_chain(LogosPort::devchain(devchain)))
-        .app(SuiteApp::new(rehearsal.clone()).with_chain(LogosPort::new(rehearsal)))
         .app(
             SuiteApp::new(litecoin.clone())
                 .with_chain(BitcoinPort::new(litecoin))

@@ -7,6 +7,7 @@ mod histories;
 mod invariants;
 mod keys;
 mod kinds;
+mod logos;
 mod output;
 mod phrases;
 mod provisioning;

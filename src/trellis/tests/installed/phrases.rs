@@ -67,7 +67,11 @@ fn unsupported(chain: &str, other: &str) -> Vec<String> {
     assert!(steps.len() > 200, "only {} phrases", steps.len());
     let mut feature = "Feature: All phrases\n".to_owned();
     for (step, is_chain) in &steps {
-        let app = if *is_chain { chain } else { other };
+        let app = match (is_chain, step.starts_with("I mine")) {
+            (true, true) => "litecoin",
+            (true, false) => chain,
+            (false, _) => other,
+        };
         writeln!(
             feature,
             "Scenario: S\nGiven the application is \"{app}\"\nAnd a cluster of 3 nodes\nAnd {step}"
@@ -91,6 +95,7 @@ fn unsupported(chain: &str, other: &str) -> Vec<String> {
         "undefined",
         "not support",
         "for this step",
+        "cannot run this step",
         "does not have",
         &unknown[0],
         &unknown[1],

@@ -1,0 +1,155 @@
+//! The binding for real Logos nodes, rehearsed on devchain.
+
+use std::{fs, path::Path};
+
+use test_support::trellis_command::TrellisCommand;
+
+use crate::{assert_steps, trellis};
+
+const REHEARSAL: &str = "Given the application is \"logos-rehearsal\"";
+const ALICE: &str = "And the genesis block has the following wallet resources:
+    | account_index | token_count | token_amount |
+    | 1             | 1           | 5000         |
+    And I start nodes with wallet resources:
+    | node_name | account_index | wallet_name | connected_to |
+    | NODE_1    | 1             | ALICE       |              |";
+
+/// The file of `trellis init logos` as `apps/mine.toml`, run by devchain, with `keys` instead of the command that makes them.
+fn with_keys(keys: &str) -> TrellisCommand {
+    let trellis = trellis();
+    trellis.ok(&["init", "logos"]);
+    let file = fs::read_to_string(trellis.path("apps/logos.toml")).unwrap();
+    let program = env!("CARGO_BIN_EXE_trellis");
+    let program = format!("{program:?}\nenv = {{ TRELLIS_RUN_AS = 'devchain' }}");
+    let file = file
+        .replace("\"logos-blockchain-node\"", &program)
+        .replace("\"3000/udp\"", "3000")
+        .replace("\"1.000000000\"", "'0.01'")
+        .replace("key_args = [\"init-config\", \"-o\", \"node.yaml\"]", keys);
+    trellis.write("apps/mine.toml", &file);
+    trellis
+}
+
+#[test]
+fn the_wallet_features_of_devchain_pass_or_are_refused_with_the_reason() {
+    let trellis = trellis().without_root();
+    let features = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../features/chain");
+    for name in ["funding", "mempool", "transactions", "workloads"] {
+        let text = fs::read_to_string(features.join(format!("{name}.feature"))).unwrap();
+        let text = text.replace("\"devchain\"", "\"logos-rehearsal\"");
+        trellis.write(&format!("features/{name}.feature"), &text);
+    }
+    let passing = trellis.call(&["test", "--tags", "@wallets and not @large-genesis"]);
+    passing.assert(0, &["15 passed"]);
+    let refused = trellis.call(&["test", "--tags", "@large-genesis"]);
+    refused.assert(2, &["at most 255 outputs; this one needs 420"]);
+}
+
+#[test]
+fn steps_that_can_only_fail_are_refused_by_the_check() {
+    let trellis = trellis();
+    for (steps, why) in [
+        (
+            "And the first 1 nodes are declared as blend providers",
+            "does not use values.blend_providers",
+        ),
+        (
+            "And we join an external network",
+            "replace its deployment.yaml",
+        ),
+        (
+            "And a cluster of 1 node\nWhen I mine 1 blocks on NODE_1",
+            "make blocks by themselves",
+        ),
+        (
+            "And a cluster of 2 nodes\nAnd all nodes accept each other as peers again",
+            "cannot refuse peers",
+        ),
+        (
+            "And topology has 1 validators\nAnd transactions rate is 1 per block using 26 users\nAnd run duration is 1 seconds\nWhen run scenario",
+            "this one needs 262",
+        ),
+        (
+            "And a cluster of 1 node\nThen all transactions with prefix \"T\" are finalized on NODE_1 in 1 s",
+            "unknown transaction \"T..\"",
+        ),
+    ] {
+        assert_steps(&trellis, &format!("{REHEARSAL}\n{steps}"), 2, &[why]);
+    }
+    let file = "binding = 'logos'\nprogram = 'sh'\nports = { http = 1, p2p = 2 }";
+    trellis.write("apps/mine.toml", file);
+    let steps = format!(
+        "Given the application is \"mine\"\n{ALICE}\nThen wallet \"ALICE\" has 1 or more LGO in 1 s"
+    );
+    assert_steps(
+        &trellis,
+        &steps,
+        2,
+        &["cannot fund wallets", "its nodes get no keys"],
+    );
+}
+
+#[test]
+fn keys_come_from_the_file_or_from_a_command_that_must_make_some() {
+    let steps = format!(
+        "Given the application is \"mine\"\n{ALICE}
+        When I send 1 transactions of 70 LGO each from wallet \"ALICE\" to wallet \"NODE_1_WALLET\"
+        Then wallet \"NODE_1_WALLET\" has exactly 1000070 LGO in 30 seconds
+        And wallet \"ALICE\" has exactly 4096 LGO in 30 seconds"
+    );
+    let listed = |numbers: &[u8]| {
+        let pairs = numbers.iter();
+        let pairs = pairs.map(|n| format!("{{ public = '{n:064}', secret = '{n:064}' }}"));
+        format!("key_pairs = [{}]", pairs.collect::<Vec<_>>().join(", "))
+    };
+    for (keys, code, expected) in [
+        (listed(&[1, 2, 3]), 0, "1 passed"),
+        (
+            listed(&[1, 2]),
+            2,
+            "needs 3 keys, and values.key_pairs has 2",
+        ),
+        (listed(&[1, 2, 1]), 2, "entry 3 of values.key_pairs"),
+        ("key_args = ['--help']".to_owned(), 2, "made no new key"),
+        (
+            "key_args = ['--hlep']".to_owned(),
+            2,
+            "cannot make keys with",
+        ),
+    ] {
+        assert_steps(&with_keys(&keys), &steps, code, &[expected]);
+    }
+}
+
+#[test]
+fn phrases_without_an_effect_say_so_on_the_screen_and_in_the_report() {
+    let trellis = trellis();
+    trellis.write_scenario(&format!(
+        "Given the application is \"devchain\"
+        And we have a CLI deployer specified
+        And the first 1 nodes are declared as blend providers
+        And the cluster uses cryptarchia security parameter 1
+        {ALICE}
+        When I perform 1 stress continuous cycles with 1 transactions of 1 LGO to the next user wallet with 2 epochs headroom"
+    ));
+    let notes = [
+        "the CLI deployer has no effect",
+        "Blend providers has no effect",
+        "headroom for fees has no effect",
+    ];
+    trellis.call(&["test"]).assert(0, &notes);
+    let report = fs::read_to_string(trellis.path("target/trellis/latest/run.html")).unwrap();
+    assert!(notes.iter().all(|note| report.contains(note)));
+}
+
+#[test]
+fn headroom_pays_for_storage_at_a_higher_price() {
+    // A payment with change has 244 bytes, and the price goes from 1 to 3.
+    let steps = format!(
+        "{REHEARSAL}\nAnd the cluster uses cryptarchia security parameter 1\n{ALICE}
+        When I perform 1 stress continuous cycles with 1 transactions of 1 LGO to the next user wallet with 2 epochs headroom
+        Then wallet \"ALICE\" has exactly {} LGO in 30 seconds",
+        5000 - 590 - 3 * 244
+    );
+    assert_steps(&trellis(), &steps, 0, &[]);
+}
