@@ -98,8 +98,8 @@ pub struct NodeRun {
     node: NodeName,
     log: CopiedLog,
     log_error: OnceLock<String>,
-    /// Whether its end was requested. Locked while a signal is sent, so that the end is not evaluated earlier.
-    is_end_requested: Mutex<bool>,
+    /// How its end was requested first. Locked while a signal is sent, so that the end is not evaluated earlier.
+    end_request: Mutex<Option<Signal>>,
     phase: watch::Sender<Phase>,
     shutdown: watch::Sender<Option<Shutdown>>,
 }
@@ -127,7 +127,7 @@ impl NodeRun {
             node,
             log: CopiedLog::new(log),
             log_error: OnceLock::new(),
-            is_end_requested: Mutex::new(false),
+            end_request: Mutex::new(None),
             phase: watch::Sender::default(),
             shutdown: watch::Sender::default(),
         }
@@ -184,9 +184,15 @@ impl NodeRun {
     pub async fn begin(&self, instance: String) -> Result<(), DynError> {
         let begun = self.log.begin().await;
         begun.map_err(|error| self.log_failure(&error))?;
-        *self.is_end_requested.lock().await = false;
+        *self.end_request.lock().await = None;
         self.phase.send_replace(Phase::Running(instance));
         Ok(())
+    }
+
+    /// Records, before [`NodeRun::finish`], that no kill caused the end. A backend may accept a kill for a node whose end it has not seen yet.
+    pub async fn ended_without_kill(&self) {
+        let mut request = self.end_request.lock().await;
+        request.take_if(|signal| *signal == Signal::Kill);
     }
 
     /// Records the end, after `copying` has completed the log.
@@ -197,9 +203,9 @@ impl NodeRun {
         if let Err(error) = copied.map_err(io::Error::other).flatten() {
             self.log_error.get_or_init(|| error.to_string());
         }
-        let is_requested = self.is_end_requested.lock().await;
+        let request = self.end_request.lock().await;
         let mut report = None;
-        if !*is_requested {
+        if request.is_none() {
             debug!(node = %self.node, status = %end.status, "a node ended by itself");
             report = Some(ExitReport {
                 status: end.status.clone(),
@@ -262,8 +268,10 @@ impl NodeRun {
 
     /// Counts a later end of the node as requested. An earlier one is still reported.
     pub(super) async fn expect_end(&self, process: &dyn NodeProcess) {
-        let mut is_requested = self.is_end_requested.lock().await;
-        *is_requested = *is_requested || (self.is_running() && process.is_alive().await);
+        let mut request = self.end_request.lock().await;
+        if request.is_none() && self.is_running() && process.is_alive().await {
+            *request = Some(Signal::Stop);
+        }
     }
 
     /// Sends a signal. If the node has already ended, its end counts as not requested.
@@ -272,9 +280,9 @@ impl NodeRun {
         process: &dyn NodeProcess,
         signal: Signal,
     ) -> Result<bool, DynError> {
-        let mut is_requested = self.is_end_requested.lock().await;
+        let mut request = self.end_request.lock().await;
         let is_sent = self.is_running() && process.send(signal).await?;
-        *is_requested = *is_requested || is_sent;
+        *request = request.or(is_sent.then_some(signal));
         Ok(is_sent)
     }
 

@@ -6,6 +6,7 @@ use deployer_contract::{
     Backend, TestCluster, ask_until_answered, contract_tests, http, node, owned, permit, serve,
     unique,
 };
+use futures::FutureExt as _;
 use trellis_bootstrap::{ArtifactFile, NodeCommand};
 use trellis_docker::{DockerConfig, DockerDeployer};
 use trellis_domain::Operation;
@@ -57,6 +58,24 @@ async fn limits_apply_and_out_of_memory_is_reported() {
     let report = cluster.control.exited(&node("NODE_1")).await;
     assert!(report.status.contains("out of memory"), "{report}");
     cluster.control.teardown().await.unwrap();
+}
+
+/// The engine accepts a kill for a container whose end it has not noticed yet.
+#[tokio::test]
+async fn an_exit_just_before_the_teardown_is_reported() {
+    for _ in 0..3 {
+        if !docker().is_available().await {
+            return;
+        }
+        let cluster = TestCluster::new(docker()).await;
+        let running = cluster.launch("NODE_1", &[], "obedient").await;
+        running.ask("end 3").await;
+        while running.try_ask("ping").await.is_ok_and(|it| !it.is_empty()) {}
+        cluster.control.halt().await.unwrap();
+        let report = cluster.control.exited(&node("NODE_1")).now_or_never();
+        assert_eq!(report.expect("the exit was missed").status, "exit code 3");
+        cluster.control.teardown().await.unwrap();
+    }
 }
 
 #[tokio::test]

@@ -28,6 +28,8 @@ use crate::engine::{failed, is_conflict, is_missing};
 /// The maximum time without a connection to the engine, which may be restarting.
 const DISCONNECTED_MAX: Duration = Duration::from_secs(30);
 
+/// The exit code after SIGKILL.
+const KILLED: i64 = 137;
 /// The pause after a lost connection to the engine.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
@@ -156,6 +158,10 @@ impl Container {
         let container = self.clone();
         let log = tokio::spawn(async move { container.write_log().await });
         let state = self.until_ended().await;
+        let code = state.as_ref().ok().and_then(|state| state.exit_code);
+        if code.is_some_and(|code| code >= 0 && code != KILLED) {
+            self.run.ended_without_kill().await;
+        }
         let mut end = state.map_or_else(RunEnd::because, end_of);
         if let Some(advice) = self.advice_on_success.get()
             && end == RunEnd::of_code(0)
