@@ -3,8 +3,9 @@
 mod fees;
 mod funding;
 mod inclusion;
+mod named;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use cucumber::{gherkin::Step, when};
 use trellis_chain::{Owner, SourceError};
@@ -13,10 +14,8 @@ use trellis_sessions::chain::{
     BuiltTransaction, ChainSession, Defect, FeeTerms, Payload, WalletView, funding_wallet,
 };
 
-use super::{
-    records::NamedTransaction,
-    wallets::{Wallets, wallet},
-};
+use self::named::{record, submit, submit_to};
+use super::wallets::{Wallets, wallet};
 use crate::{
     Needs, NodeRef, StepError, StepResult, TrellisWorld,
     effect::{Effect, Recorded, StepArguments},
@@ -266,49 +265,6 @@ async fn invalid(chain: &ChainSession, node: &NodeName) -> StepResult<BuiltTrans
         .await
 }
 
-/// Submits the transaction `alias` to `node`, and keeps the answer.
-async fn submit_to(
-    world: &mut TrellisWorld,
-    node: &NodeName,
-    alias: &str,
-) -> StepResult<Result<(), SourceError>> {
-    let signed = world.recorded_transaction(alias)?.built.signed;
-    if signed.is_empty() {
-        let text = format!("cannot submit {alias:?}: only the node that funded it has it");
-        return Err(StepError::new(text));
-    }
-    let chain = world.chain()?;
-    let source = chain.source(&chain.cluster().node(node)?)?;
-    let answer = world.interruptible(source.submit(&signed)).await?;
-    keep_answer(world, node, alias, answer.clone()).await?;
-    Ok(answer)
-}
-
-/// Also reads the mempool of a node that has accepted the transaction, which may be in a block before the next poll.
-async fn keep_answer(
-    world: &mut TrellisWorld,
-    node: &NodeName,
-    alias: &str,
-    answer: Result<(), SourceError>,
-) -> StepResult {
-    let chain = world.chain()?;
-    let source = chain.source(&chain.cluster().node(node)?)?;
-    let pending = match answer {
-        Ok(()) => world.interruptible(source.mempool()).await?.ok(),
-        Err(_) => None,
-    };
-    let step = world.steps_begun;
-    let named = world.named_transaction(alias)?;
-    if named.listed.0 != step {
-        named.listed = (step, BTreeSet::new());
-    }
-    if pending.is_some_and(|ids| ids.contains(&named.built.effect.id)) {
-        named.listed.1.insert(node.clone());
-    }
-    named.answer = Some((node.clone(), answer));
-    Ok(())
-}
-
 async fn split_coins(
     world: &TrellisWorld,
     wallet: &WalletView,
@@ -356,19 +312,6 @@ async fn build_on(
         .await?
 }
 
-/// Submits the transaction `alias` through the node of its wallet.
-async fn submit(
-    world: &mut TrellisWorld,
-    from: &WalletView,
-    built: &BuiltTransaction,
-    alias: &str,
-) -> StepResult {
-    let chain = world.chain()?;
-    let gateway = chain.gateway(from)?;
-    world.interruptible(chain.submit(from, built)).await??;
-    keep_answer(world, gateway.name(), alias, Ok(())).await
-}
-
 async fn prepared(
     world: &mut TrellisWorld,
     alias: String,
@@ -381,27 +324,4 @@ async fn prepared(
     let built = build(world, &wallet, Payload::Payment(&outputs)).await?;
     record(world, alias, &built, Some(from))?;
     Ok((wallet, built))
-}
-
-/// Gives a transaction its name.
-fn record(
-    world: &mut TrellisWorld,
-    alias: String,
-    built: &BuiltTransaction,
-    wallet: Option<String>,
-) -> StepResult {
-    let known = &mut world.chain_records()?.transactions;
-    if known.contains_key(&alias) {
-        let text = format!("{alias:?} is already the name of a transaction");
-        return Err(StepError::new(text));
-    }
-    let named = NamedTransaction {
-        built: built.clone(),
-        wallet,
-        answer: None,
-        listed: (0, BTreeSet::new()),
-        debits: None,
-    };
-    known.insert(alias, named);
-    Ok(())
 }

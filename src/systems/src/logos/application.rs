@@ -1,11 +1,12 @@
 //! The application for Logos nodes, and for nodes with the same interface.
 //!
-//! Releases differ in their program and configuration, so an application file describes them; see `docs/src/how-to/chains.md`.
+//! Releases differ in their program and configuration, so an application file describes them; see `docs/src/how-to/logos.md`.
 //! This module adds the client, and the values that depend on the scenario.
+
+mod peers;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
     path::Path,
     sync::Arc,
     time::SystemTime,
@@ -16,7 +17,7 @@ use thiserror::Error;
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::{
     Address, Application, ArtifactFile, DynError, NodePlan, PatchError, PeerPlan, PortAccess,
-    Probe, SelfDescription, Transport, apply_overrides, delegate_application,
+    Probe, SelfDescription, apply_overrides, delegate_application,
 };
 use trellis_chain::{
     ChainSource, Mode,
@@ -28,7 +29,7 @@ use trellis_domain::{
     NodeHandle, NodeName, PeerId,
 };
 
-use super::{generated::Generated, keys::is_peer_id};
+use super::generated::Generated;
 use crate::legacy::logos_file::Untranslated;
 
 /// The port for clients.
@@ -219,73 +220,6 @@ impl LogosApp {
         let missing = || NoEndpoint::new(&node.name, HTTP);
         let endpoint = node.endpoints.first().ok_or_else(missing)?;
         source(&node.name, endpoint, node.credential.as_ref())
-    }
-
-    /// The multiaddress of `node` for its peers.
-    ///
-    /// # Errors
-    /// A node without a p2p endpoint.
-    pub fn peer_address(&self, node: &NodeHandle) -> Result<String, LogosError> {
-        let address = node.required_endpoint(P2P)?.peer_address();
-        let address = Address {
-            host: address.host().to_owned(),
-            port: address.port(),
-            scheme: "".into(),
-        };
-        let address = self.multiaddress(&address);
-        // A node that joins through this address may need the id, for its download.
-        Ok(match &self.generated {
-            Some(it) if node.is_managed() => {
-                format!("{address}/p2p/{}", it.node_key(node.name()).peer_id())
-            }
-            _ => address,
-        })
-    }
-
-    /// `/ip4/127.0.0.1/udp/3000/quic-v1` or `/dns/node-1/tcp/3000`.
-    fn multiaddress(&self, address: &Address) -> String {
-        let Address { host, port, .. } = address;
-        let kind = match host.parse() {
-            Ok(IpAddr::V4(_)) => "ip4",
-            Ok(IpAddr::V6(_)) => "ip6",
-            Err(_) => "dns",
-        };
-        let p2p = self
-            .ports()
-            .into_iter()
-            .find(|it| it.endpoint.as_str() == P2P);
-        match p2p.map_or(Transport::Udp, |it| it.transport) {
-            Transport::Tcp => format!("/{kind}/{host}/tcp/{port}"),
-            Transport::Udp => format!("/{kind}/{host}/udp/{port}/quic-v1"),
-        }
-    }
-
-    /// The ids of the peers from which `node` downloads the chain.
-    fn ibd_peer_ids(
-        &self,
-        generated: &Generated,
-        node: &NodePlan,
-        peers: &[PeerPlan],
-    ) -> Vec<String> {
-        let managed = peers
-            .iter()
-            .filter(|it| it.index.is_some() && it.name != node.name);
-        let managed = managed.filter(|peer| self.downloads_from(node, &peer.name));
-        let managed = managed.map(|peer| generated.node_key(&peer.name).peer_id());
-        let listed = self.ibd_peers.iter().flatten().map(NodeName::as_str);
-        let takes_all = self.ibd_peers.as_ref().is_some_and(BTreeSet::is_empty);
-        let outside = self.initial_peers.iter().filter(|_| takes_all);
-        let outside = outside.filter_map(|address| Some(address.rsplit_once("/p2p/")?.1));
-        let others = listed.chain(outside).filter(|id| is_peer_id(id));
-        managed.chain(others.map(str::to_owned)).collect()
-    }
-
-    /// Whether `node` downloads the chain from `peer` before it goes online.
-    fn downloads_from(&self, node: &NodePlan, peer: &NodeName) -> bool {
-        match &self.ibd_peers {
-            None => !node.founding,
-            Some(peers) => peers.is_empty() || peers.contains(peer),
-        }
     }
 }
 

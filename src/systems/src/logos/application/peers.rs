@@ -1,0 +1,78 @@
+//! The addresses and ids by which nodes know their peers.
+
+use std::{collections::BTreeSet, net::IpAddr};
+
+use trellis_bootstrap::{Address, Application as _, NodePlan, PeerPlan, Transport};
+use trellis_domain::{NodeHandle, NodeName};
+
+use super::{LogosApp, LogosError, P2P};
+use crate::logos::{generated::Generated, keys::is_peer_id};
+
+impl LogosApp {
+    /// The multiaddress of `node` for its peers.
+    ///
+    /// # Errors
+    /// A node without a p2p endpoint.
+    pub fn peer_address(&self, node: &NodeHandle) -> Result<String, LogosError> {
+        let address = node.required_endpoint(P2P)?.peer_address();
+        let address = Address {
+            host: address.host().to_owned(),
+            port: address.port(),
+            scheme: "".into(),
+        };
+        let address = self.multiaddress(&address);
+        // A node that joins through this address may need the id, for its download.
+        Ok(match &self.generated {
+            Some(it) if node.is_managed() => {
+                format!("{address}/p2p/{}", it.node_key(node.name()).peer_id())
+            }
+            _ => address,
+        })
+    }
+
+    /// `/ip4/127.0.0.1/udp/3000/quic-v1` or `/dns/node-1/tcp/3000`.
+    pub(super) fn multiaddress(&self, address: &Address) -> String {
+        let Address { host, port, .. } = address;
+        let kind = match host.parse() {
+            Ok(IpAddr::V4(_)) => "ip4",
+            Ok(IpAddr::V6(_)) => "ip6",
+            Err(_) => "dns",
+        };
+        let p2p = self
+            .ports()
+            .into_iter()
+            .find(|it| it.endpoint.as_str() == P2P);
+        match p2p.map_or(Transport::Udp, |it| it.transport) {
+            Transport::Tcp => format!("/{kind}/{host}/tcp/{port}"),
+            Transport::Udp => format!("/{kind}/{host}/udp/{port}/quic-v1"),
+        }
+    }
+
+    /// The ids of the peers from which `node` downloads the chain.
+    pub(super) fn ibd_peer_ids(
+        &self,
+        generated: &Generated,
+        node: &NodePlan,
+        peers: &[PeerPlan],
+    ) -> Vec<String> {
+        let managed = peers
+            .iter()
+            .filter(|it| it.index.is_some() && it.name != node.name);
+        let managed = managed.filter(|peer| self.downloads_from(node, &peer.name));
+        let managed = managed.map(|peer| generated.node_key(&peer.name).peer_id());
+        let listed = self.ibd_peers.iter().flatten().map(NodeName::as_str);
+        let takes_all = self.ibd_peers.as_ref().is_some_and(BTreeSet::is_empty);
+        let outside = self.initial_peers.iter().filter(|_| takes_all);
+        let outside = outside.filter_map(|address| Some(address.rsplit_once("/p2p/")?.1));
+        let others = listed.chain(outside).filter(|id| is_peer_id(id));
+        managed.chain(others.map(str::to_owned)).collect()
+    }
+
+    /// Whether `node` downloads the chain from `peer` before it goes online.
+    pub(super) fn downloads_from(&self, node: &NodePlan, peer: &NodeName) -> bool {
+        match &self.ibd_peers {
+            None => !node.founding,
+            Some(peers) => peers.is_empty() || peers.contains(peer),
+        }
+    }
+}
