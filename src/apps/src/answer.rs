@@ -14,6 +14,7 @@ use serde_json::Value;
 use crate::{
     Request, RequestError,
     json::{self, JsonError},
+    rpc::{self, Reply},
     tls,
 };
 
@@ -21,11 +22,13 @@ use crate::{
 pub(crate) const BYTES_MAX: usize = 16 << 20;
 /// The number of characters of an answer in a message.
 const SHOWN_CHARS_MAX: usize = 4_000;
+/// The same for one that should be JSON-RPC, and may be a whole page.
+const RPC_CHARS_MAX: usize = 200;
 
 /// The response of a node, or the output of a command.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Answer {
-    /// The status of the response, or the exit code.
+    /// The status of the response, the code of an error of JSON-RPC, or the exit code.
     pub status: i32,
     /// Whether that is a success.
     pub is_success: bool,
@@ -99,6 +102,30 @@ impl Received {
         }
     }
 
+    /// The answer to a call of JSON-RPC: its `result`, or a failure with the code of its `error` as the status.
+    pub(crate) fn unwrap_rpc(mut self) -> Result<Self, RequestError> {
+        match rpc::reply(self.body()) {
+            Some(Reply::Result(result)) => {
+                self.answer.text = result.to_owned();
+                self.length = self.answer.text.len();
+            }
+            Some(Reply::Error(code)) => {
+                (self.answer.status, self.answer.is_success) = (code, false);
+                // The filter is for a result.
+                self.problem = Some("it is an error".to_owned());
+            }
+            None if self.answer.is_success => {
+                let text = shortened(self.body().trim(), RPC_CHARS_MAX);
+                return Err(RequestError::Unreadable {
+                    status: self.answer.status,
+                    problem: format!("it is not an answer of JSON-RPC: {text:?}"),
+                });
+            }
+            None => {}
+        }
+        Ok(self)
+    }
+
     /// The body, or stdout.
     pub(crate) fn body(&self) -> &str {
         &self.answer.text[..self.length]
@@ -132,7 +159,11 @@ impl Received {
         }
     }
 
-    async fn value(&self, request: &Request, within: Duration) -> Result<Value, RequestError> {
+    pub(crate) async fn value(
+        &self,
+        request: &Request,
+        within: Duration,
+    ) -> Result<Value, RequestError> {
         let unreadable = |problem| RequestError::Unreadable {
             status: self.answer.status,
             problem,

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use node_http::RateLimit;
 use reqwest::{
     Client, Method, RequestBuilder,
     header::{CONTENT_LENGTH, CONTENT_TYPE},
@@ -112,6 +113,8 @@ pub struct NodeClient {
     cluster: Arc<ClusterState>,
     http: Client,
     pub(crate) connection: Option<KeyConnection>,
+    /// Notes the pauses that the node asks for.
+    pub(crate) rate_limit: Option<Arc<RateLimit>>,
 }
 
 impl NodeClient {
@@ -131,6 +134,7 @@ impl NodeClient {
             file: Arc::clone(file.of_kind(node.kind.as_ref())),
             cluster,
             connection: None,
+            rate_limit: None,
         }
     }
 
@@ -225,7 +229,7 @@ impl NodeClient {
         // Most requests have no template, and a workload sends thousands a second.
         let variables = LazyLock::new(|| self.variables(variables));
         let render = |text: &str, escape: Escape| {
-            if !text.contains('{') {
+            if !["{{", "{%", "{#"].iter().any(|tag| text.contains(tag)) {
                 return Ok(text.to_owned());
             }
             escaping(request, escape)
@@ -285,7 +289,13 @@ impl NodeClient {
                     }
                     builder = builder.body(body);
                 }
-                fetch(builder, request.follows_redirects).await
+                let rate_limit = self.rate_limit.as_deref();
+                let received = fetch(builder, request.follows_redirects, rate_limit).await?;
+                if request.rpc.is_some() {
+                    received.unwrap_rpc()
+                } else {
+                    Ok(received)
+                }
             }
         }
     }
@@ -335,7 +345,11 @@ fn escaping(request: &Request, escape: Escape) -> Escape {
     }
 }
 
-async fn fetch(builder: RequestBuilder, follows_redirects: bool) -> Result<Received, RequestError> {
+async fn fetch(
+    builder: RequestBuilder,
+    follows_redirects: bool,
+    rate_limit: Option<&RateLimit>,
+) -> Result<Received, RequestError> {
     let failed = |error: reqwest::Error| RequestError::Http(error.into());
     let (client, request) = builder.build_split();
     let request = request.map_err(failed)?;
@@ -347,6 +361,9 @@ async fn fetch(builder: RequestBuilder, follows_redirects: bool) -> Result<Recei
     };
     let response = response.map_err(failed)?;
     let (status, was_redirected) = (response.status(), *response.url() != url);
+    if let Some(rate_limit) = rate_limit {
+        rate_limit.record(status, response.headers());
+    }
     let content_type = response.headers().get(CONTENT_TYPE).cloned();
     let content_type = content_type.as_ref().and_then(|it| it.to_str().ok());
     let body = node_http::body(response, BYTES_MAX).await?;

@@ -147,6 +147,10 @@ pub(crate) fn fill_body(text: String, headers: &BTreeMap<String, String>) -> Str
     }
 }
 
+pub(crate) fn ends_in_json_string(text: &str) -> bool {
+    Quotes::default().are_open_after(text)
+}
+
 pub(crate) fn percent_encoded(text: &str) -> String {
     utf8_percent_encode(text, RESERVED).to_string()
 }

@@ -23,6 +23,7 @@ use trellis_domain::{AppName, KindName, NodeName};
 use trellis_settings::{TomlError, parse_versioned_toml, process_variable, read_text};
 
 use crate::{
+    ChainTable,
     filter::Filter,
     keys::KeyAccess,
     ready::Ready,
@@ -83,6 +84,7 @@ pub struct AppFile {
     pub(crate) roles: BTreeMap<String, String>,
     pub(crate) replica: BTreeMap<ReplicaField, ValueRef>,
     pub(crate) client: Option<KeyAccess>,
+    pub(crate) chain: Option<Arc<ChainTable>>,
     pub(crate) node_identity: Option<ValueRef>,
     pub(crate) network_identity: Option<ValueRef>,
     pub(crate) alarms: LogAlarms,

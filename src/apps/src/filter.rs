@@ -1,6 +1,7 @@
 //! jq filters, which transform answers. They run in a worker process.
 
 mod interpreter;
+mod selection;
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,6 +13,7 @@ use tokio::{
 };
 
 pub(crate) use interpreter::Interpreter;
+use selection::Selection;
 
 use crate::{
     answer::TextForm,
@@ -28,6 +30,8 @@ const BYTES_PER_SECOND: usize = 1 << 20;
 #[derive(Debug)]
 pub(crate) struct Filter {
     code: String,
+    /// The same filter, if it only selects values.
+    pub(crate) selection: Option<Selection>,
     workers: Arc<Semaphore>,
 }
 
@@ -42,9 +46,13 @@ impl Filter {
                 "the jq filter is longer than the limit of {LARGE_STACK_TEXT_BYTES_MAX} bytes"
             ));
         }
-        let compiled = worker::on_large_stack(|| interpreter::compile(code).map(drop));
-        compiled.map_err(|problem| format!("cannot check the jq filter: {problem}"))??;
+        let selection = Selection::parse(code);
+        if selection.is_none() {
+            let compiled = worker::on_large_stack(|| interpreter::compile(code).map(drop));
+            compiled.map_err(|problem| format!("cannot check the jq filter: {problem}"))??;
+        }
         Ok(Self {
+            selection,
             code: code.to_owned(),
             workers: Arc::new(Semaphore::new(WORKERS_MAX)),
         })
@@ -101,6 +109,14 @@ mod tests {
             ),
             (".peers[0].id | test(\"^a\")", "true"),
             (".wei + 1", "18446744073709551618"),
+            (
+                r#"["0x14", "0XfF", "14", 1.5] | map(tonumber)"#,
+                "[20,255,14,1.5]",
+            ),
+            (
+                r#""0x10000000000000001" | tonumber"#,
+                "18446744073709551617",
+            ),
             ("[1 / 0, 0 / 0]", "[+Inf,NaN]"),
         ] {
             assert_eq!(
@@ -143,6 +159,8 @@ mod tests {
             ("error(\"\")", "\"\""),
             (".peers[].up", "several results"),
             ("repeat(1)", "several results"),
+            (r#"["1 2" | tonumber]"#, "as a number"),
+            (r#""0x1g" | tonumber"#, "as a number"),
             ("halt", "halt"),
             ("\"stop\" | halt_error", "halt"),
             ("def deeper: [deeper]; deeper", "too deeply"),

@@ -8,6 +8,7 @@
 
 mod answer;
 mod application;
+mod chain;
 mod claim;
 mod client;
 mod cluster;
@@ -26,6 +27,7 @@ mod quantifier;
 mod ready;
 mod replica;
 mod request;
+mod rpc;
 mod template;
 mod tls;
 mod value;
@@ -36,6 +38,7 @@ mod worker;
 
 pub use answer::Answer;
 pub use application::{FileApp, nodes_variable};
+pub use chain::{ChainBlock, ChainClient, ChainError, ChainTable};
 pub use claim::{Claim, Comparison};
 pub use client::{NodeClient, RequestError};
 pub use condition::Condition;

@@ -1,12 +1,12 @@
 //! Requests and commands, in the syntax of application files and features.
 //!
-//! `GET /health`, `GET admin:/peers | length`, `run redis-cli -p {{ node.client.port }} info`.
+//! `GET /health`, `GET admin:/peers | length`, `rpc getblockhash [0]`, `run redis-cli -p {{ node.client.port }} info`.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use trellis_domain::KindName;
 
-use crate::{Answer, data, filter::Filter, json};
+use crate::{Answer, data, filter::Filter, json, rpc};
 
 /// The default port.
 pub(crate) const HTTP: &str = "http";
@@ -33,6 +33,8 @@ pub struct Request {
     pub(crate) answer_within: Option<Duration>,
     /// The standard input of a command.
     pub(crate) input: Option<String>,
+    /// The call in its body, if it is JSON-RPC.
+    pub(crate) rpc: Option<rpc::Call>,
     /// Set if it has a name in a file with kinds.
     variants: Option<Box<Variants>>,
     text: String,
@@ -74,9 +76,24 @@ impl Request {
         let rest = rest.trim();
         let invalid = || {
             format!(
-                "{call:?} is neither a request such as `GET /health` or `GET admin:/health` nor a command such as `run check --now`"
+                "{call:?} is neither a request such as `GET /health`, `GET admin:/health` or `rpc METHOD` nor a command such as `run check --now`"
             )
         };
+        if first == "rpc" {
+            let (port, path, call) = rpc::Call::parse(rest)?;
+            let kind = RequestKind::Http {
+                method: reqwest::Method::POST,
+                port: data::fill_text(port),
+                path: path.to_owned(),
+                headers: BTreeMap::new(),
+                body: Some(call.body()),
+            };
+            return Ok(Self {
+                escapes: true,
+                rpc: Some(call),
+                ..Self::new(kind, filter, text.trim())
+            });
+        }
         let kind = if first == "run" && !rest.is_empty() {
             RequestKind::Command(rest.to_owned())
         } else if METHODS.contains(&first) {
@@ -111,6 +128,7 @@ impl Request {
             is_text: false,
             answer_within: None,
             input: None,
+            rpc: None,
             variants: None,
             text: data::fill_text(text),
         }
@@ -188,14 +206,41 @@ impl Request {
         )
     }
 
-    /// The same request with a body, which is the standard input of a command.
+    /// The same request with a body, which is the standard input of a command, and the parameters of `rpc`.
     #[must_use]
     pub fn with_body(self, text: impl Into<String>) -> Self {
         let text = Some(text.into());
         self.changed(|it| match &mut it.kind {
-            RequestKind::Http { body, .. } => body.clone_from(&text),
+            RequestKind::Http { body, .. } => match &mut it.rpc {
+                Some(call) => {
+                    call.params.clone_from(&text);
+                    *body = Some(call.body());
+                }
+                None => body.clone_from(&text),
+            },
             RequestKind::Command(_) => it.input.clone_from(&text),
         })
+    }
+
+    /// A copy whose [`templates`](Self::templates) are changed.
+    pub(crate) fn with_templates(&self, change: impl FnMut(&mut String)) -> Self {
+        let mut copy = self.clone();
+        match &mut copy.kind {
+            RequestKind::Http {
+                path,
+                headers,
+                body,
+                ..
+            } => {
+                let more = headers.values_mut().chain(body);
+                std::iter::once(path).chain(more).for_each(change);
+            }
+            RequestKind::Command(command) => {
+                let texts = std::iter::once(command).chain(&mut copy.input);
+                texts.for_each(change);
+            }
+        }
+        copy
     }
 
     /// The same request with more headers.
@@ -206,6 +251,11 @@ impl Request {
                 headers.extend(more.clone());
             }
         })
+    }
+
+    /// Whether it is `rpc` with parameters, which a body would replace.
+    pub fn has_params(&self) -> bool {
+        self.rpc.as_ref().is_some_and(|it| it.params.is_some())
     }
 
     /// Whether it is safe to poll.
@@ -261,14 +311,16 @@ impl Request {
     }
 }
 
-/// Splits at the first ` | ` that is neither a filter of a template, as in `{{ key | base64 }}`, nor within the quotes of a command.
+/// Splits at the first ` | ` that is neither a filter of a template, as in `{{ key | base64 }}`, nor within the quotes of a command or of parameters.
 pub(crate) fn split_filter(text: &str) -> Option<(&str, &str)> {
     let bars = text.match_indices(" | ");
     let mut parts = bars.map(|(at, bar)| (&text[..at], &text[at + bar.len()..]));
     let is_command = text.trim_start().starts_with("run ");
+    let is_rpc = text.trim_start().starts_with("rpc ");
     parts.find(|(call, _)| {
         let is_in_tag = call.rfind("{{") > call.rfind("}}") || call.rfind("{%") > call.rfind("%}");
-        !is_in_tag && (!is_command || shlex::split(call).is_some())
+        let is_in_string = is_rpc && data::ends_in_json_string(call);
+        !is_in_tag && !is_in_string && (!is_command || shlex::split(call).is_some())
     })
 }
 
@@ -306,6 +358,8 @@ mod tests {
         let request = Request::parse("run sh -c 'a | b' | .c").unwrap();
         assert_eq!(request.templates(), ["sh -c 'a | b'"]);
         assert!(request.filter.is_some());
+        let request = Request::parse(r#"rpc a ["\" | b"] | .c"#).unwrap();
+        assert!(request.templates()[1].contains(" | b") && request.filter.is_some());
     }
 
     #[test]

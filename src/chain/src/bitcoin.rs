@@ -6,6 +6,7 @@
 mod calls;
 mod client;
 mod header;
+mod large;
 mod shapes;
 mod source;
 

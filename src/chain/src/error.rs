@@ -24,6 +24,7 @@ impl SourceError {
             SourceErrorKind::Node { .. }
                 | SourceErrorKind::UnexpectedAnswer { .. }
                 | SourceErrorKind::Unauthorised { .. }
+                | SourceErrorKind::Described { .. }
         )
     }
 }
@@ -96,6 +97,12 @@ pub enum SourceErrorKind {
     /// This node has no such call.
     #[error("the node does not support this call")]
     Unsupported,
+    /// A request of an application file failed, or its result is not what it must be.
+    #[error("{problem}")]
+    Described {
+        /// The reason.
+        problem: String,
+    },
 }
 
 impl SourceErrorKind {
@@ -109,7 +116,8 @@ impl SourceErrorKind {
             Self::Node { .. } => "see the log of the node",
             Self::RateLimited { .. } => "use another peer, or a key that allows more",
             Self::Redirected { .. } => "use that address",
-            Self::Unsupported => "use a newer version of the node",
+            Self::Unsupported => "check the application, and the port and version of the node",
+            Self::Described { .. } => "check the port of the node, and the [chain] table",
         }
     }
 }

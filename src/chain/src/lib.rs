@@ -63,7 +63,8 @@ pub use crate::{
     ledger::{Gap, GapReason, LedgerConfig},
     model::{Block, ChainIdentity, Head, Mode, Output, Peers, Transaction},
     observer::{
-        ChainEvent, ChainObserver, ChainObserverConfig, ChainState, Reorg, ReportedWallets, StartAt,
+        ChainEvent, ChainObserver, ChainObserverConfig, ChainState, Reorg, ReplacedFinal,
+        ReportedWallets, StartAt,
     },
     source::ChainSource,
     view::{ChainView, NodeView, WalletUnknown},

@@ -72,10 +72,15 @@ pub struct Head {
     pub tip: BlockId,
     /// The height of `tip`.
     pub height: u64,
-    /// The last irreversible block (LIB).
+    /// The last irreversible block (LIB), or [`Head::NOTHING_FINAL`].
     pub finalised: BlockId,
     /// The reported mode.
     pub mode: Mode,
+}
+
+impl Head {
+    /// Stands for the LIB of a node without a final block. No block has this id.
+    pub const NOTHING_FINAL: BlockId = BlockId::from_bytes([0xff; 32]);
 }
 
 /// The reported mode of a node. A node can be online at height 0.

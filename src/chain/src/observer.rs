@@ -3,7 +3,8 @@
 //! Each cycle
 //! 1. requests the head of every node,
 //! 2. fetches the blocks between new heads and the graph,
-//! 3. updates the nodes' positions in the graph, and detects reorgs.
+//! 3. updates the nodes' positions in the graph, and detects reorgs,
+//! 4. checks that each node still has the blocks that it reported as final.
 //!
 //! A node that fails, hangs or reports a false height delays the others at most once: nodes that
 //! did not serve their blocks are tried last in the next cycle.
@@ -11,6 +12,7 @@
 mod config;
 mod event;
 mod fetch;
+mod finality;
 mod reported;
 mod state;
 
@@ -24,6 +26,7 @@ pub(crate) use self::reported::Reports;
 pub use self::{
     config::{ChainObserverConfig, StartAt},
     event::{ChainEvent, Reorg},
+    finality::ReplacedFinal,
     reported::ReportedWallets,
     state::ChainState,
 };
@@ -94,6 +97,7 @@ impl Observer for ChainObserver {
             tracing::debug!("the next cycle continues to fetch blocks");
         }
         let reorgs = state.update_nodes().into_iter().map(ChainEvent::Reorg);
+        finality::check(&self.config, sources, state).await;
         state.prune();
         if let Some(wallets) = &self.config.reported {
             wallets.refresh(sources, state).await;

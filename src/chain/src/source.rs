@@ -11,7 +11,7 @@ use crate::{
 
 /// A client for one node.
 ///
-/// Each call has a time limit and a size limit, sends one request, and fails with an error that
+/// Each request has a time limit and a size limit, and fails with an error that
 /// names the node and the call.
 #[async_trait]
 pub trait ChainSource: Send + Sync + 'static {
@@ -38,6 +38,20 @@ pub trait ChainSource: Send + Sync + 'static {
     /// The next batch of blocks above `after` on the node's chain, oldest first. A node with
     /// finality serves only final blocks. Empty if there are none.
     async fn blocks_after(&self, after: &Entry) -> Result<Vec<Block>, SourceError>;
+
+    /// The block with which an observation of the chain of `head` begins. By default it is the
+    /// last one of [`ancestors`](ChainSource::ancestors).
+    async fn lowest_block(&self, head: &Head) -> Result<Option<Entry>, SourceError> {
+        let ids = self.ancestors(head.tip, None).await?;
+        let Some(&lowest) = ids.last() else {
+            return Ok(None);
+        };
+        let block = self.block(lowest).await?;
+        Ok(Some(Entry {
+            height: head.height.saturating_sub(ids.len() as u64 - 1),
+            block: block.unwrap_or_else(|| Block::header(lowest, None)),
+        }))
+    }
 
     /// The ids of the pending transactions.
     async fn mempool(&self) -> Result<Vec<TxId>, SourceError>;

@@ -14,7 +14,7 @@ use crate::{
     inclusion::{Inclusion, Inclusions},
     ledger::{Gap, Ledger},
     model::{Head, Mode},
-    observer::Reports,
+    observer::{ReplacedFinal, Reports},
     wallet::{Submitted, Wallet},
 };
 
@@ -27,6 +27,9 @@ pub struct ChainView {
     pub nodes: Arc<BTreeMap<Arc<str>, NodeView>>,
     /// The highest block that is final for all running nodes.
     pub common_final: Option<BlockRef>,
+    pub(crate) replaced_finals: Arc<Vec<ReplacedFinal>>,
+    pub(crate) has_promises: bool,
+    pub(crate) is_finality_open: bool,
     pub(crate) ledger: Option<Ledger>,
     pub(crate) inclusions: Inclusions,
     pub(crate) reports: Option<Arc<Reports>>,
@@ -160,6 +163,21 @@ impl ChainView {
         let mut finals = self.running().map(NodeView::current_final);
         let first = finals.next()??;
         finals.all(|other| other == Some(first)).then_some(first)
+    }
+
+    /// The final blocks that nodes have replaced since the observation began, oldest first.
+    pub fn replaced_finals(&self) -> &[ReplacedFinal] {
+        &self.replaced_finals
+    }
+
+    /// Whether a node has reported a final block above height 0, which it could replace.
+    pub fn has_final_blocks(&self) -> bool {
+        self.has_promises
+    }
+
+    /// Whether the head of each node that answered was compared with its earlier final blocks.
+    pub fn is_finality_checked(&self) -> bool {
+        !self.is_finality_open
     }
 
     /// Whether the head of `node` is known, and the transactions of all blocks above the first one of the graph. Otherwise a transaction that is not found may still be on its chain.

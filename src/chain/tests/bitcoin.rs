@@ -1,11 +1,20 @@
 //! Bitcoin sources with the answers of newer nodes, Core 29 and Knots 29, which differ from those
 //! of the litecoind in `tests/litecoin.rs`.
 
+use std::sync::Arc;
+
 use axum::{Router, http::StatusCode, routing::post};
+use futures::future::try_join_all;
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
+use tokio::{
+    net::TcpListener,
+    sync::{
+        Semaphore,
+        mpsc::{UnboundedSender, unbounded_channel},
+    },
+};
 use trellis_chain::{
-    BlockId, ChainSource as _, Mode, OutputId, Owner,
+    Block, BlockId, ChainSource as _, Entry, Mode, OutputId, Owner,
     bitcoin::{BitcoinSource, code},
     http::{HttpAuth, HttpConfig},
 };
@@ -129,4 +138,79 @@ async fn the_error_of_a_busy_node_is_shown() {
         "KNOTS: getblockchaininfo: the node answered with error 503: Work queue depth exceeded; \
          see the log of the node"
     );
+}
+
+/// A node whose blocks have 3,000 transactions each. It answers a `getblock` when the test permits it.
+async fn main_network(permits: Arc<Semaphore>, asked: UnboundedSender<u64>) -> BitcoinSource {
+    let answer = async move |body: String| {
+        let request: Value = serde_json::from_str(&body).unwrap();
+        let calls = request.as_array().cloned().unwrap_or(vec![request.clone()]);
+        let mut replies = Vec::new();
+        for call in calls {
+            let about = &call["params"][0];
+            let of_id = || u64::from_str_radix(&about.as_str().unwrap()[..2], 16).unwrap();
+            let height = about.as_u64().unwrap_or_else(of_id);
+            let number = u8::try_from(height).unwrap();
+            let block = json!({"hash": hex(number), "previousblockhash": hex(number - 1),
+                "height": height, "confirmations": 1, "nTx": 3_000, "tx": []});
+            if call["method"] == "getblock" {
+                asked.send(height).unwrap();
+                permits.acquire().await.unwrap().forget();
+            }
+            let result = if about.is_u64() {
+                &block["hash"]
+            } else {
+                &block
+            };
+            replies.push(json!({"id": call["id"], "result": result}));
+        }
+        let replies = Value::from(replies);
+        if request.is_array() {
+            &replies
+        } else {
+            &replies[0]
+        }
+        .to_string()
+    };
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(async { axum::serve(listener, Router::new().route("/", post(answer))).await });
+    BitcoinSource::new(HttpConfig::new(
+        "MAIN",
+        url.parse().unwrap(),
+        HttpAuth::None,
+    ))
+    .unwrap()
+}
+
+#[tokio::test]
+async fn full_blocks_are_fetched_one_at_a_time_and_outlast_the_deadline_of_a_caller() {
+    let (permits, (sender, mut asked)) = (Arc::new(Semaphore::new(0)), unbounded_channel());
+    let node = main_network(Arc::clone(&permits), sender).await;
+    let genesis = Entry {
+        height: 0,
+        block: Block::header(id(0), None),
+    };
+
+    tokio::select! {
+        _ = node.blocks_after(&genesis) => panic!("the node has not answered yet"),
+        first = asked.recv() => assert_eq!(first, Some(1)),
+    }
+    permits.add_permits(1);
+    let batch = node.blocks_after(&genesis).await.unwrap();
+    assert_eq!(Vec::from_iter(batch.iter().map(|it| it.id)), [id(1)]);
+    assert!(asked.is_empty(), "the first request was continued");
+
+    let answer_each = async {
+        for _ in 0..16 {
+            asked.recv().await.unwrap();
+            // A round trip, in which the other requests would arrive.
+            node.ancestors(id(1), None).await.unwrap();
+            assert!(asked.is_empty(), "two blocks are requested at once");
+            permits.add_permits(1);
+        }
+    };
+    let blocks = try_join_all((2..18).map(|number| node.block(id(number))));
+    let (blocks, ()) = tokio::join!(blocks, answer_each);
+    assert_eq!(blocks.unwrap().iter().flatten().count(), 16);
 }

@@ -132,6 +132,9 @@ impl Deployment {
             kv.save_history(self.run.folder().path().join("history.ndjson"))
                 .await;
         }
+        if let Some(chain) = self.context.chain.as_ref().filter(|_| failures.is_empty()) {
+            chain.check_finality().await;
+        }
         self.owned.halt().await;
         let incidents = self.context.cluster.journal().incidents().into_iter();
         let incidents = incidents.map(|event| StepError::new(event.to_string()));

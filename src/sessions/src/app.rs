@@ -14,7 +14,7 @@ use trellis_runtime::Dependency;
 
 use crate::{
     Program, StepResult,
-    chain::{ChainApp, ChainOptions},
+    chain::{ChainApp, ChainOptions, FileChain},
     kv::{FileKv, ReplicatedKv},
 };
 
@@ -173,6 +173,10 @@ impl<A: Application> From<A> for ScenarioApp {
                 .as_ref()
                 .and_then(FileKv::of)
                 .map(|kv| Arc::new(kv) as _),
+            chain: file
+                .as_ref()
+                .and_then(FileChain::of)
+                .map(|chain| Arc::new(chain) as _),
             file,
             ..Self::shared(Arc::new(application))
         }

@@ -7,6 +7,8 @@ mod building;
 mod describe;
 mod facts;
 mod feature;
+mod file;
+mod finality;
 mod invariants;
 mod options;
 mod peers;
@@ -24,6 +26,7 @@ pub use describe::{describe_chain, describe_reorg};
 #[doc(hidden)]
 pub use facts::{chain as chain_fact, reorg as reorg_fact};
 pub use feature::ChainFeature;
+pub use file::FileChain;
 pub use options::{ChainOptions, FeeSponsor, WalletResource};
 pub use peers::{PeersObserver, PeersView, describe_peers};
 pub use port::{ChainApp, ChainDeployment, Faucet};

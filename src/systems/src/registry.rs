@@ -4,9 +4,9 @@ use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::Application as _;
 use trellis_sessions::{AppRegistry, AppSource::Shipped, ScenarioApp, StepError, StepResult};
 
-use crate::{bitcoin, devchain, logos, openraft};
+use crate::{bitcoin, devchain, logos, openraft, starter};
 
-/// The applications `devchain`, `litecoin`, `logos` and `openraft-kv`, and the bindings `bitcoin`, `devchain` and `logos`.
+/// The applications `devchain`, `litecoin`, `logos`, `openraft-kv`, `ethereum`, `cometbft` and `substrate`, and the bindings `bitcoin`, `devchain` and `logos`.
 pub fn applications() -> AppRegistry {
     type Bind = fn(ScenarioApp, &FileApp) -> StepResult<ScenarioApp>;
     let bindings: [(_, Bind); 3] = [
@@ -20,18 +20,21 @@ pub fn applications() -> AppRegistry {
             check_ports(file).and_then(|()| bind(app, file))
         });
     }
-    for (name, text) in [
-        ("devchain", devchain::FILE),
-        ("litecoin", bitcoin::LITECOIN),
-    ] {
-        apps.add_with(Shipped, name, move || {
-            Ok(FileApp::new(AppFile::parse(name.as_ref(), text)?).into())
-        });
-    }
+    add_file(&mut apps, "devchain", devchain::FILE);
+    add_file(&mut apps, "litecoin", bitcoin::LITECOIN);
     apps.add_with(Shipped, "logos", logos::from_environment);
     apps.add_with(Shipped, logos::REHEARSAL, || Ok(logos::shipped_rehearsal()));
     apps.add_with(Shipped, "openraft-kv", || Ok(openraft::shipped()));
+    add_file(&mut apps, "ethereum", starter::ETHEREUM);
+    add_file(&mut apps, "cometbft", starter::COMETBFT);
+    add_file(&mut apps, "substrate", starter::SUBSTRATE);
     apps
+}
+
+fn add_file(apps: &mut AppRegistry, name: &'static str, text: &'static str) {
+    apps.add_with(Shipped, name, move || {
+        Ok(FileApp::new(AppFile::parse(name.as_ref(), text)?).into())
+    });
 }
 
 fn check_ports(file: &FileApp) -> StepResult {

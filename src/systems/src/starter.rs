@@ -2,8 +2,13 @@
 
 use crate::{bitcoin, devchain};
 
+pub(crate) const COMETBFT: &str = include_str!("../apps/cometbft.toml");
+pub(crate) const ETHEREUM: &str = include_str!("../apps/ethereum.toml");
+pub(crate) const SUBSTRATE: &str = include_str!("../apps/substrate.toml");
+
 /// Each with the program and the name of the application, either of which selects it.
 const STARTERS: &[Starter] = &[
+    Starter::new("cometbft", "cometbft", COMETBFT),
     Starter::new("devchain", "devchain", devchain::FILE)
         .with_feature(include_str!("../features/devchain.feature")),
     Starter::new("etcd", "etcd", include_str!("../apps/etcd.toml"))
@@ -14,6 +19,8 @@ const STARTERS: &[Starter] = &[
         include_str!("../apps/etcd-tls.toml"),
     )
     .with_feature(include_str!("../features/etcd-tls.feature")),
+    Starter::new("anvil", "ethereum", ETHEREUM)
+        .with_feature(include_str!("../features/ethereum.feature")),
     Starter::new("litecoind", "litecoin", bitcoin::LITECOIN)
         .with_feature(include_str!("../features/litecoin.feature")),
     Starter {
@@ -45,6 +52,7 @@ const STARTERS: &[Starter] = &[
         include_str!("../apps/redis-sentinel.toml"),
     )
     .with_feature(include_str!("../features/redis-sentinel.feature")),
+    Starter::new("substrate-node", "substrate", SUBSTRATE),
 ];
 
 /// The first files for a known system.

@@ -2,7 +2,6 @@
 
 use cucumber::when;
 use trellis_domain::Operation;
-use trellis_sessions::chain::funding_wallet;
 
 use crate::{NodeRef, StepError, StepResult, TrellisWorld, effects};
 
@@ -13,12 +12,10 @@ effects! {
     },
 }
 
-/// Makes the node mine this many blocks on top of its head, one after the other. Its funding wallet gets the reward. Only for chains whose nodes make blocks on request.
+/// Makes the node mine this many blocks on top of its head, one after the other. Its funding wallet gets the reward, if the chain has wallets. Only for chains whose nodes make blocks on request.
 #[when(expr = "I mine {int} blocks on {node}")]
 async fn mine(world: &mut TrellisWorld, blocks: u32, node: NodeRef) -> StepResult {
-    let name = world.resolve(&node).await?;
-    let wallet = funding_wallet(&name).name;
-    mine_for(world, blocks, node, wallet).await
+    mine_on(world, blocks, &node, None).await
 }
 
 /// As `I mine {int} blocks on {node}`, but this wallet gets the reward. A chain may need more blocks before a reward can be spent.
@@ -29,13 +26,27 @@ async fn mine_for(
     node: NodeRef,
     wallet: String,
 ) -> StepResult {
-    let name = world.resolve(&node).await?;
+    mine_on(world, blocks, &node, Some(&wallet)).await
+}
+
+async fn mine_on(
+    world: &TrellisWorld,
+    blocks: u32,
+    node: &NodeRef,
+    wallet: Option<&str>,
+) -> StepResult {
+    let name = world.resolve(node).await?;
     let chain = world.chain()?;
     let miner = chain.cluster().node(&name)?;
     if !miner.state.is_running() {
         return Err(StepError::new(format!("{name} is {}", miner.state)));
     }
-    let wallet = super::wallets::wallet(world, &wallet).await?;
-    let mined = chain.deployment().mine(&miner, blocks, &wallet.owner);
-    world.interruptible(mined).await?
+    let owner = match wallet {
+        Some(wallet) => super::wallets::wallet(world, wallet).await?.owner,
+        None => world.interruptible(chain.miner(&name)).await??,
+    };
+    let mined = chain.deployment().mine(&miner, blocks, &owner);
+    world.interruptible(mined).await??;
+    // The next step may replace these blocks, which shows only if they were observed. A failed poll does not undo them.
+    world.interruptible(chain.now()).await.map(drop)
 }

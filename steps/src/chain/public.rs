@@ -81,7 +81,7 @@ async fn local_public_chain(world: &mut TrellisWorld, count: Count, blocks: u32)
         Arc::clone(public.chain()?.deployment()),
     );
     let first = "PUBLIC_1".parse()?;
-    if !deployment.makes_blocks(&cluster.node(&first)?).await? {
+    if deployment.mines_on_request() || !deployment.makes_blocks(&cluster.node(&first)?).await? {
         public
             .run(&format!("When I mine {blocks} blocks on {first}"))
             .await?;

@@ -149,6 +149,10 @@ impl Context {
         } else {
             Ok(())
         };
+        if passed && let Ok(chain) = world.chain() {
+            // After an interruption, the scenario has no result.
+            let _ = world.interruptible(chain.check_finality()).await;
+        }
         // The node states after the last step, before they are stopped.
         let nodes = world.cluster.as_ref().map(describe_nodes);
         let incidents = world.halt().await;

@@ -36,11 +36,11 @@ pub(crate) struct ValueText(String);
 )]
 pub(crate) struct ConditionText(String);
 
-/// A request: `GET /path` goes to the port `http`, `GET admin:/path` to another one, and a single word is a request that the file of the application names. `{{ name }}` stands for a recorded value, which is percent-encoded.
+/// A request: `GET /path` goes to the port `http`, `GET admin:/path` to another one, `rpc METHOD [PARAMS]` is a call of JSON-RPC, whose error has its code as the status, and a single word is a request that the file of the application names. `{{ name }}` stands for a recorded value, which is percent-encoded.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "request",
-    regex = "(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) (?:\\{\\{[^{}]*\\}\\}|\\S)+|[a-z][a-z0-9_-]*"
+    regex = "(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) (?:\\{\\{[^{}]*\\}\\}|\\S)+|rpc (?:[^\\s/]*/(?:\\{\\{[^{}]*\\}\\}|\\S)* )?[A-Za-z0-9_.:-]+(?: [\\[{].*[\\]}])?|[a-z][a-z0-9_-]*"
 )]
 pub(crate) struct RequestText(String);
 

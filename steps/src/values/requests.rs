@@ -152,6 +152,10 @@ impl ValueState {
             .map_err(|error| StepError::new(data::fill_text(&error)))?;
         let mut request = request.with_headers(self.headers.clone());
         if let Some(body) = body {
+            if request.has_params() {
+                let text = "the parameters are given twice: after the method, and below the step";
+                return Err(StepError::new(text));
+            }
             request = request.with_body(self.template(body)?);
         }
         Ok(match status {

@@ -1,5 +1,6 @@
 //! Validates an application file: renders every template for a sample cluster, resolves every name, and reports errors with their location.
 
+mod chain;
 mod environment;
 mod kinds;
 mod literals;
@@ -15,6 +16,7 @@ use std::{
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     rc::Rc,
+    sync::Arc,
 };
 
 use regex::Regex;
@@ -162,6 +164,7 @@ impl<'a> Checker<'a> {
             roles: roles.map(|(name, it)| (name.clone(), plain(it))).collect(),
             replica: self.replica(raw)?,
             client: raw.client.as_ref().map(|it| self.client(it)).transpose()?,
+            chain: self.chain(raw)?.map(Arc::new),
             node_identity: self.value(raw.identity.node.as_ref())?,
             network_identity: self.value(raw.identity.network.as_ref())?,
             alarms: LogAlarms {

@@ -1,6 +1,6 @@
 //! The TOML schema of an application file. Editors show the comments of its fields.
 
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, ops::Range, path::PathBuf, time::Duration};
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -69,6 +69,8 @@ pub(super) struct RawFile {
     pub(super) replica: BTreeMap<ReplicaField, Text>,
     /// Requests for the steps about keys.
     pub(super) client: Option<Spanned<RawClient>>,
+    /// Requests for the steps about heights, finality and forks.
+    pub(super) chain: Option<Spanned<RawChain>>,
     /// The watched values that identify a node and its cluster.
     pub(super) identity: RawIdentity,
     /// Patterns of log lines.
@@ -194,7 +196,7 @@ pub(super) enum RawAfter {
 pub(super) enum RawRequest {
     Short(String),
     Long {
-        /// A request such as "GET /health", or a command such as "run check --now".
+        /// A request such as "GET /health" or "rpc METHOD [PARAMS]", or a command such as "run check --now".
         request: String,
         /// The headers of a request.
         #[serde(default)]
@@ -265,6 +267,50 @@ pub(super) enum RawDriver {
         #[serde(default)]
         cas: bool,
     },
+}
+
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct RawChain {
+    /// Gives the id of the newest block.
+    pub(super) head: Spanned<RawRequest>,
+    /// Gives `parent`, `height` or `slot`, and optionally `transactions` of the block `id`.
+    pub(super) block: Spanned<RawRequest>,
+    /// Gives the id of the last final block; or the depth at which blocks are final.
+    pub(super) finalized: Option<Spanned<RawFinalized>>,
+    /// Gives the id of the block at `height` or `height_hex`.
+    pub(super) at_height: Option<Spanned<RawRequest>>,
+    /// Gives whether the node downloads the chain.
+    pub(super) syncing: Option<Spanned<RawRequest>>,
+    /// Gives the number of peers.
+    pub(super) peers: Option<Spanned<RawRequest>>,
+    /// Mines `count` blocks, or one.
+    pub(super) mine: Option<Spanned<RawRequest>>,
+}
+
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    expecting = "expected a depth such as 6, or a request such as \"GET /finalized | .hash\""
+)]
+pub(super) enum RawFinalized {
+    Depth(u32),
+    Request(RawRequest),
+}
+
+impl RawChain {
+    pub(super) fn requests(&self) -> impl Iterator<Item = (&RawRequest, Range<usize>)> {
+        let optional = [&self.at_height, &self.syncing, &self.peers, &self.mine];
+        let requests = optional.into_iter().flatten();
+        let requests = requests.chain([&self.head, &self.block]);
+        let finalized = self.finalized.iter().filter_map(|it| match it.get_ref() {
+            RawFinalized::Request(request) => Some((request, it.span())),
+            RawFinalized::Depth(_) => None,
+        });
+        requests
+            .map(|it| (it.get_ref(), it.span()))
+            .chain(finalized)
+    }
 }
 
 impl RawClient {

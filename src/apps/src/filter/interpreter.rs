@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use jaq_core::{
     Compiler, Ctx, Vars,
     data::JustLut,
-    load::{Arena, File, Loader},
+    load::{self, Arena, File, Loader},
 };
 use jaq_json::{Num, Val, read};
 use serde_json::Value;
@@ -19,6 +19,20 @@ use crate::{
 const REPORTED_NULL: &str = "\0null";
 /// The number of characters of an error, which may quote the whole answer.
 const SHOWN_CHARS_MAX: usize = 300;
+
+/// Replaces the `tonumber` of jaq, which reads only the `0` of `"0x14"`.
+const TO_NUMBER: &str = r#"
+def tonumber:
+  . as $text
+  | def invalid: error("cannot parse \($text | tojson) as a number");
+    def digit: if 48 <= . and . <= 57 then . - 48 elif 97 <= . and . <= 102 then . - 87 else invalid end;
+    if isnumber then .
+    elif isstring | not then invalid
+    elif length > 2 and (.[:2] | ascii_downcase) == "0x"
+    then reduce (.[2:] | ascii_downcase | explode[] | digit) as $digit (0; . * 16 + $digit)
+    else (try [fromjson] catch []) | if length == 1 and (.[0] | isnumber) then .[0] else invalid end
+    end;
+"#;
 
 type Compiled = jaq_core::Filter<JustLut<Val>>;
 
@@ -59,7 +73,8 @@ impl Interpreter {
 pub(super) fn compile(code: &str) -> Result<Compiled, String> {
     let definitions = jaq_core::defs()
         .chain(jaq_std::defs())
-        .chain(jaq_json::defs());
+        .chain(jaq_json::defs())
+        .chain(load::parse(TO_NUMBER, |it| it.defs()).expect("the definition is valid"));
     let functions = jaq_core::funs()
         .chain(jaq_std::funs())
         .chain(jaq_json::funs());

@@ -46,6 +46,8 @@ pub(super) struct BlockHeader {
     pub(super) confirmations: i64,
     pub(super) height: u64,
     pub(super) previousblockhash: Option<BlockId>,
+    #[serde(rename = "nTx", default)]
+    pub(super) transactions: u64,
 }
 
 /// `getblock` with decoded transactions.

@@ -1,11 +1,17 @@
 //! [`ChainSource`] for nodes of the Bitcoin family.
 
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+
 use async_trait::async_trait;
 use serde_json::json;
 
 use super::{
     client::{BitcoinRpc, code, unless},
     header,
+    large::LargeBlocks,
     shapes::{BlockHeader, NetworkInfo, RawBlock},
 };
 use crate::{
@@ -22,6 +28,10 @@ pub const FINALITY_DEPTH: u64 = 100;
 /// The number of ids and of blocks in one batch.
 const IDS_MAX: u64 = 200;
 const BLOCKS_MAX: u64 = 50;
+/// The number of transactions in one batch; each is about 3 kB of JSON.
+const BATCH_TRANSACTIONS_MAX: u64 = 500;
+/// The number of transactions of a block that is requested together with others.
+const SMALL_TRANSACTIONS_MAX: u64 = 30;
 
 /// A Bitcoin-family node as a source.
 #[derive(Clone, Debug)]
@@ -30,20 +40,17 @@ pub struct BitcoinSource {
     finality_depth: u64,
     /// Nodes report no peer id. One on this machine is known by its port, under any name of the loopback.
     local_id: Option<String>,
+    large: LargeBlocks,
+    has_batch_failed: Arc<AtomicBool>,
 }
 
 impl BitcoinSource {
     /// A source whose blocks are final at [`FINALITY_DEPTH`].
     pub fn new(config: HttpConfig) -> Result<Self, HttpConfigError> {
-        let url = config.url.expose();
-        let is_local = matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]"));
-        // A gateway can have several nodes behind one port.
-        let is_direct = url.path() == "/" && url.query().is_none();
-        let port = url
-            .port_or_known_default()
-            .filter(|_| is_local && is_direct);
         Ok(Self {
-            local_id: port.map(|port| format!("localhost:{port}")),
+            local_id: config.loopback_id(),
+            large: LargeBlocks::default(),
+            has_batch_failed: Arc::default(),
             rpc: BitcoinRpc::new(config)?,
             finality_depth: FINALITY_DEPTH,
         })
@@ -66,6 +73,11 @@ impl BitcoinSource {
     async fn header(&self, id: BlockId) -> Result<Option<BlockHeader>, SourceError> {
         let header = self.rpc.call("getblockheader", json!([id.to_string()]));
         unless(code::NOT_FOUND, header.await)
+    }
+
+    async fn large_block(&self, id: BlockId) -> Result<Option<Block>, SourceError> {
+        let fetch = Box::pin(body(self.rpc.clone(), id));
+        self.large.fetch(id, fetch).await
     }
 
     /// The ids on the best chain at these heights, as far as it reaches.
@@ -134,28 +146,42 @@ impl ChainSource for BitcoinSource {
     }
 
     async fn block(&self, id: BlockId) -> Result<Option<Block>, SourceError> {
-        let found = self
-            .rpc
-            .call::<RawBlock>("getblock", json!([id.to_string(), 2]));
-        match found.await {
-            // For some branches nodes have only headers; they report that with one of two codes.
-            Err(SourceError {
-                kind:
-                    SourceErrorKind::Node {
-                        code: code::NOT_FOUND | code::MISC,
-                        ..
-                    },
-                ..
-            }) => Ok(None),
-            found => Ok(Some(found?.into())),
+        if !self.large.is_open(id) {
+            match self.header(id).await? {
+                None => return Ok(None),
+                Some(header) if header.transactions <= SMALL_TRANSACTIONS_MAX => {
+                    return body(self.rpc.clone(), id).await;
+                }
+                Some(_) => {}
+            }
         }
+        self.large_block(id).await
     }
 
     async fn blocks_after(&self, after: &Entry) -> Result<Vec<Block>, SourceError> {
         let first = after.height.saturating_add(1);
-        let ids = self.ids(first..first.saturating_add(BLOCKS_MAX)).await?;
+        let mut ids = self.ids(first..first.saturating_add(BLOCKS_MAX)).await?;
+        let params = ids.iter().map(|id| json!([id.to_string()]));
+        let headers: Vec<BlockHeader> = self.rpc.batch("getblockheader", params).await?;
+        let mut transactions = 0_u64;
+        let fitting = headers.iter().take_while(|header| {
+            transactions = transactions.saturating_add(header.transactions);
+            transactions <= BATCH_TRANSACTIONS_MAX
+        });
+        let fitting = fitting.count();
+        let Some(&next) = ids.first() else {
+            return Ok(Vec::new());
+        };
+        // A few transactions can be large, too. The flag stays set if the batch is cancelled.
+        if fitting < 2 || self.has_batch_failed.swap(true, Ordering::Relaxed) {
+            let block = self.large_block(next).await?;
+            self.has_batch_failed.store(false, Ordering::Relaxed);
+            return Ok(block.into_iter().collect());
+        }
+        ids.truncate(fitting);
         let params = ids.iter().map(|id| json!([id.to_string(), 2]));
         let blocks: Vec<RawBlock> = self.rpc.batch("getblock", params).await?;
+        self.has_batch_failed.store(false, Ordering::Relaxed);
         Ok(blocks.into_iter().map(Block::from).collect())
     }
 
@@ -192,5 +218,22 @@ impl ChainSource for BitcoinSource {
             .call::<String>("getblockheader", json!([id.to_string(), false]));
         let raw = unless(code::NOT_FOUND, raw.await)?;
         Ok(raw.and_then(|raw| header::forged(id, parent, &raw)))
+    }
+}
+
+/// The block with its transactions.
+async fn body(rpc: BitcoinRpc, id: BlockId) -> Result<Option<Block>, SourceError> {
+    let found = rpc.call::<RawBlock>("getblock", json!([id.to_string(), 2]));
+    match found.await {
+        // For some branches nodes have only headers; they report that with one of two codes.
+        Err(SourceError {
+            kind:
+                SourceErrorKind::Node {
+                    code: code::NOT_FOUND | code::MISC,
+                    ..
+                },
+            ..
+        }) => Ok(None),
+        found => Ok(Some(found?.into())),
     }
 }

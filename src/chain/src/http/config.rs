@@ -28,6 +28,16 @@ impl HttpConfig {
             within: Duration::from_secs(10),
         }
     }
+
+    /// An id for a node on this machine that reports none: its port, under any name of the loopback.
+    pub fn loopback_id(&self) -> Option<String> {
+        let url = self.url.expose();
+        let is_local = matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]"));
+        // A gateway can have several nodes behind one port.
+        let is_direct = url.path() == "/" && url.query().is_none();
+        let port = url.port_or_known_default()?;
+        (is_local && is_direct).then(|| format!("localhost:{port}"))
+    }
 }
 
 /// Credentials. `Debug` hides passwords and tokens.

@@ -1,5 +1,7 @@
 //! Configuration of the observer.
 
+use std::{fmt, sync::Arc, time::Duration};
+
 use super::ReportedWallets;
 use crate::ledger::LedgerConfig;
 
@@ -21,6 +23,19 @@ pub struct ChainObserverConfig {
     pub(super) ledger: Option<LedgerConfig>,
     pub(super) reported: Option<ReportedWallets>,
     pub(super) mempools: bool,
+    pub(super) restores: Option<Restores>,
+}
+
+type LastRestore = dyn Fn(&str) -> Option<Duration> + Send + Sync;
+
+/// Tells when the data of a node were last replaced.
+#[derive(Clone)]
+pub(super) struct Restores(pub(super) Arc<LastRestore>);
+
+impl fmt::Debug for Restores {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Restores")
+    }
 }
 
 impl ChainObserverConfig {
@@ -39,6 +54,16 @@ impl ChainObserverConfig {
     /// Also observes these wallets, with [`ChainSource::outputs`](crate::ChainSource::outputs) instead of a ledger.
     pub fn with_reported_wallets(mut self, wallets: ReportedWallets) -> Self {
         self.reported = Some(wallets);
+        self
+    }
+
+    /// `last` tells when the data of the node with this name were last replaced, by any clock.
+    /// A node that comes back with such data need not have the blocks that were final before.
+    pub fn with_restores(
+        mut self,
+        last: impl Fn(&str) -> Option<Duration> + Send + Sync + 'static,
+    ) -> Self {
+        self.restores = Some(Restores(Arc::new(last)));
         self
     }
 

@@ -11,7 +11,11 @@ use trellis_observation::ObservedSource;
 
 use super::{config::StartAt, state::ChainState};
 use crate::{
-    error::SourceError, graph::Graph, id::BlockId, model::Block, source::ChainSource,
+    error::SourceError,
+    graph::{Entry, Graph},
+    id::BlockId,
+    model::Block,
+    source::ChainSource,
     view::NodeView,
 };
 
@@ -20,7 +24,7 @@ const SERVE_WITHIN: Duration = Duration::from_secs(1);
 /// The number of concurrent block requests to a node.
 const CONCURRENT_BLOCKS_MAX: usize = 16;
 
-type Source = ObservedSource<Arc<dyn ChainSource>>;
+pub(super) type Source = ObservedSource<Arc<dyn ChainSource>>;
 
 /// Fetches the heads of all running nodes and their ancestors, as far as the deadline allows.
 pub(super) async fn new_blocks(start: StartAt, sources: &[Source], state: &mut ChainState) {
@@ -65,28 +69,40 @@ async fn first_block(start: StartAt, nodes: &[&Source], state: &ChainState) -> O
     nodes.sort_by_key(height);
     let node = nodes.get(nodes.len() / 2)?;
     let head = state.nodes.get(node.name.as_str())?.reported.as_ref()?;
-    let ids = served(node.source.ancestors(head.tip, None)).await?;
-    let lowest = *ids.last()?;
-    let block = served(node.source.block(lowest)).await?;
-    let block = block.unwrap_or_else(|| Block::header(lowest, None));
-    let height = head.height.saturating_sub(ids.len() as u64 - 1);
+    let lowest = node.source.lowest_block(head).await;
+    let lowest = lowest.inspect_err(|error| tracing::debug!(%error, "cannot fetch blocks"));
+    let Entry { block, height } = lowest.ok()??;
     Some(Graph::beginning_with(block, height))
 }
 
 /// Fetches the chain of a node up to its `tip`. `None` if the node fails or is too slow.
 async fn chain_up_to(tip: BlockId, node: &Source, state: &mut ChainState) -> Option<()> {
-    if !branch(tip, node, state).await? {
-        final_blocks(node, state).await?;
-        branch(tip, node, state).await?;
+    let last = state
+        .nodes
+        .get(node.name.as_str())?
+        .head
+        .map(|head| head.id);
+    if branch(tip, last, node, state).await? {
+        return Some(());
+    }
+    final_blocks(node, state).await?;
+    if !state.graph.contains(&tip) && !branch(tip, last, node, state).await? && last.is_none() {
+        // A node without batches lists more ancestors if it knows where they end.
+        let lowest = state.graph.lowest()?.block.id;
+        branch(tip, Some(lowest), node, state).await?;
     }
     Some(())
 }
 
 /// Fetches the blocks between `tip` and the graph, one by one. `false` if there are more than the
-/// node lists.
-async fn branch(tip: BlockId, node: &Source, state: &mut ChainState) -> Option<bool> {
-    let last = state.nodes.get(node.name.as_str())?.head;
-    let ids = served(node.source.ancestors(tip, last.map(|head| head.id))).await?;
+/// node lists. `last` is a block of the graph that is probably among them.
+async fn branch(
+    tip: BlockId,
+    last: Option<BlockId>,
+    node: &Source,
+    state: &mut ChainState,
+) -> Option<bool> {
+    let ids = served(node.source.ancestors(tip, last)).await?;
     let Some(known) = ids.iter().position(|id| state.graph.contains(id)) else {
         return Some(false);
     };

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use super::event::Reorg;
+use super::{event::Reorg, finality::Finality};
 use crate::{
     agreement::agreed,
     graph::{BlockRef, Entry, Graph},
@@ -32,6 +32,7 @@ pub struct ChainState {
     pub(super) last_batch: Option<BlockId>,
     /// New blocks that no event has reported yet.
     pub(super) discovered: Vec<BlockRef>,
+    pub(super) finality: Finality,
     common_final: Option<BlockRef>,
     ledger: Option<Ledger>,
     inclusions: Inclusions,
@@ -46,6 +47,7 @@ impl ChainState {
             slow: BTreeSet::new(),
             last_batch: None,
             discovered: Vec::new(),
+            finality: Finality::default(),
             common_final: None,
             ledger: ledger.map(Ledger::new),
             inclusions: Inclusions::default(),
@@ -58,6 +60,9 @@ impl ChainState {
             graph: self.graph.clone(),
             nodes: Arc::new(self.nodes.clone()),
             common_final: self.common_final,
+            replaced_finals: Arc::clone(&self.finality.replaced),
+            has_promises: self.finality.has_promises(),
+            is_finality_open: self.finality.is_open(),
             ledger: self.ledger.clone(),
             inclusions: self.inclusions.clone(),
             reports: self.reports.clone(),
@@ -100,8 +105,10 @@ impl ChainState {
 
     /// Blocks in the graph from which the chain of a node may continue, highest first.
     pub(super) fn resume_points(&self, name: &str) -> Vec<Arc<Entry>> {
-        let finalised = self.nodes.get(name).and_then(|node| node.finalised);
-        let ids = [self.last_batch, finalised.map(|place| place.id)];
+        let node = self.nodes.get(name);
+        let head = node.and_then(|node| Some(node.head?.id));
+        let finalised = node.and_then(|node| Some(node.finalised?.id));
+        let ids = [self.last_batch, head, finalised];
         let known = ids.iter().flatten().filter_map(|id| self.graph.entry(id));
         let mut resume_points: Vec<_> = known.chain(self.graph.lowest()).cloned().collect();
         resume_points.sort_by_key(|entry| std::cmp::Reverse(entry.height));

@@ -353,4 +353,5 @@ async fn each_new_block_is_in_one_event() {
     assert_eq!(heights, [0, 1, 2, 3, 4]);
 }
 
+mod finality;
 mod silence;

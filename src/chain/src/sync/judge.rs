@@ -192,18 +192,24 @@ fn find_target(trusted: &[&Answer], peers: usize, lag_max: u64) -> Result<BlockR
     let branches = branches(trusted.iter().copied().filter(is_apart));
     match common {
         Some(common) if branches.len() < 2 => Ok(common),
+        // The chains may be one, but too little of them is known.
+        None if branches.len() < 2 => {
+            let votes = votes(trusted.iter().copied()).into_values();
+            let usable = votes.flat_map(BTreeMap::into_values).max().unwrap_or(0);
+            Err(NoTarget::TooFew { usable, needed })
+        }
         common => Err(NoTarget::Split { branches, common }),
     }
 }
 
-/// The head of each branch, and the number of peers on it.
+/// The head of each branch, and the number of peers that are not known to have left it.
 fn branches<'a>(peers: impl Iterator<Item = &'a Answer>) -> Vec<(BlockRef, usize)> {
     let mut peers: Vec<&Answer> = peers.filter(|peer| !peer.chain.is_empty()).collect();
     peers.sort_by_key(|peer| std::cmp::Reverse(peer.height));
     let mut branches: Vec<(&Answer, usize)> = Vec::new();
     for peer in peers {
-        let has_tip = |(top, _): &&mut (&Answer, usize)| top.above(&peer.chain[0]).is_some();
-        match branches.iter_mut().find(has_tip) {
+        let may_have_tip = |(top, _): &&mut (&Answer, usize)| !top.conflicts_with(peer);
+        match branches.iter_mut().find(may_have_tip) {
             Some((_, count)) => *count += 1,
             None => branches.push((peer, 1)),
         }
@@ -264,7 +270,8 @@ impl Target {
         }
         let since = peer.unchanged_for;
         match peer.chain.first().and_then(|tip| self.chain.get(tip)) {
-            None => PeerState::Elsewhere,
+            None if self.conflicts_with(peer) => PeerState::Elsewhere,
+            None => PeerState::Undecided,
             Some(_) if stall_after.is_some_and(|after| since >= after) => {
                 PeerState::Stalled { since }
             }
@@ -272,6 +279,14 @@ impl Target {
                 blocks: self.block.height - height,
             },
         }
+    }
+
+    /// Whether `peer` has another block at a height that is known here.
+    fn conflicts_with(&self, peer: &Answer) -> bool {
+        let lowest = self.chain.values().copied().min();
+        let known = lowest.unwrap_or(self.block.height)..=self.block.height;
+        let mut blocks = peer.blocks();
+        blocks.any(|(id, height)| known.contains(&height) && !self.chain.contains_key(&id))
     }
 
     fn local_state(&self, local: &Answer, lag_max: u64) -> LocalState {

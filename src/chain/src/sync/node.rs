@@ -1,16 +1,30 @@
 //! Requests the chain of one node in each round.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use tokio::time::{Instant, timeout};
 
-use crate::{error::SourceError, id::BlockId, model::ChainIdentity, source::ChainSource};
+use crate::{
+    error::SourceError,
+    id::BlockId,
+    model::{ChainIdentity, Head},
+    source::ChainSource,
+};
+
+/// The number of attempts in one round to get a head together with its ancestors.
+const ATTEMPTS_MAX: usize = 4;
+/// A chain with fewer known blocks is requested again in each round, since a node may list more then.
+const CHAIN_MIN: usize = 128;
+/// The number of blocks that are kept from earlier rounds.
+const CHAIN_MAX: usize = 512;
 
 /// A node of a check, and its state between rounds.
 pub(super) struct Node {
     source: Arc<dyn ChainSource>,
     identity: Option<ChainIdentity>,
     chain: Vec<BlockId>,
+    /// The parents that it has listed, also in earlier rounds.
+    parents: HashMap<BlockId, BlockId>,
     forged: Option<Arc<str>>,
     /// When the tip changed.
     moved: Instant,
@@ -46,6 +60,7 @@ impl Node {
             source,
             identity: None,
             chain: Vec::new(),
+            parents: HashMap::new(),
             forged: None,
             moved: Instant::now(),
             first: None,
@@ -62,19 +77,28 @@ impl Node {
     }
 
     async fn request_chain(&mut self) -> Result<Answer, SourceError> {
-        let head = self.source.head().await?;
+        let mut head = self.source.head().await?;
         let identity = match &self.identity {
             Some(identity) => identity.clone(),
             None => self.identity.insert(self.source.identity().await?).clone(),
         };
+        let mut chain = self.chain_of(&head).await?;
+        for _ in 1..ATTEMPTS_MAX {
+            // Behind one address, a node that does not have the head yet may have got the question.
+            if chain.len() > 2 || chain.len() as u64 > head.height {
+                break;
+            }
+            head = self.source.head().await?;
+            chain = self.chain_of(&head).await?;
+        }
         if self.chain.first() != Some(&head.tip) {
-            let chain = self.source.ancestors(head.tip, None).await?;
             if let (None, Some(parent)) = (&self.forged, chain.get(1)) {
                 let forged = self.source.forged_header(head.tip, *parent).await?;
                 self.forged = forged.map(Into::into);
             }
-            (self.chain, self.moved) = (chain, Instant::now());
+            self.moved = Instant::now();
         }
+        self.chain = chain;
         let (began, height) = *self.first.get_or_insert((Instant::now(), head.height));
         let blocks = u32::try_from(head.height.saturating_sub(height)).unwrap_or(u32::MAX);
         Ok(Answer {
@@ -86,6 +110,23 @@ impl Node {
             blocks_per_second: f64::from(blocks) / began.elapsed().as_secs_f64().max(1.0),
         })
     }
+
+    /// The tip of `head` and its known ancestors, newest first.
+    async fn chain_of(&mut self, head: &Head) -> Result<Vec<BlockId>, SourceError> {
+        let known = self.chain.len();
+        let is_enough = known >= CHAIN_MIN || known as u64 > head.height;
+        if self.chain.first() == Some(&head.tip) && is_enough {
+            return Ok(self.chain.clone());
+        }
+        let listed = self.source.ancestors(head.tip, None).await?;
+        let links = |ids: &[BlockId]| Vec::from_iter(ids.windows(2).map(|it| (it[0], it[1])));
+        if self.parents.len() > 4 * CHAIN_MAX {
+            self.parents = links(&self.chain).into_iter().collect();
+        }
+        self.parents.extend(links(&listed));
+        let chain = std::iter::successors(Some(head.tip), |id| self.parents.get(id).copied());
+        Ok(chain.take(CHAIN_MAX.max(listed.len())).collect())
+    }
 }
 
 impl Answer {
@@ -93,6 +134,18 @@ impl Answer {
     pub(super) fn blocks(&self) -> impl Iterator<Item = (BlockId, u64)> + '_ {
         let heights = (0..=self.height).rev();
         self.chain.iter().copied().zip(heights)
+    }
+
+    /// Whether both have listed a height at which their blocks differ.
+    pub(super) fn conflicts_with(&self, other: &Self) -> bool {
+        let height = self.height.min(other.height);
+        let at = |answer: &Self| {
+            let depth = usize::try_from(answer.height - height).ok()?;
+            answer.chain.get(depth).copied()
+        };
+        at(self)
+            .zip(at(other))
+            .is_some_and(|(one, other)| one != other)
     }
 
     /// How many blocks are on top of `block`; `None` if it is not on the chain.

@@ -1,7 +1,7 @@
 //! The verdict compared with a count of honest peers on generated forks, and the whole check with
 //! nodes in memory.
 
-use proptest::prelude::*;
+use proptest::{prelude::*, test_runner::RngSeed};
 
 use super::{
     node::{Answer, NodeResult},
@@ -159,6 +159,29 @@ proptest! {
             });
             prop_assert!(follows);
         }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn unknown_ancestry_is_never_a_fork(
+        listed in prop::collection::vec((0..20_usize, 1..8_usize), 2..7)
+    ) {
+        let tree = Tree::of_parents(&Vec::from_iter(0..20));
+        let nodes = listed.iter().enumerate().map(|(number, (head, known))| {
+            let mut answer = answer(&tree, *head);
+            answer.chain.truncate(*known);
+            seen(format!("node-{number}"), answer)
+        });
+        let nodes: Vec<NodeResult> = nodes.collect();
+
+        let found = judged(&nodes[..1], &nodes[1..], 2);
+
+        let is_split = matches!(found.verdict, Verdict::NoTarget(NoTarget::Split { .. }));
+        prop_assert!(!is_split && found.verdict != Verdict::Forked, "{found}");
+        prop_assert!(found.peers.iter().all(|it| it.state != PeerState::Elsewhere), "{found}");
     }
 }
 

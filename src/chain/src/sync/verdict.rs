@@ -53,7 +53,7 @@ pub enum Verdict {
 pub enum NoTarget {
     /// No peer is configured.
     NoPeers,
-    /// Fewer than a majority of the peers give valid answers.
+    /// Fewer than a majority of the peers give valid answers that can be compared.
     TooFew {
         /// The number of peers with valid answers.
         usable: usize,
@@ -99,7 +99,7 @@ pub enum PeerState {
     },
     /// It is on another branch.
     Elsewhere,
-    /// There is no target.
+    /// There is no target, or too little of its chain is known.
     Undecided,
     /// It is behind and has had no new block for a long time.
     Stalled {
@@ -290,7 +290,7 @@ impl fmt::Display for PeerState {
             Self::Agrees => f.write_str("agrees"),
             Self::Behind { blocks } => write!(f, "is {blocks} blocks behind"),
             Self::Elsewhere => f.write_str("is on another branch"),
-            Self::Undecided => f.write_str("cannot be compared without a target"),
+            Self::Undecided => f.write_str("cannot be compared with a target yet"),
             Self::Stalled { since } => write!(f, "has had no new block for {since:.0?}"),
             Self::Unreachable { why } => write!(f, "is unreachable: {why}"),
             Self::Lying { why } => write!(f, "gives false answers: {why}"),

@@ -6,20 +6,17 @@ use tokio::time::{Instant, sleep};
 use trellis_domain::{NodeName, NodeState};
 
 use super::ANSWER_WITHIN;
-use crate::{
-    StepResult,
-    chain::{ChainSession, funding_wallet},
-};
+use crate::{StepResult, chain::ChainSession};
 
 const BLOCK_EVERY: Duration = Duration::from_millis(500);
 
 /// Mines two blocks a second on `node`, whenever it runs, until the cluster is released. A running node that refuses for 10 seconds fails the scenario.
 ///
 /// # Errors
-/// An unknown node, or one without a wallet for the rewards.
+/// An unknown node, or one that does not give the owner of its rewards.
 pub async fn keep_mining(chain: &ChainSession, node: &NodeName) -> StepResult {
     let (cluster, deployment) = (chain.cluster(), Arc::clone(chain.deployment()));
-    let owner = chain.open(funding_wallet(node)).await?.owner;
+    let owner = chain.miner(node).await?;
     let (name, journal) = (
         cluster.node(node)?.name().clone(),
         cluster.journal().clone(),

@@ -43,27 +43,7 @@ pub trait ChainApp: Send + Sync + 'static {
     /// # Errors
     /// An address that nodes of this application cannot have.
     fn source_at(&self, config: HttpConfig) -> StepResult<Arc<dyn ChainSource>> {
-        let name = config
-            .name
-            .replace(|c: char| !c.is_ascii_alphanumeric(), "_");
-        self.public_source(&ExternalNode {
-            // The end has the port and the path, in which nodes differ.
-            name: format!("AT_{}", &name[name.len().saturating_sub(40)..]).parse()?,
-            endpoints: [Endpoint::new(
-                "http".parse()?,
-                config.url.expose().as_str(),
-            )?]
-            .into(),
-            credential: match config.auth {
-                HttpAuth::None => None,
-                HttpAuth::Basic { user, password } => Some(Credential::Basic {
-                    user,
-                    password: password.into(),
-                }),
-                HttpAuth::Bearer(token) => Some(Credential::Bearer(token.into())),
-            },
-            listed_in: "the command line".to_owned(),
-        })
+        self.public_source(&node_at(config)?)
     }
 
     /// The time without a new block after which `trellis sync-check` reports a stalled chain; `None` if blocks are rare.
@@ -86,6 +66,31 @@ pub trait ChainApp: Send + Sync + 'static {
     fn faucet(&self) -> Option<Arc<dyn Faucet>> {
         None
     }
+}
+
+/// The node at the address of `config`.
+pub(super) fn node_at(config: HttpConfig) -> StepResult<ExternalNode> {
+    let name = config
+        .name
+        .replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+    Ok(ExternalNode {
+        // The end has the port and the path, in which nodes differ.
+        name: format!("AT_{}", &name[name.len().saturating_sub(40)..]).parse()?,
+        endpoints: [Endpoint::new(
+            "http".parse()?,
+            config.url.expose().as_str(),
+        )?]
+        .into(),
+        credential: match config.auth {
+            HttpAuth::None => None,
+            HttpAuth::Basic { user, password } => Some(Credential::Basic {
+                user,
+                password: password.into(),
+            }),
+            HttpAuth::Bearer(token) => Some(Credential::Bearer(token.into())),
+        },
+        listed_in: "the command line".to_owned(),
+    })
 }
 
 /// The application of one cluster, with the options of its chain.
@@ -130,7 +135,7 @@ pub trait ChainDeployment: Send + Sync + 'static {
         )))
     }
 
-    /// Mines `blocks` blocks on the head of `node`. `owner` gets the reward.
+    /// Mines `blocks` blocks on the head of `node`. `owner` gets the reward; it is empty on a chain without wallets.
     ///
     /// # Errors
     /// Nodes that make blocks by themselves only.
@@ -140,6 +145,11 @@ pub trait ChainDeployment: Send + Sync + 'static {
             "{} does not support mining on request",
             node.name()
         )))
+    }
+
+    /// Whether [`mine`](ChainDeployment::mine) works even if nodes may also make blocks by themselves.
+    fn mines_on_request(&self) -> bool {
+        false
     }
 
     /// Whether `node` makes blocks by itself.

@@ -15,7 +15,10 @@ use trellis_runtime::{Cluster, NodeSources};
 
 use super::{
     AccountRef, ChainDeployment, ChainOptions, ChainWallets, NamedWallet, PeersObserver,
-    SentTransaction, WalletRegistry, WalletView, describe_chain, facts::facts, funding_wallet,
+    SentTransaction, WalletRegistry, WalletView, describe_chain,
+    facts::facts,
+    finality::{FinalityGuard, last_restore},
+    funding_wallet,
 };
 use crate::{StepError, StepResult, Waiter};
 
@@ -40,6 +43,7 @@ struct Inner {
     chain: ObservationHandle<ChainObserver>,
     /// The position of the first event of the chain.
     begun: Cursor,
+    finality: FinalityGuard,
     peers: OnceLock<ObservationHandle<PeersObserver>>,
     sources: Arc<ChainSources>,
     signer: Option<Arc<dyn ChainWallets>>,
@@ -69,7 +73,10 @@ impl ChainSession {
         let snapshot = cluster.inventory().snapshot();
         let mut networks = snapshot.nodes().map(|node| node.network.network.clone());
         let network = networks.find_map(|network| network).unwrap_or_default();
-        let observer = ChainObserver::new(deployment.observer(&network).with_mempools());
+        let journal = cluster.journal().clone();
+        let config = deployment.observer(&network).with_mempools();
+        let observer =
+            ChainObserver::new(config.with_restores(move |node| last_restore(&journal, node)));
         let sources = Arc::new(sources(&cluster, &deployment));
         let chain = cluster.observe(observer, client(&sources), observation("chain"));
         cluster.record(&chain, facts);
@@ -81,6 +88,7 @@ impl ChainSession {
             signer: deployment.wallets(&network),
             deployment,
             waiter: Waiter::of(&cluster),
+            finality: FinalityGuard::start(&cluster, &chain),
             cluster,
             options,
             begun: chain.cursor(),
@@ -109,6 +117,10 @@ impl ChainSession {
 
     pub(super) fn waiter(&self) -> &Waiter {
         &self.0.waiter
+    }
+
+    pub(super) fn finality(&self) -> &FinalityGuard {
+        &self.0.finality
     }
 
     /// The observation of its chain.
@@ -222,6 +234,17 @@ impl ChainSession {
     pub fn signer(&self) -> StepResult<&dyn ChainWallets> {
         let signer = self.0.signer.as_deref();
         signer.ok_or_else(|| StepError::new("the chain of this application has no wallets"))
+    }
+
+    /// The owner of the rewards that `node` mines: its funding wallet, or nobody on a chain without wallets.
+    ///
+    /// # Errors
+    /// The node does not return the owner.
+    pub async fn miner(&self, node: &NodeName) -> StepResult<Owner> {
+        if self.0.signer.is_none() {
+            return Ok("".into());
+        }
+        Ok(self.open(funding_wallet(node)).await?.owner)
     }
 
     /// The wallet called `name`.

@@ -19,7 +19,7 @@ use trellis_chain::{
 use trellis_domain::{Credential, ExternalNode, NodeHandle, NodeName};
 use trellis_sessions::{
     StepError, StepResult,
-    chain::{ChainApp, ChainDeployment, ChainOptions, ChainWallets},
+    chain::{ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainWallets},
 };
 
 use super::{BitcoinApp, wallets::BitcoinWallets};
@@ -85,6 +85,19 @@ impl ChainApp for BitcoinPort {
 
     fn stalls_after(&self) -> Option<Duration> {
         None
+    }
+
+    fn lacks(&self, feature: ChainFeature) -> Option<String> {
+        let reason = match feature {
+            ChainFeature::Inscriptions => {
+                "the Bitcoin binding has no inscriptions; send a payment instead"
+            }
+            ChainFeature::NodeFunding => {
+                "the Bitcoin binding funds payments only from named wallets; send from one of those"
+            }
+            _ => return None,
+        };
+        Some(reason.to_owned())
     }
 }
 

@@ -19,7 +19,7 @@ apps = "apps"
 /// The folder `.trellis` gets the JSON Schemas with which editors complete and check the files.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The program that runs a node: a name on `PATH`, or a path. Known systems: devchain, etcd, etcd-tls, litecoin, logos, mosquitto, nats, nats-upgrade, postgres, redis, redis-sentinel
+    /// The program that runs a node: a name on `PATH`, or a path. Known systems: cometbft, devchain, etcd, etcd-tls, ethereum, litecoin, logos, mosquitto, nats, nats-upgrade, postgres, redis, redis-sentinel, substrate
     program: String,
     /// Name of the application [default: that of the program]
     #[arg(long, value_name = "NAME")]

@@ -1,5 +1,6 @@
 //! `trellis sync-check`: waits until nodes follow a public chain. `trellis_chain::sync` decides.
 
+mod interface;
 mod nodes;
 mod report;
 
@@ -27,7 +28,7 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(3);
 ///
 /// The majority counts all given peers, reachable or not. Two peers agree if one's head is an ancestor of the other's. The nodes are synced when all of them are on that chain at the same time, at most --lag blocks behind.
 ///
-/// Exit code: 0 synced; 1 not synced in time, or on a fork; 2 invalid arguments; 3 no chain to follow: too few valid peers, no majority, or no new blocks; 4 a node is on another network; 130 interrupted.
+/// Exit code: 0 synced; 1 not synced in time, or on a fork; 2 invalid arguments, such as the wrong interface; 3 no chain to follow: too few valid peers, no majority, or no new blocks; 4 a node is on another network; 130 interrupted.
 #[derive(Debug, Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Arguments {
@@ -39,7 +40,7 @@ pub(crate) struct Arguments {
     /// Blocks that a node may be behind
     #[arg(long, value_name = "BLOCKS", default_value_t = 2)]
     lag: u64,
-    /// Time without a new block after which a majority of peers stalls [default: 1m on Logos, unlimited on Bitcoin]
+    /// Time without a new block after which a majority of peers stalls [default: 1m; unlimited on chains that are mined on request, such as Bitcoin]
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     stall_after: Option<Duration>,
     /// Time between two checks, in milliseconds
@@ -56,7 +57,10 @@ pub(crate) fn run(
     arguments: &Arguments,
 ) -> Result<(), Failure> {
     let chain = arguments.nodes.chain(trellis, state)?;
-    let (local, public) = arguments.nodes.sources(&*chain, state)?;
+    let addresses = arguments.nodes.addresses(state)?;
+    let (local, public) = addresses.sources(&*chain)?;
+    let (all, locals) = ([&local[..], &public].concat(), local.len());
+    let mismatch = interface::mismatch(&all, locals, || addresses.with_known_interfaces());
     let mut check = SyncCheck::new(local, public, arguments.within);
     check.interval = Duration::from_millis(arguments.every_ms.get());
     check.lag_max = arguments.lag;
@@ -68,10 +72,11 @@ pub(crate) fn run(
     };
     let report = block_on(async {
         let mut signals = Signals::install()?;
-        Ok::<_, Failure>(tokio::select! {
-            report = check.run(|progress| output.progress(progress)) => Some(report),
-            () = signals.next() => None,
-        })
+        tokio::select! {
+            report = check.run(|progress| output.progress(progress)) => Ok(Some(report)),
+            Some(advice) = mismatch => Err(Failure::usage(readable::line(&advice))),
+            () = signals.next() => Ok(None),
+        }
     })??;
     let Some(report) = report else {
         output.last(json!({"verdict": "interrupted"}), INTERRUPTED);

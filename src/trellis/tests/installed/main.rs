@@ -1,5 +1,7 @@
 //! The `trellis` command as users install it, in empty folders.
 
+mod anvil;
+mod canned_chains;
 mod clusters;
 mod explore;
 mod faults;
@@ -7,6 +9,7 @@ mod histories;
 mod invariants;
 mod keys;
 mod kinds;
+mod litecoin;
 mod logos;
 mod output;
 mod phrases;

@@ -91,6 +91,11 @@ fn the_schemas_accept_our_files_and_refuse_mistakes() {
             "is not of type 'array'",
         ),
         ("application", "stop.singal = 'INT'", "singal"),
+        (
+            "application",
+            "chain.head = 'GET /'",
+            "'block' is a required",
+        ),
         ("scenario", "nodes = 3", "'run_for' is a required property"),
         (
             "scenario",

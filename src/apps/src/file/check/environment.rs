@@ -18,19 +18,21 @@ impl Checker<'_> {
         let env = raw.env.values();
         let texts = args.chain(env.map(|text| (text.get_ref().as_str(), text.span())));
         let client = raw.client.iter().flat_map(|it| it.get_ref().requests());
+        let chain = raw.chain.iter().flat_map(|it| it.get_ref().requests());
         let requests = raw
             .watch
             .values()
             .chain(raw.requests.values())
             .chain(&raw.setup)
-            .chain(client);
-        let headers = requests.flat_map(|request| {
-            let headers = match request.get_ref() {
+            .chain(client)
+            .map(|request| (request.get_ref(), request.span()));
+        let headers = requests.chain(chain).flat_map(|(request, span)| {
+            let headers = match request {
                 RawRequest::Long { headers, .. } => Some(headers),
                 RawRequest::Short(_) => None,
             };
             let values = headers.into_iter().flat_map(|headers| headers.values());
-            values.map(|value| (value.as_str(), request.span()))
+            values.map(move |value| (value.as_str(), span.clone()))
         });
         let of_nodes = raw.nodes.values().flat_map(|node| node.values.values());
         let values = raw.values.values().chain(of_nodes);

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The keys that concern the whole cluster.
-const NOT_IN_KINDS: [&str; 5] = ["binding", "kinds", "needs", "tls", "version"];
+const NOT_IN_KINDS: [&str; 6] = ["binding", "chain", "kinds", "needs", "tls", "version"];
 /// Words that phrases use in the place of a kind or a role.
 const RESERVED: [&str; 2] = ["former", "isolated"];
 

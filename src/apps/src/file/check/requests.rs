@@ -8,12 +8,14 @@ use super::{Checked, Checker};
 use crate::{
     AppFile, Condition, Request, ValueRef,
     claim::leader_condition,
+    escape::Escape,
     file::{
         raw::{RawFile, RawRequest, Spanned, Text},
         vocabulary::Scope,
     },
     ready::Ready,
     request::split_filter,
+    rpc,
 };
 
 impl Checker<'_> {
@@ -28,6 +30,11 @@ impl Checker<'_> {
                 Scope::Private
             };
             self.template(text, span, scope)?;
+        }
+        if let Some(params) = request.rpc.as_ref().and_then(|it| it.params.as_ref()) {
+            let sample = Escape::Json.render(params, &self.variables);
+            let checked = sample.map_or(Ok(()), |it| rpc::check_params(&it));
+            checked.map_err(|error| self.at(span.clone(), error))?;
         }
         request.port().map_or(Ok(()), |port| self.port(port, span))
     }
@@ -98,6 +105,10 @@ impl Checker<'_> {
                 text,
             } => {
                 let request = self.parse_request(request, &raw.span())?;
+                if body.is_some() && request.has_params() {
+                    let error = self.at(raw.span(), "the parameters are given twice");
+                    return Err(error.with_help("the `body` of `rpc` is its parameters"));
+                }
                 let mut request = request.with_headers(headers.clone());
                 (request.answer_within, request.is_text) = (*answer_within, *text);
                 body.iter().fold(request, Request::with_body)

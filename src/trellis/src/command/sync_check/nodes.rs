@@ -74,8 +74,9 @@ impl NodeArguments {
     }
 
     fn find_wire(&self, trellis: &Trellis, state: &StateArguments) -> Result<Wire, Failure> {
+        let addresses = self.addresses(state)?;
         let nodes = |wire| {
-            let (local, public) = self.sources(&*self.chain_of(wire, trellis, state)?, state)?;
+            let (local, public) = addresses.sources(&*self.chain_of(wire, trellis, state)?)?;
             Ok::<_, Failure>([local, public].concat())
         };
         let (as_logos, as_bitcoin) = (
@@ -104,7 +105,7 @@ impl NodeArguments {
         };
         app.chain.clone().ok_or_else(|| {
             Failure::usage(format!(
-                "the application {} keeps no chain; select one with `binding` in its file",
+                "the application {} keeps no chain; add a [chain] table or a `binding` to its file",
                 app.name()
             ))
         })
@@ -119,11 +120,7 @@ impl NodeArguments {
         Ok(urls)
     }
 
-    pub(super) fn sources(
-        &self,
-        chain: &dyn ChainApp,
-        state: &StateArguments,
-    ) -> Result<Sources, Failure> {
+    pub(super) fn addresses(&self, state: &StateArguments) -> Result<Addresses, Failure> {
         let local_urls = self.local(state)?;
         let local = auth(
             self.local_user_env.as_ref(),
@@ -137,7 +134,7 @@ impl NodeArguments {
         let nodes = nodes.chain(self.public.iter().map(|url| (url, &public)));
         let mut addresses = BTreeSet::new();
         let mut names: BTreeMap<String, usize> = BTreeMap::new();
-        let mut sources = Vec::new();
+        let mut configs = Vec::new();
         for (url, auth) in nodes {
             let url = address(url)?;
             let shown = url.to_string();
@@ -154,11 +151,40 @@ impl NodeArguments {
                 1 => name.into(),
                 count => format!("{name} ({count})").into(),
             };
-            let source = chain.source_at(HttpConfig::new(Arc::clone(&name), url, auth.clone()));
-            sources.push(source.map_err(|error| Failure::usage(format!("{name}: {error}")))?);
+            configs.push(HttpConfig::new(name, url, auth.clone()));
         }
-        let public = sources.split_off(local_urls.len());
+        let locals = local_urls.len();
+        Ok(Addresses { configs, locals })
+    }
+}
+
+/// The addresses of the local nodes, then those of the public peers.
+pub(super) struct Addresses {
+    configs: Vec<HttpConfig>,
+    locals: usize,
+}
+
+impl Addresses {
+    pub(super) fn sources(&self, chain: &dyn ChainApp) -> Result<Sources, Failure> {
+        let sources = self.configs.iter().map(|config| {
+            let source = chain.source_at(config.clone());
+            source.map_err(|error| Failure::usage(format!("{}: {error}", config.name)))
+        });
+        let mut sources: Vec<_> = sources.collect::<Result<_, _>>()?;
+        let public = sources.split_off(self.locals);
         Ok((sources, public))
+    }
+
+    /// The clients of all nodes for each shipped interface, with the option that selects it.
+    pub(super) fn with_known_interfaces(&self) -> Vec<(&'static str, Vec<Arc<dyn ChainSource>>)> {
+        let apps = crate::applications();
+        let clients = super::interface::KNOWN
+            .into_iter()
+            .filter_map(|(app, option)| {
+                let (local, public) = self.sources(&*apps.find(app).ok()?.chain?).ok()?;
+                Some((option, [local, public].concat()))
+            });
+        clients.collect()
     }
 }
 

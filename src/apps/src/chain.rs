@@ -1,0 +1,311 @@
+//! The `[chain]` table of an application file, and its requests to one node.
+
+mod values;
+
+use std::{
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
+
+use node_http::RateLimit;
+use regex::{Captures, Regex};
+use serde_json::Value;
+use thiserror::Error;
+
+pub(crate) use self::values::BLOCK_KEYS;
+pub use self::values::ChainBlock;
+use crate::{
+    AppFile, NodeClient, Request, RequestError, Variables,
+    answer::{Received, shortened},
+    json,
+};
+
+/// The time limit of a request, unless the file sets one.
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// More time for each mined block.
+const MINE_EACH: Duration = Duration::from_millis(50);
+const NOT_FOUND: i32 = 404;
+/// The number of characters of an answer in an error.
+const SHOWN_CHARS_MAX: usize = 200;
+
+/// A tag that is only an operand.
+static OPERAND: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"\{\{ *(id|height|height_hex|count) *\}\}").expect("the expression is valid")
+});
+
+/// The `[chain]` table.
+#[derive(Debug, Clone)]
+pub struct ChainTable {
+    pub(crate) head: Request,
+    pub(crate) block: Request,
+    pub(crate) finalized: Option<Finalized>,
+    pub(crate) at_height: Option<Request>,
+    pub(crate) syncing: Option<Request>,
+    pub(crate) peers: Option<Request>,
+    pub(crate) mine: Option<Request>,
+    /// Whether `mine` uses `count`.
+    pub(crate) mines_many: bool,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) enum Finalized {
+    Depth(u32),
+    Request(Box<Request>),
+}
+
+impl AppFile {
+    /// Its `[chain]` table.
+    pub fn chain(&self) -> Option<&Arc<ChainTable>> {
+        self.chain.as_ref()
+    }
+}
+
+impl ChainTable {
+    /// The highest depth of `finalized`. That many headers are kept for each node.
+    pub const DEPTH_MAX: u32 = 10_000;
+
+    /// Whether it has `finalized`.
+    pub fn has_finalized(&self) -> bool {
+        self.finalized.is_some()
+    }
+
+    /// The value of `finalized`, if that is a depth.
+    pub fn final_depth(&self) -> Option<u32> {
+        match self.finalized {
+            Some(Finalized::Depth(depth)) => Some(depth),
+            _ => None,
+        }
+    }
+
+    /// Whether it has `at_height`.
+    pub fn has_at_height(&self) -> bool {
+        self.at_height.is_some()
+    }
+
+    /// Whether it has `peers`.
+    pub fn has_peers(&self) -> bool {
+        self.peers.is_some()
+    }
+
+    /// Whether it has `mine`.
+    pub fn has_mine(&self) -> bool {
+        self.mine.is_some()
+    }
+
+    /// The names of the ports that its requests use.
+    pub fn ports(&self) -> impl Iterator<Item = &str> {
+        let optional = [&self.at_height, &self.syncing, &self.peers, &self.mine];
+        let requests = [&self.head, &self.block].into_iter();
+        let requests = requests.chain(optional.into_iter().flatten());
+        requests
+            .chain(self.final_request())
+            .filter_map(Request::port)
+    }
+
+    fn final_request(&self) -> Option<&Request> {
+        match &self.finalized {
+            Some(Finalized::Request(request)) => Some(request),
+            _ => None,
+        }
+    }
+}
+
+/// A failed request of the `[chain]` table.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum ChainError {
+    /// There was no usable answer.
+    #[error(transparent)]
+    Request(#[from] RequestError),
+    /// The node answered with an error.
+    #[error("the node answered with error {status}: {text}")]
+    Refused {
+        /// The code of JSON-RPC, the HTTP status, or the exit code.
+        status: i32,
+        /// The beginning of the answer.
+        text: String,
+    },
+    /// The node has asked for a pause, of which this much is left.
+    #[error("the node limits the rate of requests")]
+    RateLimited(Duration),
+    /// The result is not what the entry must give.
+    #[error("{0}")]
+    Unexpected(String),
+}
+
+type Asked<T> = Result<T, ChainError>;
+
+/// Sends the requests of a `[chain]` table to one node. Ids are texts as the node writes them.
+pub struct ChainClient {
+    client: NodeClient,
+    table: Arc<ChainTable>,
+}
+
+impl NodeClient {
+    /// Its client for the `[chain]` table; `None` if the file has none.
+    pub fn chain(mut self) -> Option<ChainClient> {
+        let table = Arc::clone(self.file.chain()?);
+        let endpoint = table.ports().find_map(|port| self.node().endpoint(port));
+        self.rate_limit = endpoint.map(|it| RateLimit::of(it.url().expose().as_str()));
+        Some(ChainClient {
+            client: self,
+            table,
+        })
+    }
+}
+
+impl ChainClient {
+    /// The table.
+    pub fn table(&self) -> &ChainTable {
+        &self.table
+    }
+
+    /// The id of the head.
+    pub async fn head(&self) -> Asked<String> {
+        let received = self.send(&self.table.head, &[], Duration::ZERO).await?;
+        let id = values::id(self.result(&self.table.head, &received).await?)?;
+        id.ok_or_else(|| {
+            let (status, text) = (received.answer.status, shown(&received));
+            ChainError::Unexpected(format!("no id in the answer {status}: {text}"))
+        })
+    }
+
+    /// The id of the last final block; `None` if there is none yet, or no request for it.
+    pub async fn finalized(&self) -> Asked<Option<String>> {
+        match self.table.final_request() {
+            Some(request) => values::id(self.ask(request, &[]).await?),
+            None => Ok(None),
+        }
+    }
+
+    /// The id of the block at `height` on the node's chain; `None` if there is none, or no request for it.
+    pub async fn at_height(&self, height: u64) -> Asked<Option<String>> {
+        let Some(request) = &self.table.at_height else {
+            return Ok(None);
+        };
+        let hex = format!("{height:#x}");
+        let operands = [("height", height.into()), ("height_hex", hex.into())];
+        values::id(self.ask(request, &operands).await?)
+    }
+
+    /// The block with this id; `None` if the node does not know it.
+    pub async fn block(&self, id: &[u8]) -> Asked<Option<ChainBlock>> {
+        let operands = [("id", hex::encode(id).into())];
+        ChainBlock::read(self.ask(&self.table.block, &operands).await?)
+    }
+
+    /// Whether the node downloads the chain; `false` without a request for it.
+    pub async fn is_syncing(&self) -> Asked<bool> {
+        let Some(request) = &self.table.syncing else {
+            return Ok(false);
+        };
+        let result = self.ask(request, &[]).await?;
+        result
+            .as_bool()
+            .ok_or_else(|| values::unexpected("true or false", &result))
+    }
+
+    /// The number of its peers; `None` without a request for it.
+    pub async fn peers(&self) -> Asked<Option<u64>> {
+        let Some(request) = &self.table.peers else {
+            return Ok(None);
+        };
+        values::number("a number", &self.ask(request, &[]).await?).map(Some)
+    }
+
+    /// Mines `blocks` blocks.
+    pub async fn mine(&self, blocks: u32) -> Asked<()> {
+        let absent = || ChainError::Unexpected("the [chain] table has no `mine`".to_owned());
+        let request = self.table.mine.as_ref().ok_or_else(absent)?;
+        let (calls, count) = if self.table.mines_many {
+            (blocks.min(1), blocks)
+        } else {
+            (blocks, 1)
+        };
+        for _ in 0..calls {
+            let operands = [("count", count.into())];
+            let received = self.send(request, &operands, MINE_EACH * count).await?;
+            let refusal = refused(&received);
+            if !request.confirms(&received.read(request, ANSWER_WITHIN).await?) {
+                return Err(refusal);
+            }
+        }
+        Ok(())
+    }
+
+    async fn ask(&self, request: &Request, operands: &[(&str, minijinja::Value)]) -> Asked<Value> {
+        let received = self.send(request, operands, Duration::ZERO).await?;
+        self.result(request, &received).await
+    }
+
+    async fn send(
+        &self,
+        request: &Request,
+        operands: &[(&str, minijinja::Value)],
+        longer: Duration,
+    ) -> Asked<Received> {
+        self.check_rate_limit()?;
+        // Operands are digits, which need no escaping. Without other tags, nothing is left to render.
+        let operand = |found: &Captures<'_>| {
+            let operand = operands.iter().find(|(name, _)| *name == &found[1]);
+            operand.map_or_else(|| found[0].to_owned(), |(_, value)| value.to_string())
+        };
+        let request = request.with_templates(|text| {
+            if !text.contains("{%") {
+                *text = OPERAND.replace_all(text, operand).into_owned();
+            }
+        });
+        let variables = operands.iter();
+        let variables = variables.map(|(name, value)| ((*name).to_owned(), value.clone()));
+        let variables: Variables = variables.collect();
+        let sent = self
+            .client
+            .send_unfiltered(&request, &variables, ANSWER_WITHIN + longer);
+        let received = sent.await?;
+        if !received.answer.is_success {
+            self.check_rate_limit()?;
+        }
+        Ok(received)
+    }
+
+    fn check_rate_limit(&self) -> Asked<()> {
+        let left = self
+            .client
+            .rate_limit
+            .as_ref()
+            .and_then(|it| it.remaining());
+        left.map_or(Ok(()), |left| Err(ChainError::RateLimited(left)))
+    }
+
+    /// The filtered answer; `null` if the node does not know what was asked for.
+    async fn result(&self, request: &Request, received: &Received) -> Asked<Value> {
+        let text = received.body().trim();
+        if received.answer.status == NOT_FOUND || received.answer.is_success && text == "null" {
+            return Ok(Value::Null);
+        }
+        if !received.answer.is_success {
+            return Err(refused(received));
+        }
+        let selection = request.filter.as_ref().and_then(|it| it.selection.as_ref());
+        if let Some(result) = selection.and_then(|it| it.apply(text)) {
+            return Ok(result);
+        }
+        let result = received.value(request, ANSWER_WITHIN).await?;
+        Ok(if json::is_missing(&result) {
+            Value::Null
+        } else {
+            result
+        })
+    }
+}
+
+fn refused(received: &Received) -> ChainError {
+    ChainError::Refused {
+        status: received.answer.status,
+        text: shown(received),
+    }
+}
+
+fn shown(received: &Received) -> String {
+    shortened(received.answer.text.trim(), SHOWN_CHARS_MAX)
+}

@@ -1,0 +1,182 @@
+//! Validates the table `[chain]`.
+
+use trellis_settings::suggest;
+
+use super::{Checked, Checker};
+use crate::{
+    ChainTable, Request,
+    chain::{BLOCK_KEYS, Finalized},
+    file::raw::{RawFile, RawFinalized, RawRequest, Spanned},
+    template,
+};
+
+const BLOCK_EXAMPLE: &str =
+    "end it with a filter such as `| {parent: .parentHash, height: .number}`";
+
+impl Checker<'_> {
+    pub(super) fn chain(&self, file: &RawFile) -> Checked<Option<ChainTable>> {
+        let Some(table) = &file.chain else {
+            return Ok(None);
+        };
+        if let Some(binding) = &file.binding {
+            let error = self.at(
+                binding.span(),
+                "`binding` and [chain] both describe the chain",
+            );
+            return Err(error.with_help("remove one of them"));
+        }
+        let raw = table.get_ref();
+        let request = |raw: &Spanned<RawRequest>, operands| -> Checked<Request> {
+            let mut request = self.chain_request(raw, operands)?;
+            request.answer_within = request.answer_within.or(file.answer_within);
+            Ok(request)
+        };
+        let optional = |raw: &Option<Spanned<RawRequest>>, operands| {
+            raw.as_ref().map(|raw| request(raw, operands)).transpose()
+        };
+        let finalized = raw.finalized.as_ref().map(|it| match it.get_ref() {
+            RawFinalized::Depth(depth) if *depth > ChainTable::DEPTH_MAX => {
+                let message = format!("the depth can be at most {}", ChainTable::DEPTH_MAX);
+                Err(self.at(it.span(), message))
+            }
+            RawFinalized::Depth(depth) => Ok(Finalized::Depth(*depth)),
+            RawFinalized::Request(raw) => {
+                let request = request(&Spanned::new(it.span(), raw.clone()), &[])?;
+                Ok(Finalized::Request(Box::new(request)))
+            }
+        });
+        let mine = optional(&raw.mine, &["count"])?;
+        let chain = ChainTable {
+            head: request(&raw.head, &[])?,
+            block: request(&raw.block, &["id"])?,
+            finalized: finalized.transpose()?,
+            at_height: optional(&raw.at_height, &["height", "height_hex"])?,
+            syncing: optional(&raw.syncing, &[])?,
+            peers: optional(&raw.peers, &[])?,
+            mines_many: mine.as_ref().is_some_and(|it| uses(it, &["count"])),
+            mine,
+        };
+        self.block_keys(&chain, &raw.block)?;
+        Ok(Some(chain))
+    }
+
+    /// A request that ignores its node or its operand would give the same block for all of them.
+    fn chain_request(
+        &self,
+        raw: &Spanned<RawRequest>,
+        operands: &'static [&'static str],
+    ) -> Checked<Request> {
+        let mut checker = self.clone();
+        checker.known.operands = operands;
+        for name in operands {
+            let sample = match *name {
+                "id" => "ab".repeat(32).into(),
+                "height_hex" => "0x1".into(),
+                _ => 1.into(),
+            };
+            checker.variables.insert((*name).to_owned(), sample);
+        }
+        let mut request = checker.request(raw, None)?;
+        request.escapes = true;
+        if let Some(first) = operands.first().filter(|it| **it != "count")
+            && !uses(&request, operands)
+        {
+            let message = format!("the request does not use `{}`", operands.join("` or `"));
+            let help = format!("write {{{{ {first} }}}} into its parameters, path or body");
+            return Err(self.at(raw.span(), message).with_help(help));
+        }
+        if request.port().is_none() && !uses(&request, &["node"]) {
+            let error = self.at(raw.span(), "the command is the same for all nodes");
+            let help = "pass the address of the node, as in {{ node.http.address }}";
+            return Err(error.with_help(help));
+        }
+        Ok(request)
+    }
+
+    /// Checks the keys that `block` gives, if its filter shows them.
+    fn block_keys(&self, chain: &ChainTable, raw: &Spanned<RawRequest>) -> Checked {
+        let filter = chain.block.filter.as_ref();
+        let Some(keys) = filter.and_then(|it| it.selection.as_ref()?.keys.as_ref()) else {
+            return Ok(());
+        };
+        if let Some(key) = keys.iter().find(|key| !BLOCK_KEYS.contains(&key.as_str())) {
+            let error = self.at(
+                self.span_of(&raw.span(), key),
+                format!("unknown key `{key}`"),
+            );
+            return Err(error.with_help(suggest(key, BLOCK_KEYS.into_iter())));
+        }
+        let has = |key: &str| keys.iter().any(|it| it == key);
+        if !has("parent") || !(has("height") || has("slot")) {
+            let message = "`block` must give `parent`, and `height` or `slot`";
+            return Err(self.at(raw.span(), message).with_help(BLOCK_EXAMPLE));
+        }
+        if !has("height") && chain.has_at_height() {
+            let error = self.at(
+                raw.span(),
+                "`at_height` needs a `block` that gives `height`",
+            );
+            return Err(error.with_help("remove `at_height` for a chain with only slots"));
+        }
+        Ok(())
+    }
+}
+
+/// Whether `request` uses one of these variables.
+fn uses(request: &Request, names: &[&str]) -> bool {
+    let texts = request.templates().into_iter();
+    let mut used = texts.flat_map(|text| template::variables_in(text).unwrap_or_default());
+    used.any(|used| names.contains(&used.split('.').next().unwrap_or_default()))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::AppFile;
+
+    const BLOCK: &str = "block = 'GET /{{ id }} | {parent, height}'";
+
+    #[test]
+    fn a_mistake_in_the_table_is_found_when_the_file_is_loaded() {
+        let with_block = |more: &str| format!("{BLOCK}\n{more}");
+        for (table, expected) in [
+            (String::new(), "missing field `block`"),
+            ("block = 'GET /block'".into(), "does not use `id`"),
+            (
+                "block = 'GET /{{ hash }}'".into(),
+                "unknown variable `hash`",
+            ),
+            ("block = 'rpc b [{{ id }}]'".into(), "a list or an object"),
+            (
+                "block = 'rpc x:/ b [\"{{ id }}\"]'".into(),
+                "unknown port x",
+            ),
+            ("block = 'run b {{ id }}'".into(), "the same for all nodes"),
+            (BLOCK.replace("height", "heigth"), "did you mean height?"),
+            (BLOCK.replace("parent, ", ""), "must give `parent`"),
+            (
+                with_block("at_height = 'GET /1'"),
+                "`height` or `height_hex`",
+            ),
+            (with_block("finalized = -1"), "expected a depth"),
+            (with_block("finalized = 10001"), "at most 10000"),
+            (with_block("finalised = 1"), "finalized"),
+            (
+                with_block("peers = 'GET /{{ id }}'"),
+                "unknown variable `id`",
+            ),
+            (
+                with_block("mine = { request = 'rpc m []', body = '[]' }"),
+                "twice",
+            ),
+            (
+                with_block("[kinds.a]\nchain = { head = 'GET /', block = 'GET /' }"),
+                "all kinds",
+            ),
+        ] {
+            let text = format!("image = 'i'\nports.http = 1\n[chain]\nhead = 'GET /'\n{table}");
+            let error = AppFile::parse("a.toml".as_ref(), &text).unwrap_err();
+            let error = error.render(false);
+            assert!(error.contains(expected), "{expected}: {error}");
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! The chain port of an application file, from its `[chain]` table.
+
+mod headers;
+mod heights;
+mod source;
+
+use std::{sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use trellis_apps::{ChainTable, FileApp};
+use trellis_bootstrap::Application;
+use trellis_chain::{
+    ChainObserverConfig, ChainSource, Head, Owner,
+    http::{HttpAuth, HttpConfig},
+};
+use trellis_domain::{Endpoint, ExternalNode, NodeHandle, NodeInventory, NodeSighting, Origin};
+
+use self::{heights::CountedHeights, source::FileSource};
+use super::{ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainWallets, port::node_at};
+use crate::{StepError, StepResult};
+
+/// The entry of `values` with the addresses of peers outside the cluster.
+const INITIAL_PEERS: &str = "initial_peers";
+/// The port of peers.
+const P2P: &str = "p2p";
+
+/// The chain port of an application file.
+#[derive(Clone)]
+pub struct FileChain {
+    app: FileApp,
+    table: Arc<ChainTable>,
+    /// The depth of final blocks, if no request gives them.
+    depth: Option<u32>,
+    heights: CountedHeights,
+}
+
+impl FileChain {
+    /// The port of `app`; `None` if its file has no `[chain]`.
+    pub fn of(app: &FileApp) -> Option<Self> {
+        let table = Arc::clone(app.file().chain()?);
+        Some(Self {
+            app: app.clone(),
+            depth: table.final_depth(),
+            table,
+            heights: CountedHeights::default(),
+        })
+    }
+
+    /// The first option that a file cannot apply.
+    fn unsupported(&self, options: &ChainOptions) -> Option<&'static str> {
+        let depth = options.security_parameter;
+        let settings = [
+            (
+                !options.resources.is_empty(),
+                "wallet resources in the genesis block",
+            ),
+            (options.sponsor.is_some(), "an account that pays fees"),
+            (options.begins_in.is_some(), "a start time of the chain"),
+            (
+                options.prolonged_bootstrap.is_some(),
+                "a bootstrap period after the download",
+            ),
+            (
+                options.uses_ibd || !options.ibd_peers.is_empty(),
+                "IBD peers",
+            ),
+            (
+                !options.deployment_overrides.is_empty(),
+                "deployment overrides",
+            ),
+            (
+                options.blend_providers.is_some_and(|count| count > 0),
+                "Blend providers",
+            ),
+            (
+                depth.is_some() && self.depth.is_none(),
+                "a security parameter, unless `chain.finalized` is a depth",
+            ),
+            (
+                depth > Some(ChainTable::DEPTH_MAX),
+                "a security parameter above 10000",
+            ),
+            (
+                !options.initial_peers.is_empty() && !self.app.file().uses_value(INITIAL_PEERS),
+                "initial peers, unless a template passes `values.initial_peers` to the node",
+            ),
+        ];
+        let found = settings.into_iter().find(|(is_set, _)| *is_set);
+        found.map(|(_, name)| name)
+    }
+
+    /// The client of a node outside of a cluster. Its first address stands for all ports that it lacks.
+    fn outside(&self, node: &ExternalNode, name: &str) -> StepResult<Arc<dyn ChainSource>> {
+        let no_address = || StepError::new(format!("{name} has no endpoint"));
+        let url = node.endpoints.first().ok_or_else(no_address)?.url();
+        let exposed = url.expose();
+        if !matches!(exposed.scheme(), "http" | "https") {
+            let text = format!("unknown scheme {:?}; use http or https", exposed.scheme());
+            return Err(StepError::new(text));
+        }
+        let listed_in = node.listed_in.clone();
+        let mut sighting = NodeSighting::new(node.name.clone(), Origin::External { listed_in });
+        sighting.endpoints.clone_from(&node.endpoints);
+        sighting.credential.clone_from(&node.credential);
+        for port in self.table.ports() {
+            let mut known = sighting.endpoints.iter();
+            if !known.any(|it| it.name().as_str() == port) {
+                let endpoint = Endpoint::new(port.parse()?, exposed.as_str())?;
+                sighting.endpoints.insert(endpoint);
+            }
+        }
+        let mut inventory = NodeInventory::default();
+        inventory.merge([sighting])?;
+        let source = FileSource::new(self, inventory.node(&node.name)?, name);
+        Ok(Arc::new(source))
+    }
+
+    fn source_of(&self, node: &NodeHandle) -> FileSource {
+        FileSource::new(self, node, node.name().as_str())
+    }
+
+    /// The id of a node on this machine, by the port of its requests.
+    fn loopback_id(&self, node: &NodeHandle) -> Option<String> {
+        let url = node.endpoint(self.table.ports().next()?)?.url().clone();
+        HttpConfig::new("", url, HttpAuth::None).loopback_id()
+    }
+}
+
+impl ChainApp for FileChain {
+    fn deploy(&self, options: &ChainOptions) -> StepResult<Arc<dyn ChainDeployment>> {
+        if let Some(unsupported) = self.unsupported(options) {
+            return Err(StepError::new(format!(
+                "the [chain] table of {} does not support {unsupported}",
+                self.app.name()
+            )));
+        }
+        let mut app = self.app.clone();
+        if !options.initial_peers.is_empty() {
+            app = app.with_value(INITIAL_PEERS, &options.initial_peers);
+        }
+        Ok(Arc::new(Self {
+            app,
+            table: Arc::clone(&self.table),
+            depth: options.security_parameter.or(self.depth),
+            heights: CountedHeights::default(),
+        }))
+    }
+
+    fn public_source(&self, node: &ExternalNode) -> StepResult<Arc<dyn ChainSource>> {
+        self.outside(node, node.name.as_str())
+    }
+
+    fn source_at(&self, config: HttpConfig) -> StepResult<Arc<dyn ChainSource>> {
+        let name = Arc::clone(&config.name);
+        self.outside(&node_at(config)?, &name)
+    }
+
+    fn stalls_after(&self) -> Option<Duration> {
+        (!self.table.has_mine()).then_some(Duration::from_mins(1))
+    }
+
+    fn lacks(&self, feature: ChainFeature) -> Option<String> {
+        let entry = |has: bool, key: &str| {
+            (!has).then(|| format!("its [chain] table has no `{key}`; add that to its file"))
+        };
+        let needs_binding = match feature {
+            ChainFeature::Finality => return entry(self.table.has_finalized(), "finalized"),
+            ChainFeature::Peers => return entry(self.table.has_peers(), "peers"),
+            ChainFeature::Mining => return entry(self.table.has_mine(), "mine"),
+            ChainFeature::Mempool => "mempools",
+            ChainFeature::Dialing | ChainFeature::RefusingPeers => "changes of peers",
+            _ => "wallets and transactions",
+        };
+        Some(format!(
+            "a [chain] table does not describe {needs_binding}; use `I send`, or a binding in Rust"
+        ))
+    }
+}
+
+#[async_trait]
+impl ChainDeployment for FileChain {
+    fn application(&self) -> Arc<dyn Application> {
+        Arc::new(self.app.clone())
+    }
+
+    fn source(&self, node: &NodeHandle) -> StepResult<Arc<dyn ChainSource>> {
+        Ok(Arc::new(self.source_of(node)))
+    }
+
+    fn observer(&self, _: &str) -> ChainObserverConfig {
+        ChainObserverConfig::default()
+    }
+
+    fn peer_address(&self, node: &NodeHandle) -> StepResult<String> {
+        Ok(node.required_endpoint(P2P)?.peer_address().to_string())
+    }
+
+    fn wallets(&self, _: &str) -> Option<Arc<dyn ChainWallets>> {
+        None
+    }
+
+    async fn mine(&self, node: &NodeHandle, blocks: u32, _: &Owner) -> StepResult {
+        Ok(self.source_of(node).mine(blocks).await?)
+    }
+
+    fn mines_on_request(&self) -> bool {
+        self.table.has_mine()
+    }
+
+    async fn chain_info(&self, node: &NodeHandle) -> StepResult<String> {
+        let head = self.source_of(node).head().await?;
+        let last = match head.finalised {
+            Head::NOTHING_FINAL => "nothing final".to_owned(),
+            id => format!("final {id}"),
+        };
+        let (mode, tip, height) = (head.mode, head.tip, head.height);
+        Ok(format!("{mode}, head {tip} (height {height}), {last}"))
+    }
+}

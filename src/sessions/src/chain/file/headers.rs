@@ -1,0 +1,197 @@
+//! The blocks of one node, by its `block` request.
+//!
+//! Recent ones are kept. So a poll requests only new blocks, and a walk that was cancelled continues where it ended.
+
+use std::{
+    collections::HashMap,
+    str::FromStr,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
+};
+
+use trellis_apps::{ChainClient, ChainError, RequestError};
+use trellis_chain::{Block, BlockId, IdError, SourceError, SourceErrorKind, Transaction};
+
+/// The number of headers that are kept, besides those above the final block.
+const KEPT: usize = 512;
+/// How long a longer walk keeps all headers.
+const LONG_WALK_FOR: Duration = Duration::from_secs(10);
+
+pub(super) type Asked<T> = Result<T, SourceError>;
+
+/// A block, with the number that its node gives it.
+pub(super) struct Header {
+    pub(super) block: Block,
+    /// Its height, or its slot if the block has one.
+    pub(super) number: u64,
+}
+
+pub(super) struct Headers {
+    pub(super) node: Arc<str>,
+    pub(super) client: ChainClient,
+    kept_max: usize,
+    kept: Mutex<Kept>,
+}
+
+#[derive(Default)]
+struct Kept {
+    headers: HashMap<BlockId, Arc<Header>>,
+    long_walk: Option<Instant>,
+}
+
+impl Headers {
+    /// `depth` is that of final blocks.
+    pub(super) fn new(node: &str, client: ChainClient, depth: usize) -> Self {
+        Self {
+            node: node.into(),
+            client,
+            kept_max: KEPT + depth,
+            kept: Mutex::default(),
+        }
+    }
+
+    /// The header, if it is kept.
+    pub(super) fn known(&self, id: &BlockId) -> Option<Arc<Header>> {
+        self.kept().headers.get(id).cloned()
+    }
+
+    /// The header, which is then kept; `None` if the node does not know it.
+    pub(super) async fn get(&self, id: BlockId) -> Asked<Option<Arc<Header>>> {
+        if let Some(known) = self.known(&id) {
+            return Ok(Some(known));
+        }
+        let header = self.fetch(id).await?.map(Arc::new);
+        self.kept()
+            .headers
+            .extend(header.clone().map(|it| (id, it)));
+        Ok(header)
+    }
+
+    /// Requests the header.
+    pub(super) async fn fetch(&self, id: BlockId) -> Asked<Option<Header>> {
+        let found = self.client.block(id.as_bytes()).await;
+        let Some(found) = found.map_err(|error| self.error("block", error))? else {
+            return Ok(None);
+        };
+        if !found.has_height && self.client.table().has_at_height() {
+            return Err(self.invalid("block", "it must give `height`, since there is `at_height`"));
+        }
+        let transaction = |id: &String| {
+            Ok(Transaction {
+                id: self.parse("block", id)?,
+                inputs: Vec::new(),
+                outputs: Vec::new(),
+            })
+        };
+        let transactions = found.transactions.as_ref();
+        let transactions =
+            transactions.map(|ids| ids.iter().map(transaction).collect::<Asked<_>>());
+        let parent = found.parent.as_ref().map(|it| self.parse("block", it));
+        let block = Block {
+            slot: (!found.has_height).then_some(found.number),
+            transactions: transactions.transpose()?,
+            ..Block::header(id, parent.transpose()?)
+        };
+        let number = found.number;
+        Ok(Some(Header { block, number }))
+    }
+
+    /// The chain that ends with `top`, newest first, up to the first header that `is_last`, given the length so far.
+    /// It ends earlier with the oldest block that the node serves, and requests no block after the `deadline`.
+    pub(super) async fn walk(
+        &self,
+        top: Arc<Header>,
+        deadline: Option<Instant>,
+        mut is_last: impl FnMut(&Header, usize) -> bool + Send,
+    ) -> Asked<Vec<Arc<Header>>> {
+        let mut last = Arc::clone(&top);
+        let mut chain = vec![top];
+        while !is_last(&last, chain.len())
+            && let Some(id) = last.block.parent
+        {
+            if self.known(&id).is_none() {
+                if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+                    break;
+                }
+                if chain.len() >= self.kept_max {
+                    self.kept().long_walk = Some(Instant::now());
+                }
+            }
+            let parent = match self.get(id).await {
+                Ok(Some(parent)) => parent,
+                // Some nodes answer with an error for a block that they have pruned.
+                Err(error) if !matches!(error.kind, SourceErrorKind::Node { .. }) => {
+                    return Err(error);
+                }
+                Ok(None) | Err(_) => break,
+            };
+            let gap = last.number.checked_sub(parent.number).unwrap_or(0);
+            if gap == 0 || gap > 1 && last.block.slot.is_none() {
+                let (number, below) = (last.number, parent.number);
+                let problem = format!(
+                    "the parent of block {number} has the number {below}; numbers must fall, and only a `slot` may have gaps"
+                );
+                return Err(self.invalid("block", problem));
+            }
+            chain.push(Arc::clone(&parent));
+            last = parent;
+        }
+        Ok(chain)
+    }
+
+    /// Drops the headers that are far below `head`, or above it, if there are too many.
+    pub(super) fn trim(&self, head: &Header) {
+        let mut kept = self.kept();
+        let is_walking = kept
+            .long_walk
+            .is_some_and(|at| at.elapsed() < LONG_WALK_FOR);
+        if kept.headers.len() > 2 * self.kept_max && !is_walking {
+            let distance = |header: &Arc<Header>| header.number.abs_diff(head.number);
+            let mut distances: Vec<u64> = kept.headers.values().map(distance).collect();
+            let (_, limit, _) = distances.select_nth_unstable(self.kept_max);
+            kept.headers.retain(|_, header| distance(header) <= *limit);
+        }
+    }
+
+    /// An id in the result of the `entry` of the table.
+    pub(super) fn parse<T: FromStr<Err = IdError>>(&self, entry: &str, text: &str) -> Asked<T> {
+        let invalid = |error: IdError| self.invalid(entry, error.to_string());
+        text.parse().map_err(invalid)
+    }
+
+    pub(super) fn invalid(&self, entry: &str, problem: impl Into<String>) -> SourceError {
+        self.error(entry, ChainError::Unexpected(problem.into()))
+    }
+
+    pub(super) fn error(&self, entry: &str, error: ChainError) -> SourceError {
+        let kind = match error {
+            ChainError::Request(RequestError::Http(error)) => {
+                SourceErrorKind::Connection(error.into())
+            }
+            ChainError::Request(RequestError::Body(error)) => SourceErrorKind::Body(error.into()),
+            ChainError::Request(RequestError::TimedOut(within)) => {
+                SourceErrorKind::TimedOut { within }
+            }
+            ChainError::RateLimited(retry_after) => SourceErrorKind::RateLimited { retry_after },
+            ChainError::Refused { status, text } => match u16::try_from(status) {
+                Ok(status @ (401 | 403)) => SourceErrorKind::Unauthorised { status },
+                _ => SourceErrorKind::Node {
+                    code: status.into(),
+                    message: text,
+                },
+            },
+            other => SourceErrorKind::Described {
+                problem: readable::in_one_line(&other),
+            },
+        };
+        SourceError {
+            node: Arc::clone(&self.node),
+            call: format!("chain.{entry}"),
+            kind,
+        }
+    }
+
+    fn kept(&self) -> MutexGuard<'_, Kept> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

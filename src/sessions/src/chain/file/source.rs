@@ -1,0 +1,335 @@
+//! [`ChainSource`] for a node that a `[chain]` table describes.
+
+use std::{
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    time::{Duration, Instant},
+};
+
+use async_trait::async_trait;
+use futures::future::{join_all, try_join};
+use trellis_bootstrap::Application as _;
+use trellis_chain::{
+    Block, BlockId, ChainIdentity, ChainSource, Entry, Head, Mode, Peers, SourceError,
+    SourceErrorKind, TxId,
+};
+use trellis_domain::NodeHandle;
+
+use super::{
+    FileChain,
+    headers::{Asked, Header, Headers},
+};
+
+/// The number of recent blocks with which an observation or a comparison begins.
+const RECENT: usize = 128;
+/// A longer way to a known block is fetched in batches, if there is `at_height`.
+const GAP_MAX: u64 = 256;
+/// The length of a walk to a known block, with and without `at_height`.
+const SHORT_WALK_MAX: usize = 2_048;
+const LONG_WALK_MAX: usize = 100_000;
+/// The time for a list of ancestors; the next call continues it.
+const WALK_WITHIN: Duration = Duration::from_millis(500);
+/// A batch is this many runs of blocks, which are fetched at the same time.
+const RUNS: u64 = 16;
+const RUN_LENGTH_MAX: u64 = 64;
+/// The runs get longer after a batch that took less, and shorter after one that took twice as long.
+const BATCH_WITHIN: Duration = Duration::from_millis(200);
+/// A reorg may replace the head before its block is requested.
+const HEAD_ATTEMPTS: usize = 3;
+
+pub(super) struct FileSource {
+    chain: FileChain,
+    node: NodeHandle,
+    headers: Headers,
+    /// The last answer.
+    head: Mutex<Option<Head>>,
+    run_length: AtomicU64,
+}
+
+impl FileSource {
+    pub(super) fn new(chain: &FileChain, node: &NodeHandle, name: &str) -> Self {
+        let client = chain.app.client(node).chain();
+        let client = client.expect("all kinds have the [chain] table of the file");
+        Self {
+            chain: chain.clone(),
+            node: node.clone(),
+            headers: Headers::new(name, client, chain.depth.unwrap_or(0) as usize),
+            head: Mutex::default(),
+            run_length: AtomicU64::new(1),
+        }
+    }
+
+    pub(super) async fn mine(&self, blocks: u32) -> Asked<()> {
+        let mined = self.headers.client.mine(blocks).await;
+        mined.map_err(|error| self.headers.error("mine", error))
+    }
+
+    async fn tip(&self) -> Asked<Arc<Header>> {
+        let headers = &self.headers;
+        let mut text = String::new();
+        for _ in 0..HEAD_ATTEMPTS {
+            let asked = headers.client.head().await;
+            text = asked.map_err(|error| headers.error("head", error))?;
+            if let Some(tip) = headers.get(headers.parse("head", &text)?).await? {
+                return Ok(tip);
+            }
+        }
+        Err(headers.invalid("block", format!("it gives nothing for the head {text}")))
+    }
+
+    async fn at_height(&self, height: u64) -> Asked<Option<BlockId>> {
+        let id = self.headers.client.at_height(height).await;
+        let id = id.map_err(|error| self.headers.error("at_height", error))?;
+        id.map(|id| self.headers.parse("at_height", &id))
+            .transpose()
+    }
+
+    async fn height_of(&self, tip: &Arc<Header>) -> Asked<u64> {
+        if tip.block.slot.is_none() {
+            return Ok(tip.number);
+        }
+        let before = self.last_head().as_ref().map(|head| head.height);
+        let length_max = before.map_or(RECENT, |_| SHORT_WALK_MAX);
+        let heights = &self.chain.heights;
+        let is_last = |it: &Header, length| length >= length_max || heights.contains(&it.block.id);
+        let chain = self.headers.walk(Arc::clone(tip), None, is_last).await?;
+        let oldest = &chain[chain.len() - 1];
+        let lowest = oldest.block.parent.map(|_| before.unwrap_or(oldest.number));
+        Ok(heights.count(&chain, lowest.unwrap_or(0).min(oldest.number)))
+    }
+
+    /// The block `depth` below `tip`, or block 0 of a shorter chain.
+    async fn at_depth(&self, tip: &Arc<Header>, depth: u32) -> Asked<Option<BlockId>> {
+        let can_ask = self.chain.table.has_at_height() && tip.number > depth.into();
+        let length = depth as usize + 1;
+        let only_known = can_ask.then(Instant::now);
+        let is_last = |_: &Header, walked| walked >= length;
+        let chain = self
+            .headers
+            .walk(Arc::clone(tip), only_known, is_last)
+            .await?;
+        let oldest = &chain[chain.len() - 1];
+        if chain.len() == length || oldest.number == 0 {
+            Ok(Some(oldest.block.id))
+        } else if can_ask {
+            // The chain may begin above that height.
+            unless_refused(self.at_height(tip.number - u64::from(depth)).await)
+        } else {
+            Ok(None)
+        }
+    }
+
+    /// The blocks at the heights `first` to `last`, oldest first. Only the last needs a request for its id.
+    async fn run(&self, first: u64, last: u64) -> Asked<Vec<Block>> {
+        let mut blocks = Vec::new();
+        let mut next = self.at_height(last).await?;
+        for height in (first..=last).rev() {
+            let Some(id) = next else { break };
+            let Some(Header { block, number }) = self.headers.fetch(id).await? else {
+                break;
+            };
+            if number != height {
+                let problem = format!("it leads to block {number} for the height {height}");
+                return Err(self.headers.invalid("at_height", problem));
+            }
+            next = block.parent;
+            blocks.push(block);
+        }
+        blocks.reverse();
+        // The chain has changed if the run is incomplete.
+        blocks.truncate(if blocks.len() as u64 > last - first {
+            usize::MAX
+        } else {
+            0
+        });
+        Ok(blocks)
+    }
+
+    fn unsupported<T>(&self, call: &str) -> Asked<T> {
+        Err(SourceError {
+            node: Arc::clone(&self.headers.node),
+            call: call.to_owned(),
+            kind: SourceErrorKind::Described {
+                problem: "the file has no request for it".to_owned(),
+            },
+        })
+    }
+
+    fn last_head(&self) -> MutexGuard<'_, Option<Head>> {
+        self.head.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[async_trait]
+impl ChainSource for FileSource {
+    fn name(&self) -> &str {
+        &self.headers.node
+    }
+
+    async fn identity(&self) -> Asked<ChainIdentity> {
+        let first = match unless_refused(self.at_height(0).await)? {
+            Some(id) => unless_refused(self.headers.fetch(id).await)?,
+            None => None,
+        };
+        // Gateways hide some requests.
+        let described = self.chain.app.identify(&self.node).await.ok();
+        let peer_id = described.and_then(|it| Some(it.peer_id?.to_string()));
+        Ok(ChainIdentity {
+            // A chain without block 0 may take that height for the newest.
+            genesis: first.filter(|it| it.number == 0).map(|it| it.block.id),
+            peer_id: peer_id.or_else(|| self.chain.loopback_id(&self.node)),
+            ..ChainIdentity::default()
+        })
+    }
+
+    async fn head(&self) -> Asked<Head> {
+        let headers = &self.headers;
+        let blocks = async {
+            // Before the head, so that it is not above that.
+            let last = headers.client.finalized().await;
+            let last = last.map_err(|error| headers.error("finalized", error))?;
+            let last = last.map(|id| headers.parse::<BlockId>("finalized", &id));
+            Ok((last.transpose()?, self.tip().await?))
+        };
+        let is_syncing = async {
+            let is_syncing = headers.client.is_syncing().await;
+            is_syncing.map_err(|error| headers.error("syncing", error))
+        };
+        let ((last, tip), is_syncing) = try_join(blocks, is_syncing).await?;
+        let last = match self.chain.depth {
+            Some(depth) => self.at_depth(&tip, depth).await?,
+            None => last,
+        };
+        let head = Head {
+            tip: tip.block.id,
+            height: self.height_of(&tip).await?,
+            finalised: last.unwrap_or(Head::NOTHING_FINAL),
+            mode: if is_syncing {
+                Mode::Bootstrapping
+            } else {
+                Mode::Online
+            },
+        };
+        headers.trim(&tip);
+        Ok(self.last_head().insert(head).clone())
+    }
+
+    async fn ancestors(&self, from: BlockId, until: Option<BlockId>) -> Asked<Vec<BlockId>> {
+        let (headers, mut deadline) = (&self.headers, Instant::now() + WALK_WITHIN);
+        let Some(top) = unless_refused(headers.get(from).await)? else {
+            return Ok(Vec::new());
+        };
+        // A node may forget a block that it has replaced.
+        let mut other = match until {
+            Some(until) => unless_refused(headers.get(until).await)?,
+            None => None,
+        };
+        let has_batches = self.chain.table.has_at_height();
+        let is_far = |other: &Arc<Header>| top.number.saturating_sub(other.number) > GAP_MAX;
+        if has_batches && other.as_ref().is_some_and(is_far) {
+            deadline = Instant::now();
+        }
+        let length_max = match until {
+            None => RECENT,
+            Some(_) if has_batches => SHORT_WALK_MAX,
+            Some(_) => LONG_WALK_MAX,
+        };
+        // If `until` is on another branch, the list ends where that begins.
+        let is_last = |header: &Header, length| {
+            while let Some(higher) = other.take_if(|other| other.number > header.number) {
+                other = higher.block.parent.and_then(|id| headers.known(&id));
+            }
+            let end = other.as_ref().map(|other| other.block.id);
+            length >= length_max || [until, end].contains(&Some(header.block.id))
+        };
+        let chain = headers.walk(top, Some(deadline), is_last).await?;
+        Ok(chain.iter().map(|header| header.block.id).collect())
+    }
+
+    async fn block(&self, id: BlockId) -> Asked<Option<Block>> {
+        Ok(self.headers.get(id).await?.map(|it| it.block.clone()))
+    }
+
+    async fn blocks_after(&self, after: &Entry) -> Asked<Vec<Block>> {
+        if !self.chain.table.has_at_height() {
+            return Ok(Vec::new());
+        }
+        let known = self.last_head().as_ref().map(|head| head.height);
+        let top = match known {
+            Some(top) => top,
+            None => self.head().await?.height,
+        };
+        let length = self.run_length.load(Relaxed);
+        // It stays shorter if the caller does not wait for the batch.
+        self.run_length.store(length.div_ceil(2), Relaxed);
+        let belows = (0..RUNS).map(|run| after.height.saturating_add(run * length));
+        let runs = belows.filter(|below| *below < top);
+        let runs = runs.map(|below| self.run(below + 1, below.saturating_add(length).min(top)));
+        let (runs, begun): (Vec<_>, _) = (runs.collect(), Instant::now());
+        let runs = join_all(runs).await;
+        if begun.elapsed() < BATCH_WITHIN {
+            self.run_length
+                .store(RUN_LENGTH_MAX.min(2 * length), Relaxed);
+        } else if begun.elapsed() < 2 * BATCH_WITHIN {
+            self.run_length.store(length, Relaxed);
+        }
+        let mut blocks = Vec::new();
+        for run in runs {
+            match run {
+                Ok(run) if !run.is_empty() => blocks.extend(run),
+                Err(error) if blocks.is_empty() => return Err(error),
+                _ => break,
+            }
+        }
+        Ok(blocks)
+    }
+
+    async fn lowest_block(&self, head: &Head) -> Asked<Option<Entry>> {
+        let Some(tip) = self.headers.get(head.tip).await? else {
+            return Ok(None);
+        };
+        let mut has_final = head.finalised == Head::NOTHING_FINAL;
+        let is_last = |header: &Header, length| {
+            has_final |= header.block.id == head.finalised;
+            has_final && length >= RECENT || length >= LONG_WALK_MAX
+        };
+        let chain = self.headers.walk(tip, None, is_last).await?;
+        Ok(chain.last().map(|oldest| Entry {
+            height: head.height.saturating_sub(chain.len() as u64 - 1),
+            block: oldest.block.clone(),
+        }))
+    }
+
+    async fn mempool(&self) -> Asked<Vec<TxId>> {
+        self.unsupported("the mempool")
+    }
+
+    async fn submit(&self, _: &str) -> Asked<()> {
+        self.unsupported("submitting a transaction")
+    }
+
+    async fn peers(&self) -> Asked<Peers> {
+        match self.headers.client.peers().await {
+            Ok(Some(count)) => Ok(Peers {
+                count: count.try_into().unwrap_or(usize::MAX),
+                ids: Vec::new(),
+            }),
+            Ok(None) => self.unsupported("chain.peers"),
+            Err(error) => Err(self.headers.error("peers", error)),
+        }
+    }
+
+    async fn connect(&self, _: &str) -> Asked<()> {
+        self.unsupported("connecting to a peer")
+    }
+}
+
+/// `None` if the node answers with an error, as some do for a block that they do not have.
+fn unless_refused<T>(answer: Asked<Option<T>>) -> Asked<Option<T>> {
+    match answer {
+        Err(error) if matches!(error.kind, SourceErrorKind::Node { .. }) => Ok(None),
+        answer => answer,
+    }
+}

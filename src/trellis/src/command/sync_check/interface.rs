@@ -1,0 +1,59 @@
+//! Finds out that nodes have another interface than the one that was chosen.
+
+use std::sync::Arc;
+
+use futures::future::join_all;
+use trellis_chain::{ChainSource, SourceErrorKind};
+
+type Source = Arc<dyn ChainSource>;
+
+/// The shipped applications with different interfaces, each with the option that selects it.
+pub(super) const KNOWN: [(&str, &str); 5] = [
+    ("devchain", "--wire logos"),
+    ("litecoin", "--wire bitcoin"),
+    ("ethereum", "--app ethereum"),
+    ("cometbft", "--app cometbft"),
+    ("substrate", "--app substrate"),
+];
+
+/// The advice, if a local node or most peers have another interface. The first `locals` nodes are the local ones.
+/// `others` makes the clients of all nodes for each option; it is called only if a node refuses the chosen interface.
+pub(super) async fn mismatch(
+    chosen: &[Source],
+    locals: usize,
+    others: impl Fn() -> Vec<(&'static str, Vec<Source>)>,
+) -> Option<String> {
+    let others = &std::cell::LazyCell::new(others);
+    let peers = chosen.len() - locals;
+    let advice = |index: usize| async move {
+        let node = &chosen[index];
+        let error = node.head().await.err().filter(|error| {
+            error.is_answer() && !matches!(error.kind, SourceErrorKind::Unauthorised { .. })
+        })?;
+        let lacks_call = matches!(error.kind, SourceErrorKind::Unsupported);
+        for (option, sources) in &**others {
+            let needs = match sources[index].head().await.map_err(|error| error.kind) {
+                Ok(_) => "",
+                // Bitcoin nodes ask for a password before they read a call.
+                Err(SourceErrorKind::Unauthorised { status: 401 })
+                    if lacks_call && option.ends_with("bitcoin") =>
+                {
+                    ", with a user and a password"
+                }
+                Err(_) => continue,
+            };
+            // It may have been starting.
+            node.head().await.err()?;
+            let (name, call, kind) = (node.name(), &error.call, &error.kind);
+            return Some(format!(
+                "{name} has another interface ({call}: {kind}); use {option}{needs}"
+            ));
+        }
+        None
+    };
+    let mut found = join_all((0..chosen.len()).map(advice)).await;
+    let of_peers: Vec<String> = found.split_off(locals).into_iter().flatten().collect();
+    let is_majority = 2 * of_peers.len() > peers;
+    let of_peers = of_peers.into_iter().filter(|_| is_majority);
+    found.into_iter().flatten().chain(of_peers).next()
+}
