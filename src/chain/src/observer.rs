@@ -13,6 +13,7 @@ mod config;
 mod event;
 mod fetch;
 mod finality;
+mod pruned;
 mod reported;
 mod state;
 

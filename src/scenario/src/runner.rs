@@ -114,6 +114,10 @@ impl Runner {
     /// All failures: those of workloads and expectations, nodes that ended by themselves, panics and alarms in the logs of nodes, and resources that are left.
     pub async fn run(self) -> Result<Report, ScenarioFailed> {
         let Self(mut deployment) = self;
+        if let Some(chain) = &deployment.context.chain {
+            // A workload may replace final blocks, which shows only if they were observed.
+            let _ = chain.now().await;
+        }
         let begun = Instant::now();
         let load = &deployment.scenario.load;
         let mut failures = load.run(&deployment.context).await;

@@ -12,7 +12,7 @@ use std::{
 use futures::future::join_all;
 use tokio::time::timeout;
 
-use super::{config::ChainObserverConfig, fetch::Source, state::ChainState};
+use super::{config::ChainObserverConfig, fetch::Source, pruned::PrunedChain, state::ChainState};
 use crate::{
     graph::{BlockRef, Entry, Graph},
     id::BlockId,
@@ -122,7 +122,7 @@ pub(super) async fn check(
         if promise.judged != Some((head.tip, head.finalised)) {
             // A node that did not serve its blocks would delay each cycle once more.
             let source = Some(&**source).filter(|_| !state.slow.contains(name));
-            checks.push(promise.judge(name, head, &state.graph, source));
+            checks.push(promise.judge(name, head, &state.graph, &state.pruned, source));
         }
     }
     for found in join_all(checks).await.into_iter().flatten() {
@@ -160,13 +160,14 @@ impl Promise {
         name: &Arc<str>,
         head: &Head,
         graph: &Graph,
+        pruned: &PrunedChain,
         source: Option<&dyn ChainSource>,
     ) -> Option<ReplacedFinal> {
         let mut found = None;
         self.is_open = true;
         let work = async {
             if let Some(block) = self.block.clone() {
-                let position = match position_in(graph, &block, head) {
+                let position = match position_in(graph, pruned, &block, head) {
                     Some(position) => position,
                     None => position_on(source?, &block, head).await?,
                 };
@@ -226,7 +227,12 @@ async fn last_final(
 }
 
 /// The position of `head`, as far as the graph shows it.
-fn position_in(graph: &Graph, block: &Entry, head: &Head) -> Option<Position> {
+fn position_in(
+    graph: &Graph,
+    pruned: &PrunedChain,
+    block: &Entry,
+    head: &Head,
+) -> Option<Position> {
     let id = block.block.id;
     let at = |tip: &BlockId, height: u64| {
         let mut chain = graph.chain(tip).skip_while(|it| it.height > height);
@@ -236,7 +242,8 @@ fn position_in(graph: &Graph, block: &Entry, head: &Head) -> Option<Position> {
         .block_ref(&head.tip)
         .map_or(head.height, |it| it.height);
     if height < block.height {
-        let is_beside = at(&id, height).is_some_and(|theirs| theirs != head.tip);
+        let kept = at(&id, height).or_else(|| pruned.below(graph.chain(&id).last()?, height));
+        let is_beside = kept.is_some_and(|theirs| theirs != head.tip);
         return Some(if is_beside {
             Position::Beside(None)
         } else {

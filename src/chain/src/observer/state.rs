@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use super::{event::Reorg, finality::Finality};
+use super::{event::Reorg, finality::Finality, pruned::PrunedChain};
 use crate::{
     agreement::agreed,
     graph::{BlockRef, Entry, Graph},
@@ -33,6 +33,7 @@ pub struct ChainState {
     /// New blocks that no event has reported yet.
     pub(super) discovered: Vec<BlockRef>,
     pub(super) finality: Finality,
+    pub(super) pruned: PrunedChain,
     common_final: Option<BlockRef>,
     ledger: Option<Ledger>,
     inclusions: Inclusions,
@@ -48,6 +49,7 @@ impl ChainState {
             last_batch: None,
             discovered: Vec::new(),
             finality: Finality::default(),
+            pruned: PrunedChain::default(),
             common_final: None,
             ledger: ledger.map(Ledger::new),
             inclusions: Inclusions::default(),
@@ -186,7 +188,11 @@ impl ChainState {
         let chain: HashSet<BlockId> = chain.map(|entry| entry.block.id).collect();
         for entry in self.graph.prune_below(floor) {
             let id = entry.block.id;
-            self.inclusions.prune(&entry, chain.contains(&id));
+            let is_final = chain.contains(&id);
+            if is_final {
+                self.pruned.push(&entry);
+            }
+            self.inclusions.prune(&entry, is_final);
             if let Some(ledger) = &mut self.ledger {
                 ledger.prune(&id);
             }

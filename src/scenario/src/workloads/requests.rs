@@ -85,6 +85,9 @@ impl Requests {
 
     fn parsed_request(&self, file: &AppFile) -> Result<Request, String> {
         let request = file.request(&self.request)?;
+        if self.body.is_some() && request.has_params() {
+            return Err("the parameters are given twice: after the method, and as the body".into());
+        }
         let request = request.with_headers(self.headers.clone());
         Ok(match &self.body {
             Some(body) => request.with_body(body),

@@ -94,7 +94,7 @@ fn the_schemas_accept_our_files_and_refuse_mistakes() {
         (
             "application",
             "chain.head = 'GET /'",
-            "'block' is a required",
+            "{'head': 'GET /'} is not valid",
         ),
         ("scenario", "nodes = 3", "'run_for' is a required property"),
         (

@@ -63,13 +63,14 @@ async fn a_lower_head_keeps_the_promise_until_another_block_comes() {
 
 #[tokio::test(start_paused = true)]
 async fn a_reorg_below_the_graph_replaces_the_final_block() {
-    for own in [900, 902, 1_000] {
+    for own in [0, 1, 900, 902, 1_000] {
         let node = MemoryNode::new("NODE_1");
         node.grow(1_000, 1);
         let observation = Observation::start(from_genesis(), &[&node]);
         assert!(observation.poll().await.graph.lowest().unwrap().height > 700);
         node.follow(&branch(95, own));
-        assert_eq!(replaced(&observation.poll().await), [("NODE_1", 996)]);
+        let expected = Vec::from_iter((own > 0).then_some(("NODE_1", 996)));
+        assert_eq!(replaced(&observation.poll().await), expected);
     }
 }
 

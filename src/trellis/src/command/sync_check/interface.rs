@@ -27,10 +27,12 @@ pub(super) async fn mismatch(
     let peers = chosen.len() - locals;
     let advice = |index: usize| async move {
         let node = &chosen[index];
-        let error = node.head().await.err().filter(|error| {
-            error.is_answer() && !matches!(error.kind, SourceErrorKind::Unauthorised { .. })
-        })?;
+        let error = node.head().await.err()?;
         let lacks_call = matches!(error.kind, SourceErrorKind::Unsupported);
+        let needs_password = matches!(error.kind, SourceErrorKind::Unauthorised { .. });
+        if needs_password || !(lacks_call || error.is_answer()) {
+            return None;
+        }
         for (option, sources) in &**others {
             let needs = match sources[index].head().await.map_err(|error| error.kind) {
                 Ok(_) => "",
