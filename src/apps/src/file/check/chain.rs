@@ -139,7 +139,7 @@ mod tests {
     fn a_mistake_in_the_table_is_found_when_the_file_is_loaded() {
         let with_block = |more: &str| format!("{BLOCK}\n{more}");
         for (table, expected) in [
-            (String::new(), "missing field `block`"),
+            (String::new(), "missing key `block`"),
             ("block = 'GET /block'".into(), "does not use `id`"),
             (
                 "block = 'GET /{{ hash }}'".into(),
