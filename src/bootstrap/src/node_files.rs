@@ -69,10 +69,10 @@ impl NodeFiles {
         overrides: &BTreeMap<String, String>,
     ) -> Result<(), PatchError> {
         let profile = self.provisioning.as_ref().map(|it| it.profile(node));
-        let config = match &profile {
-            Some(profile) if profile.kind.is_some() => profile.config_artifact.as_deref(),
-            _ => self.app.config_artifact(),
-        };
+        let of_kind = profile.as_ref().filter(|profile| profile.kind.is_some());
+        let of_kind = of_kind.and_then(|profile| profile.config_artifact.as_deref());
+        // A binding may choose among several files, which its kinds have too.
+        let config = of_kind.or_else(|| self.app.config_artifact());
         let config = files.iter_mut().find(|file| Some(&*file.path) == config);
         let Some(file) = config else {
             return Err(PatchError::NoConfig {

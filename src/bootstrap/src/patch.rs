@@ -1,13 +1,20 @@
 //! Configuration overrides: a dotted path in a generated YAML or JSON file, and its new value.
 //!
+//! An override replaces the bytes of one value, so that tags, quotes, long numbers and comments stay as they are.
 //! Only existing paths can be overridden; for an unknown path, the error suggests the nearest one.
 
+mod edit;
+mod inline;
+#[cfg(test)]
+mod tests;
+mod tree;
 mod value;
 
 use std::{collections::BTreeMap, path::Path};
 
-use serde_json::Value;
 use thiserror::Error;
+
+use tree::{Kind, Node};
 
 /// An invalid override.
 #[derive(Debug, Error)]
@@ -51,6 +58,8 @@ pub enum PatchError {
 
 /// Applies overrides to the YAML or JSON text of `file`: dotted paths (numbers index lists) and their values.
 ///
+/// The rest of the text is kept, except that an alias of a changed value is replaced by the old value. A value keeps its tag unless the new one has its own.
+///
 /// # Errors
 /// An unknown path or an invalid value.
 pub fn apply_overrides(
@@ -62,40 +71,42 @@ pub fn apply_overrides(
         file: file.to_owned(),
         reason,
     };
-    let mut config: Value =
-        serde_saphyr::from_str(text).map_err(|error| not_yaml(error.to_string()))?;
+    let is_json = Path::new(file).extension() == Some("json".as_ref());
+    let mut text = text.to_owned();
+    let mut root = Node::parse(&text).map_err(not_yaml)?;
     for (path, value) in overrides {
-        let Some(field) = find(&mut config, path) else {
-            return Err(PatchError::UnknownPath {
-                file: file.to_owned(),
-                path: path.clone(),
-                hint: hint(&config, path),
-            });
-        };
-        let key = path.rsplit('.').next().unwrap_or(path);
-        *field = value::read(value, key, field).map_err(|reason| PatchError::BadValue {
+        let bad_value = |reason| PatchError::BadValue {
             path: path.clone(),
             value: value.clone(),
             reason,
-        })?;
+        };
+        text = loop {
+            let Some(trail) = edit::find(&root, path).map_err(not_yaml)? else {
+                return Err(PatchError::UnknownPath {
+                    file: file.to_owned(),
+                    path: path.clone(),
+                    hint: hint(&root, path),
+                });
+            };
+            if let Some(unshared) = edit::unshared(&text, &root, &trail) {
+                text = unshared;
+                root = Node::parse(&text).map_err(not_yaml)?;
+                continue;
+            }
+            let old = trail.last().expect("a trail begins with the root");
+            let key = path.rsplit('.').next().unwrap_or(path);
+            let value = value::as_yaml(value, key, old).map_err(bad_value)?;
+            break edit::replaced(&text, old, &value, is_json).map_err(bad_value)?;
+        };
+        let misfit = |reason| bad_value(format!("it does not fit into {file}: {reason}"));
+        root = Node::parse(&text).map_err(misfit)?;
     }
-    if Path::new(file).extension() == Some("json".as_ref()) {
-        return Ok(format!("{config:#}\n"));
-    }
-    serde_saphyr::to_string(&config).map_err(|error| not_yaml(error.to_string()))
+    Ok(text)
 }
 
-fn find<'a>(config: &'a mut Value, path: &str) -> Option<&'a mut Value> {
-    path.split('.').try_fold(config, |field, key| match field {
-        Value::Object(fields) => fields.get_mut(key),
-        Value::Array(items) => items.get_mut(key.parse::<usize>().ok()?),
-        _ => None,
-    })
-}
-
-fn hint(config: &Value, path: &str) -> String {
+fn hint(root: &Node, path: &str) -> String {
     let mut known = Vec::new();
-    paths(config, "", &mut known);
+    paths(root, "", &mut known);
     let near = known
         .iter()
         .map(|candidate| (strsim::jaro_winkler(candidate, path), candidate))
@@ -106,8 +117,14 @@ fn hint(config: &Value, path: &str) -> String {
     }
 }
 
-fn paths(value: &Value, prefix: &str, known: &mut Vec<String>) {
-    let mut child = |key: &str, value: &Value| {
+fn paths(node: &Node, prefix: &str, known: &mut Vec<String>) {
+    let mut child = |key: &str, value: &Node| {
+        if key == edit::MERGE {
+            for map in edit::merged_maps(value) {
+                paths(map, prefix, known);
+            }
+            return;
+        }
         let path = if prefix.is_empty() {
             key.to_owned()
         } else {
@@ -116,62 +133,17 @@ fn paths(value: &Value, prefix: &str, known: &mut Vec<String>) {
         paths(value, &path, known);
         known.push(path);
     };
-    match value {
-        Value::Object(fields) => fields.iter().for_each(|(key, value)| child(key, value)),
-        Value::Array(items) => {
+    match &node.resolved().kind {
+        Kind::Map(entries) => {
+            for (key, value) in entries {
+                child(key.scalar().unwrap_or_default(), value);
+            }
+        }
+        Kind::List(items) => {
             for (index, value) in items.iter().enumerate() {
                 child(&index.to_string(), value);
             }
         }
         _ => {}
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const CONFIG: &str = "raft:\n  heartbeat_ms: 150\npeers:\n  - id: 1\n  - id: 2\n";
-
-    fn patched(path: &str, value: &str) -> Result<Value, PatchError> {
-        let overrides = BTreeMap::from([(path.to_owned(), value.to_owned())]);
-        apply_overrides("node.yaml", CONFIG, &overrides)
-            .map(|text| serde_saphyr::from_str(&text).unwrap())
-    }
-
-    #[test]
-    fn an_override_replaces_one_value() {
-        let config = patched("raft.heartbeat_ms", "50").unwrap();
-        assert_eq!(config["raft"]["heartbeat_ms"], 50);
-        assert_eq!(config["peers"][1]["id"], 2);
-        let config = patched("peers.1", "{id: 7, tags: [a, b]}").unwrap();
-        assert_eq!(config["peers"][1]["tags"][1], "b");
-    }
-
-    #[test]
-    fn an_unknown_path_names_the_nearest_known_one() {
-        let error = patched("raft.heartbeat", "50").unwrap_err().to_string();
-        assert_eq!(
-            error,
-            r#"node.yaml has no "raft.heartbeat"; the nearest known path is "raft.heartbeat_ms""#
-        );
-        assert!(patched("peers.2.id", "1").is_err());
-        assert!(patched("raft.heartbeat_ms.x", "1").is_err());
-    }
-
-    #[test]
-    fn a_bad_value_is_shown() {
-        let error = patched("raft.heartbeat_ms", "[1").unwrap_err().to_string();
-        assert!(
-            error.starts_with(r#"the value "[1" for "raft.heartbeat_ms" is not valid YAML"#),
-            "{error}"
-        );
-    }
-
-    #[test]
-    fn a_json_file_stays_json() {
-        let overrides = BTreeMap::from([("a.b".to_owned(), "2".to_owned())]);
-        let text = apply_overrides("node.json", r#"{"a": {"b": 1}}"#, &overrides).unwrap();
-        assert_eq!(serde_json::from_str::<Value>(&text).unwrap()["a"]["b"], 2);
     }
 }
