@@ -251,13 +251,20 @@ fn skeleton(text: &str) -> String {
 /// The text as an expression: steps that differ only in their parameters have the same.
 fn phrase(text: &str) -> String {
     let parameter = |found: &regex::Captures<'_>| {
-        let found = &found[0];
+        let found = found.get(0).expect("a match has its whole text");
+        let is_named = text[..found.start()].ends_with("node ");
+        let found = found.as_str();
         match found.chars().next() {
             Some('"') => "{string}",
             Some('0'..='9') if found.contains(' ') => "{duration}",
             Some('0'..='9') => "{int}",
+            // A word in capitals, such as `LGO`, is more often a unit or an acronym than a node.
+            Some('A'..='Z') if !is_named && found.bytes().all(|it| it.is_ascii_uppercase()) => {
+                found
+            }
             _ => "{node}",
         }
+        .to_owned()
     };
     PARAMETER.replace_all(text, parameter).into_owned()
 }

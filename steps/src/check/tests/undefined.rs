@@ -36,6 +36,19 @@ fn many_phrases_are_listed_by_count_with_the_nearest_that_is_defined() {
 }
 
 #[test]
+fn units_and_acronyms_are_not_shown_as_nodes() {
+    let steps = (1..=6).map(|n| {
+        format!(
+            "When a{} CLI pays 5 LGO from NODE_1 to node DB",
+            "h".repeat(n)
+        )
+    });
+    let text = problems(&steps.collect::<Vec<_>>().join("\n"));
+    let phrase = "ah CLI pays {int} LGO from {node} to node {node}";
+    assert!(text.contains(phrase), "{text}");
+}
+
+#[test]
 fn a_node_name_in_lower_case_gets_a_hint() {
     for step in ["When I kill alice", "When I kill node alice"] {
         let text = problems(&format!("Given a cluster of 1 node\n{step}"));
