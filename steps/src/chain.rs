@@ -22,7 +22,7 @@ use cucumber::codegen::submit;
 use trellis_bootstrap::Application;
 use trellis_domain::ExternalNode;
 use trellis_runtime::Cluster;
-use trellis_sessions::chain::{ChainApp, ChainDeployment, ChainSession};
+use trellis_sessions::chain::{ChainApp, ChainDeployment, ChainOptions, ChainSession};
 
 use crate::{Extension, Port, StepResult, Subject, TrellisWorld};
 
@@ -43,8 +43,8 @@ submit!(SUBJECT);
 /// Connects chain steps to an application.
 pub(crate) struct ChainPort(pub(crate) Arc<dyn ChainApp>);
 
-/// The application of the cluster that is about to start.
-struct Deployed(Arc<dyn ChainDeployment>);
+/// The application of the cluster that is about to start, and its options.
+struct Deployed(Arc<dyn ChainDeployment>, ChainOptions);
 
 impl Extension for Deployed {}
 
@@ -63,26 +63,41 @@ impl Port for ChainPort {
     ) -> StepResult<Option<Arc<dyn Application>>> {
         let nodes = world.plan.nodes.clone();
         world.draft.chain.nodes = nodes;
-        if world.draft.chain.joins_existing && world.public_chain.is_none() {
+        let restored = world.draft.restored_chain.take();
+        let restored = restored.filter(|chain| chain.settings.is_some());
+        let mut has_own_chain = world.public_chain.is_none();
+        if world.draft.chain.joins_existing && has_own_chain {
             let peers = world.extension::<PublicPeers>();
             let peers = peers.into_iter().flat_map(|peers| &peers.nodes);
             let known: Vec<ExternalNode> = peers.chain(&world.draft.external).cloned().collect();
-            let existing = self.0.existing_deployment(&known);
-            let existing = world.interruptible(existing).await??;
-            world.draft.chain.existing_deployment = existing;
+            if restored.is_none() || !known.is_empty() {
+                let existing = self.0.existing_deployment(&known);
+                let existing = world.interruptible(existing).await??;
+                has_own_chain = existing.is_none();
+                world.draft.chain.existing_deployment = existing;
+            }
         }
-        let deployment = self.0.deploy(&world.draft.chain)?;
+        let mut options = world.draft.chain.clone();
+        if let Some(restored) = restored.filter(|_| has_own_chain) {
+            world.report(&format!(
+                "the cluster continues {restored} from a snapshot; steps that describe a genesis have no effect on it"
+            ));
+            // A value such as `now_plus_seconds(60)` must not be evaluated again.
+            let overrides = &mut options.deployment_overrides;
+            overrides.retain(|path, value| restored.overrides.get(path) != Some(value));
+            options.existing_deployment = restored.settings;
+        }
+        let deployment = self.0.deploy(&options)?;
         let application = deployment.application();
-        world.add_session(Deployed(deployment));
+        world.add_session(Deployed(deployment, options));
         Ok(Some(application))
     }
 
     fn connect(&self, world: &mut TrellisWorld, cluster: &Cluster) {
         let deployed = world.session::<Deployed>(SUBJECT.name);
-        let Deployed(deployment) = deployed.expect("the cluster runs this application");
-        let deployment = Arc::clone(deployment);
+        let Deployed(deployment, options) = deployed.expect("the cluster runs this application");
+        let (deployment, options) = (Arc::clone(deployment), options.clone());
         let wallets = std::mem::take(&mut world.draft.wallets);
-        let options = world.draft.chain.clone();
         let session = ChainSession::new(deployment, cluster.clone(), options, wallets);
         world.add_session(session);
         world.add_session(ChainRecords::default());

@@ -21,6 +21,7 @@ mod placeholders;
 mod plan;
 mod problem;
 mod selection;
+mod snapshots;
 mod sources;
 mod subjects;
 #[cfg(test)]
@@ -41,6 +42,7 @@ pub(crate) use convert::converted;
 pub(crate) use definitions::collection_of;
 pub use problem::Problem;
 pub use selection::{Selection, SelectionError, TagFilter};
+pub(crate) use snapshots::SnapshotStore;
 
 use load::load;
 use plan::{Lookup, plan};
@@ -117,6 +119,16 @@ pub fn check(
     selection: &Selection,
     facts: &SuiteFacts,
 ) -> Result<SuiteCheck, SelectionError> {
+    check_with(root, selection, facts, SnapshotStore::default())
+}
+
+/// Like [`check`], for a run that keeps its snapshots in `snapshots`.
+pub(crate) fn check_with(
+    root: &Path,
+    selection: &Selection,
+    facts: &SuiteFacts,
+    mut snapshots: SnapshotStore,
+) -> Result<SuiteCheck, SelectionError> {
     let mut problems = Problems::default();
     let mut lookup = Lookup::default();
     let mut result = SuiteCheck::default();
@@ -130,6 +142,7 @@ pub fn check(
         };
         for target in ScenarioRef::all(&loaded.feature) {
             let plan = plan(&loaded, target, facts, &mut lookup, &mut problems);
+            snapshots.check((&loaded, target), &plan, facts, &mut problems);
             result.plans.insert(target.key(), plan);
             result.steps += target.scenario.steps.len();
         }

@@ -33,7 +33,13 @@ pub(crate) fn run_step(world: &mut TrellisWorld, context: Context) -> LocalBoxFu
     }
     let found = STEPS.find(step).ok().flatten();
     let (function, ..) = found.expect("the runner found the step before");
-    function(world, context)
+    async move {
+        function(world, context).await;
+        if let Err(error) = world.confirm_restored().await {
+            panic!("{error}");
+        }
+    }
+    .boxed_local()
 }
 
 impl TrellisWorld {
@@ -54,6 +60,7 @@ impl TrellisWorld {
                 let text = panic.downcast_ref::<String>().map(String::as_str);
                 StepError::new(text.unwrap_or("it panicked")).within(&step.value)
             })?;
+            self.confirm_restored().await?;
         }
         Ok(())
     }

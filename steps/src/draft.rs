@@ -12,7 +12,7 @@ use trellis_domain::{
 };
 use trellis_sessions::chain::{ChainOptions, WalletRegistry};
 
-use crate::StepError;
+use crate::{StepError, snapshots::Chain};
 
 /// The error for two attached clusters.
 pub(crate) const TWO_CLUSTERS: &str = "the scenario is already attached to a cluster; list the nodes of another one as external nodes";
@@ -24,7 +24,7 @@ pub(crate) const MANAGED_AND_ATTACHED: &str = "managed nodes cannot be combined 
 pub struct Draft {
     /// The application, if the scenario names one.
     pub app: Option<AppName>,
-    /// The maximum number of managed nodes.
+    /// The declared number of managed nodes, which is not a limit.
     pub capacity: Option<usize>,
     /// Nodes get only the peers that the scenario names for them.
     pub only_named_peers: bool,
@@ -62,6 +62,8 @@ pub struct Draft {
     pub save_when_stopping: Option<String>,
     /// The snapshot that new nodes start with: its label and its node.
     pub begin_from: Option<(String, NodeName)>,
+    /// The chain of that snapshot, while the cluster starts from it.
+    pub(crate) restored_chain: Option<Chain>,
     /// The readiness policy, if the scenario sets one.
     pub readiness: Option<ReadinessPolicy>,
     /// The readiness deadline, if the scenario sets one.
@@ -104,7 +106,6 @@ impl Draft {
             kinds: NodeKinds::new(),
             connections: BTreeMap::new(),
             wallets: WalletRegistry::default(),
-            begin_from: None,
             described: None,
             ..self
         }
@@ -159,19 +160,5 @@ impl Draft {
             unknown_identity: self.unknown_identity,
             ..defaults
         })
-    }
-}
-
-/// Checks that `capacity` has room for the node `new` in addition to `present` managed nodes.
-pub(crate) fn check_capacity(
-    capacity: Option<usize>,
-    present: usize,
-    new: &NodeName,
-) -> Result<(), StepError> {
-    match capacity {
-        Some(capacity) if present >= capacity => Err(StepError::new(format!(
-            "cannot start {new}: the cluster has a capacity of {capacity} nodes and {present} are in use"
-        ))),
-        _ => Ok(()),
     }
 }

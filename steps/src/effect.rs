@@ -54,7 +54,7 @@ pub enum Effect {
     Uses(AppName),
     /// The cluster begins with these managed nodes.
     Founds(Vec<NodeName>),
-    /// The cluster may have this many nodes, which start on demand.
+    /// A new cluster, whose nodes start on demand. The number is not a limit.
     Capacity(usize),
     /// Configures this node, which a later step must start.
     Configures(NodeName),

@@ -27,6 +27,7 @@ mod random;
 mod roles;
 mod scenario;
 mod serial;
+mod snapshots;
 mod sources;
 mod subject;
 mod suite;

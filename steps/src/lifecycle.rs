@@ -10,9 +10,9 @@ use trellis_sessions::Probes;
 use crate::{
     Draft, Evidence, Needs, NodeRef, StepError, StepResult, TrellisWorld, Verdict, Within,
     chain::await_online,
-    draft::check_capacity,
     effect::{Effect, StepArguments},
     effects,
+    snapshots::SnapshotName,
 };
 
 /// The phrases that also accept the node of a dependency.
@@ -61,10 +61,13 @@ effects! {
     "I restart all nodes" => |_| Ok(vec![Effect::DoesToAll(Operation::Restart)]),
     "I restart all nodes one after the other" => |_| Ok(vec![Effect::DoesToAll(Operation::Restart)]),
     "I create a snapshot {string} of {node}" => |step| step.does(Operation::SaveData, 1),
-    "I restore {node} from snapshot {string} of {node}" => |step| Ok(vec![
-        Effect::Does(Operation::RestoreData, step.get(0)?),
-        Effect::Mentions(step.get(2)?),
-    ]),
+    "I restore {node} from snapshot {string} of {node}" => |step| {
+        let mut effects = step.does(Operation::RestoreData, 0)?;
+        let source: NodeRef = step.get(2)?;
+        // A name may be that of a node of another cluster.
+        effects.extend(source.name().is_none().then_some(Effect::Mentions(source)));
+        Ok(effects)
+    },
 }
 
 /// Starts a node and waits until it is ready. A stopped node keeps its data and peers; a new one joins the cluster, or founds it. Fails if the node is already running, exits, or misses the readiness deadline (30 seconds by default).
@@ -100,7 +103,6 @@ async fn start_or_join(cluster: &Cluster, draft: &Draft, node: &ManagedNode) -> 
 
 /// Starts new or stopped nodes, each after its peers, and waits until all are ready. Boots the cluster if there is none.
 pub async fn start_nodes(world: &mut TrellisWorld, names: &[NodeName]) -> StepResult {
-    check_room(world, names)?;
     let Some(cluster) = world.cluster.clone() else {
         return world.boot(names.to_vec()).await;
     };
@@ -108,6 +110,12 @@ pub async fn start_nodes(world: &mut TrellisWorld, names: &[NodeName]) -> StepRe
     let known: Vec<NodeName> = present.nodes().map(|node| node.name().clone()).collect();
     let nodes = names.iter().map(|name| world.draft.node(name.clone()));
     let nodes: Vec<ManagedNode> = nodes.collect();
+    let is_new = |name: &&NodeName| cluster.node(name).is_err();
+    let new: Vec<NodeName> = names.iter().filter(is_new).cloned().collect();
+    let snapshot = world.initial_snapshot().filter(|_| !new.is_empty());
+    if let Some(snapshot) = &snapshot {
+        world.provide_snapshot(snapshot).await?;
+    }
     for wave in start_waves(&nodes, &known)? {
         let starts = wave
             .into_iter()
@@ -115,33 +123,30 @@ pub async fn start_nodes(world: &mut TrellisWorld, names: &[NodeName]) -> StepRe
         let starts = futures::future::try_join_all(starts);
         world.interruptible(starts).await??;
     }
-    Ok(())
-}
-
-/// Checks that the capacity of the cluster has room for the new nodes among `names`.
-pub(crate) fn check_room(world: &TrellisWorld, names: &[NodeName]) -> StepResult {
-    let cluster = world.cluster.as_ref();
-    let present = cluster.map_or(0, |cluster| managed_nodes(cluster, |_| true).len());
-    let is_new = |name: &&NodeName| cluster.is_none_or(|cluster| cluster.node(name).is_err());
-    for (earlier, name) in names.iter().filter(is_new).enumerate() {
-        check_capacity(world.draft.capacity, present + earlier, name)?;
+    if let Some(snapshot) = &snapshot {
+        world.note_restored(snapshot, &new);
     }
     Ok(())
 }
 
-/// Saves the data of all managed nodes under `label`, while all of them are down.
+/// Takes a snapshot of all managed nodes, while all of them are down.
 pub(crate) async fn save_all(world: &TrellisWorld, label: &str) -> StepResult {
-    let cluster = world.cluster()?;
-    let running = managed_nodes(cluster, |state| !state.is_down());
-    cluster.on_all(&running, stop_one).await?;
-    save_data(cluster, &managed_nodes(cluster, |_| true), label).await?;
-    start_again(world, &running).await
+    save_nodes(world, label, &managed_nodes(world.cluster()?, |_| true)).await
 }
 
-async fn save_data(cluster: &Cluster, nodes: &[NodeName], label: &str) -> StepResult {
-    let save = async |cluster: Cluster, node: NodeName| cluster.save_data(&node, label).await;
-    cluster.on_all(nodes, save).await?;
-    Ok(())
+/// Takes a snapshot of each of `nodes`. Those that are up are stopped meanwhile, since a copy of their data could be inconsistent.
+pub(crate) async fn save_nodes(
+    world: &TrellisWorld,
+    label: &str,
+    nodes: &[NodeName],
+) -> StepResult {
+    let cluster = world.cluster()?;
+    let is_up = |node: &&NodeName| cluster.node(node).is_ok_and(|node| !node.state.is_down());
+    let up: Vec<NodeName> = nodes.iter().filter(is_up).cloned().collect();
+    let heads = world.heads(&up).await?;
+    cluster.on_all(&up, stop_one).await?;
+    world.save_stopped(label, nodes, &heads).await?;
+    start_again(world, &up).await
 }
 
 /// Starts nodes that are down, concurrently.
@@ -155,11 +160,13 @@ async fn start_again(world: &TrellisWorld, nodes: &[NodeName]) -> StepResult {
 /// Stops nodes at the same time, and saves their data if the scenario requires that.
 async fn stop_nodes(world: &TrellisWorld, nodes: &[NodeName]) -> StepResult {
     let cluster = world.cluster()?;
+    let Some(label) = &world.draft.save_when_stopping else {
+        cluster.on_all(nodes, stop_one).await?;
+        return Ok(());
+    };
+    let heads = world.heads(nodes).await?;
     cluster.on_all(nodes, stop_one).await?;
-    if let Some(label) = &world.draft.save_when_stopping {
-        save_data(cluster, nodes, label).await?;
-    }
-    Ok(())
+    world.save_stopped(label, nodes, &heads).await
 }
 
 /// Stops a node gracefully and waits for its exit; after 5 seconds, or the time in `stop` of its file, it is killed. Fails if the node is already down. Like the other steps on one node, it also accepts the node of an application in `needs`, such as `DB`.
@@ -272,24 +279,14 @@ async fn rolling_restart(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Copies the data folder of a node under a label, which replaces an earlier copy of the same node and label. A node that is not down is stopped before and started again after.
+/// Takes a [snapshot](../how-to/snapshots.md) of the data folder of a node, which replaces an earlier one of the same node and label. A node that is not down is stopped before and started again after.
 #[when(expr = "I create a snapshot {string} of {node}")]
-async fn save(world: &mut TrellisWorld, label: String, node: NodeRef) -> StepResult {
+pub(crate) async fn save(world: &mut TrellisWorld, label: String, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
-    let cluster = world.cluster()?;
-    // A copy of the data of a running node could be inconsistent.
-    let was_up = !cluster.node(&name)?.state.is_down();
-    if was_up {
-        cluster.stop(&name).await?;
-    }
-    cluster.save_data(&name, &label).await?;
-    if was_up {
-        world.interruptible(cluster.start(&name)).await??;
-    }
-    Ok(())
+    save_nodes(world, &label, &[name]).await
 }
 
-/// Replaces the data folder of the first node with the snapshot of the second one. The first node must be down and stays down. The error for an unknown label lists the known ones.
+/// Replaces the data folder of the first node with the [snapshot](../how-to/snapshots.md) of the second one. The first node must be down and stays down. A snapshot of another chain is refused. The step that starts the node fails if it then lacks the last block of the snapshot.
 #[when(expr = "I restore {node} from snapshot {string} of {node}")]
 async fn restore(
     world: &mut TrellisWorld,
@@ -298,11 +295,14 @@ async fn restore(
     source: NodeRef,
 ) -> StepResult {
     let name = world.resolve(&node).await?;
-    let source = world.resolve(&source).await?;
-    Ok(world
-        .cluster()?
-        .restore_data(&name, &label, &source)
-        .await?)
+    let node = match source.name() {
+        // It was a node of another cluster.
+        Some(source) if world.cluster()?.node(source).is_err() => source.clone(),
+        _ => world.resolve(&source).await?,
+    };
+    world
+        .restore_snapshot(&name, &SnapshotName { label, node })
+        .await
 }
 
 /// Fails unless the node runs at this moment, and answers a readiness probe within 10 seconds, even with "not ready"; a probe that is a command must succeed. An application whose probes do not ask the node, such as `log` and `port`, cannot show that it hangs. A node whose readiness was not awaited is starting, and fails it.

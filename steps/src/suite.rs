@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
+    path::PathBuf,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicU64, Ordering},
@@ -63,6 +64,8 @@ pub(crate) struct Suite {
     pub(crate) plans: HashMap<ScenarioKey, ScenarioPlan>,
     /// The settings of the run, with named clusters and external nodes.
     pub(crate) settings: Arc<Settings>,
+    /// The folder for snapshots that outlive the run.
+    pub(crate) snapshots: Option<PathBuf>,
     /// The seed of random faults.
     pub(crate) seed: u64,
     /// Counts clusters, so that each has its own network.

@@ -28,7 +28,7 @@ use trellis_sessions::{
 
 use crate::{
     Draft, Extension, Needs, ScenarioPlan, StepError, StepResult, Suite, SuiteApp, chain,
-    extension::Extensions, kv, serial::SerialGuard, subject::unsupported,
+    extension::Extensions, kv, serial::SerialGuard, snapshots::Snapshots, subject::unsupported,
 };
 
 pub(crate) use boot::describe_nodes;
@@ -55,6 +55,7 @@ pub struct TrellisWorld {
     pub(crate) public_chain: Option<Box<Self>>,
     /// Starts that no step awaited so far.
     pub(crate) starting: Vec<(NodeName, JoinHandle<StepResult>)>,
+    pub(crate) snapshots: Snapshots,
     /// How long the current step has waited for nodes to have their roles.
     pub(crate) role_wait: watch::Sender<Duration>,
     /// The number of steps of the feature that have begun.
@@ -107,6 +108,7 @@ impl TrellisWorld {
             owned: None,
             public_chain: None,
             starting: Vec::new(),
+            snapshots: Snapshots::default(),
             role_wait: watch::Sender::default(),
             steps_begun: 0,
             sessions: Extensions::default(),

@@ -3,6 +3,7 @@
 use std::{
     collections::BTreeMap,
     fmt,
+    fs::File,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -10,12 +11,14 @@ use std::{
 
 use async_trait::async_trait;
 use cfgsync_core::ArtifactFile;
-use trellis_domain::{CapabilitySet, EndpointName, NodeName, OwnedNode, Permit};
+use trellis_domain::{CapabilitySet, EndpointName, NodeName, Operation, OwnedNode, Permit};
 
 use crate::{
     AbandonedRun, Address, DiskChange, FaultSupport, NetworkControl, NodeAction, NodeCommand,
     NodeOperations, NodePort, PortSpec, ProviderError, ReapError, ReapReport, RunLedger, Shutdown,
 };
+
+const CONFINED: &str = "this backend keeps a snapshot only for the cluster that took it";
 
 /// Creates clusters of owned nodes on one kind of backend.
 #[async_trait]
@@ -34,6 +37,11 @@ pub trait Deployer: Send + Sync + 'static {
     /// How the harness reaches the ports of its nodes.
     fn port_access(&self) -> PortAccess {
         PortAccess::Proxy
+    }
+
+    /// Whether its clusters implement [`NodeControl::export_data`] and [`NodeControl::import_data`].
+    fn exports_data(&self) -> bool {
+        false
     }
 
     /// Checks that the backend can be used, before the first scenario starts.
@@ -243,6 +251,32 @@ pub trait NodeControl: NodeOperations {
     /// A cluster that was not opened by a deployer [for disk faults](Deployer::with_faults), or a size below the data of the node.
     async fn change_disk(&self, permit: &Permit, _change: DiskChange) -> Result<(), ProviderError> {
         Err(self.unsupported(permit))
+    }
+
+    /// Appends the data that `source` saved as `label` to `archive`, in the tar format.
+    ///
+    /// # Errors
+    /// An unknown copy, a failed write, or a backend whose copies cannot leave their cluster.
+    async fn export_data(
+        &self,
+        _label: &str,
+        source: &NodeName,
+        _archive: File,
+    ) -> Result<(), ProviderError> {
+        Err(NodeAction::Operate(Operation::SaveData).failed(source, CONFINED))
+    }
+
+    /// Reads such an archive from its current position, as the data that `source` saved as `label`.
+    ///
+    /// # Errors
+    /// An invalid archive, a failed write, or a backend whose copies cannot leave their cluster.
+    async fn import_data(
+        &self,
+        _label: &str,
+        source: &NodeName,
+        _archive: File,
+    ) -> Result<(), ProviderError> {
+        Err(NodeAction::Operate(Operation::RestoreData).failed(source, CONFINED))
     }
 
     /// Stops all nodes and keeps their files; nothing can be started afterwards. When it returns, the logs are complete, and [`NodeControl::exited`] returns at once for nodes that had ended by themselves.

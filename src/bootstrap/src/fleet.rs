@@ -3,6 +3,7 @@
 //! Every node registers with the cluster's cfgsync registry. Its files are made from all registrations, and the backend writes them.
 
 mod provision;
+mod saved_data;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,6 +26,8 @@ use crate::{
     node_files::{NodeFiles, NodeRecord},
 };
 
+pub use saved_data::{InitOutputs, SavedData};
+
 /// The number of nodes that are placed concurrently.
 const PLACEMENTS_MAX: usize = 16;
 
@@ -44,6 +47,8 @@ pub struct Fleet {
     registry: Registry<NodeFiles>,
     /// Held from reading a registration to replacing it.
     changes: Mutex<()>,
+    /// The outputs that belong to the saved data of other clusters, by label and node.
+    imported: Mutex<BTreeMap<(String, NodeName), InitOutputs>>,
 }
 
 impl Fleet {
@@ -70,6 +75,7 @@ impl Fleet {
             init_within,
             registry: Registry::new(NodeFiles::new(app)),
             changes: Mutex::default(),
+            imported: Mutex::default(),
         })
     }
 
@@ -296,8 +302,12 @@ impl Fleet {
     }
 
     fn change(&self) -> MutexGuard<'_, ()> {
-        self.changes.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.changes)
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The addresses of a node as endpoints.

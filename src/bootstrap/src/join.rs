@@ -1,6 +1,6 @@
 //! Adds a managed node to a running cluster, with the same steps as `orchestrator`.
 
-use trellis_domain::{ManagedNode, NodeHandle, NodeName, NodeState, Operation, OptIns, Permit};
+use trellis_domain::{ManagedNode, NodeHandle, NodeName, Operation, OptIns, Permit};
 
 use crate::{
     BootstrapError, Fleet, InitStage, PlannedOperation, ReadinessBarrier,
@@ -64,10 +64,8 @@ pub async fn join(request: JoinRequest<'_>) -> Result<NodeHandle, BootstrapError
 /// Initialises the data of the node, unless it begins with saved data.
 async fn initialize(request: &JoinRequest<'_>) -> Result<(), BootstrapError> {
     let (fleet, name) = (request.fleet, &request.node.name);
-    if let Some((_, source)) = request.data {
-        if let Some(provisioning) = fleet.provisioning() {
-            provisioning.inherit(name, source);
-        }
+    if let Some((label, source)) = request.data {
+        fleet.inherit(name, label, source);
         return Ok(());
     }
     fleet
@@ -78,13 +76,9 @@ async fn initialize(request: &JoinRequest<'_>) -> Result<(), BootstrapError> {
 
 async fn start(request: &JoinRequest<'_>) -> Result<NodeHandle, BootstrapError> {
     let (fleet, node, inventory) = (request.fleet, request.node, request.barrier.inventory);
-    if let Some((label, source)) = request.data {
-        // Data can be replaced only while the node has no process.
-        inventory.update(|nodes| nodes.set_state(&node.name, NodeState::Stopped))?;
-        let placed = inventory.node(&node.name)?;
-        let permit = Permit::check(&placed, Operation::RestoreData, request.opt_ins)?;
-        let control = fleet.control();
-        control.restore_data(&permit, label, source).await?;
+    if let Some(data) = request.data {
+        let restored = fleet.begin_with(&node.name, data, inventory, request.opt_ins);
+        restored.await?;
     }
     let instance = fleet.launch(&node.name).await?;
     inventory.started(&node.name, instance)?;

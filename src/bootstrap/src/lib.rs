@@ -50,7 +50,7 @@ pub use deployer::{
 pub use discovery::Missing;
 pub use error::BootstrapError;
 pub use faults::{DiskChange, FaultSupport};
-pub use fleet::Fleet;
+pub use fleet::{Fleet, InitOutputs, SavedData};
 pub use init::{InitOutcome, InitRunner};
 pub use join::{JoinRequest, join};
 pub use ledger::{
@@ -58,7 +58,7 @@ pub use ledger::{
 };
 pub use node_operations::NodeOperations;
 pub use open_files::{inherited_open_files, raise_open_files};
-pub use orchestrator::{BootstrapRequest, Bootstrapped, bootstrap};
+pub use orchestrator::{BootstrapRequest, Bootstrapped, bootstrap, bootstrap_with_data};
 pub use patch::{PatchError, apply_overrides};
 pub use preflight::{PlannedOperation, PlannedRefusal, ValidationError};
 pub use progress::{Progress, Silent};

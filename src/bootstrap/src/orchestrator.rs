@@ -26,8 +26,8 @@ use trellis_domain::{
 
 use crate::{
     Application, AttachProvider, BootstrapError, ClusterRequest, Deployer, Fleet, InitStage,
-    MissingNode, NodeOperations, PlannedOperation, Progress, ReadinessBarrier, SharedInventory,
-    UnknownField, discovery,
+    MissingNode, NodeOperations, PlannedOperation, Progress, ReadinessBarrier, SavedData,
+    SharedInventory, UnknownField, discovery,
     identity::{BorrowedNode, identify_borrowed},
     is_disk_full, log_file,
     peers::borrowed_peers,
@@ -83,6 +83,17 @@ pub struct Bootstrapped {
 /// # Cancel safety
 /// Cancel the token of the request instead of dropping the future: a dropped start kills its processes but leaves their folders for `trellis clean`.
 pub async fn bootstrap(request: BootstrapRequest) -> Result<Bootstrapped, BootstrapError> {
+    bootstrap_with_data(request, None).await
+}
+
+/// Like [`bootstrap`]. Each managed node begins with `data` instead of its initialisation.
+///
+/// # Errors
+/// See [`bootstrap`]; also a backend that cannot import data.
+pub async fn bootstrap_with_data(
+    request: BootstrapRequest,
+    data: Option<SavedData>,
+) -> Result<Bootstrapped, BootstrapError> {
     let opening = Mutex::new(());
     let cancelled = async || {
         request.cancel.cancelled().await;
@@ -92,6 +103,7 @@ pub async fn bootstrap(request: BootstrapRequest) -> Result<Bootstrapped, Bootst
     for number in 1.. {
         let mut attempt = Attempt {
             request: &request,
+            data: data.as_ref(),
             number,
             opening: &opening,
             fleet: None,
@@ -137,6 +149,7 @@ pub(crate) fn taken_port(error: &BootstrapError) -> Option<(&NodeName, u16)> {
 /// One attempt to start the cluster. The fleet is separate from the running steps, so that they can be dropped and it can still be removed.
 struct Attempt<'a> {
     request: &'a BootstrapRequest,
+    data: Option<&'a SavedData>,
     number: u32,
     /// Held while the backend opens the cluster.
     opening: &'a Mutex<()>,
@@ -270,10 +283,15 @@ impl Attempt<'_> {
         let waves = start_waves(&managed, &known)?;
         let last = waves.len().saturating_sub(1);
         let names: Vec<NodeName> = managed.iter().map(|node| node.name.clone()).collect();
-        since += initialize_all(fleet, &names, InitStage::BeforeConfiguration).await?;
+        since += match self.data {
+            Some(data) => self.restore_all(fleet, inventory, &names, data).await?,
+            None => initialize_all(fleet, &names, InitStage::BeforeConfiguration).await?,
+        };
         for (position, wave) in waves.iter().enumerate() {
             let names: Vec<NodeName> = wave.iter().map(|node| node.name.clone()).collect();
-            since += initialize_all(fleet, &names, InitStage::BeforeStart).await?;
+            if self.data.is_none() {
+                since += initialize_all(fleet, &names, InitStage::BeforeStart).await?;
+            }
             let deadline = since + self.request.spec.ready_within;
             let launches = launch_all(fleet, inventory, &names);
             // A node that is not started by the deadline is not ready, which the barrier reports.
@@ -290,6 +308,24 @@ impl Attempt<'_> {
             }
         }
         Ok(since)
+    }
+
+    /// Gives placed nodes the data of another cluster. Returns the time that it took.
+    async fn restore_all(
+        &self,
+        fleet: &Fleet,
+        inventory: &SharedInventory,
+        nodes: &[NodeName],
+        data: &SavedData,
+    ) -> Result<Duration, BootstrapError> {
+        let (begun, opt_ins) = (Instant::now(), &self.request.spec.opt_ins);
+        fleet.import(data).await?;
+        for node in nodes {
+            fleet.inherit(node, &data.label, &data.source);
+            let copy = (data.label.as_str(), &data.source);
+            fleet.begin_with(node, copy, inventory, opt_ins).await?;
+        }
+        Ok(begun.elapsed())
     }
 
     fn barrier<'a>(&'a self, inventory: &'a SharedInventory) -> ReadinessBarrier<'a> {

@@ -6,8 +6,8 @@ use async_trait::async_trait;
 use trellis_domain::{KindName, NodeHandle, NodeName};
 
 use crate::{
-    Application, ArtifactFile, BootstrapError, DynError, InitRunner, LogAlarms, NodePlan, PeerPlan,
-    PortSpec, SharedInventory, Shutdown,
+    Application, ArtifactFile, BootstrapError, DynError, InitOutputs, InitRunner, LogAlarms,
+    NodePlan, PeerPlan, PortSpec, SharedInventory, Shutdown,
 };
 
 /// The part of an [`Application`](crate::Application) that keeps state for one cluster.
@@ -50,6 +50,17 @@ pub trait Provisioning: Send + Sync + 'static {
 
     /// Called instead of [`Provisioning::initialize`] for a node that begins with the saved data of `source`.
     fn inherit(&self, node: &NodeName, source: &NodeName);
+
+    /// The named outputs of the initialisation of `node`, which belong to its data.
+    fn outputs(&self, node: &NodeName) -> InitOutputs {
+        let _ = node;
+        InitOutputs::new()
+    }
+
+    /// Like [`Provisioning::inherit`], for the data of another cluster, which was set up there.
+    fn inherit_outputs(&self, node: &NodeName, outputs: &InitOutputs) {
+        let _ = (node, outputs);
+    }
 
     /// The files for the data folder of a configured node, before its first start.
     ///

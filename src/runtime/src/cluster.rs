@@ -11,8 +11,8 @@ use tokio::time::Instant;
 use tracing::warn;
 use trellis_bootstrap::{
     Application, BootstrapError, BootstrapRequest, Fleet, MissingNode, NodeOperations,
-    PlannedOperation, Progress, ProviderError, ReadinessBarrier, SharedInventory, UnknownField,
-    assign_kind, bootstrap,
+    PlannedOperation, Progress, ProviderError, ReadinessBarrier, SavedData, SharedInventory,
+    UnknownField, assign_kind, bootstrap_with_data,
 };
 use trellis_domain::{
     Evidence, NodeHandle, NodeKinds, NodeName, NodeState, Operation, Permit, ReadinessPolicy,
@@ -65,14 +65,15 @@ impl Cluster {
     /// Starts the nodes of `request` and waits until they are ready.
     ///
     /// # Errors
-    /// See [`bootstrap`]. A failed start is cleaned up.
+    /// See [`bootstrap`](trellis_bootstrap::bootstrap). A failed start is cleaned up.
     pub async fn boot(request: BootstrapRequest, journal: Journal) -> Result<Self, BootstrapError> {
-        Self::boot_with_kinds(request, &NodeKinds::new(), journal).await
+        Self::boot_with_kinds(request, &NodeKinds::new(), None, journal).await
     }
 
     pub(crate) async fn boot_with_kinds(
         mut request: BootstrapRequest,
         kinds: &NodeKinds,
+        data: Option<SavedData>,
         journal: Journal,
     ) -> Result<Self, BootstrapError> {
         let access = request.deployer.port_access();
@@ -98,7 +99,7 @@ impl Cluster {
         if !spec.sources.managed().is_empty() {
             tasks.spawn("logs", logs.clone().follow(journal.clone()));
         }
-        let bootstrapped = match bootstrap(request).await {
+        let bootstrapped = match bootstrap_with_data(request, data).await {
             Ok(bootstrapped) => bootstrapped,
             Err(error) => {
                 journal.note(format!("the cluster did not start: {error}"));
@@ -255,7 +256,7 @@ impl Cluster {
     /// Waits until `policy` is met, which may differ from the scenario's own. Stopped and paused nodes are ignored. An unreachable borrowed node that becomes ready counts as running again.
     ///
     /// # Errors
-    /// See [`bootstrap`]. The error shows the last state of each node.
+    /// See [`bootstrap`](trellis_bootstrap::bootstrap). The error shows the last state of each node.
     pub async fn await_ready(
         &self,
         policy: ReadinessPolicy,

@@ -16,6 +16,7 @@ mod operations;
 mod panics;
 mod recording;
 mod run;
+mod saved_data;
 mod sources;
 mod tasks;
 

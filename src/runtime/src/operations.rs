@@ -177,6 +177,9 @@ impl Cluster {
         let ((), took) = self
             .execute(&permit, |node| node.save_data(&permit, label))
             .await?;
+        if let Some(fleet) = &self.inner.fleet {
+            fleet.saved(label, name);
+        }
         self.record_operation(&permit, took, &format!("as {label:?}"));
         Ok(())
     }

@@ -76,7 +76,7 @@ fn groups(step: &Step) -> Result<Vec<(String, NodeName)>, String> {
     rows_of(step, GROUPS)?.iter().map(row).collect()
 }
 
-/// Sets the maximum number of nodes, and starts none, as `I have a cluster with capacity of {int} nodes` does. The nodes join an existing chain, for which no genesis is made. Peers outside the cluster are those of `I have initial peers:`.
+/// Declares a cluster, and starts no node, as `I have a cluster with capacity of {int} nodes` does. The nodes join an existing chain, for which no genesis is made. Peers outside the cluster are those of `I have initial peers:`.
 #[given(expr = "I have a devnet cluster with capacity of {int} nodes")]
 async fn devnet(world: &mut TrellisWorld, nodes: usize) -> StepResult {
     world.replace_cluster().await?;

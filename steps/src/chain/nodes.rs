@@ -94,7 +94,7 @@ effects! {
         Ok(vec![Effect::DoesToAll(Operation::SaveData)])
     },
     "I will initialize started nodes from snapshot {string} source {node}" => |step| {
-        Ok(vec![Effect::Mentions(NodeRef::Named(step.node_name(1)?))])
+        step.node_name(1).map(|_| Vec::new())
     },
 }
 
@@ -310,7 +310,7 @@ fn save_when_stopping(world: &mut TrellisWorld, label: String) {
     world.draft.save_when_stopping = Some(label);
 }
 
-/// Initializes nodes that start for the first time from now on with the data that one node saved under this label.
+/// Initializes nodes that start for the first time from now on with the [snapshot](../how-to/snapshots.md) of one node, also in later clusters, which then continue its chain. The step that starts a node fails if the node lacks the last block of the snapshot.
 #[when(expr = "I will initialize started nodes from snapshot {string} source {node}")]
 fn begin_from_snapshot(world: &mut TrellisWorld, label: String, source: NodeRef) -> StepResult {
     let source = source.named()?;

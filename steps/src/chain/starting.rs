@@ -13,10 +13,7 @@ use trellis_domain::{Evidence, NodeName};
 use trellis_sessions::chain::ChainSession;
 
 use super::network::await_mode;
-use crate::{
-    Needs, NodeRef, StepError, StepResult, TrellisWorld, Verdict,
-    lifecycle::{check_room, start_nodes},
-};
+use crate::{Needs, NodeRef, StepError, StepResult, TrellisWorld, Verdict, lifecycle::start_nodes};
 
 /// Starts a node and waits until it is ready, and until it is online if the scenario requires that.
 pub(super) async fn start_connected(
@@ -64,7 +61,6 @@ pub(super) async fn start_in_background(
         start_nodes(world, slice::from_ref(&name)).await?;
         return finish_in_background(world, name, async { Ok(()) });
     };
-    check_room(world, slice::from_ref(&name))?;
     if world.draft.begin_from.is_some() && cluster.node(&name).is_err() {
         return Err(StepError::new(format!(
             "cannot start {name} from a snapshot in the background; use `I start`"

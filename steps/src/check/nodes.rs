@@ -5,7 +5,7 @@ use trellis_bootstrap::PlannedOperation;
 use trellis_domain::{CapabilitySet, NodeName, Operation, Refusal, SourcesError, UnknownNode};
 
 use super::{names::Names, plan::Planner};
-use crate::{NodeRef, cluster::ALREADY_RUNNING, draft::check_capacity};
+use crate::{NodeRef, cluster::ALREADY_RUNNING};
 
 impl Planner<'_> {
     /// Forgets a cluster whose nodes are all down, since another one is declared.
@@ -20,7 +20,6 @@ impl Planner<'_> {
         self.plan.nodes.append(&mut self.managed);
         self.down.clear();
         self.names = Names::default();
-        self.capacity = None;
         self.described = None;
     }
 
@@ -28,9 +27,6 @@ impl Planner<'_> {
     pub(super) fn declare(&mut self, name: NodeName, step: &Step) {
         if self.knows(&name) {
             return self.problem(step, SourcesError::DuplicateName(name).to_string(), None);
-        }
-        if let Err(error) = check_capacity(self.capacity, self.managed.len(), &name) {
-            self.problem(step, error.to_string(), None);
         }
         self.managed.insert(name);
     }

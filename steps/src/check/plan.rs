@@ -54,7 +54,6 @@ pub(super) struct Planner<'a> {
     pub(super) described: Option<DescribedCluster>,
     /// Nodes that steps stopped or killed last.
     pub(super) down: BTreeSet<NodeName>,
-    pub(super) capacity: Option<usize>,
     /// Nodes that were configured before they were declared, with the step.
     pub(super) configured: Vec<(NodeName, Step)>,
     /// Whether a step has isolated a node.
@@ -90,7 +89,6 @@ pub(crate) fn plan(
         borrowed: Borrowed::default(),
         described: None,
         down: BTreeSet::new(),
-        capacity: None,
         configured: Vec::new(),
         has_isolated: false,
         uses_kinds: false,
@@ -199,10 +197,7 @@ impl Planner<'_> {
                     self.declare(name, step);
                 }
             }
-            Effect::Capacity(capacity) => {
-                self.replace_cluster(step);
-                self.capacity = Some(capacity);
-            }
+            Effect::Capacity(_) => self.replace_cluster(step),
             Effect::Describes(files) => self.describe(&files, step),
             Effect::Borrows(rows) => self.borrow(&rows, step),
             Effect::Attaches(cluster) => self.attach(&cluster, step),

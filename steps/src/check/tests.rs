@@ -13,6 +13,7 @@ mod names;
 mod nodes;
 mod reading;
 mod selection;
+mod snapshots;
 mod unconsumed;
 mod undefined;
 

@@ -83,6 +83,9 @@ pub(crate) struct HarnessOptions {
     /// Seed of random faults; a failed scenario shows it [default: random]
     #[arg(long, value_name = "N")]
     pub(crate) seed: Option<u64>,
+    /// Folder that stores snapshots, and has those of earlier runs [default: they end with their scenario]
+    #[arg(long, env = "TRELLIS_SNAPSHOTS", value_name = "FOLDER")]
+    pub(crate) snapshots: Option<PathBuf>,
     /// Shows the evidence of each assertion; twice for doc strings too
     #[arg(short, action = ArgAction::Count)]
     pub(crate) verbose: u8,

@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     ScenarioKey, ScenarioPlan, Suite, SuiteApp,
-    check::{AppFacts, Selection, SuiteCheck, SuiteFacts, check},
+    check::{AppFacts, Selection, SnapshotStore, SuiteCheck, SuiteFacts, check_with},
     serial::SerialLock,
 };
 
@@ -166,7 +166,9 @@ impl Harness {
             budget: backend.budget,
             missing_is_error: options.missing() == Missing::Fail,
         };
-        Ok(check(&self.features, selection, &facts)?)
+        let confined_by = (!backend.deployer.exports_data()).then_some(backend.name);
+        let snapshots = SnapshotStore::new(options.snapshots.clone(), confined_by);
+        Ok(check_with(&self.features, selection, &facts, snapshots)?)
     }
 
     /// Opens the run and creates its suite.
@@ -211,6 +213,7 @@ impl Harness {
             pending_evidence: (options.verbose > 0).then(PendingEvidence::default),
             plans,
             settings,
+            snapshots: options.snapshots.clone(),
             seed: options.seed.unwrap_or_else(|| fastrand::u32(..).into()),
             clusters: AtomicU64::new(0),
         };
@@ -235,6 +238,8 @@ fn rerun_command(command: &str, options: &HarnessOptions) -> String {
             .map(|name| format!(" --app {}", quoted(name))),
     );
     command.extend(run.on.iter().map(|name| format!(" --on {}", quoted(name))));
+    let snapshots = options.snapshots.iter();
+    command.extend(snapshots.map(|it| format!(" --snapshots {}", quoted(&it.to_string_lossy()))));
     if run.build_images == Some(true) {
         command.push_str(" --build-images");
     }

@@ -26,6 +26,13 @@ impl TrellisWorld {
         self.draft()?;
         self.plan.nodes.extend(names.iter().cloned());
         let app = self.app()?.clone();
+        let snapshot = if names.is_empty() {
+            None
+        } else {
+            self.founding_snapshot().await?
+        };
+        let (manifest, data) = snapshot.unzip();
+        self.draft.restored_chain = manifest.as_ref().and_then(|it| it.chain.clone());
         let mut application = Arc::clone(app.inner.application());
         let ports = app.ports();
         for port in &ports {
@@ -33,12 +40,13 @@ impl TrellisWorld {
                 application = configured;
             }
         }
-        let spec = self.draft.spec(application.name().clone(), names)?;
+        let spec = self.draft.spec(application.name().clone(), names.clone())?;
         self.take_budget(&spec).await?;
         let id = format!("{}-{}", self.ledger.run(), self.suite.next_number());
         let mut plan = ClusterPlan::new(id, spec, application, &self.folder);
         plan.dependencies = app.inner.dependencies()?;
         plan.kinds.clone_from(&self.draft.kinds);
+        plan.data = data;
         plan.logs = self.nodes_folder();
         plan.operations.clone_from(&self.plan.operations);
         plan.faults = self.fault_support()?;
@@ -56,6 +64,11 @@ impl TrellisWorld {
             .cluster()
             .clone();
         self.cluster = Some(cluster.clone());
+        if let Some(manifest) = &manifest {
+            self.note_restored(&manifest.name, &names);
+            self.journal
+                .note(format!("the first nodes started from {}", manifest.name));
+        }
         self.add_session(Holders::default());
         self.add_session(Monitoring::start(&cluster, &self.suite.settings.run));
         for port in &ports {
@@ -93,6 +106,7 @@ impl TrellisWorld {
         if !nodes.nodes().all(|node| node.state.is_down()) {
             return Err(StepError::new(ALREADY_RUNNING));
         }
+        self.keep_snapshots().await?;
         // Incidents stay in the journal, for the verdict.
         self.halt_cluster().await;
         owned.collect().await;

@@ -3,7 +3,7 @@
 use trellis_report::ClusterEvent;
 use trellis_scenario::Monitoring;
 
-use crate::{StepError, StepResult, TrellisWorld};
+use crate::{StepError, StepResult, TrellisWorld, snapshots::Snapshots};
 
 impl TrellisWorld {
     /// Ends all nodes and reads their logs to the end. Returns the incidents that no step expected.
@@ -44,6 +44,7 @@ impl TrellisWorld {
             released = released.and(Box::pin(public.release()).await);
         }
         self.extensions.release().await;
+        self.snapshots = Snapshots::default();
         // Even after an error: reports may keep this World for long, and other scenarios wait for the budget.
         self.budget = None;
         self.serial = None;
@@ -73,6 +74,7 @@ impl TrellisWorld {
             };
             self.starting.pop();
             ended?.map_err(|error| error.within(context))?;
+            self.confirm_restored().await?;
         }
         Ok(())
     }

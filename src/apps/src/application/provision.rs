@@ -5,8 +5,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use minijinja::{Value, value::Serde};
 use trellis_bootstrap::{
-    ArtifactFile, DynError, InitRunner, InitStage, NodeCommand, NodePlan, NodeProfile, PeerPlan,
-    Provisioning, SharedInventory,
+    ArtifactFile, DynError, InitOutputs, InitRunner, InitStage, NodeCommand, NodePlan, NodeProfile,
+    PeerPlan, Provisioning, SharedInventory,
 };
 use trellis_domain::{KindName, NodeHandle, NodeName};
 
@@ -108,6 +108,32 @@ impl Provisioning for FileApp {
         let outputs = self.cluster.traits(source).outputs;
         self.cluster
             .with_node(node, |node| node.traits.outputs = outputs);
+    }
+
+    fn outputs(&self, node: &NodeName) -> InitOutputs {
+        let outputs = self.cluster.traits(node).outputs.into_iter();
+        let as_json =
+            |(name, value): (String, Value)| Some((name, serde_json::to_value(value).ok()?));
+        outputs.filter_map(as_json).collect()
+    }
+
+    fn inherit_outputs(&self, node: &NodeName, outputs: &InitOutputs) {
+        let file = self.file_of(node);
+        let mut inherited = Variables::new();
+        for (name, value) in outputs {
+            let text = value
+                .as_str()
+                .map_or_else(|| value.to_string(), str::to_owned);
+            tls::conceal_keys(&text);
+            if file.secret_outputs.contains(name) {
+                readable::conceal(&text);
+            }
+            inherited.insert(name.clone(), Value::from(Serde(value.clone())));
+        }
+        self.cluster
+            .with_node(node, |node| node.traits.outputs = inherited);
+        // As after a restart, the data has the results of the setup.
+        self.cluster.begin_setup(file.setup_origin);
     }
 
     fn data_files(&self, node: &NodePlan) -> Result<Vec<ArtifactFile>, DynError> {

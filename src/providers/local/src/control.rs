@@ -1,6 +1,7 @@
 //! Controls the nodes of one cluster on this machine, and removes the cluster. `reap` does the latter for killed runs.
 
 use std::{
+    fs::File,
     path::Path,
     sync::{Arc, MutexGuard, PoisonError},
     time::Duration,
@@ -47,8 +48,8 @@ pub(crate) struct LocalControl {
     /// The namespaces, if faults need them. Released by the teardown.
     sandbox: std::sync::Mutex<Option<Arc<Sandbox>>>,
     nodes: PlacedNodes<Node>,
-    /// Whether the cluster is removed; locked during the removal.
-    removed: Mutex<bool>,
+    /// Whether the cluster is removed; locked during the removal, and while an archive is read or written.
+    removed: Arc<Mutex<bool>>,
 }
 
 impl LocalControl {
@@ -83,7 +84,7 @@ impl LocalControl {
             spawner,
             sandbox: sandbox.into(),
             nodes: PlacedNodes::default(),
-            removed: Mutex::new(false),
+            removed: Arc::default(),
         })
     }
 
@@ -103,6 +104,23 @@ impl LocalControl {
             .await
         };
         self.nodes.locked(action, name, work).await
+    }
+
+    /// Runs blocking `work` on the copies of `source`. The work continues if the future is dropped, and the teardown waits for it.
+    async fn with_copies(
+        &self,
+        operation: Operation,
+        source: &NodeName,
+        work: impl FnOnce(&Copies, &NodeName) -> Result<(), DynError> + Send + 'static,
+    ) -> Result<(), ProviderError> {
+        let (copies, node) = (Arc::clone(&self.copies), source.clone());
+        let in_use = Arc::clone(&self.removed).lock_owned().await;
+        let done = spawn_blocking(move || {
+            let _in_use = in_use;
+            work(&copies, &node)
+        });
+        let done = done.await.unwrap_or_else(|error| Err(error.into()));
+        done.map_err(|error| NodeAction::Operate(operation).failed(source, error))
     }
 
     /// Closes the cluster and ends all its processes. Returns the remaining ones.
@@ -332,6 +350,29 @@ impl NodeControl for LocalControl {
         self.nodes.operate(permit, change).await
     }
 
+    async fn export_data(
+        &self,
+        label: &str,
+        source: &NodeName,
+        archive: File,
+    ) -> Result<(), ProviderError> {
+        let label = label.to_owned();
+        let export = move |copies: &Copies, node: &NodeName| copies.export(&label, node, archive);
+        self.with_copies(Operation::SaveData, source, export).await
+    }
+
+    async fn import_data(
+        &self,
+        label: &str,
+        source: &NodeName,
+        archive: File,
+    ) -> Result<(), ProviderError> {
+        let label = label.to_owned();
+        let import = move |copies: &Copies, node: &NodeName| copies.import(&label, node, archive);
+        self.with_copies(Operation::RestoreData, source, import)
+            .await
+    }
+
     async fn halt(&self) -> Result<(), ProviderError> {
         ProviderError::check_nothing_left(self.end_processes().await)
     }
@@ -361,7 +402,7 @@ impl NodeControl for LocalControl {
 /// Kills the processes and keeps the files, which `trellis clean` removes.
 impl Drop for LocalControl {
     fn drop(&mut self) {
-        if *self.removed.get_mut() {
+        if self.removed.try_lock().is_ok_and(|removed| *removed) {
             return;
         }
         self.kill_all(|_| true);

@@ -1,6 +1,8 @@
 //! Saved copies of the data folders of stopped nodes.
 
 use std::{
+    fs::{self, File},
+    io::{BufReader, BufWriter, Write as _},
     path::{Path, PathBuf},
     sync::atomic::{AtomicU32, Ordering},
 };
@@ -8,7 +10,12 @@ use std::{
 use trellis_bootstrap::{DynError, backend::SavedCopies};
 use trellis_domain::NodeName;
 
-use crate::files::{copy_folder, remove_contents, remove_folder, replace_folder};
+use crate::files::{
+    At as _, FileError, copy_folder, remove_contents, remove_folder, replace_folder,
+};
+
+/// The data folder in an archive. As an entry of its own, it keeps its permissions.
+const ROOT: &str = "data";
 
 /// The copies of one cluster, in numbered folders.
 #[derive(Debug)]
@@ -29,9 +36,49 @@ impl Copies {
 
     /// Saves `data` of `node`. Replaces an earlier copy after the new one is complete.
     pub(crate) fn save(&self, node: &NodeName, label: &str, data: &Path) -> Result<(), DynError> {
+        self.add(node, label, |to| copy_folder(data, to))
+    }
+
+    /// Appends the copy of `source` to `archive`.
+    pub(crate) fn export(
+        &self,
+        label: &str,
+        source: &NodeName,
+        archive: File,
+    ) -> Result<(), DynError> {
+        let copy = self.saved.find(label, source)?;
+        let mut archive = tar::Builder::new(BufWriter::new(archive));
+        archive.follow_symlinks(false);
+        archive.append_dir_all(ROOT, copy)?;
+        Ok(archive.into_inner()?.flush()?)
+    }
+
+    /// Adds the content of `archive` as the copy of `source`. Entries cannot leave its folder.
+    pub(crate) fn import(
+        &self,
+        label: &str,
+        source: &NodeName,
+        archive: File,
+    ) -> Result<(), DynError> {
+        let mut archive = tar::Archive::new(BufReader::new(archive));
+        self.add(source, label, |to| {
+            let unpacked = to.with_extension("unpacked");
+            let moved = archive
+                .unpack(&unpacked)
+                .and_then(|()| fs::rename(unpacked.join(ROOT), to));
+            moved.at(to).and(remove_folder(&unpacked))
+        })
+    }
+
+    fn add(
+        &self,
+        node: &NodeName,
+        label: &str,
+        make: impl FnOnce(&Path) -> Result<(), FileError>,
+    ) -> Result<(), DynError> {
         let number = self.count.fetch_add(1, Ordering::Relaxed);
         let copy = self.root.join(number.to_string());
-        replace_folder(&copy, |to| copy_folder(data, to))?;
+        replace_folder(&copy, make)?;
         if let Some(replaced) = self.saved.insert(label, node, copy) {
             remove_folder(&replaced)?;
         }
@@ -57,7 +104,10 @@ impl Copies {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
+    use std::{
+        io::Seek as _,
+        os::unix::fs::{PermissionsExt as _, symlink},
+    };
 
     use super::*;
 
@@ -88,6 +138,33 @@ mod tests {
             unknown.ends_with("saved copies: \"before\" of NODE_1"),
             "{unknown}"
         );
+    }
+
+    #[test]
+    fn an_archive_brings_permissions_and_links_to_another_cluster() {
+        let home = tempfile::tempdir().unwrap();
+        let [data, restored, one, other] = ["a", "b", "c", "d"].map(|it| home.path().join(it));
+        let (one, other, node) = (Copies::new(one), Copies::new(other), "N".parse().unwrap());
+        fs::create_dir_all(data.join("empty")).unwrap();
+        fs::write(data.join("key"), "secret").unwrap();
+        symlink("key", data.join("link")).unwrap();
+        let modes = [("key", 0o400), ("empty", 0o500), ("", 0o700)];
+        for (path, mode) in modes {
+            fs::set_permissions(data.join(path), fs::Permissions::from_mode(mode)).unwrap();
+        }
+        let mut archive = tempfile::tempfile().unwrap();
+        one.save(&node, "s", &data).unwrap();
+        one.export("s", &node, archive.try_clone().unwrap())
+            .unwrap();
+        archive.rewind().unwrap();
+        other.import("s", &node, archive).unwrap();
+        other.restore("s", &node, &restored).unwrap();
+        assert!(restored.join("link").is_symlink());
+        assert_eq!(fs::read(restored.join("link")).unwrap(), b"secret");
+        for (path, mode) in modes {
+            let found = fs::metadata(restored.join(path)).unwrap().permissions();
+            assert_eq!(found.mode() & 0o777, mode, "{path}");
+        }
     }
 
     #[test]

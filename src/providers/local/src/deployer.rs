@@ -94,6 +94,10 @@ impl Deployer for LocalDeployer {
         BACKEND
     }
 
+    fn exports_data(&self) -> bool {
+        true
+    }
+
     fn port_access(&self) -> PortAccess {
         if self.faults.network {
             PortAccess::Proxy

@@ -8,7 +8,7 @@ use std::{
 use futures::{FutureExt as _, future::BoxFuture};
 use trellis_bootstrap::{
     Application, BootstrapError, BootstrapRequest, ClusterRequest, Deployer, FaultSupport,
-    PlannedOperation, ProviderError, RunLedger, in_one_line,
+    PlannedOperation, ProviderError, RunLedger, SavedData, in_one_line,
 };
 use trellis_domain::{ManagedNode, NodeHandle, NodeKinds, NodeName, ScenarioSources, ScenarioSpec};
 
@@ -51,6 +51,8 @@ pub struct ClusterPlan {
     pub app: Arc<dyn Application>,
     /// The kinds of its managed nodes.
     pub kinds: NodeKinds,
+    /// The data with which each of them begins.
+    pub data: Option<SavedData>,
     /// The applications that start before it.
     pub dependencies: Vec<Dependency>,
     /// The folder that gets the files of its nodes and dependencies.
@@ -79,6 +81,7 @@ impl ClusterPlan {
             spec,
             app,
             kinds: NodeKinds::new(),
+            data: None,
             dependencies: Vec::new(),
             folder: folder.to_owned(),
             logs: folder.join("nodes"),
@@ -193,7 +196,8 @@ impl Run {
             progress: Arc::clone(&self.request.progress),
             cancel: self.request.cancel.child_token(),
         };
-        let cluster = Cluster::boot_with_kinds(request, &plan.kinds, journal.clone()).await?;
+        let cluster =
+            Cluster::boot_with_kinds(request, &plan.kinds, plan.data, journal.clone()).await?;
         owned.clusters.push((cluster, plan.logs));
         Ok(())
     }

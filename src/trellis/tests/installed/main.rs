@@ -17,6 +17,7 @@ mod provisioning;
 mod requests;
 mod schemas;
 mod selection;
+mod snapshots;
 mod systems;
 mod tls;
 

@@ -72,14 +72,19 @@ fn unsupported_operations_are_refused() {
 }
 
 #[test]
-fn capacity_and_node_budget_are_checked() {
-    let text = problems(
-        "Given I have a cluster with capacity of 1 nodes\nWhen I start NODE_1\nAnd I start NODE_1\nAnd I start NODE_2",
-    );
-    assert!(
-        text.contains("cannot start NODE_2: the cluster has a capacity of 1 nodes"),
-        "{text}"
-    );
+fn the_node_budget_counts_started_nodes_and_not_the_capacity() {
+    let starting = |capacity: usize, nodes: usize| {
+        let starts: Vec<String> = (1..=nodes)
+            .map(|n| format!("When I start NODE_{n}"))
+            .collect();
+        problems(&format!(
+            "Given I have a cluster with capacity of {capacity} nodes\n{}",
+            starts.join("\n")
+        ))
+    };
+    assert_eq!([starting(1, 5), starting(9, 2)], ["", ""]);
+    let text = starting(5, 7);
+    assert!(text.contains("the scenario has 7 nodes"), "{text}");
     let text = problems("Given a cluster of 6 nodes");
     assert!(
         text.contains("the scenario has 6 nodes, and at most 5 may run at one time"),

@@ -79,6 +79,7 @@ impl Run {
             pending_evidence: None,
             plans: HashMap::new(),
             settings: Arc::new(Settings::empty(|_| None)),
+            snapshots: None,
             seed: 0,
             clusters: AtomicU64::new(0),
         };
