@@ -36,7 +36,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-steps",
         ],
     ),
-    ("outside-crate", &[]),
+    ("outside-crate", &["trellis"]),
     ("trellis-domain", &["readable"]),
     ("trellis-consistency", &[]),
     ("trellis-gherkin", &[]),
@@ -223,6 +223,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "trellis",
         &[
+            "node-http",
             "readable",
             "trellis-apps",
             "trellis-bootstrap",

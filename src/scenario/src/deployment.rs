@@ -88,8 +88,10 @@ impl Deployment {
         if faults.is_needed() {
             deployer.with_faults(&faults)?.check().await?;
         }
+        let missing = scenario.app.missing(&*deployer).pop_first();
         let mut request = RunRequest::new(deployer, out.clone(), settings.state_folder());
         request.starts_nodes = !scenario.spec.sources.managed().is_empty();
+        let missing = missing.filter(|_| request.starts_nodes);
         request.attach.clone_from(&scenario.providers);
         (request.progress, request.cancel) = (progress, stop.clone());
         let run = Run::open(request).await?;
@@ -108,6 +110,11 @@ impl Deployment {
         let owned = match Arc::clone(&run).boot(plan, record.journal()).await {
             Ok(owned) => owned,
             Err(error) => {
+                let mut error = StepError::from(error);
+                if let Some(program) = missing {
+                    let (problem, advice) = (program.missing_message(), program.advice());
+                    error = StepError::new(format!("{error}\n{problem}; {advice}"));
+                }
                 let mut failures = vec![Failure::new("the start of the cluster", error)];
                 finish(&run, &record, &mut failures);
                 return Err(failures.remove(0).error);

@@ -30,6 +30,7 @@
 //! Not here: ports and sessions (`trellis-sessions`), phrases (`trellis-steps`), and anything that names an application or a backend.
 
 mod arbiter;
+mod clients;
 mod command_file;
 mod deployment;
 mod expectations;
@@ -47,13 +48,14 @@ mod values;
 mod workload;
 mod workloads;
 
+pub use clients::{NodeClient, NodeClients};
 pub use command_file::CommandFile;
 pub use deployment::DeployScenario;
 pub use expectations::{AllSubmitted, Always, Convergence, Finally, Liveness, NothingLost};
 pub use file::ScenarioFile;
 pub use history::{Clients, Linearizable, Shows};
 pub use latency::{Latencies, Latency, RequestSummary};
-pub use monitoring::{Monitoring, Query};
+pub use monitoring::{Monitoring, PrometheusServer, Query};
 pub use publishing::Publishing;
 pub use random::{FaultKind, RecordedRound, Schedule};
 pub use runner::{Failure, Load, Report, Runner, ScenarioFailed};
@@ -65,6 +67,6 @@ pub use trellis_sessions::{Needs, ScenarioApp, StepError, StepResult, Waiter, ch
 pub use values::NodeValues;
 pub use workload::{Context, Expectation, Plan, Workload};
 pub use workloads::{
-    Faults, Kills, NetworkFaults, Pauses, RandomFaults, Reads, Requests, Restarts, Transfers,
-    Writes, keep_mining,
+    Faults, Inscriptions, Kills, NetworkFaults, Pauses, RandomFaults, Reads, Requests, Restarts,
+    Transfers, Writes, keep_mining,
 };

@@ -35,7 +35,23 @@ pub struct Monitoring {
     began: Duration,
 }
 
+/// The Prometheus server of a run.
+#[derive(Clone, Copy)]
+pub struct PrometheusServer<'a>(&'a Url);
+
+impl<'a> PrometheusServer<'a> {
+    /// Its address, below which the HTTP API is. It may have a credential.
+    pub fn base_url(self) -> &'a Url {
+        self.0
+    }
+}
+
 impl Monitoring {
+    /// The server of the setting `metrics_query_url`, if that is set.
+    pub fn prometheus(&self) -> Option<PrometheusServer<'_>> {
+        self.prometheus.as_ref().map(PrometheusServer)
+    }
+
     /// Keeps the scrape targets of `cluster` up to date until it is released.
     pub fn start(cluster: &Cluster, settings: &RunSettings) -> Self {
         let (sender, uptimes) = watch::channel(Uptimes::new());

@@ -1,19 +1,32 @@
 //! Scenarios: a cluster, its workloads and its expectations, validated before anything starts.
 
-use std::{collections::BTreeMap, fmt, panic::Location, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    panic::Location,
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
 
 use thiserror::Error;
 use trellis_bootstrap::AttachProvider;
 use trellis_domain::{
-    AttachSpec, Credential, ExternalNode, KindCounts, ManagedNode, NodeKinds, ScenarioSources,
-    ScenarioSpec,
+    AttachSpec, Credential, ExternalNode, KindCounts, ManagedNode, NodeKinds, Operation,
+    ScenarioSources, ScenarioSpec,
 };
 use trellis_runtime::Dependency;
 use trellis_sessions::AppRegistry;
+use trellis_settings::Limit;
 
 use crate::{
-    Expectation, Load, Plan, ScenarioApp, Topology, Workload, chain::ChainOptions, kv::KvFeature,
+    Expectation, Load, Plan, ScenarioApp, Topology, Workload,
+    chain::{ChainOptions, WalletResource},
+    kv::KvFeature,
 };
+
+/// The balance of a wallet that no workload funds.
+const FUNDS: u64 = 1_000_000;
 
 /// A scenario that can be deployed.
 #[derive(Clone)]
@@ -65,6 +78,8 @@ pub struct ScenarioBuilder {
     pub(crate) external: Vec<ExternalNode>,
     overrides: BTreeMap<String, String>,
     chain: ChainOptions,
+    wallets: Option<u64>,
+    required: Vec<Operation>,
     load: Load,
     seed: Option<u64>,
     target_dir: PathBuf,
@@ -87,6 +102,8 @@ impl Scenario {
             external: Vec::new(),
             overrides: BTreeMap::new(),
             chain: ChainOptions::default(),
+            wallets: None,
+            required: Vec::new(),
             load: Load::default(),
             seed: None,
             target_dir: PathBuf::from("target/trellis"),
@@ -159,6 +176,24 @@ impl ScenarioBuilder {
         self
     }
 
+    /// Funds the accounts 1 to `count` in the genesis block, each with 1,000,000 unless it has other funds. Transfers may not use more wallets.
+    pub fn fund_wallets(mut self, count: u64) -> Self {
+        self.wallets = Some(count);
+        self
+    }
+
+    /// Requires that application and backend support `operation` on all nodes.
+    pub fn require(mut self, operation: Operation) -> Self {
+        self.required.push(operation);
+        self
+    }
+
+    /// Adds a mistake that [`ScenarioBuilder::build`] reports, for extensions of the builder.
+    pub fn refuse(mut self, mistake: impl Into<String>) -> Self {
+        self.mistakes.push(mistake.into());
+        self
+    }
+
     /// Adds a workload. All workloads run at the same time.
     pub fn workload(mut self, workload: impl Workload) -> Self {
         self.load.workloads.push(Arc::new(workload));
@@ -221,7 +256,12 @@ impl ScenarioBuilder {
             .collect();
         let kinds = self.node_kinds(&nodes, &mut plan);
         let sources = self.sources(nodes, &mut plan);
+        (plan.kinds, plan.wallets) = (kinds.clone(), self.wallets);
         self.load.plan(&mut plan);
+        fund_wallets(&mut plan);
+        for operation in &self.required {
+            plan.require_operation(&"the scenario", *operation, &plan.nodes.clone());
+        }
         let Some(app) = self.app else {
             plan.refuse("there is no application; set it with `application`");
             return Err(invalid(self.name, plan));
@@ -311,10 +351,32 @@ impl ScenarioBuilder {
     }
 }
 
+/// Funds the wallets of the scenario that have no funds yet.
+fn fund_wallets(plan: &mut Plan) {
+    let Some(count) = plan.wallets else { return };
+    plan.require_chain(&"wallets");
+    if !plan.require_limit(&"wallets", Limit::WALLETS, count) {
+        return;
+    }
+    let resources = &mut plan.chain.resources;
+    let funded: BTreeSet<u64> = resources.iter().map(|it| it.account_index).collect();
+    let others = (1..=count).filter(|account| !funded.contains(account));
+    resources.extend(others.map(|account_index| WalletResource {
+        account_index,
+        token_count: 1,
+        token_amount: FUNDS,
+    }));
+}
+
 /// Checks that the application supports the options of the chain and the planned operations.
 fn check_app(app: &ScenarioApp, plan: &mut Plan) {
     if let Some(Err(error)) = app.chain.as_ref().map(|chain| chain.deploy(&plan.chain)) {
         plan.refuse(error.to_string());
+    }
+    for (name, feature) in std::mem::take(&mut plan.features) {
+        if let Some(reason) = app.chain.as_ref().and_then(|chain| chain.lacks(feature)) {
+            plan.refuse(format!("{name}: {reason}"));
+        }
     }
     let capabilities = app.application().capabilities();
     let refused = plan.operations.iter().filter(|planned| {

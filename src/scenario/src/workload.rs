@@ -12,14 +12,14 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::PlannedOperation;
-use trellis_domain::{Evidence, NodeName, Operation};
+use trellis_domain::{Evidence, NodeKinds, NodeName, Operation};
 use trellis_runtime::Cluster;
 use trellis_settings::{Limit, RunSettings};
 
 use crate::{
-    Latencies, Monitoring, NodeValues, StepError, StepResult,
+    Latencies, Monitoring, NodeClients, NodeValues, StepError, StepResult,
     arbiter::Arbiter,
-    chain::{ChainOptions, ChainSession},
+    chain::{ChainFeature, ChainOptions, ChainSession},
     history::HistoryUse,
     kv::KvSession,
     values::parse_claim,
@@ -77,6 +77,11 @@ pub trait Expectation: fmt::Display + Send + Sync + 'static {
 pub struct Plan {
     /// The nodes that the cluster begins with.
     pub nodes: Vec<NodeName>,
+    pub(crate) kinds: NodeKinds,
+    /// The number of wallets that the scenario funds, if it says so.
+    pub(crate) wallets: Option<u64>,
+    /// What the chain must have, each with the workload that needs it.
+    pub(crate) features: Vec<(String, ChainFeature)>,
     /// The nodes of the dependencies of the application.
     pub(crate) dependencies: Vec<NodeName>,
     /// The options of the chain, for applications that have one.
@@ -99,6 +104,9 @@ impl Plan {
     pub fn new(nodes: Vec<NodeName>, chain: ChainOptions, has_kv: bool, has_chain: bool) -> Self {
         Self {
             nodes,
+            kinds: NodeKinds::new(),
+            wallets: None,
+            features: Vec::new(),
             dependencies: Vec::new(),
             chain,
             file: Arc::clone(without_file().file()),
@@ -129,6 +137,10 @@ impl Plan {
         if !self.has_chain {
             self.refuse(format!("{name}: the application has no chain port"));
         }
+    }
+
+    pub(crate) fn require_feature(&mut self, name: &dyn fmt::Display, feature: ChainFeature) {
+        self.features.push((name.to_string(), feature));
     }
 
     /// Requires a share that can fail and can pass.
@@ -189,6 +201,7 @@ pub struct Context {
     pub(crate) monitoring: Monitoring,
     pub(crate) arbiter: Arbiter,
     values: OnceLock<NodeValues>,
+    clients: OnceLock<NodeClients>,
     latencies: Latencies,
 }
 
@@ -211,6 +224,7 @@ impl Context {
             file: without_file(),
             arbiter: Arbiter::default(),
             values: OnceLock::new(),
+            clients: OnceLock::new(),
             latencies: Latencies::default(),
         }
     }
@@ -234,6 +248,17 @@ impl Context {
     pub fn values(&self) -> &NodeValues {
         self.values
             .get_or_init(|| NodeValues::new(self.file.clone(), &self.cluster))
+    }
+
+    /// The clients of the nodes that the cluster has at the first call.
+    pub fn node_clients(&self) -> &NodeClients {
+        self.clients
+            .get_or_init(|| NodeClients::of(&self.cluster, self.chain.as_ref()))
+    }
+
+    /// The monitoring of the cluster.
+    pub fn telemetry(&self) -> &Monitoring {
+        &self.monitoring
     }
 
     /// Records the evidence on which `expectation` is met.

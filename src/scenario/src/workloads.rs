@@ -2,6 +2,7 @@
 
 mod delivery;
 mod faults;
+mod inscriptions;
 mod mining;
 mod network;
 mod random;
@@ -13,6 +14,7 @@ mod transfers;
 mod writes;
 
 pub use faults::{Faults, Kills, Pauses, Restarts};
+pub use inscriptions::Inscriptions;
 pub use mining::keep_mining;
 pub use network::NetworkFaults;
 pub use random::RandomFaults;

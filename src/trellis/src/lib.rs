@@ -11,17 +11,20 @@
 //! | steps | functions with [`given`], [`when`] or [`then`] | `extern crate trellis as cucumber;` |
 
 mod backends;
+pub mod builder;
 pub mod command;
 mod legacy;
 
 pub use async_trait::async_trait;
 pub use backends::harness;
+pub use builder::ScenarioBuilderExt;
 pub use cucumber::{Parameter, gherkin, given, then, when};
 // The step attributes expand to these paths.
 #[doc(hidden)]
 pub use cucumber::{World, codegen, step};
 #[doc(hidden)]
 pub use legacy::record;
+pub use node_http as http;
 pub use readable::NodeUrl;
 pub use trellis_apps::{self as apps, AppFile, FileApp};
 pub use trellis_bootstrap::{

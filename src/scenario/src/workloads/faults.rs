@@ -1,9 +1,10 @@
 //! Faults at random times: restarts, kills and pauses of nodes, and faults of their links.
 
-use std::{fmt, ops::Range, time::Duration};
+use std::{collections::BTreeMap, fmt, ops::Range, time::Duration};
 
 use async_trait::async_trait;
 use futures::future::join_all;
+use tokio::time::Instant;
 use trellis_domain::{NodeName, Operation, Ownership};
 use trellis_network::NetworkFault;
 use trellis_runtime::{Fault, Kill, OperationError, Pause, Restart};
@@ -54,6 +55,7 @@ pub struct Faults {
     interval: Range<Duration>,
     spared: Vec<String>,
     is_for_all: bool,
+    cooldown: Duration,
 }
 
 #[derive(Debug, Clone)]
@@ -71,6 +73,7 @@ impl Faults {
             interval,
             spared: Vec::new(),
             is_for_all: false,
+            cooldown: Duration::ZERO,
         }
     }
 
@@ -86,6 +89,40 @@ impl Faults {
     pub fn of_all_nodes(mut self) -> Self {
         self.is_for_all = true;
         self
+    }
+
+    /// Spares a node for this long after its fault. While all nodes are spared, the next fault waits.
+    #[must_use]
+    pub fn with_cooldown(mut self, cooldown: Duration) -> Self {
+        self.cooldown = cooldown;
+        self
+    }
+
+    /// Waits until the cooldown of a node is over, or of all if the fault needs all, and returns those nodes; `None` after the stop.
+    async fn rested(
+        &self,
+        context: &Context,
+        nodes: &[NodeName],
+        healed: &BTreeMap<NodeName, Instant>,
+    ) -> Option<Vec<NodeName>> {
+        let left = |node: &NodeName| {
+            let rested = healed.get(node).map_or(Duration::MAX, Instant::elapsed);
+            self.cooldown.saturating_sub(rested)
+        };
+        let all = nodes.iter().map(left);
+        let wait = if self.is_for_all {
+            all.max()
+        } else {
+            all.min()
+        }?;
+        let rested = || {
+            nodes
+                .iter()
+                .filter(|it| left(it).is_zero())
+                .cloned()
+                .collect()
+        };
+        (wait.is_zero() || context.pause(wait).await).then(rested)
     }
 
     fn nodes(&self, nodes: &[NodeName]) -> Vec<NodeName> {
@@ -157,12 +194,16 @@ impl Workload for Faults {
         let nodes = self.nodes(&nodes);
         let mut random = context.random(self);
         let mut has_happened = false;
+        let mut healed = BTreeMap::new();
         while context
             .pause(random_duration(&mut random, &self.interval))
             .await
         {
+            let Some(rested) = self.rested(context, &nodes, &healed).await else {
+                break;
+            };
             // Drawn whatever other faults hold, so that the seed gives the same sequence.
-            let preferred = random.usize(..nodes.len());
+            let preferred = random.usize(..rested.len());
             // Each fault happens at least once, even if others hold its nodes until the stop.
             let end = if has_happened {
                 &context.stop
@@ -173,7 +214,7 @@ impl Workload for Faults {
                 Kind::Network(fault, _) => fault.for_cluster(&nodes, &mut random),
                 _ => None,
             };
-            let lease = self.lease(context, &nodes, preferred, fixed.as_ref());
+            let lease = self.lease(context, &rested, preferred, fixed.as_ref());
             let Some(mut lease) = end.run_until_cancelled(lease).await else {
                 break;
             };
@@ -191,6 +232,7 @@ impl Workload for Faults {
                 None => lease.nodes().iter().map(|it| self.fault_of(it)).collect(),
             };
             self.cause(context, &faults).await?;
+            healed.extend(lease.nodes().iter().map(|it| (it.clone(), Instant::now())));
             drop(lease);
             has_happened = true;
         }

@@ -10,7 +10,7 @@ use trellis_settings::Limit;
 use super::{delivery::Delivery, schedule::Schedule};
 use crate::{
     Context, Plan, StepError, StepResult, Workload,
-    chain::{AccountRef, ChainSession, NamedWallet, WalletResource, WalletView},
+    chain::{AccountRef, ChainFeature, ChainSession, NamedWallet, WalletResource, WalletView},
     share::Share,
 };
 
@@ -32,7 +32,7 @@ pub struct Transfers {
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Rate {
+pub(super) enum Rate {
     PerSecond(u32),
     PerBlock(u32),
 }
@@ -100,6 +100,7 @@ impl fmt::Display for Transfers {
 impl Workload for Transfers {
     fn plan(&self, plan: &mut Plan) {
         plan.require_chain(self);
+        plan.require_feature(self, ChainFeature::Wallets);
         let (Rate::PerSecond(rate) | Rate::PerBlock(rate)) = self.rate;
         if rate == 0 || self.wallets < 2 || self.funds < OUTPUTS {
             plan.refuse(format!("{self}: it needs a rate, two wallets, and funds"));
@@ -107,6 +108,9 @@ impl Workload for Transfers {
         plan.require_limit(self, Limit::RATE, rate);
         if !plan.require_limit(self, Limit::WALLETS, self.wallets) {
             return;
+        }
+        if let Some(funded) = plan.wallets.filter(|funded| *funded < self.wallets) {
+            plan.refuse(format!("{self}: the scenario funds only {funded} wallets"));
         }
         let resources = (1..=self.wallets).map(|account_index| WalletResource {
             account_index,
@@ -191,7 +195,7 @@ impl Transfers {
 }
 
 /// The payments that are due.
-enum Queue {
+pub(super) enum Queue {
     PerSecond(Schedule),
     PerBlock {
         rate: u32,
@@ -203,7 +207,7 @@ enum Queue {
 }
 
 impl Queue {
-    fn new(rate: Rate) -> Self {
+    pub(super) fn new(rate: Rate) -> Self {
         match rate {
             Rate::PerSecond(rate) => Self::PerSecond(Schedule::new(rate)),
             Rate::PerBlock(rate) => Self::PerBlock {
@@ -216,7 +220,11 @@ impl Queue {
     }
 
     /// Waits for the next payment, and returns when it was due; `None` after the stop.
-    async fn next(&mut self, context: &Context, chain: &ChainSession) -> Option<Instant> {
+    pub(super) async fn next(
+        &mut self,
+        context: &Context,
+        chain: &ChainSession,
+    ) -> Option<Instant> {
         match self {
             Self::PerSecond(schedule) => {
                 let stopped = timeout_at(schedule.next_due(), context.stop.cancelled()).await;
@@ -243,7 +251,7 @@ impl Queue {
     }
 
     /// The number of payments that were due at `stopped` and were not taken, and since when.
-    fn backlog(&self, stopped: Instant) -> (u64, Instant) {
+    pub(super) fn backlog(&self, stopped: Instant) -> (u64, Instant) {
         match self {
             Self::PerSecond(schedule) => (schedule.backlog(stopped), schedule.next_due()),
             Self::PerBlock {

@@ -1,0 +1,288 @@
+//! Inscriptions: data that executors write into the chain with each block.
+
+use std::{collections::BTreeSet, fmt, time::Duration};
+
+use async_trait::async_trait;
+use futures::FutureExt as _;
+use tokio::time::Instant;
+use trellis_chain::{ChainView, Inclusion, TxId};
+use trellis_domain::{NodeHandle, NodeName};
+use trellis_settings::Limit;
+
+use super::{
+    delivery::Delivery,
+    transfers::{Queue, Rate},
+};
+use crate::{
+    Context, Plan, StepError, StepResult, Workload,
+    chain::{
+        AccountRef, ChainFeature, NamedWallet, Payload, WalletResource, WalletView, Witnesses,
+    },
+    clients::EXECUTOR,
+    share::Share,
+};
+
+/// The size of an inscription in a channel.
+const CHANNEL_BYTES: usize = 32;
+/// The size of a blob.
+const BLOB_BYTES: usize = 1_024;
+/// The account that pays the fees, above those of other workloads.
+const ACCOUNT: u64 = 1 << 32;
+/// It has outputs for the fees of this many blocks, so that it can pay again before its change is in a block.
+const BLOCKS_AHEAD: u64 = 6;
+const OUTPUTS_MAX: u64 = 1_000;
+const OUTPUT_VALUE: u64 = 1_000_000;
+/// How long an inscription may wait for pending coins.
+const BUILT_WITHIN: Duration = Duration::from_mins(1);
+/// The longest wait for inclusion; a workload has a minute to stop.
+const INCLUDED_WITHIN_MAX: Duration = Duration::from_secs(50);
+/// The number of lost transactions that an error lists.
+const LISTED_MAX: usize = 10;
+
+/// Channel inscriptions and blobs after each new block, submitted through the nodes of the kind `executor` in turn. A blob is an inscription of 1 KiB.
+///
+/// It fails if none is accepted, if more than half fail without a fault, or if an accepted one is not on the chain in the end. After a restart of a node, those that were lost with its mempool are submitted once more.
+#[derive(Debug, Clone, Copy)]
+#[must_use]
+pub struct Inscriptions {
+    channel: u32,
+    blobs: u32,
+    included_within: Duration,
+}
+
+impl Inscriptions {
+    /// `rate` channel inscriptions after each new block, and no blobs.
+    pub fn per_block(rate: u32) -> Self {
+        Self {
+            channel: rate,
+            blobs: 0,
+            included_within: INCLUDED_WITHIN_MAX,
+        }
+    }
+
+    /// Sets the number of blobs after each new block.
+    pub fn with_blobs(mut self, rate: u32) -> Self {
+        self.blobs = rate;
+        self
+    }
+
+    /// Sets the deadline for their inclusion, counted from the end of the workloads: at most 50 seconds, which is the default.
+    pub fn included_within(mut self, duration: Duration) -> Self {
+        self.included_within = duration;
+        self
+    }
+
+    fn rate(&self) -> u32 {
+        self.channel.saturating_add(self.blobs)
+    }
+}
+
+impl fmt::Display for Inscriptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { channel, blobs, .. } = self;
+        write!(
+            f,
+            "{channel} channel inscriptions and {blobs} blobs a block"
+        )
+    }
+}
+
+#[async_trait]
+impl Workload for Inscriptions {
+    fn plan(&self, plan: &mut Plan) {
+        plan.require_chain(self);
+        plan.require_feature(self, ChainFeature::Inscriptions);
+        plan.require_limit(self, Limit::RATE, self.rate());
+        if self.rate() == 0 {
+            plan.refuse(format!("{self}: it needs a rate"));
+        }
+        if self.included_within > INCLUDED_WITHIN_MAX {
+            plan.refuse(format!(
+                "{self}: the deadline for their inclusion is at most {INCLUDED_WITHIN_MAX:?}"
+            ));
+        }
+        if !plan.kinds.values().any(|kind| kind.as_str() == EXECUTOR) {
+            plan.refuse(format!(
+                "{self}: there is no executor to submit them; add one to the topology"
+            ));
+        }
+        plan.chain.resources.push(WalletResource {
+            account_index: ACCOUNT,
+            token_count: (u64::from(self.rate()) * BLOCKS_AHEAD).min(OUTPUTS_MAX),
+            token_amount: OUTPUT_VALUE,
+        });
+    }
+
+    async fn run(&self, context: &Context) -> StepResult {
+        let delivery = Delivery::default();
+        let work = self.submit_until_stopped(context, &delivery);
+        let sent = delivery.during(context, work).await?;
+        let (inscriptions, blobs) = (sent.ids.len() - sent.blobs, sent.blobs);
+        let counts = format!(
+            "{inscriptions} inscriptions and {blobs} blobs accepted by {}, {} failed, {} not sent",
+            sent.executors
+                .iter()
+                .map(NodeName::as_str)
+                .collect::<Vec<_>>()
+                .join(" and "),
+            sent.failed,
+            sent.unsent
+        );
+        let problem = if sent.ids.is_empty() && sent.failed == 0 {
+            "none was submitted: there was no new block".to_owned()
+        } else if self.channel > 0 && inscriptions == 0 {
+            "no channel inscription was accepted".to_owned()
+        } else if self.blobs > 0 && blobs == 0 {
+            "no blob was accepted".to_owned()
+        } else if !delivery.is_met(Share::HALF) {
+            format!(
+                "more than half failed or were not sent, and no fault explains it ({counts}); lower the rates"
+            )
+        } else {
+            context.cluster.journal().note(format!("{self}: {counts}"));
+            return self.confirm_included(context, &sent.ids).await;
+        };
+        Err(match sent.last_error {
+            Some(error) => error.within(problem),
+            None => StepError::new(problem),
+        })
+    }
+}
+
+#[derive(Default)]
+struct Sent {
+    /// The accepted transactions, how many of them are blobs, and the nodes that accepted them.
+    ids: Vec<TxId>,
+    blobs: usize,
+    executors: BTreeSet<NodeName>,
+    failed: u64,
+    unsent: u64,
+    last_error: Option<StepError>,
+}
+
+impl Inscriptions {
+    async fn submit_until_stopped(
+        &self,
+        context: &Context,
+        delivery: &Delivery,
+    ) -> StepResult<Sent> {
+        let chain = context.chain()?;
+        let executors = context.node_clients().executor_clients().iter();
+        let executors: Vec<NodeName> = executors.map(|it| it.name().clone()).collect();
+        let mut wallets = Vec::new();
+        for home in &executors {
+            let wallet = NamedWallet {
+                name: "INSCRIPTIONS".to_owned(),
+                account: AccountRef::Index(ACCOUNT),
+                home: home.clone(),
+            };
+            wallets.push(chain.open(wallet).await?);
+        }
+        let (mut random, mut sent) = (context.random(self), Sent::default());
+        let mut queue = Queue::new(Rate::PerBlock(self.rate()));
+        let submitting = async {
+            let are_blobs = (0..self.rate()).map(|number| number >= self.channel);
+            for (is_blob, wallet) in are_blobs.cycle().zip(wallets.iter().cycle()) {
+                let Some(due) = queue.next(context, chain).await else {
+                    break;
+                };
+                let mut bytes = vec![0; if is_blob { BLOB_BYTES } else { CHANNEL_BYTES }];
+                random.fill(&mut bytes);
+                match submit(context, wallet, &executors, &bytes).await {
+                    Ok(Some((id, executor))) => {
+                        sent.ids.push(id);
+                        sent.blobs += usize::from(is_blob);
+                        sent.executors.insert(executor);
+                        delivery.succeed(1);
+                    }
+                    Ok(None) => {
+                        sent.unsent += 1;
+                        delivery.fail(1, due);
+                    }
+                    Err(error) => {
+                        sent.failed += 1;
+                        sent.last_error = Some(error);
+                        delivery.fail(1, due);
+                    }
+                }
+            }
+        };
+        let stopped = context.stop.cancelled().map(|()| Instant::now());
+        let ((), stopped) = tokio::join!(submitting, stopped);
+        let (backlog, since) = queue.backlog(stopped);
+        delivery.fail(backlog, since);
+        sent.unsent += backlog;
+        Ok(sent)
+    }
+
+    async fn confirm_included(&self, context: &Context, ids: &[TxId]) -> StepResult {
+        let chain = context.chain()?;
+        let mut faults = context.arbiter.active();
+        // The context has the sender.
+        let _ = faults.wait_for(|active| *active == 0).await.map(drop);
+        let has_restarted = |node: &NodeHandle| node.incarnation > 1;
+        if context.cluster.running().iter().any(has_restarted) {
+            chain.resubmit().await?;
+        }
+        let goal = format!(
+            "all {} inscriptions and blobs to be on the chain",
+            ids.len()
+        );
+        let mut lost = Vec::new();
+        let confirmed = chain.confirm(Witnesses::Any, &goal, self.included_within, |view| {
+            lost = not_included(view, ids);
+            lost.is_empty()
+        });
+        let error = match confirmed.await {
+            Ok(evidence) => {
+                context.cluster.journal().passed(goal, evidence);
+                return Ok(());
+            }
+            Err(error) => error,
+        };
+        let listed = lost
+            .iter()
+            .take(LISTED_MAX)
+            .map(|(id, inclusion)| match inclusion {
+                Some(inclusion) => format!("\n  {id}: {inclusion}"),
+                None => format!("\n  {id}: unknown"),
+            });
+        let listed: String = listed.collect();
+        Err(StepError::new(format!(
+            "{error}\n{} are not included:{listed}",
+            lost.len()
+        )))
+    }
+}
+
+/// Submits `bytes` through the home of `wallet`, or another of `executors` if that is down. Returns the transaction and that node; `None` if the workloads stop first.
+async fn submit(
+    context: &Context,
+    wallet: &WalletView,
+    executors: &[NodeName],
+    bytes: &[u8],
+) -> StepResult<Option<(TxId, NodeName)>> {
+    let chain = context.chain()?;
+    let through = WalletView {
+        group: executors.to_vec(),
+        ..wallet.clone()
+    };
+    // Coins that are selected for a transaction stay reserved.
+    chain.gateway(&through)?;
+    let built = chain.build(wallet, Payload::Inscription(bytes), BUILT_WITHIN);
+    let Some(built) = context.stop.run_until_cancelled(built).await.transpose()? else {
+        return Ok(None);
+    };
+    let executor = chain.gateway(&through)?.name().clone();
+    chain.submit(&through, &built).await?;
+    Ok(Some((built.effect.id, executor)))
+}
+
+/// The transactions among `ids` that are not on the chain of the majority, with their states.
+fn not_included(view: &ChainView, ids: &[TxId]) -> Vec<(TxId, Option<Inclusion>)> {
+    let nodes = view.nodes.values().filter(|node| node.observed);
+    let nodes: Vec<&str> = nodes.map(|node| &*node.name).collect();
+    let states = ids.iter().map(|id| (*id, view.inclusion(id, &nodes)));
+    let lost = states.filter(|(_, state)| !state.as_ref().is_some_and(Inclusion::is_included));
+    lost.collect()
+}

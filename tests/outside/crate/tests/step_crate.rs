@@ -1,0 +1,36 @@
+//! The command of this crate runs its own step next to the shipped ones.
+
+use std::{fs, process::Command};
+
+#[test]
+fn the_step_passes_on_an_answer_and_fails_without_one() {
+    let folder = tempfile::tempdir().unwrap();
+    for (steps, code, expected) in [
+        (
+            "Then NODE_1 reaches slot 3 within 60 seconds",
+            0,
+            "1 passed",
+        ),
+        (
+            "Then NODE_1 reaches slot 99999999 within 1 second",
+            1,
+            "NODE_1 to reach slot 99999999",
+        ),
+        (
+            "When I stop NODE_1\nThen NODE_1 reaches slot 0 within 60 seconds",
+            1,
+            "NODE_1 is stopped",
+        ),
+        ("Then NODE_2 reaches slot 3 within 60 seconds", 2, "NODE_2"),
+    ] {
+        let feature = format!("Feature: F\nScenario: S\nGiven a cluster of 1 node\n{steps}\n");
+        fs::write(folder.path().join("a.feature"), feature).unwrap();
+        let output = Command::new(env!("CARGO_BIN_EXE_team-trellis"))
+            .args(["test", "a.feature", "--app", "devchain", "--state", "state"])
+            .current_dir(&folder)
+            .output()
+            .unwrap();
+        assert_eq!(output.status.code(), Some(code), "{output:?}");
+        assert!(format!("{output:?}").contains(expected), "{output:?}");
+    }
+}
