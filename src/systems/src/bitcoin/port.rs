@@ -95,6 +95,9 @@ impl ChainApp for BitcoinPort {
             ChainFeature::NodeFunding => {
                 "the Bitcoin binding funds payments only from named wallets; send from one of those"
             }
+            ChainFeature::ExactFees | ChainFeature::RisingFees => {
+                "the Bitcoin binding builds only complete transactions, with a fixed fee"
+            }
             _ => return None,
         };
         Some(reason.to_owned())

@@ -3,7 +3,7 @@
 //! - ingestion, against a bare loop that fetches and decodes the same blocks by their numbers, as many at a time;
 //! - the memory of the process after 10,000 and 100,000 blocks.
 //!
-//! `cargo bench -p tests --bench chain`. The node is a server in this process that keeps no blocks.
+//! `cargo bench -p trellis-sessions --bench chain --profile dist`. The node is a server in this process that keeps no blocks.
 //! Only `cargo bench` measures in full: it passes `--bench`, which `cargo test` does not.
 
 use std::{
@@ -20,12 +20,13 @@ use axum::{Router, routing::post, serve::ListenerExt as _};
 use futures::{StreamExt as _, stream};
 use serde::Deserialize;
 use tokio::net::TcpListener;
-use trellis::{AppFile, FileApp, ScenarioApp, systems::Starter};
+use trellis_apps::{AppFile, FileApp};
 use trellis_chain::{
     BlockId, ChainObserver, ChainSource, ChainState, TxId,
     http::{HttpAuth, HttpConfig},
 };
 use trellis_observation::{ObservedSource, Observer as _};
+use trellis_sessions::ScenarioApp;
 
 /// Requests at a time, as in a batch of the source.
 const CONCURRENT: usize = 16;
@@ -36,7 +37,7 @@ const FINAL_DEPTH: u64 = 64;
 async fn main() {
     let is_full = std::env::args().any(|argument| argument == "--bench");
     let (blocks, rounds) = if is_full { (10_000, 5) } else { (1_000, 1) };
-    let shipped = Starter::find("ethereum").expect("it is shipped").file;
+    let shipped = include_str!("../../systems/apps/ethereum.toml");
     // First, while the heap is small.
     memory(shipped, blocks).await;
     ingestion("headers", shipped, blocks, rounds).await;
