@@ -60,7 +60,7 @@ impl TrellisWorld {
                 let text = panic.downcast_ref::<String>().map(String::as_str);
                 StepError::new(text.unwrap_or("it panicked")).within(&step.value)
             })?;
-            self.confirm_restored().await?;
+            Box::pin(self.confirm_restored()).await?;
         }
         Ok(())
     }

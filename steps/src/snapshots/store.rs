@@ -87,7 +87,7 @@ impl Stored {
         let first = line(&mut reader).map_err(unreadable)?;
         match first.strip_prefix(MAGIC).and_then(|it| it.parse().ok()) {
             Some(1..=VERSION) => {}
-            Some(found @ 1..) => return Err(StoreError::Newer { path, found }),
+            Some(found) if found > VERSION => return Err(StoreError::Newer { path, found }),
             _ => return Err(damaged("it does not begin with a format version")),
         }
         let expected = line(&mut reader).map_err(unreadable)?;
@@ -215,7 +215,7 @@ fn missing(folder: &Path, name: &SnapshotName) -> StoreError {
     names.sort();
     let known = match names.len() {
         0 => "no snapshot is stored there".to_owned(),
-        ..=LISTED_MAX => format!("it has {}", names.join(", ")),
+        1..=LISTED_MAX => format!("it has {}", names.join(", ")),
         all => format!("it has {all} snapshots"),
     };
     StoreError::Missing {

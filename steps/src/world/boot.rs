@@ -18,7 +18,7 @@ impl TrellisWorld {
     /// # Errors
     /// A cluster that is already running, or the reason why this one does not come up.
     pub async fn boot(&mut self, names: impl IntoIterator<Item = NodeName>) -> StepResult {
-        self.boot_nodes(names.into_iter().collect()).await
+        Box::pin(self.boot_nodes(names.into_iter().collect())).await
     }
 
     /// Not generic, so that it is compiled once.
@@ -106,7 +106,7 @@ impl TrellisWorld {
         if !nodes.nodes().all(|node| node.state.is_down()) {
             return Err(StepError::new(ALREADY_RUNNING));
         }
-        self.keep_snapshots().await?;
+        Box::pin(self.keep_snapshots()).await?;
         // Incidents stay in the journal, for the verdict.
         self.halt_cluster().await;
         owned.collect().await;

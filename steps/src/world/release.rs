@@ -74,7 +74,7 @@ impl TrellisWorld {
             };
             self.starting.pop();
             ended?.map_err(|error| error.within(context))?;
-            self.confirm_restored().await?;
+            Box::pin(self.confirm_restored()).await?;
         }
         Ok(())
     }

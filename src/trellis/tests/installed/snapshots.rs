@@ -157,10 +157,8 @@ fn a_stored_snapshot_has_the_outputs_of_init_and_no_second_setup() {
     let trellis = with_file(&format!("{file}\n{devchain}"));
     let take = "Given a cluster of 1 node\nWhen I create a snapshot \"s\" of NODE_1";
     assert_stored(&trellis, take, 0, &[]);
-    let steps = format!(
-        "When I start OTHER\nThen OTHER has runs = once\nAnd OTHER has id = \"id-NODE_1\"
-        And OTHER has key = wrong"
-    );
+    let steps = "When I start OTHER\nThen OTHER has runs = once\nAnd OTHER has id = \"id-NODE_1\"
+        And OTHER has key = wrong";
     let steps = format!("{}\n{steps}", from("s"));
     assert_stored(&trellis, &steps, 1, &["OTHER has key = wrong"]);
     assert!(!texts_below(&trellis.path("target")).contains("hush1234"));

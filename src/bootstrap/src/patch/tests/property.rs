@@ -1,6 +1,6 @@
 //! Random documents in all styles, written by a generator that knows the bytes of each value.
 
-use std::ops::Range;
+use std::{fmt::Write as _, ops::Range};
 
 use fastrand::Rng;
 
@@ -74,11 +74,8 @@ impl Document {
                 self.end_line(indent);
             }
             let key = key(is_map, index);
-            self.text += &if is_map {
-                format!("{key}:")
-            } else {
-                "-".to_owned()
-            };
+            self.text += if is_map { &key } else { "" };
+            self.text += if is_map { ":" } else { "-" };
             let path = [path, &[key]].concat();
             let has_tag = self.random.u8(..4) == 0;
             if has_tag {
@@ -89,7 +86,11 @@ impl Document {
                 1 => {
                     let (start, newline) = (self.text.len() + 1, self.newline);
                     let margin = " ".repeat(indent + 2);
-                    self.text += &format!(" |{newline}{margin}# a: 1{newline}{margin}last line");
+                    write!(
+                        self.text,
+                        " |{newline}{margin}# a: 1{newline}{margin}last line"
+                    )
+                    .unwrap();
                     start
                 }
                 2..5 => {
@@ -140,7 +141,7 @@ impl Document {
             }
             let key = key(is_map, index);
             if is_map {
-                self.text += &format!("\"{key}\": ");
+                write!(self.text, "\"{key}\": ").unwrap();
             }
             if !self.is_json && self.random.u8(..4) == 0 {
                 self.text += "!Ed25519 ";
@@ -165,9 +166,10 @@ fn an_override_changes_only_the_bytes_of_its_value() {
             1 => ("'a, b'", "'a, b'", "\"a, b\"", json!("a, b")),
             _ => ("p:\n- 1\n", "{p: [1]}", "{\"p\": [1]}", json!({"p": [1]})),
         };
-        let (file, written) = match document.is_json {
-            true => ("node.json", json),
-            false => ("node.yaml", yaml),
+        let (file, written) = if document.is_json {
+            ("node.json", json)
+        } else {
+            ("node.yaml", yaml)
         };
         let text = &document.text;
         // Another reader than that of the overrides. Tags would change what it reads.
