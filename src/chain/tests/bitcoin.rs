@@ -198,7 +198,7 @@ async fn full_blocks_are_fetched_one_at_a_time_and_outlast_the_deadline_of_a_cal
     }
     permits.add_permits(1);
     let batch = node.blocks_after(&genesis).await.unwrap();
-    assert_eq!(Vec::from_iter(batch.iter().map(|it| it.id)), [id(1)]);
+    assert_eq!(batch.iter().map(|it| it.id).collect::<Vec<_>>(), [id(1)]);
     assert!(asked.is_empty(), "the first request was continued");
 
     let answer_each = async {

@@ -119,7 +119,8 @@ impl Node {
             return Ok(self.chain.clone());
         }
         let listed = self.source.ancestors(head.tip, None).await?;
-        let links = |ids: &[BlockId]| Vec::from_iter(ids.windows(2).map(|it| (it[0], it[1])));
+        let links =
+            |ids: &[BlockId]| -> Vec<_> { ids.windows(2).map(|it| (it[0], it[1])).collect() };
         if self.parents.len() > 4 * CHAIN_MAX {
             self.parents = links(&self.chain).into_iter().collect();
         }

@@ -169,7 +169,7 @@ proptest! {
     fn unknown_ancestry_is_never_a_fork(
         listed in prop::collection::vec((0..20_usize, 1..8_usize), 2..7)
     ) {
-        let tree = Tree::of_parents(&Vec::from_iter(0..20));
+        let tree = Tree::of_parents(&(0..20).collect::<Vec<_>>());
         let nodes = listed.iter().enumerate().map(|(number, (head, known))| {
             let mut answer = answer(&tree, *head);
             answer.chain.truncate(*known);

@@ -177,8 +177,8 @@ fn external(app: &str, url: &str) -> String {
 #[test]
 fn each_notation_of_blocks_gives_the_same_verdicts_of_sync_check() {
     let trellis = with_file(SLOTS);
-    let kinds: [(_, fn(Chain) -> String); 3] = [
-        ("cometbft", Chain::cometbft),
+    let kinds = [
+        ("cometbft", Chain::cometbft as fn(Chain) -> String),
         ("substrate", Chain::substrate),
         ("apps/mine.toml", Chain::with_slots),
     ];

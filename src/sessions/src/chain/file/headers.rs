@@ -125,7 +125,7 @@ impl Headers {
                 }
                 Ok(None) | Err(_) => break,
             };
-            let gap = last.number.checked_sub(parent.number).unwrap_or(0);
+            let gap = last.number.saturating_sub(parent.number);
             if gap == 0 || gap > 1 && last.block.slot.is_none() {
                 let (number, below) = (last.number, parent.number);
                 let problem = format!(
