@@ -15,6 +15,7 @@ mod commands;
 mod comparisons;
 mod effects;
 mod invariants;
+mod last_answer;
 mod load;
 mod logs;
 mod names;

@@ -149,6 +149,9 @@ impl Context {
         } else {
             Ok(())
         };
+        if passed {
+            world.close_answer();
+        }
         if passed && let Ok(chain) = world.chain() {
             // After an interruption, the scenario has no result.
             let _ = world.interruptible(chain.check_finality()).await;

@@ -8,7 +8,7 @@ use trellis_apps::{
     Answer, Claim, Condition, Request, RequestError, ValueRef, Variables, data, is_same,
     is_same_in_any_order, json_text, parse_json, shown,
 };
-use trellis_domain::{Evidence, NodeName};
+use trellis_domain::Evidence;
 use trellis_settings::Cell;
 
 use super::{
@@ -19,8 +19,8 @@ use super::{
     parameters::{ConditionText, NodesRef, RequestText, ValueText},
 };
 use crate::{
-    Extension, NodeRef, StepError, StepResult, TrellisWorld, Verdict, Within, effects,
-    parameters::unescape, table::rows_of,
+    NodeRef, StepError, StepResult, TrellisWorld, Verdict, Within, effects, parameters::unescape,
+    table::rows_of,
 };
 
 /// How long a node may take to answer a request.
@@ -131,6 +131,9 @@ async fn send_request(
     let seen = format!("{name} answered {text}{redirect} with {answer}");
     world.keep_answer(name, answer);
     if is_expected {
+        if status.is_none() {
+            world.require_reading_of_rpc_error(&seen);
+        }
         return Ok(());
     }
     let expected = status.map_or("a success".to_owned(), |status| status.to_string());
@@ -165,24 +168,7 @@ impl ValueState {
     }
 }
 
-/// The last response or output of a command, and the node that gave it.
-#[derive(Default)]
-struct LastAnswer(Option<(NodeName, Answer)>);
-
-impl Extension for LastAnswer {}
-
 impl TrellisWorld {
-    /// Keeps an answer for the phrases about `the answer`.
-    pub(super) fn keep_answer(&mut self, node: NodeName, answer: Answer) {
-        self.extension_mut::<LastAnswer>().0 = Some((node, answer));
-    }
-
-    fn last_answer(&self) -> StepResult<&(NodeName, Answer)> {
-        let missing = "there is no answer yet; send a request or run a command before";
-        let last = self.extension::<LastAnswer>().and_then(|it| it.0.as_ref());
-        last.ok_or_else(|| StepError::new(missing))
-    }
-
     /// A value of the last answer. An error has the answer as `shown`.
     fn value_in_answer(&mut self, value: &str, shown: fn(&Answer) -> String) -> StepResult<Value> {
         let value = self.extension_mut::<ValueState>().fill_condition(value)?;

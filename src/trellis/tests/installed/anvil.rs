@@ -70,6 +70,18 @@ fn heights_follow_mining_and_a_rollback_and_an_error_of_json_rpc_fails_its_step(
 }
 
 #[test]
+fn an_error_of_json_rpc_in_a_plain_post_must_be_read() {
+    if !has_anvil() {
+        return;
+    }
+    let call = r#"{"jsonrpc":"2.0","id":1,"method":"nothing","params":[]}"#;
+    let sent = format!("{MINED}\nAnd I send POST / to NODE_1:\n\"\"\"\n{call}\n\"\"\"");
+    assert_steps(&trellis(), &sent, 1, &["no step read it"]);
+    let read = format!("{sent}\nThen the answer has /error/code = -32601");
+    assert_steps(&trellis(), &read, 0, &[]);
+}
+
+#[test]
 fn a_final_block_that_is_replaced_fails_the_scenario() {
     if !has_anvil() {
         return;
