@@ -40,6 +40,16 @@ pub(crate) const SUBJECT: Subject = Subject {
 
 submit!(SUBJECT);
 
+impl TrellisWorld {
+    /// Polls the chain, if there is one, before nodes go down. Returns the nodes whose final blocks could not be checked.
+    pub(crate) async fn check_finality(&self) -> StepResult<Vec<String>> {
+        match self.chain() {
+            Ok(chain) => self.interruptible(chain.check_finality()).await,
+            Err(_) => Ok(Vec::new()),
+        }
+    }
+}
+
 /// Connects chain steps to an application.
 pub(crate) struct ChainPort(pub(crate) Arc<dyn ChainApp>);
 

@@ -159,6 +159,7 @@ async fn start_again(world: &TrellisWorld, nodes: &[NodeName]) -> StepResult {
 
 /// Stops nodes at the same time, and saves their data if the scenario requires that.
 async fn stop_nodes(world: &TrellisWorld, nodes: &[NodeName]) -> StepResult {
+    world.check_finality().await?;
     let cluster = world.cluster()?;
     let Some(label) = &world.draft.save_when_stopping else {
         cluster.on_all(nodes, stop_one).await?;
@@ -183,6 +184,7 @@ async fn stop(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 #[when(expr = "I kill {node}")]
 async fn kill(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let (cluster, name) = world.locate(&node).await?;
+    world.check_finality().await?;
     Ok(cluster.kill(&name).await?)
 }
 
@@ -214,6 +216,7 @@ async fn resume_paused(world: &mut TrellisWorld) -> StepResult {
 #[when(expr = "I restart {node}")]
 async fn restart(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let (cluster, name) = world.locate(&node).await?;
+    world.check_finality().await?;
     world.interruptible(cluster.restart(&name)).await??;
     Ok(())
 }
@@ -227,6 +230,7 @@ async fn restart_with(
     value: String,
 ) -> StepResult {
     let name = world.resolve(&node).await?;
+    world.check_finality().await?;
     let overrides = BTreeMap::from([(path, value)]);
     world
         .interruptible(world.cluster()?.restart_with(&name, &overrides))
@@ -265,6 +269,7 @@ async fn restart_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
     let nodes = managed_nodes(cluster, |_| true);
     let running = managed_nodes(cluster, |state| !state.is_down());
+    world.check_finality().await?;
     cluster.on_all(&running, stop_one).await?;
     start_again(world, &nodes).await
 }
@@ -274,6 +279,7 @@ async fn restart_all(world: &mut TrellisWorld) -> StepResult {
 async fn rolling_restart(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
     for node in managed_nodes(cluster, |_| true) {
+        world.check_finality().await?;
         world.interruptible(cluster.restart(&node)).await??;
     }
     Ok(())

@@ -1,9 +1,15 @@
 //! Mining: phrases that mine blocks, on chains whose nodes do so on request.
 
+use std::time::Duration;
+
 use cucumber::when;
+use trellis_chain::{ChainView, NodeView};
 use trellis_domain::Operation;
 
-use crate::{NodeRef, StepError, StepResult, TrellisWorld, effects};
+use crate::{Needs, NodeRef, StepError, StepResult, TrellisWorld, effects};
+
+/// How long a node may take to show the blocks that it has agreed to mine.
+const SHOWN_WITHIN: Duration = Duration::from_secs(10);
 
 effects! {
     "I mine {int} blocks on {node}" => |step| step.does(Operation::Submit, 1),
@@ -12,7 +18,7 @@ effects! {
     },
 }
 
-/// Makes the node mine this many blocks on top of its head, one after the other. Its funding wallet gets the reward, if the chain has wallets. Only for chains whose nodes make blocks on request.
+/// Makes the node mine this many blocks on top of its head, one after the other, and fails unless it has them within 10 seconds. Its funding wallet gets the reward, if the chain has wallets. Only for chains whose nodes make blocks on request.
 #[when(expr = "I mine {int} blocks on {node}")]
 async fn mine(world: &mut TrellisWorld, blocks: u32, node: NodeRef) -> StepResult {
     mine_on(world, blocks, &node, None).await
@@ -45,8 +51,21 @@ async fn mine_on(
         Some(wallet) => super::wallets::wallet(world, wallet).await?.owner,
         None => world.interruptible(chain.miner(&name)).await??,
     };
-    let mined = chain.deployment().mine(&miner, blocks, &owner);
-    world.interruptible(mined).await??;
-    // The next step may replace these blocks, which shows only if they were observed. A failed poll does not undo them.
-    world.interruptible(chain.now()).await.map(drop)
+    let source = chain.source(&miner)?;
+    let mined = async {
+        let wanted = source.head().await?.height.saturating_add(blocks.into());
+        chain.deployment().mine(&miner, blocks, &owner).await?;
+        StepResult::Ok((wanted, source.head().await?.height >= wanted))
+    };
+    let (wanted, is_there) = world.interruptible(mined).await??;
+    if is_there {
+        // The next step may replace these blocks, which shows only if they were observed. A failed poll does not undo them.
+        return world.interruptible(chain.now()).await.map(drop);
+    }
+    let goal = format!("{name} to have the mined blocks, up to height {wanted}");
+    let has_them =
+        |view: &ChainView| view.node(name.as_str()).and_then(NodeView::height) >= Some(wanted);
+    chain
+        .wait_for(Needs::node(&name), &goal, SHOWN_WITHIN, has_them)
+        .await
 }

@@ -202,7 +202,7 @@ async fn start_peer_of_two_between(
     start_timed(world, &node, &[one, other], least, most).await
 }
 
-/// Starts the nodes in a table with the columns `node_name`, `account_index`, `wallet_name` and `connected_to` (comma-separated names, or empty), and waits until all are ready. Each node starts after its peers, and otherwise concurrently. A stopped node restarts with its data; a running one fails the step. Each row also defines a wallet of the node, unless `account_index` is empty. A node may have several rows.
+/// Starts the nodes in a table with the columns `node_name`, `account_index`, `wallet_name` and `connected_to` (comma-separated names; empty means none after a declared capacity, and otherwise all), and waits until all are ready. Each node starts after its peers, and otherwise concurrently. A stopped node restarts with its data; a running one fails the step. Each row also defines a wallet of the node, unless `account_index` is empty. A node may have several rows.
 #[when(expr = "I start nodes with wallet resources:")]
 async fn start_with_wallets(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let nodes = wallet_nodes(step).map_err(StepError::new)?;

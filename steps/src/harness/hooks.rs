@@ -151,10 +151,13 @@ impl Context {
         };
         if passed {
             world.close_answer();
-        }
-        if passed && let Ok(chain) = world.chain() {
             // After an interruption, the scenario has no result.
-            let _ = world.interruptible(chain.check_finality()).await;
+            for node in world.check_finality().await.unwrap_or_default() {
+                let title = &world.title;
+                world.report(&format!(
+                    "note: {title}: the final blocks of {node} were not checked at the end"
+                ));
+            }
         }
         // The node states after the last step, before they are stopped.
         let nodes = world.cluster.as_ref().map(describe_nodes);

@@ -26,11 +26,12 @@ pub struct ChainObserverConfig {
     pub(super) restores: Option<Restores>,
 }
 
-type LastRestore = dyn Fn(&str) -> Option<Duration> + Send + Sync;
+/// How often a node was started, and when its data were last replaced.
+type History = dyn Fn(&str) -> (Option<u32>, Option<Duration>) + Send + Sync;
 
-/// Tells when the data of a node were last replaced.
+/// Tells whether a node can have other data than before.
 #[derive(Clone)]
-pub(super) struct Restores(pub(super) Arc<LastRestore>);
+pub(super) struct Restores(pub(super) Arc<History>);
 
 impl fmt::Debug for Restores {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -57,11 +58,11 @@ impl ChainObserverConfig {
         self
     }
 
-    /// `last` tells when the data of the node with this name were last replaced, by any clock.
-    /// A node that comes back with such data need not have the blocks that were final before.
+    /// `last` tells how often the node with this name was started, if that is known, and when its data were last replaced, by any clock.
+    /// A node that comes back with such data, or from a start without them, need not have the blocks that were final before.
     pub fn with_restores(
         mut self,
-        last: impl Fn(&str) -> Option<Duration> + Send + Sync + 'static,
+        last: impl Fn(&str) -> (Option<u32>, Option<Duration>) + Send + Sync + 'static,
     ) -> Self {
         self.restores = Some(Restores(Arc::new(last)));
         self

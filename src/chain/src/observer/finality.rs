@@ -71,6 +71,8 @@ struct Promise {
     source: Option<Weak<dyn ChainSource>>,
     /// The last replacement of its data.
     restored: Option<Duration>,
+    /// The number of its starts, if that is known.
+    starts: Option<u32>,
     /// Whether it was away since its last answer.
     was_away: bool,
     /// Whether its last answer could not be compared with the block.
@@ -146,10 +148,14 @@ impl Promise {
         if !std::mem::take(&mut self.was_away) && !is_new {
             return;
         }
-        let restored = config.restores.as_ref().and_then(|it| (it.0)(name));
+        let history = config.restores.as_ref().map(|it| (it.0)(name));
+        let (starts, restored) = history.unwrap_or_default();
+        // A node that only did not answer has lost nothing.
+        let may_be_wiped =
+            std::mem::replace(&mut self.starts, starts) != starts || starts.is_none();
         let is_restored = restored.is_some() && restored != self.restored;
         (self.source, self.restored) = (Some(source), restored.or(self.restored));
-        let is_lost = |block: &Arc<Entry>| head.height < block.height;
+        let is_lost = |block: &Arc<Entry>| may_be_wiped && head.height < block.height;
         if is_restored || self.block.as_ref().is_some_and(is_lost) {
             (self.block, self.judged) = (None, None);
         }

@@ -49,20 +49,31 @@ impl FinalityGuard {
 }
 
 impl ChainSession {
-    /// Polls once more before the cluster ends, because the last action may have replaced a final block.
+    /// Polls once more before nodes go down, because the last action may have replaced a final block.
     /// That is a violation in the journal of the cluster, as at any other time.
-    pub async fn check_finality(&self) {
-        let latest = self.chain().latest();
-        if !latest.is_some_and(|seen| seen.snapshot.has_final_blocks()) {
-            return;
-        }
+    ///
+    /// Returns the running nodes for which that could not be checked, each with the reason.
+    pub async fn check_finality(&self) -> Vec<String> {
+        let mut unchecked = Vec::new();
         for _ in 0..LAST_POLLS_MAX {
-            let Ok(view) = self.now().await else { return };
-            self.finality().check(&view);
-            if view.is_finality_checked() {
-                return;
+            if self.cluster().running().is_empty() {
+                break;
             }
+            let Ok(view) = self.now().await else {
+                return vec!["all nodes (the poll timed out)".to_owned()];
+            };
+            self.finality().check(&view);
+            let nodes = view.nodes.values();
+            let nodes = nodes.filter(|node| node.observed && view.has_final_blocks());
+            let failing =
+                nodes.filter_map(|it| Some(format!("{} ({})", it.name, it.failing.as_ref()?)));
+            unchecked = failing.collect();
+            if view.is_finality_checked() {
+                break;
+            }
+            unchecked.push("a node whose new blocks are not fetched yet".to_owned());
         }
+        unchecked
     }
 }
 

@@ -75,8 +75,14 @@ impl ChainSession {
         let network = networks.find_map(|network| network).unwrap_or_default();
         let journal = cluster.journal().clone();
         let config = deployment.observer(&network).with_mempools();
-        let observer =
-            ChainObserver::new(config.with_restores(move |node| last_restore(&journal, node)));
+        let inventory = cluster.inventory().clone();
+        let history = move |name: &str| {
+            let nodes = inventory.snapshot();
+            let node = nodes.nodes().find(|node| node.name().as_str() == name);
+            let starts = node.filter(|it| it.is_managed()).map(|it| it.incarnation);
+            (starts, last_restore(&journal, name))
+        };
+        let observer = ChainObserver::new(config.with_restores(history));
         let sources = Arc::new(sources(&cluster, &deployment));
         let chain = cluster.observe(observer, client(&sources), observation("chain"));
         cluster.record(&chain, facts);

@@ -82,6 +82,41 @@ fn an_error_of_json_rpc_in_a_plain_post_must_be_read() {
 }
 
 #[test]
+fn mining_that_adds_no_block_and_heights_that_jump_fail() {
+    if !has_anvil() {
+        return;
+    }
+    let trellis = trellis();
+    trellis.ok(&["init", "ethereum"]);
+    let file = fs::read_to_string(trellis.path("apps/ethereum.toml")).unwrap();
+    for (old, new, problem) in [
+        (
+            "anvil_mine [{{ count }}]",
+            "anvil_mine [{{ count - 1 }}]",
+            "to have the mined blocks",
+        ),
+        (
+            "height: .number}",
+            "height: ((.number | tonumber) * 2)}",
+            "numbers must fall",
+        ),
+    ] {
+        trellis.write("apps/ethereum.toml", &file.replace(old, new));
+        assert_steps(&trellis, MINED, 1, &[problem]);
+    }
+}
+
+#[test]
+fn a_final_block_that_is_replaced_just_before_a_stop_fails_the_scenario() {
+    if !has_anvil() {
+        return;
+    }
+    let steps =
+        format!("{MINED}\nAnd I send rpc anvil_reorg [7, []] to NODE_1\nAnd I stop all nodes");
+    assert_steps(&trellis(), &steps, 1, &[REPLACED]);
+}
+
+#[test]
 fn a_final_block_that_is_replaced_fails_the_scenario() {
     if !has_anvil() {
         return;

@@ -76,7 +76,7 @@ fn steps_that_can_only_fail_are_refused_by_the_check() {
     ] {
         assert_steps(&trellis, &format!("{REHEARSAL}\n{steps}"), 2, &[why]);
     }
-    let file = "binding = 'logos'\nprogram = 'sh'\nports = { http = 1, p2p = 2 }";
+    let file = "binding = 'logos'\nprogram = 'sh'\nargs = ['{{ node.http.port }}', '{{ node.p2p.port }}']\nports = { http = 1, p2p = 2 }";
     trellis.write("apps/mine.toml", file);
     let steps = format!(
         "Given the application is \"mine\"\n{ALICE}\nThen wallet \"ALICE\" has 1 or more LGO in 1 s"

@@ -44,7 +44,7 @@ submit!(Companions {
         (
             "transaction {string} is rejected",
             Position::Earlier,
-            "I submit a stateless-invalid transfer",
+            "I submit a stateless-invalid transfer|I submit invalid|I try to submit|I submit a self-transfer",
         ),
     ],
 });
@@ -148,7 +148,7 @@ async fn without_inputs(world: &mut TrellisWorld, alias: String, node: NodeRef) 
     note_answer(world, &node, &alias, answer)
 }
 
-/// Fails unless the node refused the transaction when it was last submitted. An error of a gateway or of the credentials is no refusal.
+/// Fails unless the node refused the transaction when an earlier step submitted it as an invalid one. An error of a gateway or of the credentials is no refusal.
 #[then(expr = "transaction {string} is rejected during preverification")]
 fn rejected(world: &mut TrellisWorld, alias: String) -> Verdict {
     let problem = match world.recorded_transaction(&alias)?.answer {

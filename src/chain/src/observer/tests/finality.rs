@@ -96,16 +96,17 @@ async fn a_pruned_final_block_is_kept_by_catching_up_and_replaced_by_leaving_its
 
 #[tokio::test(start_paused = true)]
 async fn a_node_that_comes_back_wiped_or_restored_has_replaced_nothing() {
-    for (is_restored, other, expected) in [
-        (false, branch(0, 1), 0),
-        (true, branch(0, 20), 0),
-        (false, branch(0, 20), 1),
+    for (is_restored, starts, other, expected) in [
+        (false, None, branch(0, 1), 0),
+        (false, Some(1), branch(0, 1), 1),
+        (true, None, branch(0, 20), 0),
+        (false, None, branch(0, 20), 1),
     ] {
         let node = MemoryNode::new("NODE_1");
         node.grow(10, 1);
         let restored = Arc::new(Mutex::new(None));
         let last_restore = Arc::clone(&restored);
-        let config = from_genesis().with_restores(move |_| *last_restore.lock().unwrap());
+        let config = from_genesis().with_restores(move |_| (starts, *last_restore.lock().unwrap()));
         let observation = Observation::start(config, &[&node]);
         observation.poll().await;
         node.set_fault(Fault::Refuses);

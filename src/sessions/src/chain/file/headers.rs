@@ -5,7 +5,7 @@
 use std::{
     collections::HashMap,
     str::FromStr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -31,6 +31,8 @@ pub(super) struct Headers {
     pub(super) client: ChainClient,
     kept_max: usize,
     kept: Mutex<Kept>,
+    /// Set when the numbers of blocks have contradicted each other, so that no later height is believed.
+    pub(super) misnumbered: OnceLock<SourceError>,
 }
 
 #[derive(Default)]
@@ -47,6 +49,7 @@ impl Headers {
             client,
             kept_max: KEPT + depth,
             kept: Mutex::default(),
+            misnumbered: OnceLock::new(),
         }
     }
 
@@ -131,7 +134,10 @@ impl Headers {
                 let problem = format!(
                     "the parent of block {number} has the number {below}; numbers must fall, and only a `slot` may have gaps"
                 );
-                return Err(self.invalid("block", problem));
+                let error = self
+                    .misnumbered
+                    .get_or_init(|| self.invalid("block", problem));
+                return Err(error.clone());
             }
             chain.push(Arc::clone(&parent));
             last = parent;

@@ -73,7 +73,11 @@ impl FileSource {
             let asked = headers.client.head().await;
             text = asked.map_err(|error| headers.error("head", error))?;
             if let Some(tip) = headers.get(headers.parse("head", &text)?).await? {
-                return Ok(tip);
+                // This compares its number with that of its parent.
+                headers
+                    .walk(Arc::clone(&tip), None, |_, length| length > 1)
+                    .await?;
+                return headers.misnumbered.get().cloned().map_or(Ok(tip), Err);
             }
         }
         Err(headers.invalid("block", format!("it gives nothing for the head {text}")))
