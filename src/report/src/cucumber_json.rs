@@ -30,7 +30,7 @@ fn feature(feature: &FeatureResult) -> Value {
 
 fn element(scenario: &ScenarioResult) -> Value {
     let selected = &scenario.selected;
-    let last = scenario.attempts.last();
+    let last = scenario.deciding();
     let hooks = |which| {
         let hooks = last.into_iter().flat_map(|last| &last.hooks);
         let hooks = hooks.filter(move |(hook, _)| *hook == which);
@@ -56,7 +56,7 @@ fn attempts_hook(scenario: &ScenarioResult) -> Option<Value> {
     let failed = |(n, attempt): (usize, &AttemptResult)| {
         format!("attempt {} failed: {}", n + 1, attempt.reason.message)
     };
-    let mut output: Vec<String> = scenario.earlier().iter().enumerate().map(failed).collect();
+    let mut output: Vec<String> = scenario.earlier().map(failed).collect();
     let result = match scenario.status() {
         ScenarioStatus::Passed | ScenarioStatus::Failed if output.is_empty() => return None,
         ScenarioStatus::Passed | ScenarioStatus::Failed => result(Status::Passed, 0, None),

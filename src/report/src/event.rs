@@ -66,6 +66,12 @@ pub enum Event {
         /// The backend that nodes run on.
         backend: String,
     },
+    /// Each scenario runs several times, as attempts, and fails if one of them fails. Comes before the features.
+    #[non_exhaustive]
+    Repeated {
+        /// The number of attempts of each scenario.
+        times: usize,
+    },
     /// A feature with selected scenarios. Comes before them.
     FeatureSelected(SelectedFeature),
     /// A selected scenario. All of them are listed before the first one starts, so that a reader knows which were not run.
@@ -103,6 +109,13 @@ pub enum Event {
     /// An event of a later version.
     #[serde(other)]
     Unknown,
+}
+
+impl Event {
+    /// An [`Event::Repeated`].
+    pub fn repeated(times: usize) -> Self {
+        Self::Repeated { times }
+    }
 }
 
 /// A feature with selected scenarios.

@@ -69,11 +69,11 @@ fn test_case(scenario: &ScenarioResult, name: &str, feature: &str) -> String {
         scenario.selected.line,
         seconds(scenario.duration_us()),
     );
-    let last = scenario.attempts.last();
+    let last = scenario.deciding();
     let earlier = |element: &str| -> String {
-        let attempts = scenario.earlier().iter();
-        attempts
-            .map(|attempt| failure(element, attempt, "<stackTrace>", "</stackTrace>"))
+        scenario
+            .earlier()
+            .map(|(_, attempt)| failure(element, attempt, "<stackTrace>", "</stackTrace>"))
             .collect()
     };
     match scenario.status() {

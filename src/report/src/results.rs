@@ -16,7 +16,7 @@ pub(crate) enum ScenarioStatus {
     Passed,
     /// It passed at a later attempt.
     Flaky,
-    /// Its last attempt failed.
+    /// Its last attempt failed, or one of its repetitions.
     Failed,
     /// This machine cannot run it.
     Skipped,
@@ -80,6 +80,8 @@ pub(crate) struct RunResults {
     pub(crate) run: String,
     pub(crate) started_at: String,
     pub(crate) features: Vec<FeatureResult>,
+    /// The number of times that each scenario runs, in a repeated run.
+    pub(crate) repetitions: Option<usize>,
     /// The position of each scenario: its index in `features`, and in the scenarios of that feature.
     positions: HashMap<String, (usize, usize)>,
     running: HashMap<Attempt, AttemptResult>,
@@ -96,6 +98,7 @@ pub(crate) struct ScenarioResult {
     pub(crate) selected: SelectedScenario,
     /// The attempts that have ended.
     pub(crate) attempts: Vec<AttemptResult>,
+    repetitions: Option<usize>,
 }
 
 #[derive(Debug, Default)]
@@ -117,6 +120,7 @@ impl RunResults {
                 },
                 _,
             ) => (self.run, self.started_at) = (run, started_at),
+            (Event::Repeated { times }, _) => self.repetitions = Some(times),
             (Event::FeatureSelected(selected), _) => self.features.push(FeatureResult {
                 selected,
                 scenarios: Vec::new(),
@@ -170,6 +174,7 @@ impl RunResults {
         scenarios.push(ScenarioResult {
             selected,
             attempts: Vec::new(),
+            repetitions: self.repetitions,
         });
         true
     }
@@ -181,9 +186,12 @@ impl RunResults {
 
 impl ScenarioResult {
     pub(crate) fn status(&self) -> ScenarioStatus {
-        match self.attempts.last().and_then(|last| last.status) {
+        let is_complete = self.attempts.len() >= self.repetitions.unwrap_or(1);
+        let is_retried = self.repetitions.is_none() && self.attempts.len() > 1;
+        match self.deciding().and_then(|attempt| attempt.status) {
             None => ScenarioStatus::NotRun,
-            Some(Status::Passed) if self.attempts.len() > 1 => ScenarioStatus::Flaky,
+            Some(Status::Passed) if !is_complete => ScenarioStatus::NotRun,
+            Some(Status::Passed) if is_retried => ScenarioStatus::Flaky,
             Some(Status::Passed) => ScenarioStatus::Passed,
             Some(Status::Failed) => ScenarioStatus::Failed,
             Some(Status::Skipped) => ScenarioStatus::Skipped,
@@ -191,10 +199,21 @@ impl ScenarioResult {
         }
     }
 
-    /// The attempts before the last one.
-    pub(crate) fn earlier(&self) -> &[AttemptResult] {
-        let attempts = self.attempts.split_last();
-        attempts.map_or(&[], |(_, earlier)| earlier)
+    /// The attempt that decides its status: the last one, or the last repetition that failed.
+    pub(crate) fn deciding(&self) -> Option<&AttemptResult> {
+        self.deciding_index().map(|index| &self.attempts[index])
+    }
+
+    fn deciding_index(&self) -> Option<usize> {
+        let failed = self.attempts.iter().rposition(AttemptResult::has_failed);
+        let last = self.attempts.len().checked_sub(1);
+        failed.filter(|_| self.repetitions.is_some()).or(last)
+    }
+
+    /// The failed attempts before the deciding one, with their indexes.
+    pub(crate) fn earlier(&self) -> impl Iterator<Item = (usize, &AttemptResult)> {
+        let earlier = &self.attempts[..self.deciding_index().unwrap_or_default()];
+        earlier.iter().enumerate().filter(|(_, it)| it.has_failed())
     }
 
     /// Its name, after the name of its rule.
@@ -214,10 +233,15 @@ impl ScenarioResult {
 
     /// Why it has no result, in one line.
     pub(crate) fn skip_reason(&self) -> &str {
-        self.attempts
-            .last()
-            .map_or("the run ended before this scenario did", |last| {
-                last.reason.message.lines().next().unwrap_or_default()
-            })
+        let reason = self
+            .deciding()
+            .and_then(|it| it.reason.message.lines().next());
+        reason.unwrap_or("the run ended before this scenario did")
+    }
+}
+
+impl AttemptResult {
+    fn has_failed(&self) -> bool {
+        self.status == Some(Status::Failed)
     }
 }

@@ -36,6 +36,7 @@ impl Event {
                 }
             }
             Self::RunStarted { .. }
+            | Self::Repeated { times: _ }
             | Self::AttemptStarted
             | Self::RunFinished { interrupted: _ }
             | Self::Unknown => {}
