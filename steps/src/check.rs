@@ -9,6 +9,8 @@ mod convert;
 mod definitions;
 mod described;
 mod descriptions;
+mod examples;
+mod expressions;
 mod faults;
 mod files;
 mod kinds;
@@ -21,12 +23,14 @@ mod placeholders;
 mod plan;
 mod problem;
 mod selection;
+mod similar;
 mod snapshots;
 mod sources;
 mod subjects;
 #[cfg(test)]
 mod tests;
 mod undefined;
+mod usable;
 #[cfg(test)]
 mod vocabulary;
 
@@ -39,7 +43,7 @@ use trellis_settings::Settings;
 
 pub(crate) use companions::{Companions, Position};
 pub(crate) use convert::converted;
-pub(crate) use definitions::collection_of;
+pub(crate) use definitions::{Definition, Definitions, Found};
 pub use problem::Problem;
 pub use selection::{Selection, SelectionError, TagFilter};
 pub(crate) use snapshots::SnapshotStore;
@@ -48,7 +52,9 @@ use load::load;
 use plan::{Lookup, plan};
 use problem::Problems;
 
-use crate::{Program, ScenarioKey, ScenarioPlan, ScenarioRef, SuiteApp};
+use crate::{
+    Program, ScenarioKey, ScenarioPlan, ScenarioRef, SuiteApp, scenario::retain_scenarios,
+};
 
 /// The properties of the suite that the check needs.
 #[derive(Debug, Clone)]
@@ -98,6 +104,14 @@ pub struct SuiteCheck {
 }
 
 impl SuiteCheck {
+    /// Keeps only the scenarios for which `keep` is true.
+    pub(crate) fn retain(&mut self, keep: impl Fn(&ScenarioKey) -> bool) {
+        self.plans.retain(|key, _| keep(key));
+        retain_scenarios(&mut self.features, keep);
+        let scenarios = self.features.iter().flat_map(ScenarioRef::all);
+        self.steps = scenarios.map(|it| it.scenario.steps.len()).sum();
+    }
+
     /// The number of selected scenarios.
     pub fn scenarios(&self) -> usize {
         self.plans.len()

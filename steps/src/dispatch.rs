@@ -1,29 +1,21 @@
 //! Runs step functions, for the runner and for composite steps.
 
-use std::{panic::AssertUnwindSafe, path::Path, sync::LazyLock, time::Duration};
+use std::{panic::AssertUnwindSafe, path::Path, time::Duration};
 
-use cucumber::{
-    gherkin::{Step, StepType},
-    step::{Collection, Context},
-};
-use futures::{FutureExt, future::LocalBoxFuture};
+use cucumber::gherkin::{Step, StepType};
+use futures::FutureExt;
 use trellis_gherkin::Pickle;
 
 use crate::{
     StepError, StepResult, TrellisWorld,
-    check::{collection_of, converted},
+    check::{Definition, Definitions, Found, converted},
 };
 
-/// All step functions, unwrapped.
-static STEPS: LazyLock<Collection<TrellisWorld>> = LazyLock::new(|| collection_of(|step| step));
-
-/// Records the start of a step and runs it, unless an invariant was violated before.
-pub(crate) fn run_step(world: &mut TrellisWorld, context: Context) -> LocalBoxFuture<'_, ()> {
+/// Records the start of a step and runs it, unless an invariant was violated before. Like a step function, it panics to fail.
+pub(crate) async fn run_step(world: &mut TrellisWorld, step: Step) {
     if let Some(violation) = world.journal.violation() {
-        return async move { panic!("not run, since the scenario has failed: {violation}") }
-            .boxed_local();
+        panic!("not run, since the scenario has failed: {violation}");
     }
-    let step = &context.step;
     let text = format!("{} {}", step.keyword.trim(), step.value);
     world.journal.begin_step(text);
     world.steps_begun += 1;
@@ -31,15 +23,20 @@ pub(crate) fn run_step(world: &mut TrellisWorld, context: Context) -> LocalBoxFu
     if step.ty == StepType::When {
         world.mark_logs();
     }
-    let found = STEPS.find(step).ok().flatten();
-    let (function, ..) = found.expect("the runner found the step before");
-    async move {
-        function(world, context).await;
-        if let Err(error) = world.confirm_restored().await {
-            panic!("{error}");
-        }
+    let definition = definition_of(&step).expect("the check found the step before");
+    (definition.function)(world, definition.context(step)).await;
+    if let Err(error) = world.confirm_restored().await {
+        panic!("{error}");
     }
-    .boxed_local()
+}
+
+fn definition_of(step: &Step) -> StepResult<&'static Definition> {
+    let problem = match Definitions::get().find(&step.value) {
+        Found::One(definition, _) => return Ok(definition),
+        Found::Undefined(_) => "undefined",
+        Found::Ambiguous(_) => "ambiguous",
+    };
+    Err(StepError::new(format!("{problem} step: {:?}", step.value)))
 }
 
 impl TrellisWorld {
@@ -49,10 +46,8 @@ impl TrellisWorld {
     /// The first step that fails, or is undefined.
     pub async fn run(&mut self, steps: &str) -> StepResult {
         for step in parsed(steps)? {
-            let found = STEPS.find(&step)?;
-            let Some((function, .., context)) = found else {
-                return Err(StepError::new(format!("undefined step: {:?}", step.value)));
-            };
+            let definition = definition_of(&step)?;
+            let (function, context) = (definition.function, definition.context(step.clone()));
             self.role_wait.send_replace(Duration::ZERO);
             // Cucumber turns the error of a step into a panic.
             let run = AssertUnwindSafe(function(self, context)).catch_unwind();

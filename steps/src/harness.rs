@@ -2,20 +2,23 @@
 //!
 //! The phases are: options, check, preparation, run, summary.
 
+mod board;
 mod empty;
-mod evidence;
 mod execute;
 mod faults;
 mod hooks;
 mod missing;
 mod options;
+mod phrases;
 mod prepare;
 mod recording;
 mod run;
 mod screen;
 mod signals;
+mod subset;
 mod summary;
 mod tracker;
+mod transcript;
 
 use std::{env, ffi::OsString, io, path::PathBuf, process::ExitCode, sync::Arc};
 
@@ -26,8 +29,6 @@ use trellis_bootstrap::{AttachProvider, ClusterFiles, Deployer};
 use trellis_runtime::RunError;
 use trellis_sessions::{AppRegistry, AppSource, FindError};
 use trellis_settings::{RunSettings, Settings, TomlError};
-
-pub(crate) use evidence::PendingEvidence;
 
 use options::HarnessOptions;
 use screen::Screen;
@@ -96,6 +97,10 @@ enum HarnessError {
     NoApplications(PathBuf, #[source] io::Error),
     #[error("{0}\nnothing was started; use --allow-empty to allow an empty selection")]
     Empty(String),
+    #[error("--last-failed needs an earlier run in the same --out; run without it first")]
+    NoLastRun(#[source] trellis_report::EventReadError),
+    #[error("{0}")]
+    NoPhrase(String),
     #[error(transparent)]
     Selection(#[from] SelectionError),
     #[error("cannot start the async runtime")]
@@ -213,6 +218,12 @@ impl Harness {
     pub fn standalone(mut self) -> Self {
         self.is_standalone = true;
         self
+    }
+
+    /// The definition of its options, for the help and the completions of a command that contains it.
+    #[doc(hidden)]
+    pub fn options() -> clap::Command {
+        <HarnessOptions as clap::CommandFactory>::command()
     }
 
     /// Runs the features that the command line selects. Exit codes: 0 all passed, 1 some failed, 2 an error before anything was started, 130 interrupted.

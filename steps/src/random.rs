@@ -48,20 +48,29 @@ async fn inject(world: &mut TrellisWorld, kinds: FaultKinds, duration: Within) -
     let source = sources.0;
     sources.0 += 1;
     let (cluster, kv) = (world.cluster()?.clone(), world.kv().ok().cloned());
-    let context = Context::new(cluster, kv, None, world.suite.seed);
+    let context = Context::new(cluster, kv, None, world.seed());
     let schedule = Schedule::draw(&context, source, &kinds.0, *duration)?;
     let path = world.folder.join(format!("faults-{}.txt", source + 1));
     let written = tokio::fs::write(&path, schedule.to_string()).await;
     written.map_err(|it| StepError::from(it).within(format!("cannot write {}", path.display())))?;
-    let (faults, seed) = (schedule.faults(), world.suite.seed);
+    let (faults, seed) = (schedule.faults(), world.seed());
     world.report(&format!("{faults} random faults from the seed {seed}"));
     world.interruptible(schedule.inject(&context)).await??;
     Ok(())
 }
 
 impl TrellisWorld {
-    /// The seed of the run, if the scenario has used it.
+    /// The seed of this attempt, if the scenario has used it.
     pub(crate) fn used_seed(&self) -> Option<u64> {
-        self.extension::<Sources>().map(|_| self.suite.seed)
+        self.extension::<Sources>().map(|_| self.seed())
+    }
+
+    fn seed(&self) -> u64 {
+        let earlier = if self.suite.varies_seed {
+            self.attempt - 1
+        } else {
+            0
+        };
+        self.suite.seed.wrapping_add(earlier as u64)
     }
 }

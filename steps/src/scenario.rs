@@ -21,7 +21,7 @@ impl fmt::Display for ScenarioKey {
 /// A scenario with its rule and feature.
 #[derive(Clone, Copy)]
 pub(crate) struct ScenarioRef<'a> {
-    feature: &'a Feature,
+    pub(crate) feature: &'a Feature,
     pub(crate) rule: Option<&'a Rule>,
     pub(crate) scenario: &'a Scenario,
 }
@@ -77,4 +77,23 @@ impl<'a> ScenarioRef<'a> {
         let inherited = self.feature.tags.iter().chain(rule);
         inherited.chain(&self.scenario.tags).map(String::as_str)
     }
+}
+
+/// Removes the scenarios for which `keep` is false, and the rules and features that are empty then.
+pub(crate) fn retain_scenarios(features: &mut Vec<Feature>, keep: impl Fn(&ScenarioKey) -> bool) {
+    features.retain_mut(|feature| {
+        let file = feature.path.clone().unwrap_or_default();
+        let keep = |scenario: &Scenario| {
+            keep(&ScenarioKey {
+                feature: file.clone(),
+                line: scenario.position.line,
+            })
+        };
+        feature.scenarios.retain(keep);
+        for rule in &mut feature.rules {
+            rule.scenarios.retain(keep);
+        }
+        feature.rules.retain(|rule| !rule.scenarios.is_empty());
+        !feature.scenarios.is_empty() || !feature.rules.is_empty()
+    });
 }

@@ -11,15 +11,13 @@ use std::{
 
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
-use trellis_bootstrap::{DescribedCluster, FaultSupport, PlannedOperation, Progress};
+use trellis_bootstrap::{DescribedCluster, FaultSupport, PlannedOperation};
 use trellis_domain::{AppName, AttachSpec, Credential, NodeName};
 use trellis_runtime::Run;
 use trellis_sessions::FindError;
 use trellis_settings::Settings;
 
-use crate::{
-    Program, ScenarioKey, StepError, SuiteApp, harness::PendingEvidence, serial::SerialLock,
-};
+use crate::{Program, ScenarioKey, StepError, SuiteApp, serial::SerialLock};
 
 /// The requirements of a scenario, found by the check before the run.
 #[derive(Debug, Clone, Default)]
@@ -56,10 +54,6 @@ pub(crate) struct Suite {
     pub(crate) serial: SerialLock,
     /// Ends the run.
     pub(crate) cancel: CancellationToken,
-    /// Shows the progress of waits.
-    pub(crate) progress: Arc<dyn Progress>,
-    /// The evidence that waits for the line of its step; `None` without `-v`.
-    pub(crate) pending_evidence: Option<PendingEvidence>,
     /// The plan of each scenario.
     pub(crate) plans: HashMap<ScenarioKey, ScenarioPlan>,
     /// The settings of the run, with named clusters and external nodes.
@@ -68,6 +62,8 @@ pub(crate) struct Suite {
     pub(crate) snapshots: Option<PathBuf>,
     /// The seed of random faults.
     pub(crate) seed: u64,
+    /// Whether each attempt has the next seed, so that repetitions differ.
+    pub(crate) varies_seed: bool,
     /// Counts clusters, so that each has its own network.
     pub(crate) clusters: AtomicU64,
 }

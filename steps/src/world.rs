@@ -17,7 +17,7 @@ use tokio::{
     sync::{OwnedSemaphorePermit, watch},
     task::JoinHandle,
 };
-use trellis_bootstrap::RunLedger;
+use trellis_bootstrap::{Progress, RunLedger, Silent};
 use trellis_domain::NodeName;
 use trellis_runtime::{Cluster, Journal, OwnedCluster};
 use trellis_sessions::{
@@ -48,6 +48,8 @@ pub struct TrellisWorld {
     pub(crate) folder: PathBuf,
     pub(crate) draft: Draft,
     pub(crate) journal: Journal,
+    /// Shows its notes and waits.
+    pub(crate) progress: Arc<dyn Progress>,
     pub(crate) cluster: Option<Cluster>,
     /// The cluster with its dependencies, for their release.
     pub(crate) owned: Option<OwnedCluster>,
@@ -104,6 +106,7 @@ impl TrellisWorld {
             folder,
             draft: Draft::default(),
             journal: Journal::default(),
+            progress: Arc::new(Silent),
             cluster: None,
             owned: None,
             public_chain: None,
@@ -133,6 +136,7 @@ impl TrellisWorld {
         let mut world = Self::with(Arc::clone(&self.suite), ledger, folder);
         world.title = format!("foreign nodes of {}", self.title);
         world.draft.app.clone_from(&self.draft.app);
+        world.progress = Arc::clone(&self.progress);
         world.is_foreign = true;
         Ok(world)
     }
@@ -210,7 +214,7 @@ impl TrellisWorld {
 
     /// Shows `text` on the screen and records it in the journal.
     pub(crate) fn report(&self, text: &str) {
-        self.suite.progress.note(text);
+        self.progress.note(text);
         self.journal.note(text);
     }
 
@@ -308,7 +312,7 @@ impl TrellisWorld {
     ) -> StepResult<T> {
         let waiter = match &self.cluster {
             Some(cluster) => Waiter::of(cluster),
-            None => Waiter::new(Arc::clone(&self.suite.progress), self.suite.cancel.clone()),
+            None => Waiter::new(Arc::clone(&self.progress), self.suite.cancel.clone()),
         };
         waiter.watched(needs, goal, within, seen, work).await
     }

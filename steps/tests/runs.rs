@@ -35,6 +35,8 @@ fn main() -> ExitCode {
         a_selection_that_matches_nothing_is_refused,
         evidence_follows_its_step_although_scenarios_run_concurrently,
         passed_assertions_leave_room_for_other_events_in_a_failure,
+        one_failed_repetition_fails_the_scenario_in_every_report,
+        an_interrupted_repetition_is_not_a_pass,
         the_log_of_the_harness_has_no_secret,
         reports_are_readable_with_any_text,
         a_wall_clock_that_is_set_back_loses_no_result,
@@ -204,6 +206,43 @@ fn a_scenario_that_passed_at_its_second_attempt_is_flaky() {
     assert_eq!(pairs(&run.results()), [("unlucky", "flakyFailure")]);
     let xml = run.read_result("junit.xml");
     assert!(xml.contains(r#"tests="1" failures="0""#), "{xml}");
+}
+
+fn one_failed_repetition_fails_the_scenario_in_every_report() {
+    let run = Run::of(
+        "Feature: F\n@retry(2)\nScenario: unlucky\nGiven it fails at its first attempt\nScenario: steady\nGiven it passes\n",
+    );
+    fs::write(run.path("trellis.toml"), "[run]\nretry = 1").expect("a file can be written");
+    let expected = [
+        "(line 3, run 3 of 3)",
+        "| bad luck",
+        "1 of 3 failed (34 %): features/a.feature:3: unlucky",
+        "0 of 3 failed (0 %): features/a.feature:5: steady",
+        "1 passed, 1 failed, 0 skipped",
+    ];
+    run.run(&["--repeat", "3"]).assert(1, &expected);
+    let results = [("unlucky", "failure"), ("steady", "passed")];
+    assert_eq!(pairs(&run.results()), results);
+    assert!(run.read_result("cucumber.json").contains("\"failed\""));
+    // The other scenario has not passed as often as it should.
+    run.run(&["--repeat", "3", "--fail-fast"])
+        .assert(1, &["1 of 1 failed", "0 passed, 1 failed, 1 skipped"]);
+    run.run(&["--repeat", "3", "--retry", "1"])
+        .assert(2, &["cannot be used with"]);
+}
+
+fn an_interrupted_repetition_is_not_a_pass() {
+    let run = Run::of(WAITING);
+    let child = run.start(&["-c", "1", "--repeat", "2"]);
+    until("the step", || run.path("features/go.awaited").exists());
+    signal(&child, Signal::INT);
+    until("an answer", || {
+        fs::read_to_string(run.path("printed")).is_ok_and(|text| text.contains("stopping:"))
+    });
+    fs::write(run.path("features/go"), "").expect("a file can be written");
+    run.ended(child)
+        .assert(130, &["0 passed, 0 failed, 3 skipped"]);
+    run.run(&["--last-failed"]).assert(0, &["3 passed"]);
 }
 
 const WAITING: &str = "Feature: F\n  Scenario: done\n    Given it passes\n  Scenario: under way\n    Given it waits for the file \"go\"\n  Scenario: never\n    Given it passes\n";

@@ -1,13 +1,18 @@
 //! The `cucumber` crate, with step attributes that compile faster. This workspace imports it as `cucumber`.
 //!
 //! `#[given(expr = "..")]` declares a type for each step and passes it to the generic expression compiler, which is therefore compiled once for each step: half of the machine code of `trellis-steps`.
-//! Here the type is erased first. Steps that use the original crate work just as well.
+//! Here the type is erased first, and a harness can defer the compilation until a step needs it. Steps that use the original crate work just as well.
 
 pub use cucumber::*;
+
+mod deferred;
 
 /// The items that the macros of cucumber refer to.
 pub mod codegen {
     pub use cucumber::codegen::*;
+
+    #[doc(hidden)]
+    pub use crate::deferred::{Deferred, StepPattern, step_pattern};
 
     /// Takes the place of the expression compiler.
     #[derive(Debug)]
@@ -19,7 +24,9 @@ pub mod codegen {
             expression: &'s str,
             parameters: impl ParametersProvider<Spanned<'s>, Value = &'s str>,
         ) -> Option<Regex> {
-            compile(expression, Parameters(&|name| parameters.get(name)))
+            let parameters = Parameters(&|name| parameters.get(name));
+            crate::deferred::intercept(expression, parameters.0)
+                .or_else(|| compile(expression, parameters))
         }
     }
 

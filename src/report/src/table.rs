@@ -1,6 +1,10 @@
 //! Aligned text tables, and the table of nodes.
 
+mod fit;
+
 use trellis_domain::{NodeHandle, NodeInventory};
+
+pub use fit::fit_tables;
 
 /// An empty cell.
 pub(crate) const EMPTY: &str = "-";

@@ -8,6 +8,7 @@ mod cluster;
 mod console;
 mod exit;
 mod explore;
+mod help;
 mod history;
 mod init;
 #[cfg(feature = "kubernetes")]
@@ -18,6 +19,7 @@ mod node;
 mod run;
 mod schema;
 mod signals;
+mod steps;
 mod sync_check;
 mod test;
 mod up;
@@ -48,7 +50,8 @@ const MORE: &str = "\
 During or after a run: history, check-history
 With a cluster that is up: status, logs, start, stop, restart, network, down
 With nodes of a public chain: sync-check
-For editors: schema";
+For editors and shells: schema, completions
+`trellis help COMMAND` explains each of them.";
 
 /// Tests clusters of real nodes with Gherkin features.
 ///
@@ -72,6 +75,7 @@ struct Arguments {
 #[derive(Debug, Subcommand)]
 enum Command {
     Init(init::Arguments),
+    Steps(steps::Arguments),
     Test(test::Arguments),
     Explore(explore::Arguments),
     Run(run::Arguments),
@@ -103,6 +107,9 @@ enum Command {
     SyncCheck(sync_check::Arguments),
     #[command(hide = true)]
     Schema(schema::Arguments),
+    #[command(hide = true)]
+    Completions(help::CompletionsArguments),
+    Help(help::Arguments),
 }
 
 #[derive(Debug, Args)]
@@ -200,13 +207,15 @@ impl Trellis {
         trellis_systems::serve_as_node();
         raise_open_files();
         console::mask_panics();
-        let matches =
-            ignore_empty_variables(Arguments::command()).get_matches_from(legacy::arguments());
+        let matches = ignore_empty_variables(Arguments::command()).get_matches();
         let arguments = Arguments::from_arg_matches(&matches);
         let Arguments { state, command } = arguments.unwrap_or_else(|error| error.exit());
         let done = match command {
             Command::Init(arguments) => init::run(&arguments),
             Command::Schema(arguments) => schema::run(&arguments),
+            Command::Help(arguments) => help::run(&arguments),
+            Command::Completions(arguments) => help::completions(&arguments),
+            Command::Steps(arguments) => return test::run(self, &state, arguments.into()),
             Command::Test(arguments) => return test::run(self, &state, arguments),
             Command::Explore(arguments) => explore::run(&state, &arguments),
             Command::CheckHistory(arguments) => check_history::run(&arguments),
@@ -304,6 +313,11 @@ mod tests {
         let command = Arguments::command();
         let shown = command.get_subcommands().filter(|it| !it.is_hide_set());
         let names: Vec<&str> = shown.map(clap::Command::get_name).collect();
-        assert_eq!(names, ["init", "test", "explore", "run", "up", "clean"]);
+        assert_eq!(
+            names,
+            [
+                "init", "steps", "test", "explore", "run", "up", "clean", "help"
+            ]
+        );
     }
 }

@@ -6,7 +6,7 @@ use cucumber::gherkin::Step;
 use trellis_sessions::chain::{ChainApp, ChainFeature, ChainOptions};
 
 use super::{definitions::Definition, plan::Planner};
-use crate::{StepArguments, chain, subject::Subject};
+use crate::{StepArguments, SuiteApp, chain, subject::Subject};
 
 /// The features that a chain phrase needs if it contains these words.
 const NEEDS: &[(ChainFeature, &[&str])] = &[
@@ -60,21 +60,12 @@ pub(super) struct PlannedChain {
 impl Planner<'_> {
     /// Refuses a chain step that needs what the application lacks, and notes the options that it sets.
     pub(super) fn check_chain(&mut self, definition: &Definition, step: &StepArguments) {
-        if !Subject::of(definition.location.path).any(|it| it.name == chain::SUBJECT.name) {
+        if !is_about_chains(definition) {
             return;
         }
         let expression = &definition.expression;
-        let needs = NEEDS.iter();
-        let mut needs = needs.filter(|(_, words)| words.iter().any(|it| expression.contains(it)));
         let app = self.app_facts().and_then(|app| app.registered.as_ref());
-        let lacking = app.and_then(|app| {
-            let why = needs.find_map(|(feature, _)| app.chain()?.lacks(*feature))?;
-            Some(format!(
-                "the application {} cannot run this step: {why}",
-                app.name()
-            ))
-        });
-        if let Some(message) = lacking {
+        if let Some(message) = app.and_then(|app| lacking(definition, app)) {
             self.problem(step, message, None);
         }
         if expression.contains("with prefix") {
@@ -117,6 +108,22 @@ impl Planner<'_> {
             self.problem(step, why, None);
         }
     }
+}
+
+fn is_about_chains(definition: &Definition) -> bool {
+    Subject::of(definition.location.path).any(|it| it.name == chain::SUBJECT.name)
+}
+
+/// Why the chain of `app` cannot run a phrase.
+pub(super) fn lacking(definition: &Definition, app: &SuiteApp) -> Option<String> {
+    let chain = app.chain().filter(|_| is_about_chains(definition))?;
+    let is_named = |words: &&str| definition.expression.contains(words);
+    let mut needs = NEEDS.iter().filter(|(_, words)| words.iter().any(is_named));
+    let why = needs.find_map(|(feature, _)| chain.lacks(*feature))?;
+    let name = app.name();
+    Some(format!(
+        "the application {name} cannot run this step: {why}"
+    ))
 }
 
 fn refusal(chain: &dyn ChainApp, options: &ChainOptions) -> Option<String> {

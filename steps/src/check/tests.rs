@@ -236,42 +236,35 @@ fn expressions_are_reconstructed_from_their_regular_expressions() {
     );
 }
 
+fn shipped() -> impl Iterator<Item = &'static Definition> {
+    let all = Definitions::get().all();
+    all.filter(|step| !step.location.path.ends_with("check/tests.rs"))
+}
+
 #[test]
-fn no_phrase_is_ambiguous() {
-    let of_these_tests = |path: &str| path.ends_with("check/tests.rs");
-    for step in Definitions::get()
-        .all()
-        .filter(|step| !of_these_tests(step.location.path))
-    {
-        let text = step
-            .expression
-            .replace("(s)", "s")
-            .replace("{duration}", "5 seconds");
-        let text = text
-            .replace("{count}", "3")
-            .replace("{anomaly}", "a stale read")
-            .replace("{faults}", "kills, pauses and partitions")
-            .replace("{int}", "3")
-            .replace("{float}", "0.5")
-            .replace("{percent}", "99.9 %")
-            .replace("{rate}", "1 Mbit/s")
-            .replace("{node_kind}", "validator")
-            .replace("{node_kinds}", "3 validator")
-            .replace("{node}", "NODE_1")
-            .replace("{touched}", "reconfigured")
-            .replace("{nodes}", "every node")
-            .replace("{condition}", "status/x = 1")
-            .replace("{value}", "status/x")
-            .replace("{request}", "GET /x")
-            .replace("{amount}", "3 or more");
-        let text = text
-            .replace("{string}", "\"x\"")
-            .replace("is/are", "is")
-            .replace("has/have", "has");
-        let found = Definitions::get().find(&text);
-        assert!(
-            matches!(found, definitions::Found::One(..)),
-            "{text:?} is not one step"
-        );
+fn the_example_of_each_phrase_matches_only_that_phrase() {
+    for step in shipped() {
+        let example = step.example().expect(&step.expression);
+        let text = example.lines().next().unwrap();
+        // Against all patterns, since the index of words could hide a second match.
+        let all = Definitions::get().all();
+        let matching = all.filter(|other| other.regex().is_match(text));
+        let matching: Vec<&str> = matching.map(|it| it.expression.as_str()).collect();
+        assert_eq!(matching, [&step.expression], "{text}");
+        let found = Definitions::get().find(text);
+        assert!(matches!(found, Found::One(one, _) if std::ptr::eq(one, step)));
+        assert_eq!(text.ends_with(':'), example.contains('\n'), "{example}");
     }
+}
+
+#[test]
+fn no_example_is_malformed() {
+    let steps = shipped().map(|step| format!("Scenario: S\nGiven {}\n", step.example().unwrap()));
+    let text = problems_of(&format!(
+        "Feature: F\n{}",
+        steps.collect::<Vec<_>>().concat()
+    ));
+    let malformed: Vec<&str> = text.lines().filter(|it| it.contains("malformed")).collect();
+    assert!(text.contains("does not support"), "{text}");
+    assert_eq!(malformed, [""; 0]);
 }

@@ -12,10 +12,13 @@ use trellis_settings::Settings;
 
 use super::{
     EXIT_INTERRUPTED, EXIT_RED, EXIT_REFUSED, Harness, HarnessError, RemoteRun, faults, missing,
-    options::HarnessOptions, prepare::Backend, recording::Recording, run, screen::Screen,
-    signals::Signals, summary, tracker::Outcome,
+    options::HarnessOptions, phrases, prepare::Backend, recording::Recording, run, screen::Screen,
+    signals::Signals, subset::LastFailed, summary, tracker::Outcome,
 };
-use crate::{StepError, SuiteApp, check::SuiteCheck};
+use crate::{
+    StepError, SuiteApp,
+    check::{Selection, SuiteCheck},
+};
 
 /// How long background threads may take to end after the run.
 const THREADS_END_WITHIN: Duration = Duration::from_secs(5);
@@ -28,10 +31,28 @@ impl Harness {
         settings: Settings,
         screen: &Screen,
     ) -> Result<ExitCode, HarnessError> {
+        if let Some(word) = &options.steps {
+            return self.list_phrases(options, settings, word, screen);
+        }
+        let mut selection = options.selection(&self.features);
+        let last = options
+            .last_failed
+            .then(|| LastFailed::read(self.out(options)));
+        let last = last.transpose()?;
+        if let Some(last) = &last {
+            match last.why_empty() {
+                Some(why) if !selection.allow_empty => return Err(HarnessError::Empty(why)),
+                // A shard is a part of all features.
+                None if selection.inputs.is_empty() && options.shard.is_none() => {
+                    selection.inputs = last.files();
+                }
+                _ => {}
+            }
+        }
         self.features = match self.features.canonicalize() {
             Ok(features) => features,
             // Features that the command line names can be anywhere.
-            Err(_) if !options.selection(&self.features).inputs.is_empty() => {
+            Err(_) if !selection.inputs.is_empty() => {
                 path::absolute(&self.features).unwrap_or(self.features)
             }
             Err(_) => return Err(HarnessError::NoFeatures(self.features)),
@@ -42,12 +63,11 @@ impl Harness {
         let backend = self.choose_backend(options)?;
         let begun = Instant::now();
         let settings = Arc::new(settings);
-        let selection = options.selection(&self.features);
         let mut checked = self.check(options, &selection, &settings, &backend)?;
-        let is_empty = checked.scenarios() == 0 && checked.problems.is_empty();
         if checked.problems.is_empty() && !options.allows_unmatched(&selection) {
             self.require_matches(options, &selection, &checked, &settings, &backend)?;
         }
+        narrow(&mut checked, options, &selection, last.as_ref(), screen)?;
         if options.list {
             let is_complete = summary::list(&checked, options, screen);
             let code = if is_complete { 0 } else { EXIT_REFUSED };
@@ -57,7 +77,7 @@ impl Harness {
             summary::problems(&checked, options, screen);
             return Ok(EXIT_REFUSED.into());
         }
-        if is_empty || options.only_ignored() {
+        if checked.scenarios() == 0 || options.only_ignored() {
             screen.totals("no scenario was selected\n0 passed, 0 failed, 0 skipped");
             return Ok(ExitCode::SUCCESS);
         }
@@ -81,30 +101,64 @@ impl Harness {
             return Ok(ExitCode::SUCCESS);
         }
         if options.inside {
-            let launch = self.launcher.ok_or(HarnessError::NoLauncher)?;
-            let is_named = |app: &SuiteApp| {
-                checked
-                    .plans
-                    .values()
-                    .any(|plan| plan.app.as_ref() == Some(app.name()))
-            };
-            let apps = self
-                .apps
-                .iter()
-                .filter(|app| !app.must_be_named || is_named(app));
-            let apps = apps.filter(|app| app.inner.missing(&*backend.deployer).is_empty());
-            return Ok(launch(RemoteRun {
-                settings: &settings,
-                features: checked
-                    .features
-                    .into_iter()
-                    .filter_map(|it| it.path)
-                    .collect(),
-                apps: apps.map(SuiteApp::file).collect(),
-                print: options.print,
-            }));
+            return self.launch(options, &settings, checked, &backend);
         }
         self.run(runtime, options, settings, screen, checked, backend)
+    }
+
+    /// Lists the phrases for `--app`, or for the applications that the project has or names. Without any, it lists all.
+    fn list_phrases(
+        &self,
+        options: &HarnessOptions,
+        settings: Settings,
+        word: &str,
+        screen: &Screen,
+    ) -> Result<ExitCode, HarnessError> {
+        let backend = self.choose_backend(options)?;
+        let checked = self.check(
+            options,
+            &Selection::default(),
+            &Arc::new(settings),
+            &backend,
+        );
+        // A project may have no features yet.
+        let checked = checked.unwrap_or_default();
+        let described = self.cluster_files.as_ref().map(|it| it.application());
+        let is_own = |app: &&SuiteApp| {
+            let is_generic = described.as_ref().is_some_and(|it| it.name() == app.name());
+            is_named(app, &checked) || !(app.must_be_named || is_generic)
+        };
+        let mut apps: Vec<&SuiteApp> = match options.run.app {
+            Some(_) => self.apps.iter().take(1).collect(),
+            None => self.apps.iter().filter(is_own).collect(),
+        };
+        if apps.is_empty() {
+            apps.extend(&self.apps);
+        }
+        phrases::list(&apps, word, screen)?;
+        Ok(ExitCode::SUCCESS)
+    }
+
+    /// Hands the checked features to a harness in the cluster.
+    fn launch(
+        self,
+        options: &HarnessOptions,
+        settings: &Settings,
+        checked: SuiteCheck,
+        backend: &Backend,
+    ) -> Result<ExitCode, HarnessError> {
+        let launch = self.launcher.ok_or(HarnessError::NoLauncher)?;
+        let apps = self.apps.iter();
+        let apps = apps.filter(|app| !app.must_be_named || is_named(app, &checked));
+        let apps = apps.filter(|app| app.inner.missing(&*backend.deployer).is_empty());
+        let apps = apps.map(SuiteApp::file).collect();
+        let features = checked.features.into_iter();
+        Ok(launch(RemoteRun {
+            settings,
+            features: features.filter_map(|it| it.path).collect(),
+            apps,
+            print: options.print,
+        }))
     }
 
     /// Runs the checked features and prints the summary.
@@ -163,6 +217,40 @@ impl Harness {
         ended.map_err(HarnessError::Broken)?;
         Ok(exit_code(&outcome, cancel.is_cancelled(), is_vacuous))
     }
+}
+
+/// Applies `--shard` and `--last-failed`, in this order, so that a shard can run its own failures again.
+fn narrow(
+    checked: &mut SuiteCheck,
+    options: &HarnessOptions,
+    selection: &Selection,
+    last: Option<&LastFailed>,
+    screen: &Screen,
+) -> Result<(), HarnessError> {
+    let before = checked.scenarios();
+    // The harness in the cluster gets all features, and takes its shard of them.
+    let is_remote = options.inside && !options.list && !options.dry_run;
+    if let Some(shard) = options.shard.filter(|_| !is_remote) {
+        shard.narrow(checked);
+    }
+    if let Some(last) = last {
+        last.narrow(checked, screen);
+    }
+    let is_emptied = before > 0 && checked.scenarios() == 0 && checked.problems.is_empty();
+    if is_emptied && !selection.allow_empty {
+        let option = last.map_or("--shard", |_| "--last-failed");
+        let selected = summary::counted(before, "selected scenario");
+        return Err(HarnessError::Empty(format!(
+            "{option} leaves none of {selected}"
+        )));
+    }
+    Ok(())
+}
+
+/// Whether a checked scenario names `app`.
+fn is_named(app: &SuiteApp, checked: &SuiteCheck) -> bool {
+    let mut plans = checked.plans.values();
+    plans.any(|plan| plan.app.as_ref() == Some(app.name()))
 }
 
 fn exit_code(outcome: &Outcome, interrupted: bool, is_vacuous: bool) -> ExitCode {

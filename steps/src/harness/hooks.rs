@@ -10,6 +10,10 @@ use cucumber::event::ScenarioFinished;
 use trellis_report::{Attempt, ClusterEvent, FailedStep, FailureReport, LogLine};
 use trellis_runtime::{Cluster, Journal};
 
+use super::{
+    board::Board,
+    transcript::{Look, Transcript},
+};
 use crate::{ScenarioKey, ScenarioRef, Suite, TrellisWorld, serial::SERIAL, world::describe_nodes};
 
 /// The number of links in a failure report.
@@ -40,6 +44,10 @@ pub(crate) struct Context {
     pub(crate) keep: bool,
     /// The command that runs a scenario, without the scenario.
     pub(crate) command: String,
+    pub(crate) board: Arc<Board>,
+    pub(crate) look: Look,
+    /// How often each scenario runs, in a repeated run.
+    pub(crate) repeat: Option<usize>,
     begun: Mutex<HashMap<ScenarioKey, usize>>,
     evidence: Mutex<HashMap<AttemptKey, Evidence>>,
 }
@@ -55,11 +63,14 @@ struct Evidence {
 }
 
 impl Context {
-    pub(crate) fn new(suite: Arc<Suite>, keep: bool, command: String) -> Self {
+    pub(crate) fn new(suite: Arc<Suite>, keep: bool, command: String, board: Board) -> Self {
         Self {
             suite,
             keep,
             command,
+            board: Arc::new(board),
+            look: Look::default(),
+            repeat: None,
             begun: Mutex::default(),
             evidence: Mutex::default(),
         }
@@ -122,6 +133,15 @@ impl Context {
             attempt,
         };
         world.journal = Journal::new(self.suite.run.log().clone(), key.recorded());
+        let suffix = match self.repeat {
+            Some(times) => format!(", run {attempt} of {times}"),
+            None if attempt > 1 => format!(", try {attempt}"),
+            None => String::new(),
+        };
+        let transcript =
+            Transcript::begin(Arc::clone(&self.board), key, target, &suffix, self.look);
+        world.progress = Arc::new(transcript.clone());
+        world.add_extension(transcript);
         if let Err(error) = tokio::fs::create_dir_all(&folder).await {
             panic!("cannot create {}: {error}", folder.display());
         }
@@ -144,6 +164,10 @@ impl Context {
         let Some(world) = world else { return };
         let attempt = world.attempt;
         let passed = matches!(finished, ScenarioFinished::StepPassed);
+        let transcript = world.extension::<Transcript>().cloned();
+        let transcript = transcript.expect("the hook ran before any step");
+        transcript.set_step("stopping its nodes");
+        let has_passed_steps = passed;
         let started = if passed {
             world.finish_starts().await
         } else {
@@ -173,12 +197,12 @@ impl Context {
             .reduce(|a, b| format!("{a}\n{b}"));
         let passed = passed && started.is_ok() && incidents.is_empty();
         // A flaky scenario needs its evidence, too.
-        let keep = self.keep || !passed || attempt > 1;
+        let keep = self.keep || !passed || (attempt > 1 && self.repeat.is_none());
         if keep {
             collect(world).await;
         }
         self.note_missing(world);
-        super::evidence::collect(world, None);
+        transcript.evidence(world, false);
         // A failure report has room for few events, and passed assertions do not explain a failure.
         let mut entries = world.journal.entries();
         entries.retain(|entry| !matches!(entry.event, ClusterEvent::Passed { .. }));
@@ -209,6 +233,9 @@ impl Context {
             .map(|error| error.to_string());
         let errors = incidents.iter().map(ToString::to_string).chain(others);
         let errors: Vec<String> = errors.collect();
+        if has_passed_steps && !errors.is_empty() {
+            transcript.result(false, "the checks at the end of the scenario");
+        }
         assert!(errors.is_empty(), "{}", errors.join("\n"));
     }
 

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use cucumber::gherkin::{Feature, Scenario};
+use cucumber::gherkin::Feature;
 
-use crate::{Program, ScenarioKey, ScenarioPlan};
+use crate::{Program, ScenarioKey, ScenarioPlan, scenario::retain_scenarios};
 
 type Plans = HashMap<ScenarioKey, ScenarioPlan>;
 
@@ -19,21 +19,8 @@ pub(crate) fn count(plans: &Plans) -> BTreeMap<Program, usize> {
 
 /// The features without the scenarios that lack a program.
 pub(crate) fn runnable(mut features: Vec<Feature>, plans: &Plans) -> Vec<Feature> {
-    features.retain_mut(|feature| {
-        let file = feature.path.clone().unwrap_or_default();
-        let runs = |scenario: &Scenario| {
-            let key = ScenarioKey {
-                feature: file.clone(),
-                line: scenario.position.line,
-            };
-            plans.get(&key).is_none_or(|plan| plan.missing.is_empty())
-        };
-        feature.scenarios.retain(runs);
-        for rule in &mut feature.rules {
-            rule.scenarios.retain(runs);
-        }
-        feature.rules.retain(|rule| !rule.scenarios.is_empty());
-        !feature.scenarios.is_empty() || !feature.rules.is_empty()
+    retain_scenarios(&mut features, |key| {
+        plans.get(key).is_none_or(|plan| plan.missing.is_empty())
     });
     features
 }

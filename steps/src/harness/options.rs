@@ -1,18 +1,25 @@
 //! The command line of the harness: which scenarios run, and the settings for them.
 
 use std::{
-    env, ffi::OsString, mem, num::NonZeroUsize, path::Path, path::PathBuf,
+    env,
+    ffi::OsString,
+    io::{self, IsTerminal as _},
+    mem,
+    num::NonZeroUsize,
+    path::Path,
+    path::PathBuf,
     thread::available_parallelism,
 };
 
 use clap::{
     ArgAction, CommandFactory as _, FromArgMatches as _, Parser, ValueEnum,
-    error::{ContextKind, ContextValue},
+    error::{ContextKind, ContextValue, ErrorKind},
     parser::ValueSource,
 };
 use regex::Regex;
-use trellis_settings::{RunSettings, Settings, TomlError, ignore_empty_variables};
+use trellis_settings::{ColorChoice, RunSettings, Settings, TomlError, ignore_empty_variables};
 
+use super::subset::Shard;
 use crate::check::{Selection, TagFilter};
 
 /// Nodes at the same time for each core, by default.
@@ -25,6 +32,8 @@ const NODES_MIN: usize = 8;
 const SCENARIOS_PER_CORE: usize = 2;
 /// The largest default number of scenarios at the same time.
 const SCENARIOS_MAX: usize = 16;
+/// The most runs of each scenario with `--repeat`.
+const REPEAT_MAX: i64 = 10_000;
 
 /// Runs features on real clusters.
 ///
@@ -56,13 +65,26 @@ pub(crate) struct HarnessOptions {
     /// Compares FILTER and --skip with full names, as --list prints them
     #[arg(long)]
     exact: bool,
+    /// Runs only the scenarios that failed in the last run, or that it did not finish
+    #[arg(long, conflicts_with = "inside")]
+    pub(crate) last_failed: bool,
+    /// Runs one of several equal parts of the selected scenarios, such as 1/3
+    #[arg(long, value_name = "INDEX/COUNT")]
+    pub(crate) shard: Option<Shard>,
+    /// Runs each scenario N times and shows its failure rate; one failure fails it
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=REPEAT_MAX))]
+    #[arg(conflicts_with_all = ["retry", "retry_tag_filter"])]
+    pub(crate) repeat: Option<u16>,
     /// Succeeds if no scenario matches, or all are skipped; by default that is an error, except for the FILTER that `cargo test` passes to all test programs
     #[arg(long)]
     allow_empty: bool,
     /// Whether all arguments are meant for this program.
     #[arg(skip)]
     pub(crate) is_standalone: bool,
-    /// Lists the scenarios and runs none
+    /// Lists the phrases that the applications can use, or those with WORD, and runs nothing
+    #[arg(long, value_name = "WORD", num_args = 0..=1, default_missing_value = "")]
+    pub(crate) steps: Option<String>,
+    /// Lists the scenarios and runs none; for programs with --format json
     #[arg(long)]
     pub(crate) list: bool,
     /// Checks the scenarios and runs none
@@ -105,7 +127,7 @@ struct LibtestOptions {
     /// Runs no scenario: none is ignored
     #[arg(long)]
     ignored: bool,
-    /// `terse` shortens --list
+    /// The format of --list: `pretty`, `terse` or `json`
     #[arg(long, value_name = "FORMAT")]
     format: Option<String>,
     /// No effect
@@ -146,6 +168,11 @@ impl HarnessOptions {
         let mut options = Self::from_arg_matches(&matches)?;
         options.tags_are_from_command_line =
             matches.value_source("tags") == Some(ValueSource::CommandLine);
+        let format = options.libtest.format.as_deref().filter(|_| options.list);
+        if let Some(format) = format.filter(|it| !["pretty", "terse", "json"].contains(it)) {
+            let text = format!("--list has no format {format:?}; use pretty, terse or json");
+            return Err(definition.error(ErrorKind::InvalidValue, text));
+        }
         Ok(options)
     }
 
@@ -198,9 +225,15 @@ impl HarnessOptions {
         self.libtest.ignored && !self.libtest.include_ignored
     }
 
-    /// Whether `--list` is for a program.
-    pub(crate) fn is_terse(&self) -> bool {
-        self.libtest.format.as_deref() == Some("terse")
+    /// The format of `--list`.
+    pub(crate) fn list_format(&self) -> &str {
+        self.libtest.format.as_deref().unwrap_or("pretty")
+    }
+
+    /// Whether standard output gets colors.
+    pub(crate) fn is_output_colored(&self) -> bool {
+        let is_forced = self.run.color == Some(ColorChoice::Always);
+        is_forced || (self.run.is_colored() && io::stdout().is_terminal())
     }
 
     /// The handling of missing programs. In CI, a skipped scenario would go unnoticed.

@@ -9,16 +9,20 @@ use std::{
 
 use tokio::sync::Semaphore;
 use trellis_bootstrap::{AttachProvider, Deployer};
+use trellis_report::Event;
 use trellis_runtime::{Run, RunRequest};
 use trellis_sessions::{AppSource, FindError, ScenarioApp};
 use trellis_settings::Settings;
 
 use super::{
-    Harness, HarnessError, PendingEvidence, empty,
+    Harness, HarnessError,
+    board::Board,
+    empty,
     hooks::{Context, quoted},
     options::{HarnessOptions, Missing},
-    screen::{Console, Screen},
+    screen::Screen,
     summary,
+    transcript::Look,
 };
 use crate::{
     ScenarioKey, ScenarioPlan, Suite, SuiteApp,
@@ -171,6 +175,11 @@ impl Harness {
         Ok(check_with(&self.features, selection, &facts, snapshots)?)
     }
 
+    /// The parent of the run folders.
+    pub(super) fn out<'a>(&'a self, options: &'a HarnessOptions) -> &'a Path {
+        options.run.out.as_deref().unwrap_or(&self.target)
+    }
+
     /// Opens the run and creates its suite.
     pub(super) async fn prepare(
         self,
@@ -182,21 +191,24 @@ impl Harness {
     ) -> Result<Arc<Context>, HarnessError> {
         let state = options.run.state_folder();
         summary::abandoned(&state, screen);
-        let out = options.run.out.clone().unwrap_or(self.target);
+        let out = self.out(options).to_owned();
         let mut request = RunRequest::new(backend.deployer, out, state);
         let providers = backend.attach.iter().map(|it| it.name()).collect();
         (request.backend, request.attach) = (backend.name, backend.attach);
         request.starts_nodes = plans.values().any(|plan| plan.nodes_max > 0);
-        request.progress = Arc::new(Console::new(screen.clone()));
-        let (progress, cancel) = (Arc::clone(&request.progress), request.cancel.clone());
+        let cancel = request.cancel.clone();
         let run = Run::open(request).await?;
         log_to(
             run.folder().path(),
             options.run.log.as_deref().unwrap_or("info"),
         );
+        let mut scenarios = summary::counted(plans.len(), "scenario");
+        if let Some(times) = options.repeat.map(usize::from) {
+            run.record(None, Event::repeated(times));
+            scenarios = format!("{scenarios} {}", summary::counted(times, "time"));
+        }
         screen.line(format_args!(
-            "running {} on {}: at most {} at one time, at most {} nodes",
-            summary::counted(plans.len(), "scenario"),
+            "running {scenarios} on {}: at most {} at one time, at most {} nodes",
             backend.name,
             options.concurrency(),
             backend.budget
@@ -209,20 +221,24 @@ impl Harness {
             permits: Arc::new(Semaphore::new(backend.budget)),
             serial: SerialLock::default(),
             cancel,
-            progress,
-            pending_evidence: (options.verbose > 0).then(PendingEvidence::default),
             plans,
             settings,
             snapshots: options.snapshots.clone(),
             seed: options.seed.unwrap_or_else(|| fastrand::u32(..).into()),
+            varies_seed: options.repeat.is_some() && options.seed.is_none(),
             clusters: AtomicU64::new(0),
         };
         let command = rerun_command(self.command, options);
-        let context = Context::new(
-            suite.install(),
+        let (keep, board) = (
             options.run.keep.unwrap_or_default(),
-            command,
+            Board::new(screen.clone()),
         );
+        let mut context = Context::new(suite.install(), keep, command, board);
+        context.look = Look {
+            is_colored: options.is_output_colored(),
+            verbose: options.verbose,
+        };
+        context.repeat = options.repeat.map(usize::from);
         Ok(Arc::new(context))
     }
 }

@@ -1,29 +1,22 @@
-//! Runs the checked scenarios with cucumber, and passes its events to the tracker and the screen.
+//! Runs the checked scenarios with cucumber, passes its events to the tracker, and renews the status.
 
 use std::{sync::Arc, time::Instant};
 
-use cucumber::{
-    Runner, Writer as _, WriterExt as _,
-    gherkin::Feature,
-    runner,
-    writer::{Basic, Coloring, Verbosity, basic},
-};
-use futures::{FutureExt, StreamExt, stream};
+use cucumber::{Runner, gherkin::Feature, runner, step::Collection};
+use futures::{FutureExt as _, StreamExt as _, stream};
+use regex::Regex;
 use tokio::time::timeout_at;
-use trellis_settings::ColorChoice;
 
 use super::{
-    evidence::{WithEvidence, run_and_collect},
+    board::STATUS_EVERY,
     hooks::Context,
     options::HarnessOptions,
     recording::Recording,
     screen::Screen,
     tracker::{Outcome, Tracker, panic_text},
+    transcript::run_and_show,
 };
-use crate::{
-    ScenarioRef, StepError, StepResult, TrellisWorld,
-    check::{TagFilter, collection_of},
-};
+use crate::{ScenarioRef, StepError, StepResult, TrellisWorld, check::TagFilter};
 
 type Events = <runner::Basic<TrellisWorld> as Runner<TrellisWorld>>::EventStream;
 
@@ -38,10 +31,19 @@ pub(crate) async fn run(
     screen: &Screen,
 ) -> (Outcome, StepResult) {
     let mut tracker = Tracker::new(Arc::clone(context), recording);
-    let events = events(context, features, options);
-    let listen = listen(context, events, &mut tracker, options, screen);
+    let listen = async {
+        for _ in 0..context.repeat.unwrap_or(1) {
+            listen(context, events(context, &features, options), &mut tracker).await;
+            let has_failed = tracker.recording().totals().failed > 0;
+            let fails_fast = options.run.fail_fast.unwrap_or_default();
+            if context.suite.cancel.is_cancelled() || (has_failed && fails_fast) {
+                break;
+            }
+        }
+    };
     // Cucumber removes the panic hook during the run, so a panic in the harness would be silent.
     let listened = std::panic::AssertUnwindSafe(listen).catch_unwind().await;
+    context.board.close();
     let outcome = tracker.finish();
     print_failures(&outcome, screen);
     let interrupted = context.suite.cancel.is_cancelled();
@@ -54,52 +56,30 @@ pub(crate) async fn run(
 }
 
 /// Follows a run to its end. The reports are saved after each scenario, or a moment later where scenarios end faster than reports can be saved.
-async fn listen(
-    context: &Context,
-    mut events: Events,
-    tracker: &mut Tracker,
-    options: &HarnessOptions,
-    screen: &Screen,
-) {
-    let color = match options.run.color.unwrap_or_default() {
-        ColorChoice::Auto => Coloring::Auto,
-        ColorChoice::Always => Coloring::Always,
-        ColorChoice::Never => Coloring::Never,
-    };
-    // Cucumber shows doc strings from its third level on.
-    let verbose = if options.verbose > 1 { 3 } else { 0 };
-    let cli = basic::Cli { verbose, color };
-    let writer = WithEvidence {
-        writer: Basic::raw(screen.clone(), color, Verbosity::Default),
-        suite: Arc::clone(&context.suite),
-        screen: screen.clone(),
-    };
-    let mut writer = writer.normalized::<TrellisWorld>().fail_on_skipped();
+async fn listen(context: &Context, mut events: Events, tracker: &mut Tracker) {
+    let mut status_due = Instant::now() + STATUS_EVERY;
     loop {
-        let due = tracker.recording().due();
-        if due.is_some_and(|due| due <= Instant::now()) {
+        let now = Instant::now();
+        if tracker.recording().due().is_some_and(|due| due <= now) {
             tracker.recording().save();
-            continue;
         }
-        let next = match due {
-            Some(due) => timeout_at(due.into(), events.next()).await,
-            None => Ok(events.next().await),
-        };
-        match next {
-            Ok(Some(event)) => {
-                if event.as_ref().is_ok_and(|event| !tracker.handle(event)) {
-                    continue;
-                }
-                writer.handle_event(event, &cli).await;
-            }
+        if status_due <= now {
+            let totals = tracker.recording().totals();
+            context.board.refresh(&totals, context.repeat, now);
+            status_due = now + STATUS_EVERY;
+        }
+        let due = tracker.recording().due();
+        let due = due.map_or(status_due, |due| due.min(status_due));
+        match timeout_at(due.into(), events.next()).await {
+            Ok(Some(Ok(event))) => tracker.handle(&event),
             Ok(None) => return,
-            // The reports are due.
-            Err(_) => {}
+            // Something is due, or a feature could not be parsed, which the check has excluded.
+            Err(_) | Ok(Some(Err(_))) => {}
         }
     }
 }
 
-fn events(context: &Arc<Context>, features: Vec<Feature>, options: &HarnessOptions) -> Events {
+fn events(context: &Arc<Context>, features: &[Feature], options: &HarnessOptions) -> Events {
     let cli = runner::basic::Cli {
         concurrency: Some(options.concurrency()),
         fail_fast: options.run.fail_fast.unwrap_or_default(),
@@ -112,8 +92,19 @@ fn events(context: &Arc<Context>, features: Vec<Feature>, options: &HarnessOptio
             .and_then(TagFilter::expression),
     };
     let (before, after) = (Arc::clone(context), Arc::clone(context));
-    runner::Basic::<TrellisWorld>::default()
-        .steps(collection_of(|_| run_and_collect))
+    // Cucumber hands every step to one function, which finds its definition as the check does.
+    let any = Regex::new("").expect("the expression is valid");
+    let steps = Collection::new()
+        .given(None, any.clone(), run_and_show)
+        .when(None, any.clone(), run_and_show)
+        .then(None, any, run_and_show);
+    let mut runner = runner::Basic::<TrellisWorld>::default().steps(steps);
+    if context.repeat.is_some() {
+        // A retry, also that of the settings or of a tag, would hide the failures that are counted.
+        runner = runner.retry_options(|_, _, _, _| None);
+    }
+    let features: Vec<_> = features.iter().cloned().map(Ok).collect();
+    runner
         .before(move |feature, rule, scenario, world| {
             let target = ScenarioRef::new(feature, rule, scenario);
             Arc::clone(&before).before(target, world).boxed_local()
@@ -122,7 +113,7 @@ fn events(context: &Arc<Context>, features: Vec<Feature>, options: &HarnessOptio
             let key = ScenarioRef::new(feature, rule, scenario).key();
             Arc::clone(&after).after(key, finished, world).boxed_local()
         })
-        .run(stream::iter(features.into_iter().map(Ok)), cli)
+        .run(stream::iter(features), cli)
 }
 
 fn print_failures(outcome: &Outcome, screen: &Screen) {

@@ -1,25 +1,16 @@
-//! Output of the harness to a terminal or a log. All of it goes through one lock, so that results, notes and the status line do not overwrite each other. Secrets are masked here.
+//! Output of the harness to a terminal or a log. All of it goes through one lock, so that results, notes and the status lines do not overwrite each other. Secrets are masked here.
 
 use std::{
-    collections::HashMap,
-    fmt,
-    io::{self, IsTerminal, Write},
+    env, fmt,
+    io::{self, Write},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
 };
 
-use trellis_bootstrap::Progress;
+use console::{Term, truncate_str};
+use trellis_report::fit_tables;
 
-/// The most characters of the status line; it must not wrap, or it could not be erased.
-const STATUS_CHARS_MAX: usize = 79;
-/// How long a wait must take before a plain line reports it.
-const FIRST_LINE_AFTER: Duration = Duration::from_secs(2);
-/// How often a plain line reports the same wait again.
-const NEXT_LINE_AFTER: Duration = Duration::from_secs(5);
-/// A wait that was not reported for this long is over; the next report begins another one.
-const EXPIRES_AFTER: Duration = Duration::from_secs(3);
-/// Moves to the beginning of the line and erases it.
-const ERASE_LINE: &[u8] = b"\r\x1b[2K";
+/// The rows and columns of the terminal, if the output is one.
+type Size = fn() -> Option<(u16, u16)>;
 
 /// Standard output and error of this process. Cheap to clone; clones are the same screen.
 ///
@@ -30,41 +21,50 @@ pub(crate) struct Screen(Arc<Mutex<State>>);
 struct State {
     out: Box<dyn Write + Send>,
     err: Box<dyn Write + Send>,
-    /// Whether there is a terminal to show a status line on.
-    terminal: bool,
-    /// The last line is a status line.
-    status: bool,
-    /// Something was printed since the last result, so that results must not erase lines above them.
-    interleaved: bool,
+    size: Size,
+    /// Whether the terminal has both streams, and can erase lines.
+    is_live: bool,
+    /// The number of status lines below the results.
+    status_lines: usize,
 }
 
 impl Screen {
     /// The screen of this process.
     pub(crate) fn of_process() -> Self {
-        let terminal = io::stderr().is_terminal();
-        Self::new(Box::new(io::stdout()), Box::new(io::stderr()), terminal)
+        let is_dumb = env::var_os("TERM").is_some_and(|term| term == "dumb");
+        let is_live = Term::stdout().is_term() && Term::stderr().is_term() && !is_dumb;
+        let (out, err) = (Box::new(io::stdout()), Box::new(io::stderr()));
+        Self::new(out, err, || Term::stdout().size_checked(), is_live)
     }
 
-    fn new(out: Box<dyn Write + Send>, err: Box<dyn Write + Send>, terminal: bool) -> Self {
+    fn new(
+        out: Box<dyn Write + Send>,
+        err: Box<dyn Write + Send>,
+        size: Size,
+        is_live: bool,
+    ) -> Self {
         Self(Arc::new(Mutex::new(State {
             out,
             err,
-            terminal,
-            status: false,
-            interleaved: false,
+            size,
+            is_live,
+            status_lines: 0,
         })))
     }
 
-    /// Prints lines to standard output, between results.
+    /// Prints lines to standard output. On a terminal, tables among them are made to fit.
     pub(crate) fn line(&self, text: impl fmt::Display) {
-        self.totals(masked(&text.to_string()));
+        let text = masked(&text.to_string());
+        match self.width() {
+            Some(width) => self.totals(fit_tables(&text, width)),
+            None => self.totals(text),
+        }
     }
 
-    /// The same without masking, for the last line, which programs read.
+    /// Prints lines that programs read, unchanged and without masking.
     pub(crate) fn totals(&self, text: impl fmt::Display) {
         let mut state = self.state();
         state.erase_status();
-        state.interleaved = true;
         let _ = writeln!(state.out, "{text}");
         let _ = state.out.flush();
     }
@@ -74,29 +74,37 @@ impl Screen {
         let text = masked(&text.to_string());
         let mut state = self.state();
         state.erase_status();
-        state.interleaved = true;
         let _ = writeln!(state.err, "{text}");
     }
 
-    /// Replaces the status line; nothing is shown where there is no terminal.
-    fn status(&self, text: &str) {
+    /// Replaces the status lines, which the next output erases. They are cut to the terminal, since wrapped or scrolled lines could not be erased.
+    pub(crate) fn status(&self, lines: &[String]) {
         let mut state = self.state();
-        if !state.terminal {
+        if !state.is_live {
             return;
         }
-        state.erase_status();
-        let line: String = masked(text)
-            .chars()
-            .map(|c| if c.is_control() { ' ' } else { c })
-            .collect();
-        let line: String = line.chars().take(STATUS_CHARS_MAX).collect();
-        let _ = write!(state.err, "{line}");
+        let (rows, columns) = (state.size)().unwrap_or((24, 80));
+        let cut = |line: &String| {
+            let line = masked(line).replace(char::is_control, " ");
+            truncate_str(&line, usize::from(columns).saturating_sub(1), "").into_owned()
+        };
+        let lines: Vec<String> = lines.iter().take(usize::from(rows) / 2).map(cut).collect();
+        // One write, so that the terminal does not flicker.
+        let text = state.take_erasure() + &lines.join("\n");
+        let _ = state.err.write_all(text.as_bytes());
         let _ = state.err.flush();
-        state.status = true;
+        state.status_lines = lines.len();
     }
 
-    fn is_terminal(&self) -> bool {
-        self.state().terminal
+    /// Whether it shows status lines.
+    pub(crate) fn is_live(&self) -> bool {
+        self.state().is_live
+    }
+
+    /// The columns of the terminal, if standard output is one.
+    pub(crate) fn width(&self) -> Option<usize> {
+        let size = self.state().size;
+        size().map(|(_, columns)| columns.into())
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -106,34 +114,20 @@ impl Screen {
 
 impl State {
     fn erase_status(&mut self) {
-        if std::mem::take(&mut self.status) {
-            let _ = self.err.write_all(ERASE_LINE);
+        let erasure = self.take_erasure();
+        if !erasure.is_empty() {
+            let _ = self.err.write_all(erasure.as_bytes());
             let _ = self.err.flush();
         }
     }
-}
 
-/// For cucumber's writer, which erases the line of a running step to print its result. It must not do so where other lines were printed in between.
-impl Write for Screen {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let mut state = self.state();
-        state.erase_status();
-        if erases(bytes) {
-            if !state.interleaved {
-                let _ = state.out.write_all(bytes);
-            }
-        } else if !bytes.is_empty() {
-            // Cucumber writes each message in one call.
-            let text = masked(&String::from_utf8_lossy(bytes));
-            let _ = state.out.write_all(text.as_bytes());
-            state.interleaved = false;
+    /// The codes that move to the beginning of the status lines and erase them.
+    fn take_erasure(&mut self) -> String {
+        match std::mem::take(&mut self.status_lines) {
+            0 => String::new(),
+            1 => "\r\x1b[J".to_owned(),
+            lines => format!("\r\x1b[{}A\x1b[J", lines - 1),
         }
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        let _ = self.state().out.flush();
-        Ok(())
     }
 }
 
@@ -152,77 +146,8 @@ fn masked(text: &str) -> String {
     shown
 }
 
-/// Whether cucumber moves up or erases a line with these bytes.
-fn erases(bytes: &[u8]) -> bool {
-    let up = bytes
-        .strip_prefix(b"\x1b[")
-        .and_then(|rest| rest.strip_suffix(b"A"));
-    bytes == ERASE_LINE || up.is_some_and(|count| count.iter().all(u8::is_ascii_digit))
-}
-
-/// Shows waits: in the status line on a terminal, in occasional plain lines elsewhere.
-pub(crate) struct Console {
-    screen: Screen,
-    waits: Mutex<HashMap<String, Wait>>,
-}
-
-#[derive(Clone, Copy)]
-struct Wait {
-    next_line_at: Instant,
-    reported_at: Instant,
-}
-
-impl Console {
-    pub(crate) fn new(screen: Screen) -> Self {
-        Self {
-            screen,
-            waits: Mutex::default(),
-        }
-    }
-
-    /// Whether it is time for a plain line about `goal`.
-    fn is_due(&self, goal: &str, now: Instant) -> bool {
-        let mut waits = self.waits.lock().unwrap_or_else(PoisonError::into_inner);
-        waits.retain(|_, wait| now.duration_since(wait.reported_at) < EXPIRES_AFTER);
-        let new = Wait {
-            next_line_at: now + FIRST_LINE_AFTER,
-            reported_at: now,
-        };
-        let wait = waits.entry(goal.to_owned()).or_insert(new);
-        wait.reported_at = now;
-        let due = now >= wait.next_line_at;
-        if due {
-            wait.next_line_at = now + NEXT_LINE_AFTER;
-        }
-        due
-    }
-}
-
-impl Progress for Console {
-    fn waiting(&self, goal: &str, seen: &dyn fmt::Display, left: Duration) {
-        let seconds = left.as_secs();
-        // Nodes choose a part of the text.
-        let seen = seen.to_string();
-        let seen = readable::text(&seen);
-        if self.screen.is_terminal() {
-            let seen = seen.lines().next().unwrap_or_default();
-            self.screen
-                .status(&format!("{seconds:>3}s left for {goal}; last seen: {seen}"));
-        } else if self.is_due(goal, Instant::now()) {
-            let seen = seen.replace('\n', "\n    ");
-            self.screen.error_line(format_args!(
-                "  waiting for {goal}, {seconds}s left; last seen: {seen}"
-            ));
-        }
-    }
-
-    fn note(&self, text: &str) {
-        self.screen.line(text);
-    }
-}
-
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
     #[derive(Clone, Default)]
@@ -239,65 +164,32 @@ mod tests {
         }
     }
 
-    /// A screen whose both streams are one terminal, or one file.
-    fn screen(terminal: bool) -> (Screen, impl Fn() -> String) {
+    /// A screen whose both streams are one terminal of 6 rows and 60 columns, or one file.
+    pub(crate) fn screen(is_live: bool) -> (Screen, impl Fn() -> String) {
         let output = Output::default();
-        let screen = Screen::new(Box::new(output.clone()), Box::new(output.clone()), terminal);
-        (screen, move || {
+        let size: Size = if is_live { || Some((6, 60)) } else { || None };
+        let (out, err) = (Box::new(output.clone()), Box::new(output.clone()));
+        (Screen::new(out, err, size, is_live), move || {
             String::from_utf8(output.0.lock().unwrap().clone()).unwrap()
         })
     }
 
     #[test]
-    fn the_status_line_is_erased_before_anything_else() {
+    fn status_lines_fit_the_terminal_and_are_erased_before_anything_else() {
         let (screen, text) = screen(true);
-        screen.status("waiting");
-        screen.status("still\nwaiting");
+        screen.status(&["waiting".into()]);
+        screen.status(&["a\nb", "c", "d", "no room"].map(String::from));
         screen.line("result");
-        assert_eq!(text(), "waiting\r\x1b[2Kstill waiting\r\x1b[2Kresult\n");
+        assert_eq!(text(), "waiting\r\x1b[Ja b\nc\nd\r\x1b[2A\x1b[Jresult\n");
     }
 
     #[test]
-    fn a_result_replaces_its_step_only_without_output_in_between() {
-        let (mut screen, text) = screen(true);
-        screen.write_all(b"step\n").unwrap();
-        screen.write_all(b"\x1b[1A").unwrap();
-        screen.write_all(ERASE_LINE).unwrap();
-        screen.write_all(b"step passed\n").unwrap();
-        screen.line("a note");
-        screen.write_all(b"\x1b[1A").unwrap();
-        screen.write_all(ERASE_LINE).unwrap();
-        screen.write_all(b"next\n").unwrap();
-        assert_eq!(text(), "step\n\x1b[1A\r\x1b[2Kstep passed\na note\nnext\n");
-    }
-
-    #[test]
-    fn a_secret_is_masked_before_the_status_line_is_cut_and_not_in_colors() {
+    fn a_secret_is_masked_before_a_status_line_is_cut_and_not_in_colors() {
         readable::conceal("38;5;208");
-        let (mut screen, text) = screen(true);
-        screen.write_all(b"\x1b[38;5;208m38;5;208\x1b[0m").unwrap();
-        let start = "x".repeat(STATUS_CHARS_MAX - 3);
-        screen.status(&format!("{start}38;5;208"));
-        assert_eq!(text(), format!("\x1b[38;5;208m***\x1b[0m{start}***"));
-    }
-
-    #[test]
-    fn progress_lines_are_rate_limited() {
-        let (screen, text) = screen(false);
-        let console = Console::new(screen);
-        console.waiting("a leader", &"none", Duration::from_secs(9));
-        assert_eq!(text(), "");
-        let begun = Instant::now() + Duration::from_mins(1);
-        let due: Vec<bool> = (0..9)
-            .map(|s| console.is_due("x", begun + Duration::from_secs(s)))
-            .collect();
-        assert_eq!(
-            due,
-            [false, false, true, false, false, false, false, true, false]
-        );
-        assert!(
-            !console.is_due("x", begun + Duration::from_secs(30)),
-            "that is another wait"
-        );
+        let (screen, text) = screen(true);
+        screen.line("\x1b[38;5;208m38;5;208\x1b[0m");
+        let start = "x".repeat(56);
+        screen.status(&[format!("{start}38;5;208 and more")]);
+        assert_eq!(text(), format!("\x1b[38;5;208m***\x1b[0m\n{start}***"));
     }
 }

@@ -1,24 +1,40 @@
-//! The summary: lines before and after a run, around the results that cucumber prints.
+//! The summary: lines before and after a run, around those of its scenarios.
 
-use std::{collections::HashMap, path::Path};
+use std::{
+    collections::{BTreeSet, HashMap},
+    path::Path,
+};
 
+use serde_json::{Value, json};
 use trellis_bootstrap::{LedgerError, RunLedger, in_one_line, known_runs};
 
-use super::{missing, options::HarnessOptions, screen::Screen, tracker::Outcome};
+use super::{
+    missing,
+    options::HarnessOptions,
+    screen::Screen,
+    tracker::{FailureRate, Outcome},
+};
 use crate::{
-    ScenarioKey, ScenarioPlan,
+    ScenarioKey, ScenarioPlan, ScenarioRef,
     check::{Problem, SuiteCheck},
 };
 
 /// Lists the scenarios as `cargo test` and its tools list tests. Returns whether the list is complete: a file that cannot be read may have more.
 pub(crate) fn list(checked: &SuiteCheck, options: &HarnessOptions, screen: &Screen) -> bool {
     let ignored = options.only_ignored();
-    let names: Vec<String> = checked.names().filter(|_| !ignored).collect();
-    for name in &names {
-        screen.line(format_args!("{name}: test"));
+    let scenarios = checked.features.iter().flat_map(ScenarioRef::all);
+    let scenarios: Vec<ScenarioRef> = scenarios.filter(|_| !ignored).collect();
+    if options.list_format() == "json" {
+        let mut list: Value = scenarios.iter().copied().map(listed).collect();
+        readable::mask_json(&mut list);
+        screen.totals(readable::json(&format!("{list:#}")));
+    } else {
+        for scenario in &scenarios {
+            screen.line(format_args!("{}: test", scenario.full_name()));
+        }
     }
-    if !options.is_terse() {
-        screen.line(format_args!("\n{} tests, 0 benchmarks", names.len()));
+    if options.list_format() == "pretty" {
+        screen.line(format_args!("\n{} tests, 0 benchmarks", scenarios.len()));
     }
     let problems = checked.problems.iter();
     let unreadable: Vec<&Problem> = problems.filter(|problem| problem.is_unreadable()).collect();
@@ -26,6 +42,20 @@ pub(crate) fn list(checked: &SuiteCheck, options: &HarnessOptions, screen: &Scre
         screen.error_line(problem.brief());
     }
     unreadable.is_empty()
+}
+
+/// A scenario in the list for programs. Its `id` selects it on the command line.
+fn listed(target: ScenarioRef<'_>) -> Value {
+    let key = target.key();
+    json!({
+        "id": key.to_string(),
+        "file": key.feature.to_string_lossy(),
+        "line": key.line,
+        "feature": target.feature.name,
+        "rule": target.rule.map(|rule| &rule.name),
+        "name": target.scenario.name,
+        "tags": target.tags().collect::<BTreeSet<_>>(),
+    })
 }
 
 /// The problems that the check found.
@@ -105,6 +135,13 @@ pub(crate) fn outcome(outcome: &Outcome, folder: &Path, screen: &Screen) {
             report.bundle.display()
         ));
     }
+    for FailureRate { title, failed, all } in &outcome.rates {
+        // Rounded up, so that a rare failure is not 0 %.
+        let (percent, title) = ((failed * 100).div_ceil(*all), readable::line(title));
+        screen.line(format_args!(
+            "{failed} of {all} failed ({percent} %): {title}"
+        ));
+    }
     let totals = &outcome.totals;
     if totals.interrupted > 0 {
         screen.line(format_args!("{} interrupted", totals.interrupted));
@@ -113,6 +150,10 @@ pub(crate) fn outcome(outcome: &Outcome, folder: &Path, screen: &Screen) {
         screen.line(format_args!("{} not run", totals.not_run));
     }
     screen.line(format_args!("run folder: {}", folder.display()));
+    let page = folder.join("run.html");
+    if page.is_file() {
+        screen.line(format_args!("report: {}", page.display()));
+    }
     let flaky = match totals.flaky {
         0 => String::new(),
         flaky => format!(" ({flaky} flaky)"),

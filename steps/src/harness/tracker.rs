@@ -1,6 +1,6 @@
 //! Tracks the scenarios of a run by the events that cucumber sends: records steps and results, and collects failures.
 //!
-//! It also decides which events are shown. A scenario that begins after the run was interrupted is hidden, since it did not fail.
+//! A scenario that begins after the run was interrupted is left out, since it did not fail.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -8,8 +8,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use cucumber::event::{self, Cucumber, Hook, HookType, RetryableScenario, Source, StepError};
-use cucumber::gherkin::{Feature, Rule, Step};
+use cucumber::event::{self, Cucumber, Hook, HookType, RetryableScenario, StepError};
+use cucumber::gherkin::Step;
 use trellis_report::{Event, FailedStep, FailureReport, FinishedStep, Reason, Status, Totals};
 
 use super::{
@@ -29,6 +29,16 @@ pub(crate) struct Outcome {
     pub(crate) failed: Vec<FailureReport>,
     /// The scenarios that passed at a later attempt, each with the report of the attempt before.
     pub(crate) flaky: Vec<FailureReport>,
+    /// In a repeated run, the attempts of each scenario.
+    pub(crate) rates: Vec<FailureRate>,
+}
+
+/// The attempts of a scenario that passed or failed.
+#[derive(Debug, Default)]
+pub(crate) struct FailureRate {
+    pub(crate) title: String,
+    pub(crate) failed: usize,
+    pub(crate) all: usize,
 }
 
 /// Tracks the scenarios of a run.
@@ -39,8 +49,11 @@ pub(crate) struct Tracker {
     /// The last failure of each scenario that has not passed since.
     failed: BTreeMap<ScenarioKey, FailureReport>,
     flaky: Vec<FailureReport>,
-    /// Features and scenarios that began after an interrupt.
-    late: HashSet<Late>,
+    rates: BTreeMap<ScenarioKey, FailureRate>,
+    /// Attempts that began after an interrupt.
+    late: HashSet<AttemptKey>,
+    /// In a repeated run, how often all scenarios have run.
+    repetitions: usize,
 }
 
 /// An attempt that has not ended.
@@ -69,13 +82,6 @@ impl Running {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-enum Late {
-    Feature(Source<Feature>),
-    Rule(Source<Rule>),
-    Attempt(AttemptKey),
-}
-
 impl Tracker {
     pub(crate) fn new(context: Arc<Context>, recording: Recording) -> Self {
         Self {
@@ -84,7 +90,9 @@ impl Tracker {
             running: HashMap::new(),
             failed: BTreeMap::new(),
             flaky: Vec::new(),
+            rates: BTreeMap::new(),
             late: HashSet::new(),
+            repetitions: 0,
         }
     }
 
@@ -92,24 +100,17 @@ impl Tracker {
         &mut self.recording
     }
 
-    /// Handles an event, and returns whether it is to be shown.
-    pub(crate) fn handle(&mut self, event: &Cucumber<TrellisWorld>) -> bool {
-        let Cucumber::Feature(feature, event) = event else {
-            return true;
-        };
+    pub(crate) fn handle(&mut self, event: &Cucumber<TrellisWorld>) {
         match event {
-            event::Feature::Started => self.begins(Late::Feature(feature.clone())),
-            event::Feature::Finished => !self.late.contains(&Late::Feature(feature.clone())),
-            event::Feature::Scenario(scenario, event) => {
-                self.scenario(ScenarioRef::new(feature, None, scenario), event)
+            Cucumber::Feature(feature, event::Feature::Scenario(scenario, event)) => {
+                self.scenario(ScenarioRef::new(feature, None, scenario), event);
             }
-            event::Feature::Rule(rule, event) => match event {
-                event::Rule::Started => self.begins(Late::Rule(rule.clone())),
-                event::Rule::Finished => !self.late.contains(&Late::Rule(rule.clone())),
-                event::Rule::Scenario(scenario, event) => {
-                    self.scenario(ScenarioRef::new(feature, Some(rule), scenario), event)
-                }
-            },
+            Cucumber::Feature(
+                feature,
+                event::Feature::Rule(rule, event::Rule::Scenario(scenario, event)),
+            ) => self.scenario(ScenarioRef::new(feature, Some(rule), scenario), event),
+            Cucumber::Finished => self.repetitions += 1,
+            _ => {}
         }
     }
 
@@ -119,33 +120,24 @@ impl Tracker {
             totals: self.recording.totals(),
             failed: std::mem::take(&mut self.failed).into_values().collect(),
             flaky: std::mem::take(&mut self.flaky),
+            rates: std::mem::take(&mut self.rates).into_values().collect(),
         }
     }
 
-    /// Returns whether `item` begins before the run was interrupted.
-    fn begins(&mut self, item: Late) -> bool {
-        let late = self.context.suite.cancel.is_cancelled();
-        if late {
-            self.late.insert(item);
-        }
-        !late
-    }
-
-    fn scenario(&mut self, target: ScenarioRef, event: &RetryableScenario<TrellisWorld>) -> bool {
+    fn scenario(&mut self, target: ScenarioRef, event: &RetryableScenario<TrellisWorld>) {
         let key = AttemptKey {
             scenario: target.key(),
-            attempt: event.retries.map_or(1, |retries| retries.current + 1),
+            attempt: self.repetitions + event.retries.map_or(1, |retries| retries.current + 1),
         };
         match &event.event {
-            ScenarioEvent::Started => {
-                let in_time = self.begins(Late::Attempt(key.clone()));
-                if in_time {
-                    self.recording.add(Some(&key), Event::AttemptStarted);
-                    self.running.insert(key, Running::new());
-                }
-                return in_time;
+            ScenarioEvent::Started if self.context.suite.cancel.is_cancelled() => {
+                self.late.insert(key);
             }
-            _ if self.late.contains(&Late::Attempt(key.clone())) => return false,
+            ScenarioEvent::Started => {
+                self.recording.add(Some(&key), Event::AttemptStarted);
+                self.running.insert(key, Running::new());
+            }
+            _ if self.late.contains(&key) => {}
             ScenarioEvent::Finished => self.end_attempt(&key, target),
             ScenarioEvent::Background(step, event) => self.step(&key, true, step, event),
             ScenarioEvent::Step(step, event) => self.step(&key, false, step, event),
@@ -166,7 +158,6 @@ impl Tracker {
             }
             ScenarioEvent::Hook(..) | ScenarioEvent::Log(_) => {}
         }
-        true
     }
 
     fn step(
@@ -227,7 +218,9 @@ impl Tracker {
         let running = self.running.remove(key).unwrap_or_else(Running::new);
         let duration_us = micros(running.began.elapsed());
         let (status, reason) = if running.errors.is_empty() {
-            self.flaky.extend(self.failed.remove(&key.scenario));
+            if self.context.repeat.is_none() {
+                self.flaky.extend(self.failed.remove(&key.scenario));
+            }
             (Status::Passed, None)
         } else {
             // The steps after a failed one are not run.
@@ -239,6 +232,13 @@ impl Tracker {
             let (status, reason) = self.fail(key, title, running);
             (status, Some(reason))
         };
+        self.context.board.end(key, status == Status::Failed);
+        if self.context.repeat.is_some() && status != Status::Interrupted {
+            let rate = self.rates.entry(key.scenario.clone()).or_default();
+            rate.title = target.full_name();
+            rate.all += 1;
+            rate.failed += usize::from(status == Status::Failed);
+        }
         let finished = Event::AttemptFinished {
             status,
             duration_us,
@@ -263,7 +263,9 @@ impl Tracker {
             details: format!("{report:#}"),
         };
         if running.interrupted {
-            self.failed.remove(&key.scenario);
+            if self.context.repeat.is_none() {
+                self.failed.remove(&key.scenario);
+            }
             return (Status::Interrupted, reason);
         }
         self.failed.insert(key.scenario.clone(), report);

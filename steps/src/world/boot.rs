@@ -50,6 +50,7 @@ impl TrellisWorld {
         plan.logs = self.nodes_folder();
         plan.operations.clone_from(&self.plan.operations);
         plan.faults = self.fault_support()?;
+        plan.progress = Some(Arc::clone(&self.progress));
         plan.ledger = Some(Arc::clone(&self.ledger));
         if let Some((_, described)) = &self.draft.described {
             plan.deployer = Some(Arc::clone(&described.deployer));
@@ -74,9 +75,10 @@ impl TrellisWorld {
         for port in &ports {
             port.connect(self, &cluster);
         }
-        self.suite
-            .progress
-            .note(&format!("{}\n{}", self.title, describe_nodes(&cluster)));
+        if self.is_foreign {
+            self.progress.note(&self.title);
+        }
+        self.progress.note(&describe_nodes(&cluster));
         Ok(())
     }
 

@@ -8,7 +8,7 @@ use std::{
 use futures::{FutureExt as _, future::BoxFuture};
 use trellis_bootstrap::{
     Application, BootstrapError, BootstrapRequest, ClusterRequest, Deployer, FaultSupport,
-    PlannedOperation, ProviderError, RunLedger, SavedData, in_one_line,
+    PlannedOperation, Progress, ProviderError, RunLedger, SavedData, in_one_line,
 };
 use trellis_domain::{ManagedNode, NodeHandle, NodeKinds, NodeName, ScenarioSources, ScenarioSpec};
 
@@ -71,6 +71,8 @@ pub struct ClusterPlan {
     fault_deployer: Option<Arc<dyn Deployer>>,
     /// Replaces the ledger of the run.
     pub ledger: Option<Arc<RunLedger>>,
+    /// Replaces the progress of the run.
+    pub progress: Option<Arc<dyn Progress>>,
 }
 
 impl ClusterPlan {
@@ -91,6 +93,7 @@ impl ClusterPlan {
             deployer: None,
             fault_deployer: None,
             ledger: None,
+            progress: None,
         }
     }
 
@@ -122,6 +125,7 @@ impl ClusterPlan {
             deployer: self.fault_deployer.clone(),
             fault_deployer: self.fault_deployer.clone(),
             ledger: self.ledger.clone(),
+            progress: self.progress.clone(),
             ..Self::new(id, spec, app, &folder)
         })
     }
@@ -177,6 +181,7 @@ impl Run {
             let nodes = self.boot_dependencies(owned, &mut plan, journal).await?;
             plan.app = plan.app.with_dependencies(&nodes).unwrap_or(plan.app);
         }
+        let progress = Arc::clone(self.progress_of(&plan));
         let request = BootstrapRequest {
             spec: plan.spec,
             app: plan.app,
@@ -193,13 +198,17 @@ impl Run {
             },
             planned: plan.operations,
             keep_on_failure: Some(plan.logs.clone()),
-            progress: Arc::clone(&self.request.progress),
+            progress,
             cancel: self.request.cancel.child_token(),
         };
         let cluster =
             Cluster::boot_with_kinds(request, &plan.kinds, plan.data, journal.clone()).await?;
         owned.clusters.push((cluster, plan.logs));
         Ok(())
+    }
+
+    fn progress_of<'a>(&'a self, plan: &'a ClusterPlan) -> &'a Arc<dyn Progress> {
+        plan.progress.as_ref().unwrap_or(&self.request.progress)
     }
 
     /// Gives `plan` a backend that supports its faults, if it has any.
@@ -233,8 +242,7 @@ impl Run {
             })?;
             let inventory = started.cluster().inventory().snapshot();
             let table = trellis_report::inventory_table(&inventory);
-            self.request
-                .progress
+            self.progress_of(plan)
                 .note(&format!("{name} for {app}\n{table}"));
             nodes.extend(inventory.nodes().map(|node| (name.clone(), node.clone())));
             plan.reaches.push(started.cluster().id().to_owned());

@@ -16,12 +16,17 @@ use super::exit::Failure;
 /// Time between two messages about the same wait.
 const WAITING_EVERY: Duration = Duration::from_secs(3);
 
-/// Prints the result of a command.
+/// Prints the result of a command. On a terminal, its tables are made to fit.
 ///
 /// # Errors
 /// An output that cannot be written, such as a file on a full disk.
 pub(crate) fn print_result(text: impl fmt::Display) -> Result<(), Failure> {
-    print_unmasked(readable::masked(&text.to_string()))
+    let text = text.to_string();
+    let text = readable::masked(&text);
+    match console::Term::stdout().size_checked() {
+        Some((_, columns)) => print_unmasked(trellis_report::fit_tables(&text, columns.into())),
+        None => print_unmasked(text),
+    }
 }
 
 /// Prints data that masking would destroy.

@@ -22,7 +22,7 @@ pub(crate) struct Arguments {
         trailing_var_arg = true,
         allow_hyphen_values = true
     )]
-    arguments: Vec<OsString>,
+    pub(super) arguments: Vec<OsString>,
 }
 
 pub(crate) fn run(trellis: Trellis, state: &StateArguments, arguments: Arguments) -> ExitCode {

@@ -5,6 +5,7 @@ mod canned_chains;
 mod clusters;
 mod explore;
 mod faults;
+mod help;
 mod histories;
 mod invariants;
 mod keys;
@@ -18,7 +19,9 @@ mod requests;
 mod schemas;
 mod selection;
 mod snapshots;
+mod subsets;
 mod systems;
+mod terminal;
 mod tls;
 
 use std::{fs, path::Path};

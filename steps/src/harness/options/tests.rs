@@ -37,7 +37,7 @@ fn options_of_cargo_test_are_accepted() {
         (selection.filters, selection.skips),
         (vec!["leader".into()], vec!["slow".into()])
     );
-    assert!(options.is_terse() && selection.exact && !options.only_ignored());
+    assert!(options.list_format() == "terse" && selection.exact && !options.only_ignored());
     assert!(parse(&["--ignored"]).unwrap().only_ignored());
 }
 

@@ -3,22 +3,24 @@
 use std::sync::{Arc, atomic::AtomicU64};
 
 use async_trait::async_trait;
-use cucumber::event::Retries;
-use cucumber::gherkin::{GherkinEnv, Scenario};
+use cucumber::event::{Retries, Source};
+use cucumber::gherkin::{Feature, GherkinEnv, Rule, Scenario};
 use futures::FutureExt as _;
 use tempfile::TempDir;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, NodeControl, ProviderError, ReapError, ReapReport,
-    Silent,
 };
 use trellis_domain::CapabilitySet;
 use trellis_runtime::RunRequest;
 use trellis_settings::Settings;
 
 use super::*;
-use crate::{Program, Suite, harness::screen::Screen};
+use crate::{
+    Program, Suite,
+    harness::{board::Board, screen::Screen},
+};
 
 struct NoDeployer;
 
@@ -75,12 +77,11 @@ impl Run {
             permits: Arc::new(Semaphore::new(1)),
             serial: crate::serial::SerialLock::default(),
             cancel: cancel.clone(),
-            progress: Arc::new(Silent),
-            pending_evidence: None,
             plans: HashMap::new(),
             settings: Arc::new(Settings::empty(|_| None)),
             snapshots: None,
             seed: 0,
+            varies_seed: false,
             clusters: AtomicU64::new(0),
         };
         let text = "Feature: F\n  Scenario: S\n    Given a step\n";
@@ -88,7 +89,12 @@ impl Run {
         feature.path = Some("a b.feature".into());
         let scenario = Source::new(feature.scenarios[0].clone());
         let recording = Recording::begin(run, std::slice::from_ref(&feature), Screen::of_process());
-        let context = Context::new(Arc::new(suite), false, "run".into());
+        let context = Context::new(
+            Arc::new(suite),
+            false,
+            "run".into(),
+            Board::new(Screen::of_process()),
+        );
         let tracker = Tracker::new(Arc::new(context), recording);
         Self {
             tracker,
@@ -99,7 +105,7 @@ impl Run {
         }
     }
 
-    fn send(&mut self, event: ScenarioEvent, retries: Option<Retries>) -> bool {
+    fn send(&mut self, event: ScenarioEvent, retries: Option<Retries>) {
         let event = event.with_retries(retries);
         let none: Option<Source<Rule>> = None;
         self.tracker.handle(&Cucumber::scenario(
@@ -107,11 +113,11 @@ impl Run {
             none,
             self.scenario.clone(),
             event,
-        ))
+        ));
     }
 
-    /// Sends an attempt that fails with `error`, or passes; returns whether its end is shown.
-    fn attempt(&mut self, error: Option<&str>, retries: Option<Retries>) -> bool {
+    /// Sends an attempt that fails with `error`, or passes.
+    fn attempt(&mut self, error: Option<&str>, retries: Option<Retries>) {
         self.send(ScenarioEvent::Started, retries);
         if let Some(error) = error {
             let step = self.scenario.steps[0].clone();
@@ -119,7 +125,7 @@ impl Run {
             let event = ScenarioEvent::step_failed(Source::new(step), None, None, None, error);
             self.send(event, retries);
         }
-        self.send(ScenarioEvent::Finished, retries)
+        self.send(ScenarioEvent::Finished, retries);
     }
 }
 
@@ -130,7 +136,7 @@ const fn tries(current: usize, left: usize) -> Retries {
 #[test]
 fn a_failure_is_reported_with_its_step_and_a_command_that_runs_it_again() {
     let mut run = Run::new();
-    assert!(run.attempt(Some("no leader"), None));
+    run.attempt(Some("no leader"), None);
     let outcome = run.tracker.finish();
     let [report] = &outcome.failed[..] else {
         panic!("{outcome:?}")
@@ -189,17 +195,10 @@ fn a_leaked_resource_fails_a_scenario_that_passed() {
 }
 
 #[test]
-fn ctrl_c_interrupts_running_scenarios_and_hides_later_ones() {
-    let mut run = Run::new();
-    run.send(ScenarioEvent::Started, None);
-    run.cancel.cancel();
-    assert!(
-        run.send(ScenarioEvent::Finished, None),
-        "a started scenario is shown to its end"
-    );
+fn ctrl_c_interrupts_running_scenarios_and_leaves_out_later_ones() {
     let mut late = Run::new();
     late.cancel.cancel();
-    assert!(!late.attempt(Some("interrupted"), None));
+    late.attempt(Some("interrupted"), None);
     let outcome = late.tracker.finish();
     assert_eq!(
         (
@@ -214,10 +213,10 @@ fn ctrl_c_interrupts_running_scenarios_and_hides_later_ones() {
     stopped.cancel.cancel();
     let error = StepError::Panic(Arc::new("interrupted".to_owned()));
     let step = Source::new(stopped.scenario.steps[0].clone());
-    assert!(stopped.send(
+    stopped.send(
         ScenarioEvent::step_failed(step, None, None, None, error),
-        None
-    ));
+        None,
+    );
     stopped.send(ScenarioEvent::Finished, None);
     let outcome = stopped.tracker.finish();
     assert_eq!(
@@ -261,17 +260,4 @@ fn a_failure_before_ctrl_c_is_not_taken_for_an_interruption() {
     run.cancel.cancel();
     run.send(ScenarioEvent::Finished, None);
     assert_eq!(run.tracker.finish().totals.failed, 1);
-}
-
-#[test]
-fn a_feature_that_begins_after_ctrl_c_is_not_announced() {
-    let mut run = Run::new();
-    let feature = run.feature.clone();
-    run.cancel.cancel();
-    assert!(
-        !run.tracker
-            .handle(&Cucumber::feature_started(feature.clone()))
-    );
-    assert!(!run.tracker.handle(&Cucumber::feature_finished(feature)));
-    assert!(run.tracker.handle(&Cucumber::Finished));
 }

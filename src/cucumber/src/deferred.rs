@@ -1,0 +1,82 @@
+//! Reads the expression of a step without compiling it. Compiling all of them takes longer than a small scenario.
+//!
+//! A step attribute hides its expression in a function that compiles it once.
+//! While [`step_pattern`] calls that function, the compiler hands the expression over and returns a regular expression that matches nothing.
+//! Cucumber's own collection for that World therefore finds no step afterwards; the caller does the matching.
+
+use std::{cell::RefCell, collections::HashMap, sync::LazyLock};
+
+use cucumber::codegen::{LazyRegex, Regex, Spanned};
+
+use crate::codegen::Expression;
+
+thread_local! {
+    /// `Some` during [`step_pattern`].
+    static WANTED: RefCell<Option<Option<Deferred>>> = const { RefCell::new(None) };
+}
+
+/// An expression that is not compiled yet.
+#[derive(Debug)]
+pub struct Deferred {
+    expression: String,
+    /// The regular expressions of its custom parameter types, by name.
+    parameters: Vec<(String, String)>,
+}
+
+impl Deferred {
+    /// The expression as its attribute has it.
+    pub fn expression(&self) -> &str {
+        &self.expression
+    }
+
+    /// Its regular expression; `None` if that is invalid.
+    pub fn compile(&self) -> Option<Regex> {
+        let parameters = self.parameters.iter();
+        let parameters: HashMap<&str, &str> =
+            parameters.map(|(name, it)| (&**name, &**it)).collect();
+        Expression::regex_with_parameters(&self.expression, &parameters)
+    }
+}
+
+/// The pattern of a step.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct StepPattern {
+    /// Its expression, unless it has a text or a regular expression, or uses the original crate.
+    pub deferred: Option<Deferred>,
+    /// Its regular expression otherwise.
+    pub compiled: Option<Regex>,
+}
+
+/// The pattern that `regex` compiles. Call it only once for each step.
+pub fn step_pattern(regex: LazyRegex) -> StepPattern {
+    WANTED.set(Some(None));
+    let compiled = regex();
+    let deferred = WANTED.take().flatten();
+    StepPattern {
+        compiled: deferred.is_none().then_some(compiled),
+        deferred,
+    }
+}
+
+/// Hands `expression` to [`step_pattern`], if that is the caller.
+pub(crate) fn intercept<'s>(
+    expression: &'s str,
+    parameter: &dyn Fn(&Spanned<'s>) -> Option<&'s str>,
+) -> Option<Regex> {
+    static NOTHING: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new("a^").expect("the expression is valid"));
+    WANTED.with_borrow_mut(|wanted| {
+        let wanted = wanted.as_mut()?;
+        let names = expression.split('{').skip(1);
+        let parameters = names.filter_map(|rest| {
+            let (name, _) = rest.split_once('}')?;
+            Some((name.to_owned(), parameter(&Spanned::new(name))?.to_owned()))
+        });
+        *wanted = Some(Deferred {
+            expression: expression.to_owned(),
+            parameters: parameters.collect(),
+        });
+        Some(NOTHING.clone())
+    })
+}

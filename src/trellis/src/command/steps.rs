@@ -1,0 +1,30 @@
+//! `trellis steps`: the option `--steps` of the harness, as a command.
+
+use clap::Args;
+
+use super::test;
+
+/// Lists the phrases that the applications of this project can use, each with an example.
+#[derive(Debug, Args)]
+pub(crate) struct Arguments {
+    /// Text in the phrase or in its heading, such as `leader`
+    #[arg(value_name = "WORD")]
+    words: Vec<String>,
+    /// Lists the phrases for this application only
+    #[arg(long, value_name = "NAME")]
+    app: Option<String>,
+    /// Folder with files that describe applications [default: apps]
+    #[arg(long, value_name = "DIR")]
+    apps: Option<String>,
+}
+
+impl From<Arguments> for test::Arguments {
+    fn from(steps: Arguments) -> Self {
+        let word = Some(steps.words.join(" "));
+        let options = [("steps", word), ("app", steps.app), ("apps", steps.apps)].into_iter();
+        let arguments = options.filter_map(|(name, it)| Some(format!("--{name}={}", it?).into()));
+        Self {
+            arguments: arguments.collect(),
+        }
+    }
+}

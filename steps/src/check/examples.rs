@@ -1,0 +1,162 @@
+//! An example of each phrase.
+
+use super::definitions::Definition;
+
+/// The value of each parameter type. Those of `{string}`, `{node}` and `{int}` depend on their place.
+const PARAMETERS: &[(&str, &str)] = &[
+    ("", "something"),
+    ("amount", "3 or more"),
+    ("anomaly", "a stale read"),
+    ("condition", "status/term >= 1"),
+    ("count", "3"),
+    ("duration", "10 seconds"),
+    ("faults", "kills and partitions"),
+    ("float", "0.5"),
+    ("node_kind", "replica"),
+    ("node_kinds", "1 primary and 2 replica"),
+    ("nodes", "every node"),
+    ("percent", "95 %"),
+    ("rate", "1 Mbit/s"),
+    ("request", "GET /status"),
+    ("touched", "stopped and started"),
+    ("value", "status/term"),
+    ("word", "something"),
+];
+
+/// The value of a `{string}` after these words; the first match counts.
+const STRINGS: &[(&str, &str)] = &[
+    ("application is ", "etcd"),
+    ("attached cluster ", "staging"),
+    ("compose file ", "compose.yaml"),
+    ("deployer is ", "local"),
+    ("override ", "log.level"),
+    ("\"log.level\" as ", "debug"),
+    ("snapshot ", "base"),
+    ("to wallet ", "BOB"),
+    ("into ", "BOB"),
+    ("wallet ", "ALICE"),
+    ("split for ", "ALICE"),
+    ("outputs ", "available"),
+    ("transaction ", "TX_1"),
+    ("prefix ", "TX"),
+    ("URL ", "env(FAUCET_URL)"),
+    ("username ", "qa"),
+    ("password ", "env(FAUCET_PASSWORD)"),
+    ("I run ", "ls {{ node.data }}"),
+    ("query ", "max(process_open_fds)"),
+    ("key ", "colour"),
+    ("I write ", "blue"),
+    ("reads ", "blue"),
+    ("secret ", "token"),
+    ("block ", "before"),
+    ("height ", "before"),
+    (" as ", "before"),
+];
+
+/// The table or doc string of the phrases with these words; the first match counts.
+const DATA: &[(&str, &str)] = &[
+    (
+        "genesis block has",
+        "| account_index | token_count | token_amount |\n| 1             | 4           | 1000         |",
+    ),
+    ("IBD peers", "| ibd_peer |\n| NODE_1   |"),
+    ("initial peers", "| initial_peer |\n| env(PEER)    |"),
+    (
+        "node groups",
+        "| group_name | node_name |\n| left       | NODE_1    |",
+    ),
+    (
+        "start nodes with",
+        "| node_name | account_index | wallet_name | connected_to |\n| NODE_1    | 1             | ALICE       |              |",
+    ),
+    (
+        "endpoint peers",
+        "| public_cryptarchia_endpoint | username | password |\n| env(PUBLIC_URL)             |          |          |",
+    ),
+    (
+        "following transfers",
+        "| amount | funding_wallets | recipient_wallet | node   | alias |\n| 100    | ALICE           | BOB              | NODE_1 | TX_1  |",
+    ),
+    ("each other as peers", NODES),
+    ("mempool of nodes", NODES),
+    ("prepared transaction", NODES),
+    ("partition", "| NODE_1 | NODE_2 |\n| NODE_3 |        |"),
+    (
+        "external nodes",
+        "| node  | url          |\n| LAB_1 | env(LAB_URL) |",
+    ),
+    (
+        "headers",
+        "| header | value            |\n| Accept | application/json |",
+    ),
+    ("the answer has", "| /count = 1 |"),
+    ("all of these", "| status/term >= 1 |"),
+    ("in any order", "\"\"\"\n[\"a\", \"b\"]\n\"\"\""),
+    ("the answer is", BODY),
+    ("I send", BODY),
+];
+const NODES: &str = "| node_name |\n| NODE_1    |";
+const BODY: &str = "\"\"\"\n{\"colour\": \"blue\"}\n\"\"\"";
+
+impl Definition {
+    /// A step of this phrase without its keyword, with its table or doc string. `None` for a pattern or a parameter type of another crate that no sample matches.
+    pub(crate) fn example(&self) -> Option<String> {
+        let (mut text, mut rest) = (String::new(), plain(&self.expression));
+        while let Some((before, after)) = rest.split_once('{') {
+            let (name, after) = after.split_once('}')?;
+            text.push_str(before);
+            text.push_str(&self.sample(name, &text, after)?);
+            rest = after.to_owned();
+        }
+        text.push_str(&rest);
+        // `every node` takes the singular.
+        let text = text.replace("every node have", "every node has");
+        if !self.regex().is_match(&text) {
+            return None;
+        }
+        let has_data = self.is_shipped() && text.ends_with(':');
+        let data = DATA
+            .iter()
+            .find(|(words, _)| has_data && text.contains(words));
+        Some(data.map_or(text.clone(), |(_, data)| format!("{text}\n{data}")))
+    }
+
+    fn sample(&self, parameter: &str, before: &str, after: &str) -> Option<String> {
+        let sample = match parameter {
+            "node" => format!("NODE_{}", before.matches("NODE_").count() + 1),
+            "int" if before.ends_with("expecting ") || before.ends_with("/status with ") => {
+                "200".to_owned()
+            }
+            "int" if before.contains("between") && before.ends_with("and ") => "60".to_owned(),
+            "int" if after.starts_with(" LGO") => "100".to_owned(),
+            "duration" if before.starts_with("the links") => "50 ms".to_owned(),
+            "percent" if before.starts_with("the links") => "5 %".to_owned(),
+            "int" => "3".to_owned(),
+            "request" if self.expression.ends_with(':') => "POST /items".to_owned(),
+            "value" | "condition" if self.expression.contains("the answer") => {
+                let condition = if parameter == "value" { "" } else { " = 1" };
+                format!("/count{condition}")
+            }
+            "string" if before.is_empty() => "\"test -d {{ node.data }}\"".to_owned(),
+            "string" => {
+                let known = STRINGS.iter().find(|(words, _)| before.ends_with(words));
+                format!("\"{}\"", known.map_or("ready", |(_, text)| text))
+            }
+            _ => {
+                let (_, sample) = PARAMETERS.iter().find(|(name, _)| *name == parameter)?;
+                (*sample).to_owned()
+            }
+        };
+        Some(sample)
+    }
+}
+
+/// `expression` with the plural of each word: its optional text, and the last alternative.
+fn plain(expression: &str) -> String {
+    let words = expression.split(' ').map(|word| match word {
+        "succeed(s)" => "succeed",
+        _ => word.rsplit('/').next().unwrap_or(word),
+    });
+    let words: Vec<&str> = words.collect();
+    words.join(" ").replace(['(', ')', '\\'], "")
+}

@@ -1,0 +1,68 @@
+//! `--steps`: lists the phrases that the applications of the project can use, each with an example.
+
+use std::fmt::Write as _;
+
+use super::{HarnessError, screen::Screen, summary::counted};
+use crate::{
+    SuiteApp,
+    check::{Definition, Definitions},
+};
+
+/// The headings in the order in which scenarios need them, each with the beginnings of its source files.
+const TOPICS: &[(&str, &[&str])] = &[
+    ("Start a cluster", &["cluster", "kinds"]),
+    ("Ask nodes and check values", &["values", "monitoring"]),
+    ("Stop, kill and restart", &["lifecycle"]),
+    ("Network and disk faults", &["network", "disks", "random"]),
+    ("Leaders and keys", &["kv"]),
+    ("Chains", &["chain"]),
+    ("Running nodes", &["sources"]),
+];
+const OTHERS: &str = "Steps of this project";
+
+/// Prints the phrases with `word` that one of `apps` can use.
+pub(super) fn list(apps: &[&SuiteApp], word: &str, screen: &Screen) -> Result<(), HarnessError> {
+    let names: Vec<&str> = apps.iter().map(|app| app.name().as_str()).collect();
+    let names = names.join(", ");
+    let wanted = word.to_lowercase();
+    let has_word = |phrase: &&Definition| {
+        let texts = [phrase.expression.as_str(), topic(phrase).1];
+        phrase.is_current() && texts.iter().any(|it| it.to_lowercase().contains(&wanted))
+    };
+    let matching = Definitions::get().all().filter(has_word);
+    let (mut usable, others): (Vec<_>, Vec<_>) =
+        matching.partition(|phrase| apps.iter().any(|app| phrase.is_usable_with(app)));
+    let others = match others.len() {
+        0 => String::new(),
+        count => format!("; {count} more for other applications, which --app NAME lists"),
+    };
+    if usable.is_empty() {
+        let text = format!("no phrase for {names} contains {word:?}{others}");
+        return Err(HarnessError::NoPhrase(text));
+    }
+    usable.sort_by_key(|it| (topic(it).0, it.location.path, it.location.line));
+    let mut text = String::new();
+    for phrases in usable.chunk_by(|a, b| topic(a) == topic(b)) {
+        writeln!(text, "{}:", topic(phrases[0]).1).expect("a String takes any text");
+        for phrase in phrases {
+            writeln!(text, "  {}", phrase.expression).expect("a String takes any text");
+            // A phrase without parameters is its own example.
+            let example = phrase.example().filter(|it| *it != phrase.expression);
+            for line in example.iter().flat_map(|example| example.lines()) {
+                writeln!(text, "      {line}").expect("a String takes any text");
+            }
+        }
+        text.push('\n');
+    }
+    let count = counted(usable.len(), "phrase");
+    screen.totals(format_args!("{text}{count} for {names}{others}"));
+    Ok(())
+}
+
+/// The position and the heading of the topic of `phrase`.
+fn topic(phrase: &Definition) -> (usize, &'static str) {
+    let file = phrase.shipped_file().unwrap_or_default();
+    let mut topics = TOPICS.iter().enumerate();
+    let found = topics.find(|(_, (_, files))| files.iter().any(|it| file.starts_with(it)));
+    found.map_or((TOPICS.len(), OTHERS), |(index, (name, _))| (index, name))
+}

@@ -1,0 +1,203 @@
+//! The lines of one attempt: its heading, steps, notes and evidence.
+
+use std::{
+    fmt, iter,
+    panic::{AssertUnwindSafe, resume_unwind},
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use console::{Style, measure_text_width, pad_str};
+use cucumber::{gherkin::Step, step};
+use futures::{FutureExt as _, future::LocalBoxFuture};
+use trellis_bootstrap::Progress;
+use trellis_report::ClusterEvent;
+
+use super::{board::Board, hooks::AttemptKey};
+use crate::{Extension, ScenarioRef, TrellisWorld, dispatch::run_step};
+
+/// The options that affect the lines.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Look {
+    pub(crate) is_colored: bool,
+    /// 1 adds evidence, 2 doc strings too.
+    pub(crate) verbose: u8,
+}
+
+/// Writes the lines of an attempt to the board.
+#[derive(Clone)]
+pub(super) struct Transcript {
+    board: Arc<Board>,
+    key: AttemptKey,
+    look: Look,
+    /// The indentation of its heading.
+    indent: usize,
+}
+
+impl Extension for Transcript {}
+
+/// The time of the last journal entry whose evidence is shown.
+#[derive(Default)]
+struct Shown(Option<Duration>);
+
+impl Extension for Shown {}
+
+impl Transcript {
+    /// Begins the attempt `key` of `target`. `suffix` follows its name.
+    pub(super) fn begin(
+        board: Arc<Board>,
+        key: AttemptKey,
+        target: ScenarioRef<'_>,
+        suffix: &str,
+        look: Look,
+    ) -> Self {
+        let heading = |indent: usize, keyword: &str, name: &str, place: &str| {
+            let name = readable::line(&format!("{keyword}: {name}"));
+            let place = look.paint(Style::new().dim(), &readable::line(place));
+            let name = look.paint(Style::new().bold(), name.trim_end());
+            format!("{:indent$}{name}{place}", "")
+        };
+        let (feature, scenario) = (target.feature, target.scenario);
+        let file = format!("  ({})", key.scenario.feature.display());
+        let mut headings = vec![heading(0, &feature.keyword, &feature.name, &file)];
+        headings.extend(target.rule.map(|it| heading(2, &it.keyword, &it.name, "")));
+        let indent = 2 * headings.len();
+        let place = format!("  (line {}{suffix})", key.scenario.line);
+        let own = heading(indent, &scenario.keyword, &scenario.name, &place);
+        board.begin(key.clone(), headings, own);
+        let transcript = Self {
+            board,
+            key,
+            look,
+            indent,
+        };
+        transcript.set_step("waiting for its turn");
+        transcript
+    }
+
+    /// Sets the activity that the status shows.
+    pub(super) fn set_step(&self, text: &str) {
+        self.board.set_step(&self.key, text.to_owned());
+    }
+
+    /// Adds a line with the mark of a result.
+    pub(super) fn result(&self, has_passed: bool, text: &str) {
+        let (mark, style) = if has_passed {
+            ('✔', Style::new().green())
+        } else {
+            ('✘', Style::new().red())
+        };
+        let line = format!("{mark}  {}", readable::line(text));
+        let (line, indent) = (self.look.paint(style, &line), self.indent);
+        self.board.add(&self.key, format!("{:indent$} {line}", ""));
+    }
+
+    /// Adds the table of `step`, and with `-vv` its doc string.
+    fn step_data(&self, step: &Step) {
+        if let Some(table) = &step.table {
+            let room = self
+                .board
+                .width()
+                .map(|it| it.saturating_sub(self.indent + 6));
+            self.indented(6, &table_text(&table.rows, room));
+        }
+        if let Some(text) = step.docstring.as_ref().filter(|_| self.look.verbose > 1) {
+            self.indented(6, text.trim_matches('\n'));
+        }
+    }
+
+    fn indented(&self, more: usize, text: &str) {
+        let indent = " ".repeat(self.indent + more);
+        let text = readable::text(text).replace('\n', &format!("\n{indent}"));
+        self.board.add(&self.key, indent + &text);
+    }
+
+    /// With `-v`, adds the evidence in the journal that is not shown yet, after a step or after the last one.
+    pub(super) fn evidence(&self, world: &mut TrellisWorld, is_step: bool) {
+        if self.look.verbose == 0 {
+            return;
+        }
+        let (entries, step) = (world.journal.entries(), world.journal.step());
+        let Shown(until) = world.extension_mut();
+        let since = std::mem::replace(until, entries.iter().map(|entry| entry.at).max());
+        for entry in entries.into_iter().filter(|entry| Some(entry.at) > since) {
+            let ClusterEvent::Passed {
+                assertion,
+                evidence,
+            } = entry.event
+            else {
+                continue;
+            };
+            let line = if is_step && assertion == step {
+                format!("evidence: {evidence}")
+            } else {
+                format!("evidence for `{assertion}`: {evidence}")
+            };
+            self.indented(if is_step { 6 } else { 4 }, &readable::line(&line));
+        }
+    }
+}
+
+impl Progress for Transcript {
+    fn waiting(&self, goal: &str, seen: &dyn fmt::Display, left: Duration) {
+        // Nodes choose a part of the text.
+        let seen = seen.to_string();
+        let wait = (&*readable::line(goal), &*readable::text(&seen), left);
+        self.board.waiting(&self.key, wait, Instant::now());
+    }
+
+    fn note(&self, text: &str) {
+        self.indented(4, text);
+    }
+}
+
+impl Look {
+    fn paint(self, style: Style, text: &str) -> String {
+        let style = style.force_styling(self.is_colored);
+        style.apply_to(text).to_string()
+    }
+}
+
+/// Runs a step and shows its result. Cucumber's events come too late for that: the next step may have written notes by then.
+pub(super) fn run_and_show(
+    world: &mut TrellisWorld,
+    context: step::Context,
+) -> LocalBoxFuture<'_, ()> {
+    async move {
+        let transcript = world.extension::<Transcript>().cloned();
+        let transcript = transcript.expect("the hook ran before any step");
+        let step = context.step;
+        let text = format!("{} {}", step.keyword.trim(), step.value);
+        transcript.set_step(&text);
+        let running = AssertUnwindSafe(run_step(world, step.clone()));
+        let ended = running.catch_unwind().await;
+        transcript.result(ended.is_ok(), &text);
+        transcript.step_data(&step);
+        transcript.evidence(world, true);
+        // The failure report has the error.
+        ended.unwrap_or_else(|panic| resume_unwind(panic));
+    }
+    .boxed_local()
+}
+
+/// The table of a step, with aligned columns if they fit into `room`.
+fn table_text(rows: &[Vec<String>], room: Option<usize>) -> String {
+    let shown = |cell: &String| readable::line(&readable::masked(cell));
+    let rows = rows.iter().map(|row| row.iter().map(shown).collect());
+    let rows: Vec<Vec<String>> = rows.collect();
+    let mut widths = vec![0; rows.iter().map(Vec::len).max().unwrap_or_default()];
+    for row in &rows {
+        for (width, cell) in iter::zip(&mut widths, row) {
+            *width = measure_text_width(cell).max(*width);
+        }
+    }
+    if room.is_some_and(|room| widths.iter().map(|it| it + 3).sum::<usize>() >= room) {
+        widths.fill(0);
+    }
+    let line = |row: &Vec<String>| {
+        let cells = iter::zip(row, &widths);
+        let cells = cells.map(|(it, width)| pad_str(it, *width, console::Alignment::Left, None));
+        format!("| {} |", cells.collect::<Vec<_>>().join(" | "))
+    };
+    rows.iter().map(line).collect::<Vec<_>>().join("\n")
+}
