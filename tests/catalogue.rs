@@ -3,21 +3,24 @@
 //! `UPDATE_EXPECT=1 cargo test -p tests --test catalogue` renews the catalogue.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fmt::Write as _,
     fs,
     path::{Path, PathBuf},
 };
 
+#[path = "catalogue/parts.rs"]
+mod parts;
 #[path = "catalogue/sources.rs"]
 mod sources;
 
+use parts::PARTS;
 use sources::{Module, current_modules, modules, parameters, step_files};
 
 const CATALOGUE: &str = "docs/src/reference/steps.md";
 const RENEW: &str = "UPDATE_EXPECT=1 cargo test -p tests --test catalogue";
 const PREAMBLE: &str = "\
-Every phrase that a feature can use, in alphabetical order of the modules that define them.
+Every phrase that a feature can use; `trellis steps [WORD]` lists those for your applications.
 A phrase means the same after `Given`, `When`, `Then`, `And` and `But`.
 
 In a phrase, `(s)` is optional and `is/are` is a choice.
@@ -98,6 +101,23 @@ fn editors_find_all_steps_and_parameter_types() {
         };
         let raw = text.lines().find(is_raw);
         assert_eq!(raw, None, "{}", file.display());
+    }
+}
+
+#[test]
+fn every_step_module_is_in_one_part_under_a_heading_of_its_own() {
+    let modules = current_modules();
+    let mut found: Vec<&str> = modules.iter().map(|it| it.title.as_str()).collect();
+    let mut listed: Vec<&str> = PARTS.iter().flat_map(|it| it.modules).copied().collect();
+    found.sort_unstable();
+    listed.sort_unstable();
+    assert_eq!(
+        found, listed,
+        "tests/catalogue/parts.rs must list the title of each step module once"
+    );
+    let mut seen = BTreeSet::new();
+    for anchor in anchors(&render(&modules, &[])) {
+        assert!(seen.insert(anchor.clone()), "{anchor} is a heading twice");
     }
 }
 
@@ -215,9 +235,9 @@ fn trimmed(text: &str) -> String {
         .collect()
 }
 
-/// The README and every page of the book.
+/// The README, the guide for contributors, and every page of the book.
 fn pages() -> Vec<PathBuf> {
-    let mut pages = vec![root().join("README.md")];
+    let mut pages = vec![root().join("README.md"), root().join("CONTRIBUTING.md")];
     collect(&root().join("docs/src"), "md", &mut pages);
     assert!(pages.len() > 5, "too few pages");
     pages
@@ -258,14 +278,15 @@ fn render(modules: &[Module], parameters: &[(String, String)]) -> String {
     let mut page = format!(
         "<!-- Generated from the step sources; renew it with: {RENEW} -->\n\n# Steps\n\n{PREAMBLE}"
     );
-    for module in modules {
-        let summary = capitalised(&module.summary);
-        write!(page, "\n## {}\n\n{summary}\n\n", module.title).expect("a String takes any text");
-        page.push_str("| phrase | meaning |\n| --- | --- |\n");
-        for step in &module.steps {
-            let phrase = step.expressions.first().map_or("", String::as_str);
-            writeln!(page, "| `{}` | {} |", cell(phrase), cell(&step.doc))
-                .expect("a String takes any text");
+    for part in PARTS {
+        write!(page, "\n## {}\n", part.title).expect("a String takes any text");
+        if let Some(note) = part.note {
+            write!(page, "\n{note}\n").expect("a String takes any text");
+        }
+        for title in part.modules {
+            for module in modules.iter().filter(|module| module.title == *title) {
+                render_module(&mut page, module);
+            }
         }
     }
     page.push_str("\n## Parameters\n\n| parameter | meaning |\n| --- | --- |\n");
@@ -277,6 +298,17 @@ fn render(modules: &[Module], parameters: &[(String, String)]) -> String {
         writeln!(page, "| `{{{name}}}` | {} |", cell(text)).expect("a String takes any text");
     }
     page
+}
+
+fn render_module(page: &mut String, module: &Module) {
+    let summary = capitalised(&module.summary);
+    write!(page, "\n### {}\n\n{summary}\n\n", module.title).expect("a String takes any text");
+    page.push_str("| phrase | meaning |\n| --- | --- |\n");
+    for step in &module.steps {
+        let phrase = step.expressions.first().map_or("", String::as_str);
+        writeln!(page, "| `{}` | {} |", cell(phrase), cell(&step.doc))
+            .expect("a String takes any text");
+    }
 }
 
 fn cell(text: &str) -> String {

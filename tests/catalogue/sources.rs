@@ -183,6 +183,7 @@ fn roles() -> String {
         .filter_map(|line| {
             let (text, rest) = line.strip_prefix('"')?.split_once("\" => Ok(Self::")?;
             let meaning = meaning(rest.strip_suffix("),")?)?;
+            let text = text.replace("\" | \"", "`, `");
             Some(format!("<br>`{text}`: {meaning}"))
         })
         .collect()

@@ -1,4 +1,4 @@
-//! Network: phrases about heights, convergence, finality and peers.
+//! Heights and finality: phrases about heights, convergence, finality and peers.
 
 use std::{
     fmt::Write as _,

@@ -1,4 +1,4 @@
-//! Nodes: phrases that start nodes of a chain with wallets and peers, and connect or separate them.
+//! Chain nodes: phrases that start nodes of a chain with wallets and peers, and connect or separate them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,4 +1,4 @@
-//! Public: phrases that compare the nodes of the cluster with those of a public chain.
+//! Public chains: phrases that compare the nodes of the cluster with those of a public chain.
 
 use std::{sync::Arc, time::Duration};
 

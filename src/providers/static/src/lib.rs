@@ -1,7 +1,7 @@
 //! Attach provider `static`: clusters that are listed in a YAML file, with addresses and the locations of credentials.
 //!
 //! It reads the file and sends no requests; the readiness barrier finds nodes that do not answer. The nodes can only be queried and submitted to.
-//! The format is described in `docs/src/reference/listing.md`.
+//! `docs/src/how-to/sources.md` shows the format. A node has a `name`, a `url` or `endpoints`, and optionally a `credential`; the file may have a `version`.
 
 mod legacy;
 
