@@ -96,7 +96,7 @@ fn override_one(
     Ok(())
 }
 
-/// Declares a cluster, and starts no node. The number is not a limit: the node budget counts the nodes that steps start. Later steps start them by name, each with only the peers that `connected to` or a table names. If all nodes of an earlier cluster are stopped, this declares a new cluster with the same settings on a new network, or on the chain of the [snapshot](../how-to/snapshots.md) that its nodes start from.
+/// Declares a cluster, and starts no node. The number is not a limit: the node budget counts the nodes that steps start. Later steps start them by name, each with only the peers that `connected to` or a table names. If all nodes of an earlier cluster are stopped, this declares a new cluster with the same settings on a new network, or on the chain of the [snapshot](../how-to/chains.md#snapshots) that its nodes start from.
 #[given(expr = "I have a cluster with capacity of {int} nodes")]
 async fn with_capacity(world: &mut TrellisWorld, nodes: usize) -> StepResult {
     world.replace_cluster().await?;

@@ -285,14 +285,14 @@ async fn rolling_restart(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Takes a [snapshot](../how-to/snapshots.md) of the data folder of a node, which replaces an earlier one of the same node and label. A node that is not down is stopped before and started again after.
+/// Takes a [snapshot](../how-to/chains.md#snapshots) of the data folder of a node, which replaces an earlier one of the same node and label. A node that is not down is stopped before and started again after.
 #[when(expr = "I create a snapshot {string} of {node}")]
 pub(crate) async fn save(world: &mut TrellisWorld, label: String, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
     save_nodes(world, &label, &[name]).await
 }
 
-/// Replaces the data folder of the first node with the [snapshot](../how-to/snapshots.md) of the second one. The first node must be down and stays down. A snapshot of another chain is refused. The step that starts the node fails if it then lacks the last block of the snapshot.
+/// Replaces the data folder of the first node with the [snapshot](../how-to/chains.md#snapshots) of the second one. The first node must be down and stays down. A snapshot of another chain is refused. The step that starts the node fails if it then lacks the last block of the snapshot.
 #[when(expr = "I restore {node} from snapshot {string} of {node}")]
 async fn restore(
     world: &mut TrellisWorld,

@@ -100,7 +100,7 @@ pub mod logos {
             Some(program) => Program::named(program, format!("see the file in {VARIABLE}")),
             None => Program::named(
                 "a Logos node",
-                format!("set {VARIABLE} to its application file; see docs/src/how-to/chains.md"),
+                format!("set {VARIABLE} to its application file; see docs/src/how-to/logos.md"),
             ),
         }
     }

@@ -1,4 +1,7 @@
 //! A network of containers or pods: each node has a helper beside it, which the backend starts and connects.
+//!
+//! In Docker, the helper owns the network namespace, and each container of the node joins it.
+//! On Kubernetes, each start is a new pod with a new address, so an init container drops all packets until the other helpers know that address and the new helper has its rules.
 
 use std::{collections::BTreeMap, io, net::Ipv4Addr, sync::Arc, time::Duration};
 

@@ -1,4 +1,6 @@
 //! The user and mount namespace that the local nodes of one scenario share.
+//!
+//! Nodes keep their user id in the user namespace, and have no capabilities. Under root there is no user namespace.
 
 use std::{
     ffi::CString,

@@ -1,4 +1,6 @@
 //! The router: a thread that reads the frames of nodes, applies the rule of their link, and passes them on.
+//!
+//! The kernel passes TCP in batches of up to 64 KiB. During a loss or a rate limit, the devices send single packets instead, which is several times slower.
 
 use std::{
     collections::{BTreeMap, HashMap},

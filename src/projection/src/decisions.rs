@@ -3,6 +3,9 @@
 //! The bucket holds one [`ViewPlan`] for each type of views, the announcement of each node, and its format.
 //! Every copy, every new generation and every verification follows the plan, so all of them come to the same views.
 //! A plan is changed by compare-and-set, by the node that received the request.
+//!
+//! The key `format` of the bucket is `1`; a bucket without it has that version too.
+//! With any other value a node writes nothing to the bucket, follows none of its decisions, and is not ready.
 
 mod bucket;
 

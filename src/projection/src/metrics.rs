@@ -277,7 +277,7 @@ mod tests {
         let text = metrics.text(&Report::default());
         let names = text.lines().filter_map(|line| line.strip_prefix("# TYPE "));
         let names: Vec<_> = names.filter_map(|line| line.split(' ').next()).collect();
-        let manual = include_str!("../../../docs/src/reference/projection-operations.md");
+        let manual = include_str!("../../../docs/src/projection/operations.md");
         let rows = manual
             .lines()
             .filter_map(|line| line.strip_prefix("| `projection_"));

@@ -310,7 +310,7 @@ fn save_when_stopping(world: &mut TrellisWorld, label: String) {
     world.draft.save_when_stopping = Some(label);
 }
 
-/// Initializes nodes that start for the first time from now on with the [snapshot](../how-to/snapshots.md) of one node, also in later clusters, which then continue its chain. The step that starts a node fails if the node lacks the last block of the snapshot.
+/// Initializes nodes that start for the first time from now on with the [snapshot](../how-to/chains.md#snapshots) of one node, also in later clusters, which then continue its chain. The step that starts a node fails if the node lacks the last block of the snapshot.
 #[when(expr = "I will initialize started nodes from snapshot {string} source {node}")]
 fn begin_from_snapshot(world: &mut TrellisWorld, label: String, source: NodeRef) -> StepResult {
     let source = source.named()?;

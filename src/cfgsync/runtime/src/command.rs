@@ -1,4 +1,6 @@
 //! The commands `cfgsync-server` and `cfgsync-client`.
+//!
+//! A signal ends the wait of the client at once. If it comes while files are written, the client finishes writing and does not run its program. That program does not get `CFGSYNC_TOKEN`.
 
 use std::{
     env,

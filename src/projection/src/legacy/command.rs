@@ -1,4 +1,19 @@
 //! Command lines of release 9009a13. They are tried only if the current parser refuses a line, so they change no current command and no `--help`.
+//!
+//! Such a line finds the node by `--node` or `--url`, or else by `http_listen` in the settings, and takes its token from the settings.
+//!
+//! | Earlier form | Note |
+//! | --- | --- |
+//! | `--settings FILE` | Works with any command |
+//! | `settings` | Lists the current settings |
+//! | `shards` | Lists the 64 shards, each with one node that has it |
+//! | `quarantine list`, `show`, `drop` | `drop` also applies the events that waited; an event that only waits cannot be dropped |
+//! | `quarantine retry` | Applies nothing; exits with 1 while the view has events in quarantine |
+//! | `rebuild`, `cutover TYPE`, `rollback`, `retire`, with `--json` and `--detach` | No progress bar |
+//! | `verify --json`, `--scratch` | Exits with 2 if views differ; `--scratch` is ignored with a warning |
+//! | `query --id`, `--cursor`, `--explain`, `--json`, `--token-file`, `--tenant` | `--tenant` uses that tenant's token in `query_tokens` |
+//! | `healthcheck --within`, `--patience` | Without `--patience`, an unreachable node is not retried |
+//! | `accept-program`, `--shard`, `rebuild --in-place`, `--tenant`, `--view` | Refused with advice; use `projection rebuild TYPE` |
 
 mod generations;
 mod inspect;

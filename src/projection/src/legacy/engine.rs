@@ -1,4 +1,6 @@
 //! `QueryEngine`: queries on one store, over [`read`].
+//!
+//! Its methods take and return the current types, such as `QueryLimits`, `NodeStatus` and `Answer`; fields are strings.
 #![expect(deprecated, reason = "this module defines the deprecated items")]
 
 use std::{sync::Arc, time::Duration};

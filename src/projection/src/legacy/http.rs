@@ -1,4 +1,15 @@
 //! Routes of release 9009a13, as adapters of the operator endpoints. All of them need the operator's access.
+//!
+//! | Route | Difference |
+//! | --- | --- |
+//! | `/quarantine/...` | Only for the served generation; `retry` answers `applied: 0` |
+//! | `GET /rebuild` | No `history` or `rejected`; `rate` is 0 and `seconds_to_go` null; no progress of old generations |
+//! | `POST /rebuild` | 410 for `rebuild-in-place` and `rebuild-part`; a node remembers only its last `id` for each type, until it restarts |
+//! | `/verify` | Only for the served generation; `progress` is null; a difference has no `stored` or `replayed`; every copy of a view is counted |
+//! | `GET /v1/shards` | 64 shards; an owner has no `epoch` or `since_ms` |
+//! | `/shards/{n}/...`, `/v1/shards/{n}/...` | 410; send the request without the shard to any node |
+//!
+//! `/status`, `/health`, `/ready` and `/info` have their current form.
 
 mod quarantine;
 mod rebuild;

@@ -1,4 +1,16 @@
 //! Metrics of release 9009a13: earlier names of current metrics, and gauges from the state of the node.
+//!
+//! | Earlier metric | Meaning |
+//! | --- | --- |
+//! | `projection_floor` | `projection_checkpoint` |
+//! | `projection_stream_last_sequence` | `projection_stream_last` |
+//! | `projection_parked_keys` | `projection_parked_views` |
+//! | `projection_set_aside` | `projection_events_set_aside` |
+//! | `projection_nats_connected` | 1 while connected to NATS |
+//! | `projection_stalled` | 1 if events have waited for 30 s without progress |
+//! | `projection_committer_heartbeat_age_seconds` | Age of the commit in progress; 0 if there is none |
+//! | `projection_quarantine_oldest_seconds` | Age of the oldest event in quarantine |
+//! | `projection_rebuild_progress_ratio` | Progress of a generation that is not served yet, from 0 to 1 |
 
 use crate::{
     health::{Report, age},

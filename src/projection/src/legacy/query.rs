@@ -1,4 +1,10 @@
 //! The query members `consistency`, `budget` and `explain`, and the answer that their clients expect.
+//!
+//! These members, and `within_ms` of `GET /v1/views`, can only lower the limits of the node, and a budget applies to each node that reads.
+//! A query with one of these members is answered with `partial`, and with `scanned` as `{"rows": N}`.
+//! Under `poison: skip`, a row whose view lacks a skipped event has `"stale": true`.
+//! Answers have no `lag`, `rebuilding` or `scanned.bytes`.
+//! A sorted query that exceeds its budget is refused with `too_many_views`, and cursors of the earlier release are refused with `cursor`.
 
 use std::{borrow::Cow, time::Duration};
 

@@ -1,4 +1,22 @@
 //! Settings of release 9009a13: renamed, honoured, or ignored with one warning.
+//!
+//! All of these also work as `PROJECTION_*` variables.
+//!
+//! | Earlier setting | Effect |
+//! | --- | --- |
+//! | `batch_within` | `batch_delay` |
+//! | `grace` | `shutdown_timeout` |
+//! | `parked_events_max` | `quarantine_events_max` |
+//! | `query_within` | `query_timeout`, which also limits the wait for `min_seq` |
+//! | `queue_bytes_max` | `memory_max`, which also covers cached views |
+//! | `rebuild_cutover`, `rebuild_keep_old` | `cutover`, `keep_old` |
+//! | `gas_max` | The limit of projections that declare none; part of their program hash |
+//! | `leases: NAME` | `group: NAME-group`, unless `group` is set |
+//! | `{shard}` in `subjects` | The numbers below `shards`; replace it with `*` if the stream has no other values there |
+//! | `ready_lag_max: none` | No limit |
+//! | `http_listen: none` | No HTTP server, and so no commands; the node exits with 3 when all projections have stopped |
+//!
+//! `IGNORED` and `indexes` in the manifest have no effect. If a manifest declares several generations of a type, the highest counts.
 
 use std::collections::BTreeSet;
 

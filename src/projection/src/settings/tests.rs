@@ -94,7 +94,7 @@ fn the_manual_lists_all_settings() {
     let error = load("p.yaml", "none: 1\n", &[]).unwrap_err().to_string();
     let (_, expected) = error.split_once("expected one of ").unwrap();
     let expected: Vec<_> = expected.split('`').skip(1).step_by(2).collect();
-    let manual = include_str!("../../../../docs/src/reference/projection-settings.md");
+    let manual = include_str!("../../../../docs/src/projection/run.md");
     let rows = manual.lines().filter_map(|line| line.strip_prefix("| `"));
     let listed: Vec<_> = rows.filter_map(|row| row.split('`').next()).collect();
     assert_eq!(listed, expected);

@@ -2,6 +2,9 @@
 //!
 //! Child processes inherit both. Servers overwrite their environment to set their title, and daemons leave their group and their parent, so the variables are not enough.
 //! The mark is the soft limit of file locks (`RLIMIT_LOCKS`). Linux has not enforced that limit since 2.4.25, keeps it across `fork`, `exec` and `setsid`, and shows it to every user.
+//!
+//! If the machine has a hard limit of file locks, only the variables are set.
+//! A process is not found if it has left its group, changed its environment and reset that limit.
 
 use std::{
     collections::BTreeSet,

@@ -1,4 +1,6 @@
 //! The port: an application whose nodes keep a chain.
+//!
+//! `ChainApp::deploy` creates the application for one scenario, with its genesis and peers. The deployment provides a `ChainSource` for each node, the configuration of the observer, and the wallets.
 
 use std::{sync::Arc, time::Duration};
 

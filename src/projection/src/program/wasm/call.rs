@@ -1,4 +1,7 @@
 //! One call of a module: a fresh instance, JSON in and out, and limits on fuel and memory.
+//!
+//! A call that runs out of gas has the fault `gas`, and one that asks for more than 64 MiB `size`. A trap, an exhausted stack (32,768 calls or 8 MiB) and an invalid answer have `contract`.
+//! If the machine has no memory for an instance, the node logs that and repeats the call.
 
 use std::{thread, time::Duration};
 

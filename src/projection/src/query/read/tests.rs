@@ -303,7 +303,7 @@ fn an_invalid_query_is_refused_with_the_expected_form() {
 
 #[test]
 fn the_queries_of_the_manual_are_valid() {
-    let manual = include_str!("../../../../../docs/src/reference/query.md");
+    let manual = include_str!("../../../../../docs/src/projection/queries.md");
     let examples = manual.split("```json").skip(1);
     let examples = examples.filter_map(|block| block.split("```").next());
     let mut queries = 0;

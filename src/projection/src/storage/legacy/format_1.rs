@@ -2,6 +2,17 @@
 //!
 //! A shard of format 1 is a part of the events with a store of its own, so it has views of all of today's shards.
 //! The views are merged. Unequal checkpoints become a [`HeadStart`], in which a shard that is not here stands at the beginning.
+//!
+//! Reading continues at the lowest checkpoint, and passes over each event that its old shard had applied. Until the highest one is reached, e283cb3 does not update these views, because it would apply events twice.
+//!
+//! | case | result |
+//! | --- | --- |
+//! | A shard is on another node, and the stream has all events. | The shard is built from the stream; the node serves the views when it has caught up. Events that were dropped in that shard are in quarantine again. |
+//! | A shard is on another node, or outdated on a node with `node_address`, and the stream lacks its events. | The store is refused. Copy the folder `shard-N` from the last owner of each shard to every node. |
+//! | A shard is behind the first event of the stream, on a node without `node_address`. | The views are served, and wait for `projection accept-gap`. This includes a shard by subject that had no later events. |
+//! | Shards serve one program under different numbers. | They are served under the highest number. |
+//! | A cutover has reached only some shards. | The earlier program is served, and the cutover is repeated as `cutover` says. |
+//! | One view is in several shards. | The store is refused, because each copy has only a part of the events. |
 
 use std::collections::{BTreeMap, BTreeSet};
 

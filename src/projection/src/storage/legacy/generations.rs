@@ -1,6 +1,14 @@
 //! Merges the generations of the shards of format 1 into one plan.
 //!
 //! Each shard had its own generations and cutovers, so their numbers may differ, and a cutover may have reached only some shards.
+//!
+//! Generations, cutovers, rollbacks and dropped events are added to the bucket before the node follows it.
+//! If the group has retired the served generation, or uses its number for another program, the node keeps its views and waits.
+//!
+//! - Format 1 remembered a drop only under the policy `halt`. Other dropped events stay out of the views, but `verify` and a rebuild meet them again, until you repeat `projection drop`.
+//! - Events that still waited behind a dropped one are applied.
+//! - Format 1 kept no event of more than 64 KiB in quarantine. A waiting one is copied from the stream, if that still has it.
+//! - Types that the manifest does not declare stay in the original only.
 
 use std::collections::{BTreeMap, BTreeSet};
 
