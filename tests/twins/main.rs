@@ -1,6 +1,6 @@
 //! The red twins: runs the scenarios of this folder, and fails unless each one fails at the phrase that it tests.
 //!
-//! Arguments select scenarios, as for the harness. `docs/src/how-to/write-a-step.md` describes the format.
+//! Arguments select scenarios, as for the harness. `CONTRIBUTING.md` describes the format.
 
 mod coverage;
 mod damage;
