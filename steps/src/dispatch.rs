@@ -5,6 +5,7 @@ use std::{panic::AssertUnwindSafe, path::Path, time::Duration};
 use cucumber::gherkin::{Step, StepType};
 use futures::FutureExt;
 use trellis_gherkin::Pickle;
+use trellis_report::ClusterEvent;
 
 use crate::{
     StepError, StepResult, TrellisWorld,
@@ -19,6 +20,8 @@ pub(crate) async fn run_step(world: &mut TrellisWorld, step: Step) {
     let text = format!("{} {}", step.keyword.trim(), step.value);
     world.journal.begin_step(text);
     world.steps_begun += 1;
+    let began = ClusterEvent::step_began(world.steps_begun);
+    world.journal.attach(began);
     world.role_wait.send_replace(Duration::ZERO);
     if step.ty == StepType::When {
         world.mark_logs();

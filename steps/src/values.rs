@@ -14,6 +14,7 @@ use crate::{Extension, Needs, Port, StepResult, TrellisWorld, Verdict};
 mod commands;
 mod comparisons;
 mod effects;
+mod exchanges;
 mod invariants;
 mod last_answer;
 mod load;

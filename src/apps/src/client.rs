@@ -1,6 +1,7 @@
 //! Sends HTTP requests to one node, and runs local commands against it.
 
 mod command;
+mod shown;
 #[cfg(test)]
 mod tests;
 

@@ -258,6 +258,11 @@ impl Request {
         self.rpc.as_ref().is_some_and(|it| it.params.is_some())
     }
 
+    /// Whether a jq filter selects from its answer.
+    pub fn has_filter(&self) -> bool {
+        self.forms().any(|it| it.filter.is_some())
+    }
+
     /// Whether it is safe to poll.
     pub(crate) fn is_repeatable(&self) -> bool {
         self.forms().all(|it| match &it.kind {

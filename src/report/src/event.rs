@@ -9,6 +9,7 @@
 //! - **Versions**: readers ignore fields that they do not know, and read an unknown `type` as [`Event::Unknown`]. A change that they could not ignore raises [`EVENTS_VERSION`].
 
 mod anomaly;
+mod exchange;
 mod links;
 mod masking;
 
@@ -18,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use trellis_domain::{Evidence, NodeName};
 
 pub use anomaly::OperationRecord;
+pub use exchange::Exchange;
 pub use links::LinkRecord;
 
 use crate::Fact;
@@ -353,9 +355,32 @@ pub enum ClusterEvent {
         /// When it was found, in microseconds since the attempt began.
         attempt_us: u64,
     },
+    /// A step begins. The cluster events after it are its own, even if the previous step is not recorded yet.
+    #[non_exhaustive]
+    StepBegan {
+        /// The number of the step in its attempt, from 1.
+        step: u64,
+    },
+    /// A request or command of a step, with its answer.
+    Exchange(Exchange),
+    /// The log of a node is complete, and has a [`LogExcerpt`](crate::LogExcerpt).
+    #[non_exhaustive]
+    Log {
+        /// The node.
+        node: NodeName,
+        /// The log, relative to the run folder. It is removed with the folder of an attempt that passed.
+        file: String,
+    },
     /// An event of a later version.
     #[serde(other)]
     Unknown,
+}
+
+impl ClusterEvent {
+    /// A [`ClusterEvent::StepBegan`].
+    pub fn step_began(step: u64) -> Self {
+        Self::StepBegan { step }
+    }
 }
 
 impl fmt::Display for ClusterEvent {
@@ -408,6 +433,9 @@ impl fmt::Display for ClusterEvent {
             Self::FaultFailed { error } => f.write_str(error),
             Self::Links { links, overload } => links::describe(f, links, *overload),
             Self::Anomaly { anomaly, key, .. } => write!(f, "found {anomaly} of key {key:?}"),
+            Self::StepBegan { step } => write!(f, "step {step} began"),
+            Self::Exchange(exchange) => exchange.fmt(f),
+            Self::Log { node, file } => write!(f, "the log of {node} is {file}"),
             Self::Unknown => f.write_str("an event of a later version"),
         }
     }

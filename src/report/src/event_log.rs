@@ -86,6 +86,12 @@ impl EventLog {
         })
     }
 
+    /// The run folder, and the moment from which the times of events count.
+    pub(crate) fn origin(&self) -> (PathBuf, Instant) {
+        let state = self.state();
+        (state.path.with_file_name(""), state.begun)
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

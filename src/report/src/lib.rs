@@ -10,6 +10,7 @@ mod failure;
 mod folder;
 mod history;
 mod junit;
+mod log_excerpt;
 mod page;
 mod reports;
 mod rerun;
@@ -17,6 +18,7 @@ mod results;
 mod table;
 mod version;
 
+pub use event::Exchange;
 pub use event::{
     Attempt, ClusterEvent, EVENTS_VERSION, Event, FinishedStep, Hook, LinkRecord, OperationRecord,
     Reason, RecordedEvent, SelectedFeature, SelectedScenario, Status,
@@ -26,6 +28,7 @@ pub use fact::{ChainFact, Fact, LeaderFact, NodeFact, ReorgFact};
 pub use failure::{FailedStep, FailureReport, LogLine};
 pub use folder::{RunFolder, RunFolderError};
 pub use history::{AttemptHistory, History, Span};
+pub use log_excerpt::LogExcerpt;
 pub use page::{PageError, write_page};
 pub use reports::{ReportError, Reports};
 pub use rerun::unsuccessful;

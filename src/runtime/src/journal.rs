@@ -117,6 +117,18 @@ impl Journal {
         });
     }
 
+    /// Records an event for reports only. It is not among the [entries](Journal::entries), where it would displace those that explain a failure.
+    pub fn attach(&self, event: ClusterEvent) {
+        if let Some((log, attempt)) = &self.0.log {
+            log.record(Some(attempt), Event::Cluster(event));
+        }
+    }
+
+    /// The event log of the run, and the attempt.
+    pub(crate) fn event_log(&self) -> Option<&(EventLog, Attempt)> {
+        self.0.log.as_ref()
+    }
+
     /// Writes changed facts to the event log.
     ///
     /// `facts` runs under a lock, so that concurrent calls cannot write older values after newer ones.

@@ -3,6 +3,7 @@
 //! The backend writes the files (see `ClusterRequest::logs`).
 
 mod reader;
+mod times;
 
 use std::{
     collections::BTreeMap,
@@ -38,6 +39,7 @@ pub(crate) struct NodeLogs {
     readers: Arc<Mutex<BTreeMap<NodeName, LogReader>>>,
     /// Why logs may be incomplete or unread, such as a disk that was full at some time.
     failure: Arc<OnceLock<String>>,
+    finished: Arc<OnceLock<()>>,
 }
 
 /// The summary of a node's log.
@@ -62,6 +64,7 @@ impl NodeLogs {
             provisioning: None,
             readers: Arc::default(),
             failure: Arc::default(),
+            finished: Arc::default(),
         }
     }
 
@@ -110,7 +113,7 @@ impl NodeLogs {
     ///
     /// Alarms become incidents only now, because a node that was started again on other ports begins a new log, and alarms in the old one do not count.
     pub(crate) async fn report(&self, journal: &Journal) {
-        self.finish(journal.allowed_alarms()).await;
+        self.finish(journal.clone()).await;
         self.record_alarms(journal, true);
         let digests = self.digests();
         for (node, digest) in &digests {
@@ -134,12 +137,24 @@ impl NodeLogs {
         }
     }
 
-    async fn finish(&self, allowed: Vec<String>) {
+    async fn finish(&self, journal: Journal) {
+        let allowed = journal.allowed_alarms();
         self.blocking(move |logs| {
             logs.read_all(true);
+            // Only once: the times do not fit a log that was shortened.
+            let is_first = logs.finished.set(()).is_ok();
+            let record = journal.event_log().filter(|_| is_first);
             for (node, reader) in logs.readers().iter_mut() {
                 let path = log_file(&logs.folder, node);
                 reader.find_hidden_alarms(&path, &logs.alarms_of(node), &allowed);
+                if let Some((events, attempt)) = record
+                    && let Err(error) = reader
+                        .excerpt(events)
+                        .and_then(|it| it.map_or(Ok(()), |it| it.save(&path, node, events, attempt)))
+                {
+                    // The page of the run says that the lines are missing.
+                    tracing::warn!(%error, path = %path.display(), "cannot save the excerpt of a log");
+                }
                 if let Err(error) = cut_middle(&path, KEPT_BYTES) {
                     // The complete log is kept.
                     tracing::warn!(%error, path = %path.display(), "cannot shorten a log");

@@ -142,6 +142,7 @@ impl Context {
             Transcript::begin(Arc::clone(&self.board), key, target, &suffix, self.look);
         world.progress = Arc::new(transcript.clone());
         world.add_extension(transcript);
+        world.expect_secrets(target.steps().map(|(_, step)| step));
         if let Err(error) = tokio::fs::create_dir_all(&folder).await {
             panic!("cannot create {}: {error}", folder.display());
         }

@@ -2,7 +2,7 @@
 //!
 //! There is no shell, and a path begins at the folder of the application file. `{{ node.NAME.address }}` stands for the address of the port `NAME`; all other variables of the application file can be used, too.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use cucumber::{then, when};
 use trellis_apps::{Claim, Request};
@@ -56,12 +56,14 @@ async fn run_command(
     let request = Request::command(&command);
     let command = client.rendered(&request, &names);
     let command = command.strip_prefix("run ").unwrap_or(&command);
+    let sent = Instant::now();
     let answer = client.send(&request, &names, DONE_WITHIN);
     let answer = world.interruptible(answer).await?;
+    world.keep_exchange(&client, &request, &names, sent, answer.as_ref().ok());
     let failed = |error| StepError::from(error).within(format!("{command:?} on {name}"));
     let answer = answer.map_err(failed)?;
     let is_expected = answer.status == code;
-    // The next step may record a secret of the output, so the record of the run does not have it.
+    // The next step may record a secret of the output, so the note does not have it.
     let ended = format!("{command:?} on {name} ended with exit code");
     let note = format!("{ended} {}", answer.status);
     world.journal().note(note);

@@ -1,6 +1,6 @@
 //! Requests: phrases that send requests to nodes, and that refer to the last answer. They need an application with a port called `http`.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use cucumber::{gherkin::Step, given, then, when};
 use serde_json::Value;
@@ -106,8 +106,11 @@ async fn send_request(
     let request = state.request(values.file(), &request.to_string(), body, status)?;
     let client = values.client(&name)?;
     let names = Variables::new();
+    let sent = Instant::now();
     let answer = client.send_noting_redirect(&request, &names, ANSWER_WITHIN);
     let answer = world.interruptible(answer).await?;
+    let received = answer.as_ref().ok().map(|(answer, _)| answer);
+    world.keep_exchange(&client, &request, &names, sent, received);
     let text = client.rendered(&request, &names);
     let failed = |error| {
         let context = match error {
@@ -125,7 +128,7 @@ async fn send_request(
         ""
     };
     let is_expected = status.map_or(answer.is_success, |status| answer.status == status);
-    // The next step may record a secret of the answer, so the record of the run does not have it.
+    // The next step may record a secret of the answer, so the note does not have it.
     let note = format!("{name} answered {text}{redirect} with {}", answer.status);
     world.journal().note(note);
     let seen = format!("{name} answered {text}{redirect} with {answer}");
@@ -356,8 +359,10 @@ fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String) -> St
         let keys: Vec<&str> = keys.map(|(key, _)| key.as_str()).collect();
         format!("its keys are: {}", abridged(&keys.join(", ")))
     };
+    world.expect_secret();
     let value = world.value_in_answer(&value.to_string(), keys)?;
     conceal(&value);
+    world.secret_is_concealed();
     let state = world.extension_mut::<ValueState>();
     state.recorded.insert(name, value);
     Ok(())

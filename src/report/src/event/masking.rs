@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use readable::{mask, mask_json, masked};
 use trellis_domain::Evidence;
 
-use super::{ClusterEvent, Event, FinishedStep, Reason};
+use super::{ClusterEvent, Event, Exchange, FinishedStep, Reason};
 
 impl Event {
     pub(crate) fn mask(&mut self) {
@@ -104,8 +104,23 @@ impl ClusterEvent {
                 let texts = operations.iter_mut().map(|it| &mut it.text);
                 texts.chain([key]).for_each(mask);
             }
-            // Only names of nodes, and numbers.
+            Self::Exchange(Exchange {
+                step: _,
+                node: _,
+                request,
+                body,
+                duration_us: _,
+                status: _,
+                answer,
+            }) => [request]
+                .into_iter()
+                .chain(body)
+                .chain(answer)
+                .for_each(mask),
+            // Only names of nodes and files, and numbers.
             Self::FaultInjected { fault: _ }
+            | Self::StepBegan { step: _ }
+            | Self::Log { node: _, file: _ }
             | Self::FaultEnded {
                 fault: _,
                 effect: _,

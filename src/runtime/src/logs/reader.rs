@@ -5,14 +5,16 @@ use std::{
     io::{self, Read as _, Seek as _, SeekFrom},
     os::unix::fs::MetadataExt as _,
     path::Path,
+    time::Instant,
 };
 
 use trellis_bootstrap::{
     LogAlarms,
     backend::node_log::{self, Marker},
 };
+use trellis_report::{EventLog, LogExcerpt};
 
-use super::{LogDigest, contains_any};
+use super::{LogDigest, contains_any, times::LogTimes};
 use crate::panics::{ERROR, PANIC};
 
 /// The number of bytes per read.
@@ -36,6 +38,7 @@ pub(super) struct LogReader {
     /// The first bytes, which change if the log is truncated and grows again.
     head: Vec<u8>,
     position: u64,
+    times: LogTimes,
     /// The beginning of an incomplete line.
     partial: Vec<u8>,
     /// Whether the next line may belong to the last alarm.
@@ -49,12 +52,23 @@ pub(super) struct LogReader {
 
 impl LogReader {
     pub(super) fn update(&mut self, path: &Path, alarms: &LogAlarms, is_last: bool) {
+        let began = Instant::now();
         let result = self.read_new(path, alarms);
+        self.times.previous_read = Some(began);
         self.digest.unreadable = result.err().map(|error| error.to_string());
         if is_last {
             let partial = std::mem::take(&mut self.partial);
             self.scan(&partial, alarms);
         }
+    }
+
+    /// The beginning and the end of what was read, with the times of `events`; none if there was no log.
+    pub(super) fn excerpt(&self, events: &EventLog) -> io::Result<Option<LogExcerpt>> {
+        let excerpt = self
+            .file
+            .as_ref()
+            .map(|file| self.times.excerpt(file, events));
+        excerpt.transpose()
     }
 
     /// Reads the log again if the digest is full and all its alarms are `allowed`: a later one may not be.
@@ -109,6 +123,7 @@ impl LogReader {
             node_log::mark(path, Marker::LeftOut(self.position))?;
             (self.position, self.is_open) = (0, false);
             self.partial.clear();
+            self.times = LogTimes::default();
         } else if length == self.position {
             return Ok(());
         }
@@ -118,6 +133,7 @@ impl LogReader {
         loop {
             let read = file.read(&mut chunk)?;
             if read == 0 {
+                self.times.note(self.position, file.metadata()?.modified()?);
                 return Ok(());
             }
             self.position += read as u64;

@@ -27,7 +27,7 @@ pub(crate) struct Arguments {
     /// Writes JSON; times are in microseconds since the run began.
     #[arg(long, conflicts_with = "html")]
     pub(super) json: bool,
-    /// Writes the time axis of each scenario to `run.html` in the run folder. Complete runs already have this page.
+    /// Writes the report `run.html` in the run folder. Complete runs already have this page.
     #[arg(long, conflicts_with = "scenario")]
     pub(super) html: bool,
     #[command(flatten)]

@@ -13,6 +13,7 @@ mod kinds;
 mod litecoin;
 mod logos;
 mod output;
+mod page;
 mod phrases;
 mod provisioning;
 mod requests;

@@ -1,0 +1,21 @@
+// Lints the scripts of run.html, and the test that drives it.
+const js = require('@eslint/js');
+const globals = require('globals');
+
+module.exports = [
+  js.configs.recommended,
+  { rules: { eqeqeq: 'error', 'prefer-const': 'error', 'no-eval': 'error' } },
+  {
+    files: ['**/web/*.js'],
+    languageOptions: { sourceType: 'script' },
+    rules: {
+      // The scripts share one scope; tsc finds undefined names.
+      'no-undef': 'off',
+      'no-restricted-properties': [
+        'error',
+        ...['innerHTML', 'outerHTML', 'insertAdjacentHTML'].map(property => ({ property, message: 'Text must stay text; use html().' })),
+      ],
+    },
+  },
+  { files: ['**/*.cjs'], languageOptions: { globals: { ...globals.node, ...globals.browser } } },
+];

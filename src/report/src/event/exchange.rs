@@ -1,0 +1,81 @@
+//! A request or command of a step and its answer, as events record them.
+
+use std::{fmt, time::Duration};
+
+use serde::{Deserialize, Serialize};
+use trellis_domain::NodeName;
+
+/// The number of recorded characters of a request, a body or an answer.
+const CHARS_MAX: usize = 4_000;
+
+/// A request or command of a step, with its answer. A long text is cut, and ends with ` ..`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Exchange {
+    /// The number of the step in its attempt, from 1.
+    pub step: u64,
+    /// The node.
+    pub node: NodeName,
+    /// The method and the path, or `run` and the command.
+    pub request: String,
+    /// The body of the request, or the input of the command.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub body: Option<String>,
+    /// The time until the answer or the error.
+    pub duration_us: u64,
+    /// The status or the exit code; none without an answer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status: Option<i32>,
+    /// The text of the answer; none without one, or if it may have a secret that cannot be masked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub answer: Option<String>,
+}
+
+impl Exchange {
+    /// A request without an answer.
+    pub fn new(
+        step: u64,
+        node: NodeName,
+        request: &str,
+        body: Option<&str>,
+        duration: Duration,
+    ) -> Self {
+        Self {
+            step,
+            node,
+            request: shortened(request),
+            body: body.map(shortened),
+            duration_us: u64::try_from(duration.as_micros()).unwrap_or(u64::MAX),
+            status: None,
+            answer: None,
+        }
+    }
+
+    /// The same with an answer.
+    #[must_use]
+    pub fn answered(self, status: i32, answer: &str) -> Self {
+        Self {
+            status: Some(status),
+            answer: Some(shortened(answer)),
+            ..self
+        }
+    }
+}
+
+impl fmt::Display for Exchange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (node, request) = (&self.node, readable::line(&self.request));
+        match self.status {
+            Some(status) => write!(f, "{node} answered {request} with {status}"),
+            None => write!(f, "{node} did not answer {request}"),
+        }
+    }
+}
+
+/// Masking recognises the beginning of a secret by the mark after it.
+fn shortened(text: &str) -> String {
+    match text.char_indices().nth(CHARS_MAX) {
+        Some((end, _)) => format!("{} ..", &text[..end]),
+        None => text.to_owned(),
+    }
+}

@@ -1,0 +1,98 @@
+// The data that page.rs writes into the page. Times are in microseconds since the run began.
+/* exported run */
+'use strict';
+
+/** @typedef {'passed' | 'failed' | 'skipped' | 'interrupted'} Status */
+/** @typedef {Status | 'flaky' | 'not_run'} Verdict */
+
+/**
+ * @typedef {object} Run
+ * @property {string} run
+ * @property {string} started_at
+ * @property {string} backend
+ * @property {number} duration_us
+ * @property {boolean | null} interrupted Null if the run has not ended.
+ * @property {number | null} repetitions
+ * @property {Scenario[]} scenarios The worst first.
+ */
+
+/**
+ * @typedef {object} Scenario
+ * @property {string} id
+ * @property {string} feature
+ * @property {string} name
+ * @property {string[]} tags
+ * @property {Verdict} status
+ * @property {number} duration_us
+ * @property {string} reason
+ * @property {number | null} deciding The number of the attempt that decides its status.
+ * @property {Attempt[]} attempts
+ */
+
+/**
+ * @typedef {object} Attempt
+ * @property {number} number
+ * @property {Status | null} status
+ * @property {number} from_us
+ * @property {number} until_us
+ * @property {{message: string, details?: string} | null} reason
+ * @property {Step[]} steps
+ * @property {Mark[]} events
+ * @property {number} events_left_out
+ * @property {Exchange[]} exchanges
+ * @property {number} exchanges_left_out
+ * @property {Anomaly[]} anomalies
+ * @property {Log[]} logs
+ * @property {Record<string, Record<string, Span[]> | undefined>} states By title and node.
+ * @property {Record<string, Record<string, Point[]>>} charts By kind and field, and node.
+ */
+
+/**
+ * @typedef {object} Step
+ * @property {string} keyword
+ * @property {string} text
+ * @property {number} line
+ * @property {boolean} [background]
+ * @property {string} [doc_string]
+ * @property {string[][]} [table]
+ * @property {Status} status
+ * @property {string} [error]
+ * @property {number} from_us
+ * @property {number} to_us
+ */
+
+/**
+ * @typedef {object} Mark
+ * @property {number} at_us
+ * @property {number} step The index of its step.
+ * @property {string | null} node
+ * @property {'note' | 'operation' | 'fault' | 'evidence' | 'failure'} kind
+ * @property {string} text
+ */
+
+/**
+ * @typedef {object} Exchange
+ * @property {number} step The number of its step, from 1.
+ * @property {string} node
+ * @property {string} request
+ * @property {string} [body]
+ * @property {number} duration_us
+ * @property {number} [status]
+ * @property {string} [answer]
+ */
+
+/**
+ * @typedef {object} Log
+ * @property {string} node
+ * @property {string} file
+ * @property {'embedded' | 'removed' | 'over_limit' | 'unreadable'} state
+ * @property {{at_us: number, text?: string, left_out_bytes?: number}[]} [parts]
+ * @property {string} [error]
+ */
+
+/** @typedef {{text: string, origin_us: number, operations: {text: string, begin_us: number, end_us?: number}[]}} Anomaly */
+/** @typedef {{from_us: number, to_us: number | null, value: unknown}} Span */
+/** @typedef {[number, number]} Point A time, and the value from then on. */
+
+/** @type {Run} */
+const run = JSON.parse(document.getElementById('run')?.textContent ?? '');

@@ -1,0 +1,52 @@
+// Shows the view that the address names.
+
+/** The address of the overview with its last search. */
+let overviewAddress = '#';
+
+/** @param {string} text */
+function decoded(text) {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}
+
+/** Splits an address into the id of a scenario and options. @param {string} hash */
+function parseAddress(hash) {
+  const [id, ...query] = hash.slice(1).split('?');
+  return { id: decoded(id), options: new URLSearchParams(query.join('?')) };
+}
+
+function route() {
+  const view = /** @type {HTMLElement} */ (document.getElementById('view'));
+  const { id, options } = parseAddress(location.hash);
+  const scenario = run.scenarios.find(it => it.id === id);
+  document.title = visible(scenario ? `${scenario.name} · ${run.run}` : run.run);
+  if (scenario) {
+    showScenario(view, scenario, options, overviewAddress);
+    return;
+  }
+  const notices = [
+    id && `This run has no scenario ${id}.`,
+    run.interrupted && 'The run was interrupted.',
+    run.interrupted === null && 'The run had not ended when this page was written: it was killed, or was still running.',
+  ];
+  fill(view, notices.map(text => text && html('p', { class: 'notice' }, text)), overview(options));
+}
+
+const about = [
+  run.started_at.replace('T', ' ').replace(/(\.\d+)?Z$/, ' UTC'),
+  duration(run.duration_us),
+  run.backend && `on ${run.backend}`,
+  run.repetitions && `each scenario ${run.repetitions} times`,
+];
+fill(/** @type {HTMLElement} */ (document.getElementById('top')),
+  html('a', { href: '#' }, 'Trellis'), html('span', {}, run.run), html('span', { class: 'soft' }, about.filter(Boolean).join(' · ')));
+window.onhashchange = event => {
+  const { hash } = new URL(event.oldURL);
+  if (!parseAddress(hash).id) overviewAddress = hash || '#';
+  route();
+  scrollTo(0, 0);
+};
+route();

@@ -1,0 +1,77 @@
+// The view of one scenario: its attempts, and for one of them the steps, the time axis and the logs.
+/* exported showScenario */
+
+/** @param {Scenario} scenario @param {Attempt} shown */
+function attemptTabs(scenario, shown) {
+  return html('nav', { class: 'tabs', 'aria-label': 'Attempts' }, scenario.attempts.map(({ number, status }) => (
+    html('a', { href: address(scenario.id, { attempt: `${number}` }), 'aria-current': number === shown.number && 'page' },
+      `Attempt ${number} `, status ? statusLabel(status) : statusLabel('not_run', 'not finished')))));
+}
+
+/** The error, unless a step shows it, and the failure report. @param {Attempt} attempt */
+function failureDetails({ reason, steps, status }) {
+  if (!reason) return [status === null && html('p', { class: 'notice' }, 'This attempt has not ended.')];
+  return [
+    !steps.some(step => step.error === reason.message) && html('pre', { class: 'error' }, reason.message),
+    reason.details && reason.details !== reason.message
+      && html('details', {}, html('summary', {}, 'Failure report'), html('pre', { class: 'report' }, reason.details)),
+  ];
+}
+
+/** The time that is selected at first: that of the failure, if there is one. @param {Attempt} attempt */
+function firstTime({ status, events, steps, from_us, until_us }) {
+  if (status === 'passed') return from_us;
+  return steps.find(step => step.error)?.to_us ?? events.find(it => it.kind === 'failure')?.at_us ?? until_us;
+}
+
+/**
+ * @param {HTMLElement} view
+ * @param {Scenario} scenario
+ * @param {URLSearchParams} options `attempt` is the number of the attempt, and `t` the selected time in seconds.
+ * @param {string} back The address of the overview.
+ */
+function showScenario(view, scenario, options, back) {
+  const numbered = (/** @type {number | null} */ number) => scenario.attempts.find(it => it.number === number);
+  const attempt = numbered(Number(options.get('attempt'))) ?? numbered(scenario.deciding) ?? scenario.attempts.at(-1);
+  const heading = [
+    html('a', { id: 'back', href: back }, '← All scenarios'),
+    html('h1', {}, scenario.name || scenario.id),
+    html('p', { id: 'about' }, statusLabel(scenario.status),
+      html('span', { class: 'soft' }, ` · ${scenario.feature} · ${scenario.id}`, attempt && ` · ${duration(scenario.duration_us)}`),
+      scenario.tags.map(tag => html('span', { class: 'tag' }, `@${tag}`))),
+    (scenario.status === 'skipped' || scenario.status === 'not_run') && html('p', { class: 'notice' }, scenario.reason),
+  ];
+  if (!attempt) {
+    fill(view, heading);
+    return;
+  }
+  const colour = colours(attempt);
+  const show = (/** @type {number} */ wanted) => {
+    const at = Math.min(Math.max(wanted, attempt.from_us), attempt.until_us);
+    timeline.show(at);
+    logs.show(at);
+    return at;
+  };
+  const select = (/** @type {number} */ wanted) => {
+    const t = offset(attempt, show(wanted));
+    history.replaceState(null, '', address(scenario.id, { attempt: scenario.attempts.length > 1 ? `${attempt.number}` : '', t }));
+  };
+  const timeline = new Timeline(attempt, colour, select), logs = new LogView(attempt, colour);
+  const steps = stepList(attempt, at => {
+    select(at);
+    logs.list.scrollIntoView({ block: 'nearest' });
+  });
+  fill(view, heading,
+    scenario.attempts.length > 1 && attemptTabs(scenario, attempt),
+    failureDetails(attempt),
+    attempt.anomalies.map(anomalyChart),
+    html('div', { class: 'columns' }, steps, html('div', {}, timeline.element, logs.element)));
+  timeline.draw();
+  // A scroll bar changes the width, too.
+  new ResizeObserver(() => {
+    const width = timeline.element.clientWidth;
+    if (width && width !== timeline.width) timeline.draw();
+  }).observe(timeline.element);
+  const seconds = Number.parseFloat(options.get('t') ?? '');
+  show(Number.isNaN(seconds) ? firstTime(attempt) : attempt.from_us + seconds * 1e6);
+}

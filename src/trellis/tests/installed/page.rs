@@ -1,0 +1,215 @@
+//! `run.html` in Chromium. These tests make the runs; the checks of the same names in `page/checks.cjs` drive their pages.
+
+use std::{fmt::Write as _, fs, process::Command};
+
+use serde_json::{Value, json};
+use test_support::{
+    machine::{has, has_etcd, has_namespaces},
+    trellis_command::{Printed, TrellisCommand},
+};
+
+use super::{SLEEPER, assert_steps, trellis, with_file};
+
+const LATEST: &str = "target/trellis/latest";
+/// Markup, and characters that control terminals or reorder text.
+const MARKUP: &str = "</script><!--<script><img src=x onerror=alert(1)>\u{7}\u{202e}&amp;";
+
+/// Nodes that log what `say.sh` gives them.
+const ECHO: &str = r#"
+program = "sh"
+args = ["-c", "cd {{ node.data }}; echo up > said; exec tail -n +1 -f said"]
+ready = ["log up"]
+"#;
+
+fn has_browser() -> bool {
+    let puppeteer = "npm install --global puppeteer-core && export NODE_PATH=$(npm root --global)";
+    has(&["chromium", "--version"], "apt-get install chromium")
+        && has(&["node", "-e", "require('puppeteer-core')"], puppeteer)
+}
+
+#[track_caller]
+fn check(trellis: &TrellisCommand, folder: &str, name: &str) {
+    let script = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/installed/page/drive.cjs"
+    );
+    let mut node = Command::new("node");
+    node.args([script, name, MARKUP]);
+    let output = node.arg(trellis.path(folder).join("run.html")).output();
+    Printed::from(output.unwrap()).assert(0, &["checked"]);
+}
+
+fn page(trellis: &TrellisCommand) -> String {
+    fs::read_to_string(trellis.path(LATEST).join("run.html")).unwrap()
+}
+
+#[test]
+fn results_steps_and_logs_are_shown_and_text_stays_text() {
+    if !has_browser() {
+        return;
+    }
+    let trellis = with_file(ECHO);
+    trellis.write("say.sh", "cat \"$2\" >> \"$1/said\"");
+    trellis.write("early", &format!("\u{1b}[31mearly\u{1b}[0m {MARKUP}\n"));
+    trellis.write("late", "late\n");
+    let lines = (1..=20_000).map(|number| format!("line {number} {}\n", ".".repeat(30)));
+    trellis.write("long", &lines.collect::<Vec<_>>().concat());
+    let feature = format!(
+        r#"Feature: Markup {MARKUP}
+        @smoke
+        Scenario: Passes
+          Given a cluster of 1 node
+          When I run "echo {{{{ node.name }}}}" on NODE_1
+          Then the answer is "NODE_1"
+        Scenario: Flaky
+          Given a cluster of 1 node
+          When I run "sh say.sh {{{{ node.data }}}} long" on NODE_1
+          Then NODE_1 logs "line 20000" within 30 seconds
+          When I run "sh -c 'test -e tried || ! touch tried'" on NODE_1
+        Scenario: Fails {MARKUP}
+          Given a cluster of 2 nodes
+          And requests carry these headers:
+            | header | value    |
+            | a      | {MARKUP} |
+          When I run "sh say.sh {{{{ node.data }}}} early" on NODE_2
+          Then NODE_2 logs "early" within 30 seconds
+          And for 100 ms, no node logs "late"
+          When I run "sh say.sh {{{{ node.data }}}} late" on NODE_1
+          Then NODE_1 logs "late" within 30 seconds
+          When I run "cat early" on NODE_1
+          Then the answer is:
+            ```
+            {}
+            ```
+          And NODE_1 is running
+        "#,
+        json!(MARKUP)
+    );
+    trellis.write("features/a b#c.feature", &feature);
+    let printed = trellis.call(&["test", "--retry", "1"]);
+    printed.assert(1, &["2 passed (1 flaky), 1 failed"]);
+    check(&trellis, LATEST, "results");
+}
+
+#[test]
+fn the_time_axis_has_leaders_of_a_file_application_faults_and_latency() {
+    if !(has_browser() && has_etcd() && has_namespaces()) {
+        return;
+    }
+    let trellis = trellis();
+    let steps = r#"Given the application is "etcd"
+        And a cluster of 3 nodes
+        And the nodes agree on a leader within 30 seconds
+        When I keep sending GET /version 20 times a second
+        And I isolate the leader
+        Then another leader is agreed on within 30 seconds
+        And for 1 second, no node logs "no such line"
+        When I send POST /v3/maintenance/status to NODE_2:
+          ```
+          {"from": "{{ node.name }}"}
+          ```"#;
+    trellis.write_scenario(steps);
+    trellis.ok(&["test", "--keep"]);
+    check(&trellis, LATEST, "axis");
+}
+
+#[test]
+fn the_time_axis_has_the_heights_of_a_chain() {
+    if !has_browser() {
+        return;
+    }
+    let trellis = trellis();
+    let steps = r#"Given the application is "devchain"
+        And a cluster of 2 nodes
+        Then all nodes have at least 2 blocks and converged to within 1 blocks in 60 seconds"#;
+    assert_steps(&trellis, steps, 0, &[]);
+    check(&trellis, LATEST, "heights");
+}
+
+/// The attempts of scenario `number` in a run that repeats each scenario twice; `None` does not end.
+fn attempts_of(number: usize) -> &'static [Option<&'static str>] {
+    match number {
+        400 => &[Some("skipped")],
+        500 => &[Some("passed"), Some("interrupted")],
+        600 => &[Some("passed"), None],
+        700 => &[],
+        900 => &[Some("failed"), Some("passed")],
+        _ => &[Some("passed"), Some("passed")],
+    }
+}
+
+#[test]
+fn a_thousand_repeated_scenarios_of_a_killed_run_can_be_searched() {
+    if !has_browser() {
+        return;
+    }
+    let file = "many.feature";
+    let mut events = vec![
+        json!({"type": "run_started", "run": "many", "started_at": "2026-01-02T03:04:05.000Z", "backend": "local"}),
+        json!({"type": "repeated", "times": 2}),
+        json!({"type": "feature_selected", "file": file, "line": 1, "keyword": "Feature", "name": "Many"}),
+    ];
+    events.extend((1..=1_000).map(|line| json!({"type": "scenario_selected", "file": file, "line": line, "keyword": "Scenario", "name": format!("Case {line}.")})));
+    for line in 1..=1_000 {
+        for (status, attempt) in attempts_of(line).iter().zip(1..) {
+            let mut add = |mut event: Value| {
+                event["scenario"] = json!(format!("{file}:{line}"));
+                event["attempt"] = json!(attempt);
+                events.push(event);
+            };
+            if *status != Some("skipped") {
+                add(json!({"type": "attempt_started"}));
+                add(
+                    json!({"type": "step_finished", "keyword": "When", "text": format!("I pay order-{line}."), "line": line, "status": status.unwrap_or("passed"), "duration_us": 5}),
+                );
+            }
+            if let Some(status) = status {
+                let reason =
+                    (*status != "passed").then(|| json!({"message": format!("it was {status}")}));
+                add(
+                    json!({"type": "attempt_finished", "status": status, "duration_us": 10, "reason": reason}),
+                );
+            }
+        }
+    }
+    let mut log = String::new();
+    for (seq, mut event) in events.into_iter().enumerate() {
+        (event["seq"], event["at_us"]) = (json!(seq), json!(seq * 10));
+        writeln!(log, "{event}").unwrap();
+    }
+    let trellis = trellis();
+    trellis.write("many/events.ndjson", &log);
+    trellis.ok(&["history", "many", "--html"]);
+    check(&trellis, "many", "many");
+}
+
+#[test]
+fn a_secret_in_an_answer_or_a_log_is_masked_also_in_a_page_that_is_written_later() {
+    let trellis = with_file(&SLEEPER.replace("echo up", "echo key hunter22; echo up"));
+    trellis.write("login.json", r#"{"token": "hunter22", "user": "alice"}"#);
+    let login = "Given a cluster of 1 node\nWhen I run \"cat login.json\" on NODE_1";
+    let record = "And I record /token of the answer as secret \"token\"";
+    trellis.write_scenario(&format!("{login}\n{record}"));
+    trellis.ok(&["test", "--keep"]);
+    trellis.ok(&["history", "--html"]);
+    let text = page(&trellis);
+    assert!(text.contains("key ***") && text.contains("alice") && !text.contains("hunter22"));
+
+    // The secret is never known if the scenario fails before it is recorded.
+    let steps = format!("{login}\nAnd I run \"false\" on NODE_1\n{record}");
+    assert_steps(&trellis, &steps, 1, &[]);
+    let text = page(&trellis);
+    assert!(text.contains(r#""request":"run cat login.json""#) && !text.contains("alice"));
+}
+
+#[test]
+fn answers_are_limited_in_size_and_number() {
+    let trellis = with_file(SLEEPER);
+    let many = "When I run \"true\" on NODE_1\n".repeat(200);
+    let steps = format!("Given a cluster of 1 node\n{many}When I run \"seq 9999\" on NODE_1");
+    assert_steps(&trellis, &steps, 0, &[]);
+    let text = page(&trellis);
+    assert_eq!(text.matches(r#""request":"run "#).count(), 200);
+    assert!(text.contains("the first 1 requests and commands are not recorded"));
+    assert!(text.contains(r"\n999\n") && !text.contains(r"\n2000\n"));
+}

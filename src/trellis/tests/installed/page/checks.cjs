@@ -1,0 +1,156 @@
+// What a user does with the pages of the runs in ../page.rs, and what they must show.
+const assert = require('node:assert/strict');
+const { existsSync } = require('node:fs');
+
+const texts = (page, selector) => page.$$eval(selector, all => all.map(it => it.textContent));
+const names = page => texts(page, '#scenarios a');
+
+async function has(page, selector, part) {
+  const text = (await texts(page, selector)).join('\n');
+  assert.ok(text.includes(part), `${JSON.stringify(part)} is not in ${selector}: ${text.slice(0, 3000)}`);
+}
+
+/** Clicks a link, and waits until the page has handled the new address. */
+async function follow(page, selector) {
+  await page.evaluate(() => {
+    window.changed = new Promise(resolve => addEventListener('hashchange', () => resolve(), { once: true }));
+  });
+  await page.click(selector);
+  await page.evaluate(() => window.changed);
+}
+
+async function load(page, address) {
+  await page.goto(address);
+  await page.reload();
+}
+
+async function search(page, text, selector = '#search') {
+  await page.$eval(selector, input => input.select());
+  await page.keyboard.press('Backspace');
+  await page.keyboard.type(text);
+}
+
+/** Opens a step, and returns its selector. */
+async function expand(page, number) {
+  const step = `.step:nth-child(${number})`;
+  await page.click(`${step} > summary`);
+  await page.waitForSelector(`${step} > div`);
+  return step;
+}
+
+/** Clicks the middle of a bar of the time axis. */
+async function clickBar(page, row, index) {
+  await (await page.$$(`#axis [data-row="${row}"]`)).at(index).click();
+}
+
+async function fitsWidth(page) {
+  await page.setViewport({ width: 380, height: 800 });
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), 'the page is wider than a phone');
+  await page.setViewport({ width: 1300, height: 900 });
+  await page.reload();
+}
+
+exports.results = async (page, { url, markup }) => {
+  const shown = markup.replace('\x07', '\\u{7}').replace('\u202e', '\\u{202e}');
+  assert.deepEqual(await texts(page, '#totals button'), ['3all', '1failed', '0interrupted', '0not run', '1flaky', '0skipped', '1passed']);
+  assert.deepEqual(await names(page), [`Fails ${shown}`, 'Flaky', 'Passes']);
+  await has(page, '#scenarios', `Markup ${shown}`);
+  await fitsWidth(page);
+  await search(page, '@SMOKE');
+  assert.deepEqual(await names(page), ['Passes']);
+
+  await follow(page, '#scenarios a');
+  await has(page, '#logs .notice', 'were not kept');
+  const command = await expand(page, 2);
+  assert.deepEqual(await texts(page, `${command} pre`), ['echo NODE_1', 'NODE_1\n']);
+  await has(page, `${await expand(page, 3)} .evidence`, 'NODE_1');
+  await follow(page, '#back');
+  assert.deepEqual(await names(page), ['Passes'], 'the search is kept');
+
+  await load(page, `${url}#?status=flaky`);
+  await follow(page, '#scenarios a');
+  await has(page, '.tabs [aria-current]', 'Attempt 2 ✓ passed');
+  await follow(page, '.tabs a');
+  await has(page, '.step.failed .error', 'exit code 1');
+  await has(page, '#logs .notice', 'The log of NODE_1 is cut');
+  assert.ok(existsSync(new URL(await page.$eval('#logs .notice a', link => link.href))), 'the link leads to the log');
+  const count = (await texts(page, '.line')).length;
+  await page.click('#earlier');
+  assert.equal((await texts(page, '.line')).length, count + 100);
+  for (const [line, lines] of [['line 1 ', 1], ['line 7000 ', 0], ['line 20000 .', 1]]) {
+    await search(page, line, '#filter');
+    assert.equal((await texts(page, '.line:not(.event)')).length, lines, line);
+  }
+
+  await load(page, `${url}#features/a%20b%23c.feature:12`);
+  assert.deepEqual(await texts(page, 'h1'), [`Fails ${shown}`]);
+  await has(page, '.step.failed .error', '<img src=x onerror=alert(1)>');
+  await has(page, '.step.failed .doc', '</script><!--<script>');
+  await has(page, '.step.skipped', 'NODE_1 is running');
+  assert.deepEqual(await texts(page, `${await expand(page, 2)} td`), ['header', 'value', 'a', shown]);
+  await has(page, `${await expand(page, 8)} .answer`, shown);
+  // The step between the two lines.
+  await clickBar(page, 'Steps', 4);
+  const order = async () => (await texts(page, '.line:not(.event) > :not(.time), #selected')).slice(-5);
+  const selected = await order();
+  assert.deepEqual(selected.filter(it => !it.endsWith('the selected time')), ['NODE_2', `early ${shown}`, 'NODE_1', 'late']);
+  assert.match(selected[2], /the selected time/);
+  await page.reload();
+  assert.deepEqual(await order(), selected, 'the address has the time');
+  await page.click('.tools [value=NODE_2]');
+  assert.ok(!(await texts(page, '.line .source')).includes('NODE_2'));
+  assert.equal(await page.$$eval('img, script', all => all.length), 2, 'only the data and the code');
+  await fitsWidth(page);
+};
+
+exports.axis = async page => {
+  await follow(page, '#scenarios a');
+  const leaders = (await texts(page, '#axis [data-row=Leader]')).map(title => title.split('\n')[0]);
+  assert.ok(new Set(leaders).size >= 2, `leaders: ${leaders}`);
+  assert.equal((await texts(page, '#axis [data-row=Latency]')).length, 2);
+  await clickBar(page, 'Steps', 6);
+  await has(page, '#values', 'step 7');
+  await has(page, '#values', 'faults: isolation of NODE_');
+  await has(page, '#values', 'leader: NODE_');
+  await has(page, '#axis [data-row=Faults]', 'isolation of NODE_');
+  await search(page, 'became leader', '#filter');
+  assert.ok(new Set(await texts(page, '.line .source')).size >= 2, 'two nodes logged that they became the leader');
+  await page.click('#minor');
+  await has(page, '#axis .title', 'packets cut');
+  const request = await expand(page, 8);
+  await has(page, `${request} .request`, 'POST /v3/maintenance/status');
+  await has(page, `${request} .request`, '{"from": "NODE_2"}');
+  await has(page, `${request} .answer`, 'raftTerm');
+};
+
+exports.heights = async page => {
+  await follow(page, '#scenarios a');
+  assert.deepEqual(await texts(page, '#axis [data-row=Height]'), ['NODE_1', 'NODE_2']);
+  await page.focus('#axis');
+  await page.keyboard.press('End');
+  assert.match((await texts(page, '#values'))[0], /height: NODE_1 [1-9]\d*, NODE_2 [1-9]/);
+};
+
+exports.many = async (page, { url }) => {
+  assert.deepEqual(await texts(page, '#totals button'), ['1000all', '1failed', '1interrupted', '2not run', '0flaky', '1skipped', '995passed']);
+  await has(page, '.notice', 'The run had not ended');
+  assert.deepEqual((await names(page)).slice(0, 6), [900, 500, 600, 700, 400, 1].map(line => `Case ${line}.`));
+  await has(page, '#scenarios tbody tr:first-child', '1 of 2 attempts failed');
+  await has(page, '#found', '1000 of 1000 scenarios; the first 250 are shown');
+  await page.click('#more');
+  assert.equal((await names(page)).length, 500);
+  await search(page, 'order-987.');
+  assert.deepEqual(await names(page), ['Case 987.']);
+  await search(page, '');
+  await page.click('#totals .not_run');
+  assert.deepEqual(await names(page), ['Case 600.', 'Case 700.']);
+  for (const [line, selector, part] of [
+    [900, '.tabs [aria-current]', 'Attempt 1 ✘ failed'],
+    [600, '.notice', 'the run ended before this scenario did'],
+    [400, '.notice', 'it was skipped'],
+    ['%', '.notice', 'This run has no scenario many.feature:%'],
+  ]) {
+    await load(page, `${url}#many.feature:${line}`);
+    await has(page, selector, part);
+  }
+};
