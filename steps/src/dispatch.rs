@@ -6,6 +6,7 @@ use cucumber::gherkin::{Step, StepType};
 use futures::FutureExt;
 use trellis_gherkin::Pickle;
 use trellis_report::ClusterEvent;
+use trellis_runtime::Journal;
 
 use crate::{
     StepError, StepResult, TrellisWorld,
@@ -20,8 +21,7 @@ pub(crate) async fn run_step(world: &mut TrellisWorld, step: Step) {
     let text = format!("{} {}", step.keyword.trim(), step.value);
     world.journal.begin_step(text);
     world.steps_begun += 1;
-    let began = ClusterEvent::step_began(world.steps_begun);
-    world.journal.attach(began);
+    let _running = RunningStep::begin(world);
     world.role_wait.send_replace(Duration::ZERO);
     if step.ty == StepType::When {
         world.mark_logs();
@@ -40,6 +40,23 @@ fn definition_of(step: &Step) -> StepResult<&'static Definition> {
         Found::Ambiguous(_) => "ambiguous",
     };
     Err(StepError::new(format!("{problem} step: {:?}", step.value)))
+}
+
+/// Records when a step begins, and when it ends in any way.
+struct RunningStep(Journal, u64);
+
+impl RunningStep {
+    fn begin(world: &TrellisWorld) -> Self {
+        let number = world.steps_begun;
+        world.journal.attach(ClusterEvent::step_began(number));
+        Self(world.journal.clone(), number)
+    }
+}
+
+impl Drop for RunningStep {
+    fn drop(&mut self) {
+        self.0.attach(ClusterEvent::step_ended(self.1));
+    }
 }
 
 impl TrellisWorld {

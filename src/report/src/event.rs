@@ -361,6 +361,12 @@ pub enum ClusterEvent {
         /// The number of the step in its attempt, from 1.
         step: u64,
     },
+    /// The function of a step has ended. The result of a failed step is recorded only after the cleanup.
+    #[non_exhaustive]
+    StepEnded {
+        /// The number of the step in its attempt, from 1.
+        step: u64,
+    },
     /// A request or command of a step, with its answer.
     Exchange(Exchange),
     /// The log of a node is complete, and has a [`LogExcerpt`](crate::LogExcerpt).
@@ -380,6 +386,11 @@ impl ClusterEvent {
     /// A [`ClusterEvent::StepBegan`].
     pub fn step_began(step: u64) -> Self {
         Self::StepBegan { step }
+    }
+
+    /// A [`ClusterEvent::StepEnded`].
+    pub fn step_ended(step: u64) -> Self {
+        Self::StepEnded { step }
     }
 }
 
@@ -434,6 +445,7 @@ impl fmt::Display for ClusterEvent {
             Self::Links { links, overload } => links::describe(f, links, *overload),
             Self::Anomaly { anomaly, key, .. } => write!(f, "found {anomaly} of key {key:?}"),
             Self::StepBegan { step } => write!(f, "step {step} began"),
+            Self::StepEnded { step } => write!(f, "step {step} ended"),
             Self::Exchange(exchange) => exchange.fmt(f),
             Self::Log { node, file } => write!(f, "the log of {node} is {file}"),
             Self::Unknown => f.write_str("an event of a later version"),

@@ -120,6 +120,7 @@ impl ClusterEvent {
             // Only names of nodes and files, and numbers.
             Self::FaultInjected { fault: _ }
             | Self::StepBegan { step: _ }
+            | Self::StepEnded { step: _ }
             | Self::Log { node: _, file: _ }
             | Self::FaultEnded {
                 fault: _,

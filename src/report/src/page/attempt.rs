@@ -31,9 +31,9 @@ pub(super) struct PageAttempt {
     logs: Vec<PageLog>,
     #[serde(flatten)]
     observed: Observed,
-    /// When each step began, by its index. Logs of earlier releases do not say.
+    /// When each step began and ended, by its index. Logs of earlier releases do not say.
     #[serde(skip)]
-    began_us: BTreeMap<usize, u64>,
+    times: BTreeMap<usize, (u64, Option<u64>)>,
 }
 
 #[derive(Serialize)]
@@ -87,7 +87,7 @@ impl PageAttempt {
     /// The same with its result and its observed values.
     pub(super) fn with(self, history: AttemptHistory) -> Self {
         // The first step may begin before the start of the attempt is recorded.
-        let first_us = self.began_us.get(&0).copied();
+        let first_us = self.times.get(&0).map(|(from_us, _)| *from_us);
         let from_us = self.from_us.min(first_us.unwrap_or(u64::MAX));
         Self {
             number: history.attempt.attempt,
@@ -118,11 +118,11 @@ impl PageAttempt {
     }
 
     fn finish_step(&mut self, at_us: u64, step: &FinishedStep) {
-        let began = |index| self.began_us.get(&index).copied();
-        let index = self.steps.len();
+        let estimate = (at_us.saturating_sub(step.duration_us), None);
+        let (from_us, to_us) = self.times.get(&self.steps.len()).unwrap_or(&estimate);
         self.steps.push(PageStep {
-            from_us: began(index).unwrap_or(at_us.saturating_sub(step.duration_us)),
-            to_us: began(index + 1).unwrap_or(at_us),
+            from_us: *from_us,
+            to_us: to_us.unwrap_or(at_us),
             step: step.clone(),
         });
     }
@@ -130,8 +130,11 @@ impl PageAttempt {
     fn add(&mut self, at_us: u64, event: &ClusterEvent) {
         match event {
             ClusterEvent::StepBegan { step } => {
-                let index = usize::try_from(step.saturating_sub(1)).unwrap_or(usize::MAX);
-                self.began_us.insert(index, at_us);
+                self.times.insert(index_of(*step), (at_us, None));
+            }
+            ClusterEvent::StepEnded { step } => {
+                let times = self.times.entry(index_of(*step));
+                times.and_modify(|(_, to_us)| *to_us = Some(at_us));
             }
             ClusterEvent::Exchange(exchange) => self.exchanges.push(exchange.clone()),
             ClusterEvent::Log { node, file } => {
@@ -149,18 +152,27 @@ impl PageAttempt {
             _ if self.events.len() >= EVENTS_MAX && kind_of(event) != Kind::Failure => {
                 self.events_left_out += 1;
             }
-            _ => {
-                let begun = self.began_us.last_key_value();
-                self.events.push(Mark {
-                    at_us,
-                    step: self.steps.len().max(begun.map_or(0, |(index, _)| *index)),
-                    node: node_of(event),
-                    kind: kind_of(event),
-                    text: event.to_string(),
-                });
-            }
+            _ => self.events.push(Mark {
+                at_us,
+                step: self.current_step(),
+                node: node_of(event),
+                kind: kind_of(event),
+                text: event.to_string(),
+            }),
         }
     }
+
+    /// The index of the step that runs, or else of the next one.
+    fn current_step(&self) -> usize {
+        match self.times.last_key_value() {
+            Some((index, (_, to_us))) => index.saturating_add(usize::from(to_us.is_some())),
+            None => self.steps.len(),
+        }
+    }
+}
+
+fn index_of(step: u64) -> usize {
+    usize::try_from(step.saturating_sub(1)).unwrap_or(usize::MAX)
 }
 
 fn node_of(event: &ClusterEvent) -> Option<String> {

@@ -71,15 +71,17 @@ fn event(at_us: u64, fields: &str) -> String {
 }
 
 #[test]
-fn an_event_belongs_to_its_step_even_if_the_previous_step_is_recorded_later() {
+fn an_event_belongs_to_its_step_even_if_results_are_recorded_later() {
     let finished = r#""type":"step_finished","keyword":"When","text":"x","line":4,"status":"passed","duration_us":1"#;
     let events = [
         r#""type":"cluster","what":"step_began","step":1"#,
+        r#""type":"cluster","what":"step_ended","step":1"#,
         r#""type":"cluster","what":"step_began","step":2"#,
         r#""type":"cluster","what":"note","text":"of the second""#,
         finished,
-        finished,
+        r#""type":"cluster","what":"step_ended","step":2"#,
         r#""type":"cluster","what":"note","text":"of the cleanup""#,
+        finished,
     ];
     let events: String = (20..).zip(events).map(|(at, it)| event(at, it)).collect();
     let page = page(&format!("{BEGIN}{events}"));

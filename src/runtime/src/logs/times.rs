@@ -11,8 +11,6 @@ use std::{
 use trellis_bootstrap::backend::node_log::without_escapes;
 use trellis_report::{EventLog, LogExcerpt};
 
-use super::READ_EVERY;
-
 /// The excerpt of a log has this many bytes of its beginning and of its end.
 const EXCERPT_BYTES: (u64, u64) = (128 << 10, 384 << 10);
 /// The maximum number of reads whose time is kept; more than an hour of a log that always grows.
@@ -31,7 +29,7 @@ impl LogTimes {
     /// Notes that the log has `length` bytes, and was last `modified` then.
     pub(super) fn note(&mut self, length: u64, modified: SystemTime) {
         // Limited, because the clock of a file system may be wrong.
-        let age_max = self.previous_read.map_or(READ_EVERY, |at| at.elapsed());
+        let age_max = self.previous_read.map_or(Duration::MAX, |at| at.elapsed());
         let age = modified.elapsed().unwrap_or(Duration::ZERO).min(age_max);
         let now = Instant::now();
         let at = now.checked_sub(age).unwrap_or(now);

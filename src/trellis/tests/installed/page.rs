@@ -73,7 +73,7 @@ fn results_steps_and_logs_are_shown_and_text_stays_text() {
             | a      | {MARKUP} |
           When I run "sh say.sh {{{{ node.data }}}} early" on NODE_2
           Then NODE_2 logs "early" within 30 seconds
-          And for 100 ms, no node logs "late"
+          And for 300 ms, no node logs "late"
           When I run "sh say.sh {{{{ node.data }}}} late" on NODE_1
           Then NODE_1 logs "late" within 30 seconds
           When I run "cat early" on NODE_1
@@ -108,8 +108,9 @@ fn the_time_axis_has_leaders_of_a_file_application_faults_and_latency() {
           ```
           {"from": "{{ node.name }}"}
           ```"#;
+    trellis.ok(&["init", "etcd"]);
     trellis.write_scenario(steps);
-    trellis.ok(&["test", "--keep"]);
+    trellis.ok(&["test", "--keep", "features/a.feature"]);
     check(&trellis, LATEST, "axis");
 }
 

@@ -71,7 +71,7 @@ class LogView {
     this.element = html('section', { id: 'logs' },
       html('h2', {}, 'Logs'), logNotices(attempt), tools, this.list,
       files.length > 0 && html('p', { class: 'soft' },
-        'The time of a line may be a quarter of a second late. Files:', files.flatMap(log => [' ', logLink(log)])));
+        'Lines that the harness read together have the time of the last of them. Files:', files.flatMap(log => [' ', logLink(log)])));
   }
 
   /** @param {string} source */

@@ -30,7 +30,7 @@ function chartsOf(attempt) {
     { title: 'Latency', lines: requests('p50_us', 'p99_us'), format: duration, isOfCluster: true },
     { title: 'Requests a second', lines: requests('answered', 'failed'), format, isOfCluster: true },
   ];
-  const others = [...rest.keys()].map(title => ({ title, lines: take(title), format, isMinor: /^(chain|packets) /.test(title) }));
+  const others = [...rest.keys()].map(title => ({ title, lines: take(title), format, isMinor: /^(chain|packets|reorg) /.test(title) }));
   return [...main, ...others].filter(chart => chart.lines.length);
 }
 
@@ -70,7 +70,8 @@ class Timeline {
       this.showsMinor = more.hidden = true;
       this.draw();
     };
-    this.element = html('section', {}, html('h2', {}, 'Time axis'), this.axis, minor.length > 0 && more, this.values);
+    const hint = html('span', { class: 'hint' }, 'Click to select a time');
+    this.element = html('section', {}, html('h2', {}, 'Time axis', hint), this.axis, minor.length > 0 && more, this.values);
   }
 
   /** Draws all rows at the current width. */
@@ -146,7 +147,7 @@ class Timeline {
     const x = this.x(from), width = Math.max(this.x(to) - x - 1, 1.5), room = Math.floor((width - 6) / CHARACTER);
     this.axis.append(svg('rect', { x, y: this.y + 3, width, height: ROW - 6, rx: 3, fill: colour, 'data-row': row }, svg('title', {}, title)));
     if (text && room >= Math.min(text.length, 4)) {
-      this.axis.append(svg('text', { x: x + 4, y: this.y + 15, class: 'inside' }, shortened(visible(text), room)));
+      this.axis.append(svg('text', { x: x + (row === 'Node' ? 8 : 4), y: this.y + 15, class: 'inside' }, shortened(visible(text), room)));
     }
   }
 
@@ -184,7 +185,7 @@ class Timeline {
       isOfCluster ? `var(--${{ failed: 'bad', answered: 'good', p99: 'ink' }[name] ?? 'idle'})` : this.colour(name));
     const legend = lines.slice(0, 8).map(([name]) => svg('tspan', { dx: 12, fill: colour(name), 'font-weight': 400 }, name));
     this.axis.append(svg('text', { y: this.y + 20, class: 'title' }, title, legend));
-    const top = this.y + 30;
+    const top = this.y + 34;
     const values = lines.flatMap(([, points]) => points.map(([, value]) => value)).filter(Number.isFinite);
     const least = values.reduce((a, b) => Math.min(a, b), values[0] ?? 0);
     // A chain may begin at any height.

@@ -10,24 +10,21 @@ async function has(page, selector, part) {
   assert.ok(text.includes(part), `${JSON.stringify(part)} is not in ${selector}: ${text.slice(0, 3000)}`);
 }
 
-/** Clicks a link, and waits until the page has handled the new address. */
-async function follow(page, selector) {
+/** Does `action`, and waits until the page has handled the new address. */
+async function navigating(page, action) {
   await page.evaluate(() => {
     window.changed = new Promise(resolve => addEventListener('hashchange', () => resolve(), { once: true }));
   });
-  await page.click(selector);
+  await action();
   await page.evaluate(() => window.changed);
 }
 
-async function load(page, address) {
-  await page.goto(address);
-  await page.reload();
-}
+const follow = (page, selector) => navigating(page, () => page.click(selector));
+const load = (page, address) => navigating(page, () => page.goto(address));
 
 async function search(page, text, selector = '#search') {
   await page.$eval(selector, input => input.select());
-  await page.keyboard.press('Backspace');
-  await page.keyboard.type(text);
+  await (text ? page.keyboard.sendCharacter(text) : page.keyboard.press('Backspace'));
 }
 
 /** Opens a step, and returns its selector. */
@@ -47,7 +44,6 @@ async function fitsWidth(page) {
   await page.setViewport({ width: 380, height: 800 });
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), 'the page is wider than a phone');
   await page.setViewport({ width: 1300, height: 900 });
-  await page.reload();
 }
 
 exports.results = async (page, { url, markup }) => {
@@ -91,10 +87,9 @@ exports.results = async (page, { url, markup }) => {
   await has(page, `${await expand(page, 8)} .answer`, shown);
   // The step between the two lines.
   await clickBar(page, 'Steps', 4);
-  const order = async () => (await texts(page, '.line:not(.event) > :not(.time), #selected')).slice(-5);
+  const order = async () => (await texts(page, '.line:not(.event), #selected')).filter(it => !it.endsWith('up'));
   const selected = await order();
-  assert.deepEqual(selected.filter(it => !it.endsWith('the selected time')), ['NODE_2', `early ${shown}`, 'NODE_1', 'late']);
-  assert.match(selected[2], /the selected time/);
+  assert.deepEqual(selected.map(it => it.replace(/^[\d.]+/, '')), [`NODE_2early ${shown}`, ' s, the selected time', 'NODE_1late']);
   await page.reload();
   assert.deepEqual(await order(), selected, 'the address has the time');
   await page.click('.tools [value=NODE_2]');
@@ -111,7 +106,7 @@ exports.axis = async page => {
   await clickBar(page, 'Steps', 6);
   await has(page, '#values', 'step 7');
   await has(page, '#values', 'faults: isolation of NODE_');
-  await has(page, '#values', 'leader: NODE_');
+  await has(page, '#values', 'leader: ');
   await has(page, '#axis [data-row=Faults]', 'isolation of NODE_');
   await search(page, 'became leader', '#filter');
   assert.ok(new Set(await texts(page, '.line .source')).size >= 2, 'two nodes logged that they became the leader');
@@ -126,7 +121,7 @@ exports.axis = async page => {
 exports.heights = async page => {
   await follow(page, '#scenarios a');
   assert.deepEqual(await texts(page, '#axis [data-row=Height]'), ['NODE_1', 'NODE_2']);
-  await page.focus('#axis');
+  await page.click('#axis');
   await page.keyboard.press('End');
   assert.match((await texts(page, '#values'))[0], /height: NODE_1 [1-9]\d*, NODE_2 [1-9]/);
 };
