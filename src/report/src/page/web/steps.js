@@ -42,11 +42,10 @@ function stepDetails(attempt, index, select) {
     html('p', { class: 'soft' }, `Line ${step.line}${step.background ? ', background' : ''} · `, hasRun ? logs : 'not run'));
 }
 
-/** An entry whose content is built when it is first opened. @param {string} status @param {Child[]} summary @param {() => Child} content */
+/** An entry whose content is built when it is first opened. @param {string} status @param {Child[]} summary @param {() => Node | false} content */
 function expandable(status, summary, content) {
-  const heading = html('summary', {}, summary);
-  const details = html('details', { class: `step ${status}` }, heading);
-  const build = () => details.childElementCount === 1 && fill(details, heading, content());
+  const details = html('details', { class: `step ${status}` }, html('summary', {}, summary));
+  const build = () => details.childElementCount === 1 && details.append(content() || '');
   details.ontoggle = build;
   if (status === 'failed' || status === 'interrupted') {
     details.open = true;
