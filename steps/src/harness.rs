@@ -33,7 +33,7 @@ use trellis_settings::{RunSettings, Settings, TomlError};
 use options::HarnessOptions;
 use screen::Screen;
 
-use crate::{StepError, StepResult, SuiteApp, check::SelectionError};
+use crate::{StepError, StepResult, SuiteApp, apps::SuiteApps, check::SelectionError};
 
 const EXIT_RED: u8 = 1;
 const EXIT_REFUSED: u8 = 2;
@@ -63,8 +63,8 @@ pub struct RemoteRun<'a> {
 pub struct Harness {
     features: PathBuf,
     registry: AppRegistry,
-    /// The applications of the registry, once they are loaded. The first is the default.
-    apps: Vec<SuiteApp>,
+    /// The applications of the registry, once they are loaded.
+    apps: SuiteApps,
     app_files: Option<PathBuf>,
     deployers: Vec<(&'static str, MakeDeployer)>,
     pub(crate) default_deployer: Option<&'static str>,
@@ -118,7 +118,7 @@ impl Harness {
     pub fn new(features: impl Into<PathBuf>) -> Self {
         Self {
             features: features.into(),
-            apps: Vec::new(),
+            apps: SuiteApps::default(),
             registry: AppRegistry::default(),
             app_files: None,
             deployers: Vec::new(),
@@ -254,13 +254,12 @@ impl Harness {
             Ok(settings) => settings,
             Err(error) => return refuse(error, "settings", &options.run),
         };
-        let loaded = self.load_apps(&options);
-        if let Err(HarnessError::Application(FindError::File(error))) = loaded {
-            return refuse(error, "application", &options.run);
-        }
-        loaded
+        self.load_apps(&options)
             .and_then(|()| self.execute(&options, settings, &screen))
             .unwrap_or_else(|error| {
+                if let HarnessError::Application(FindError::File(error)) = error {
+                    return refuse(error, "application", &options.run);
+                }
                 let code = match error {
                     HarnessError::Broken(_) => EXIT_RED,
                     _ => EXIT_REFUSED,

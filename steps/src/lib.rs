@@ -4,6 +4,7 @@
 //! Composition roots register applications and backends with a [`Harness`] and run it. Other crates can add steps: see [`Subject`], [`Extension`] and [`effects!`].
 
 mod app;
+mod apps;
 mod chain;
 pub mod check;
 mod cluster;

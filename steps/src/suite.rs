@@ -14,10 +14,9 @@ use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{DescribedCluster, FaultSupport, PlannedOperation};
 use trellis_domain::{AppName, AttachSpec, Credential, NodeName};
 use trellis_runtime::Run;
-use trellis_sessions::FindError;
 use trellis_settings::Settings;
 
-use crate::{Program, ScenarioKey, StepError, SuiteApp, serial::SerialLock};
+use crate::{Program, ScenarioKey, StepError, SuiteApp, apps::SuiteApps, serial::SerialLock};
 
 /// The requirements of a scenario, found by the check before the run.
 #[derive(Debug, Clone, Default)]
@@ -40,8 +39,7 @@ pub(crate) struct ScenarioPlan {
 
 /// The shared state of all scenarios. There is one in each process.
 pub(crate) struct Suite {
-    /// The applications; the first is the default.
-    pub(crate) apps: Vec<SuiteApp>,
+    pub(crate) apps: SuiteApps,
     /// Starts the clusters, and keeps the record.
     pub(crate) run: Arc<Run>,
     /// The names of the attach providers.
@@ -91,18 +89,7 @@ impl Suite {
 
     /// The application called `name`, or the default one.
     pub(crate) fn app(&self, name: Option<&AppName>) -> Result<&SuiteApp, StepError> {
-        let Some(name) = name else {
-            let default = self.apps.first().filter(|app| !app.must_be_named);
-            return Ok(default.ok_or(FindError::NoDefault)?);
-        };
-        self.apps
-            .iter()
-            .find(|app| app.name() == name)
-            .ok_or_else(|| {
-                let known: Vec<&str> = self.apps.iter().map(|app| app.name().as_str()).collect();
-                let (name, known) = (name.to_string(), known.join(", "));
-                FindError::Unknown { name, known }.into()
-            })
+        Ok(self.apps.get(name.map(AppName::as_str))?)
     }
 
     /// The cluster that a phrase calls `name`, with the credential that the settings have for its nodes.

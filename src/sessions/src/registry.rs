@@ -147,6 +147,11 @@ impl AppRegistry {
         self.entries.iter().map(|entry| entry.name.as_str())
     }
 
+    /// All names with their sources, in the order of precedence.
+    pub fn sources(&self) -> impl Iterator<Item = (&str, AppSource)> {
+        self.entries.iter().map(|it| (it.name.as_str(), it.source))
+    }
+
     /// All applications, in the order of precedence.
     pub fn all(&self) -> Result<Vec<(AppSource, ScenarioApp)>, TomlError> {
         let load = |entry: &Entry| Ok((entry.source, self.resolve((entry.load)()?)?));

@@ -129,11 +129,12 @@ impl Harness {
             is_named(app, &checked) || !(app.must_be_named || is_generic)
         };
         let mut apps: Vec<&SuiteApp> = match options.run.app {
-            Some(_) => self.apps.iter().take(1).collect(),
-            None => self.apps.iter().filter(is_own).collect(),
+            Some(_) => self.apps.loaded().take(1).collect(),
+            None => self.apps.loaded().filter(is_own).collect(),
         };
         if apps.is_empty() {
-            apps.extend(&self.apps);
+            self.apps.load_shipped(|_| true)?;
+            apps.extend(self.apps.loaded());
         }
         phrases::list(&apps, word, screen)?;
         Ok(ExitCode::SUCCESS)
@@ -148,7 +149,7 @@ impl Harness {
         backend: &Backend,
     ) -> Result<ExitCode, HarnessError> {
         let launch = self.launcher.ok_or(HarnessError::NoLauncher)?;
-        let apps = self.apps.iter();
+        let apps = self.apps.loaded();
         let apps = apps.filter(|app| !app.must_be_named || is_named(app, &checked));
         let apps = apps.filter(|app| app.inner.missing(&*backend.deployer).is_empty());
         let apps = apps.map(SuiteApp::file).collect();

@@ -26,6 +26,7 @@ use super::{
 };
 use crate::{
     ScenarioKey, ScenarioPlan, Suite, SuiteApp,
+    apps::SuiteApps,
     check::{AppFacts, Selection, SnapshotStore, SuiteCheck, SuiteFacts, check_with},
     serial::SerialLock,
 };
@@ -39,7 +40,7 @@ pub(super) struct Backend {
 }
 
 impl Harness {
-    /// Loads all applications of the registry, with the chosen one as the default.
+    /// Loads the applications of the registry, with the chosen one as the default.
     pub(super) fn load_apps(&mut self, options: &HarnessOptions) -> Result<(), HarnessError> {
         if let Some(folder) = &options.run.apps {
             // Otherwise a shipped application could take the place of the project's own.
@@ -55,22 +56,8 @@ impl Harness {
                 ScenarioApp::shared(files.application()),
             );
         }
-        if let Some(chosen) = &options.run.app {
-            self.apps.push(self.registry.find(chosen)?.into());
-        }
-        for (source, inner) in self.registry.all().map_err(FindError::from)? {
-            if self
-                .apps
-                .first()
-                .is_none_or(|first| first.name() != inner.name())
-            {
-                let must_be_named = source == AppSource::Shipped;
-                self.apps.push(SuiteApp {
-                    must_be_named,
-                    ..inner.into()
-                });
-            }
-        }
+        let registry = std::mem::take(&mut self.registry);
+        self.apps = SuiteApps::load(registry, options.run.app.as_deref())?;
         Ok(())
     }
 
@@ -147,6 +134,25 @@ impl Harness {
         if self.apps.is_empty() {
             return Err(FindError::NoDefault.into());
         }
+        let (files, _) = selection.files(&self.features)?;
+        for text in files.iter().flat_map(|it| fs::read_to_string(&it.file)) {
+            self.apps.load_shipped(|name| text.contains(name))?;
+        }
+        let checked = self.check_with_loaded(options, selection, settings, backend)?;
+        // A step of another crate may choose an application, and advice names others.
+        if !checked.problems.is_empty() && self.apps.load_shipped(|_| true)? {
+            return self.check_with_loaded(options, selection, settings, backend);
+        }
+        Ok(checked)
+    }
+
+    fn check_with_loaded(
+        &self,
+        options: &HarnessOptions,
+        selection: &Selection,
+        settings: &Arc<Settings>,
+        backend: &Backend,
+    ) -> Result<SuiteCheck, HarnessError> {
         let facts = |app: &SuiteApp| AppFacts {
             name: app.name().clone(),
             capabilities: app.inner.application().capabilities(),
@@ -158,7 +164,7 @@ impl Harness {
             }),
         };
         let facts = SuiteFacts {
-            apps: self.apps.iter().map(facts).collect(),
+            apps: self.apps.loaded().map(facts).collect(),
             backend: backend.deployer.capabilities(),
             attach: backend
                 .attach

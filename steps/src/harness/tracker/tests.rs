@@ -70,7 +70,7 @@ impl Run {
             .unwrap();
         let cancel = CancellationToken::new();
         let suite = Suite {
-            apps: Vec::new(),
+            apps: crate::apps::SuiteApps::default(),
             run: Arc::clone(&run),
             providers: Vec::new(),
             budget: 1,
