@@ -187,7 +187,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "trellis-static",
         &["trellis-bootstrap", "trellis-domain", "trellis-settings"],
     ),
-    ("trellis-report", &["readable", "trellis-domain"]),
+    (
+        "trellis-report",
+        &["readable", "trellis-domain", "trellis-gherkin"],
+    ),
     ("trellis-settings", &["trellis-domain"]),
     (
         "trellis-manual",

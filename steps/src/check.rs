@@ -44,6 +44,7 @@ use trellis_settings::Settings;
 pub(crate) use companions::{Companions, Position};
 pub(crate) use convert::converted;
 pub(crate) use definitions::{Definition, Definitions, Found};
+pub(crate) use expressions::compile;
 pub use problem::Problem;
 pub use selection::{Selection, SelectionError, TagFilter};
 pub(crate) use snapshots::SnapshotStore;

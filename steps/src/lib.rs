@@ -14,6 +14,7 @@ mod draft;
 mod effect;
 mod extension;
 mod external;
+mod glue;
 mod harness;
 mod kinds;
 #[doc(hidden)]
@@ -42,6 +43,7 @@ pub use draft::Draft;
 pub use effect::{Effect, Recorded, StepArguments, StepEffects, foreign_names};
 pub use extension::Extension;
 pub use external::ExternalRow;
+pub use glue::editor_glue;
 pub use harness::{Harness, RemoteRun};
 #[doc(hidden)]
 #[expect(deprecated)]

@@ -31,6 +31,7 @@ mod document;
 mod error;
 mod language;
 mod line;
+mod messages;
 mod parser;
 mod pickle;
 mod token;

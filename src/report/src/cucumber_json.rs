@@ -5,16 +5,20 @@
 use serde_json::{Value, json};
 
 use crate::{
-    FinishedStep, Hook, Status,
+    FinishedStep, Hook, Status, StepMatch,
     results::{AttemptResult, FeatureResult, RunResults, ScenarioResult, ScenarioStatus},
 };
 
 pub(crate) fn document(results: &RunResults) -> String {
-    let features: Value = results.features.iter().map(feature).collect();
+    let features: Value = results
+        .features
+        .iter()
+        .map(|it| feature(results, it))
+        .collect();
     features.to_string()
 }
 
-fn feature(feature: &FeatureResult) -> Value {
+fn feature(results: &RunResults, feature: &FeatureResult) -> Value {
     let selected = &feature.selected;
     json!({
         "uri": selected.file,
@@ -24,11 +28,11 @@ fn feature(feature: &FeatureResult) -> Value {
         "description": selected.description,
         "line": selected.line,
         "tags": tags(&selected.tags, selected.line),
-        "elements": feature.scenarios.iter().map(element).collect::<Value>(),
+        "elements": feature.scenarios.iter().map(|it| element(results, it)).collect::<Value>(),
     })
 }
 
-fn element(scenario: &ScenarioResult) -> Value {
+fn element(results: &RunResults, scenario: &ScenarioResult) -> Value {
     let selected = &scenario.selected;
     let last = scenario.deciding();
     let hooks = |which| {
@@ -37,8 +41,16 @@ fn element(scenario: &ScenarioResult) -> Value {
         hooks.map(|(_, error)| json!({ "result": result(Status::Failed, 0, Some(error)) }))
     };
     let before = attempts_hook(scenario).into_iter();
+    let whole = last.filter(|last| last.has_failed_as_a_whole());
+    let whole =
+        whole.map(|last| json!({ "result": result(Status::Failed, 0, Some(last.reason.text())) }));
+    let steps = last.into_iter().flat_map(|last| &last.steps).enumerate();
+    let steps = steps.map(|(index, it)| step(results, it, scenario.step_match(index)));
+    // Tools require a start, also of a scenario that was not run.
+    let began = results.time(last.map_or(0, AttemptResult::began_us));
     json!({
         "id": selected.id(),
+        "start_timestamp": humantime::format_rfc3339_millis(began).to_string(),
         "keyword": selected.keyword,
         "type": "scenario",
         "name": scenario.name(),
@@ -46,8 +58,8 @@ fn element(scenario: &ScenarioResult) -> Value {
         "line": selected.line,
         "tags": tags(&selected.tags, selected.line),
         "before": before.chain(hooks(Hook::Before)).collect::<Value>(),
-        "steps": last.into_iter().flat_map(|last| &last.steps).map(step).collect::<Value>(),
-        "after": hooks(Hook::After).collect::<Value>(),
+        "steps": steps.collect::<Value>(),
+        "after": hooks(Hook::After).chain(whole).collect::<Value>(),
     })
 }
 
@@ -72,13 +84,23 @@ fn attempts_hook(scenario: &ScenarioResult) -> Option<Value> {
     Some(json!({ "result": result, "output": output }))
 }
 
-fn step(step: &FinishedStep) -> Value {
+fn step(results: &RunResults, step: &FinishedStep, found: Option<&StepMatch>) -> Value {
     let mut value = json!({
         "keyword": format!("{} ", step.keyword),
         "name": step.text,
         "line": step.line,
         "result": result(step.status, step.duration_us, step.error.as_deref()),
     });
+    if let Some(found) = found
+        && let Some(definition) = results.definitions.get(&found.definition)
+    {
+        let arguments = found.arguments_in(&step.text);
+        let arguments = arguments.map(|(offset, value)| json!({ "val": value, "offset": offset }));
+        value["match"] = json!({
+            "location": format!("{}:{}", definition.file, definition.line),
+            "arguments": arguments.collect::<Value>(),
+        });
+    }
     if let Some(text) = &step.doc_string {
         value["doc_string"] = json!({ "value": text });
     }

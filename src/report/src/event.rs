@@ -10,6 +10,7 @@
 
 mod anomaly;
 mod exchange;
+mod glue;
 mod links;
 mod masking;
 
@@ -20,6 +21,7 @@ use trellis_domain::{Evidence, NodeName};
 
 pub use anomaly::OperationRecord;
 pub use exchange::Exchange;
+pub use glue::{StepDefinition, StepMatch};
 pub use links::LinkRecord;
 
 use crate::Fact;
@@ -78,6 +80,26 @@ pub enum Event {
     FeatureSelected(SelectedFeature),
     /// A selected scenario. All of them are listed before the first one starts, so that a reader knows which were not run.
     ScenarioSelected(SelectedScenario),
+    /// A definition that a selected step matches. Comes before the events that refer to it.
+    StepDefined(StepDefinition),
+    /// The definitions that the steps of a selected scenario match.
+    #[non_exhaustive]
+    StepsMatched {
+        /// The file of the scenario.
+        file: String,
+        /// The line of the scenario.
+        line: usize,
+        /// One entry for each step in running order; none for a step without exactly one definition.
+        steps: Vec<Option<StepMatch>>,
+    },
+    /// The text of a selected feature. Comes after the last attempt, when all secrets of the run are known.
+    #[non_exhaustive]
+    FeatureSource {
+        /// The file.
+        file: String,
+        /// Its whole text when the run began.
+        text: String,
+    },
     /// An attempt begins.
     AttemptStarted,
     /// A step has ended, or was skipped.
@@ -117,6 +139,16 @@ impl Event {
     /// An [`Event::Repeated`].
     pub fn repeated(times: usize) -> Self {
         Self::Repeated { times }
+    }
+
+    /// An [`Event::StepsMatched`].
+    pub fn steps_matched(file: String, line: usize, steps: Vec<Option<StepMatch>>) -> Self {
+        Self::StepsMatched { file, line, steps }
+    }
+
+    /// An [`Event::FeatureSource`].
+    pub fn feature_source(file: String, text: String) -> Self {
+        Self::FeatureSource { file, text }
     }
 }
 
@@ -278,7 +310,7 @@ pub enum ClusterEvent {
         /// The observations on which it passed.
         evidence: Evidence,
     },
-    /// A condition that must always be true was false.
+    /// A condition that must always be true was false, or could not be checked.
     Violated {
         /// The condition, and the values that the nodes reported.
         text: String,
@@ -337,7 +369,7 @@ pub enum ClusterEvent {
         /// The reason.
         error: String,
     },
-    /// The packets on each link since the start of the cluster.
+    /// The packets on each link since the start of the cluster; recorded after each healing and at the end.
     Links {
         /// The links that carried any.
         links: Vec<LinkRecord>,

@@ -11,6 +11,7 @@ mod folder;
 mod history;
 mod junit;
 mod log_excerpt;
+mod messages;
 mod page;
 mod reports;
 mod rerun;
@@ -18,10 +19,9 @@ mod results;
 mod table;
 mod version;
 
-pub use event::Exchange;
 pub use event::{
-    Attempt, ClusterEvent, EVENTS_VERSION, Event, FinishedStep, Hook, LinkRecord, OperationRecord,
-    Reason, RecordedEvent, SelectedFeature, SelectedScenario, Status,
+    Attempt, ClusterEvent, EVENTS_VERSION, Event, Exchange, FinishedStep, Hook, LinkRecord, OperationRecord,
+    Reason, RecordedEvent, SelectedFeature, SelectedScenario, Status, StepDefinition, StepMatch,
 };
 pub use event_log::{EventLog, EventLogError, EventReadError, EventReader};
 pub use fact::{ChainFact, Fact, LeaderFact, NodeFact, ReorgFact};
@@ -29,6 +29,7 @@ pub use failure::{FailedStep, FailureReport, LogLine};
 pub use folder::{RunFolder, RunFolderError};
 pub use history::{AttemptHistory, History, Span};
 pub use log_excerpt::LogExcerpt;
+pub use messages::write_messages;
 pub use page::{PageError, write_page};
 pub use reports::{ReportError, Reports};
 pub use rerun::unsuccessful;

@@ -1,10 +1,13 @@
-//! The results of a run, computed from its events. The summary, `junit.xml` and `cucumber.json` use them.
+//! The results of a run, computed from its events. The summary, `junit.xml`, `cucumber.json` and `messages.ndjson` use them.
 
-use std::collections::HashMap;
+use std::{
+    collections::{BTreeMap, HashMap},
+    time::{Duration, SystemTime},
+};
 
 use crate::{
     Attempt, Event, FinishedStep, Hook, Reason, RecordedEvent, SelectedFeature, SelectedScenario,
-    Status,
+    Status, StepDefinition, StepMatch,
 };
 
 /// The result of a scenario over all its attempts.
@@ -82,6 +85,9 @@ pub(crate) struct RunResults {
     pub(crate) features: Vec<FeatureResult>,
     /// The number of times that each scenario runs, in a repeated run.
     pub(crate) repetitions: Option<usize>,
+    pub(crate) definitions: BTreeMap<usize, StepDefinition>,
+    /// The wall-clock time of `started_at`.
+    began: Option<SystemTime>,
     /// The position of each scenario: its index in `features`, and in the scenarios of that feature.
     positions: HashMap<String, (usize, usize)>,
     running: HashMap<Attempt, AttemptResult>,
@@ -98,15 +104,21 @@ pub(crate) struct ScenarioResult {
     pub(crate) selected: SelectedScenario,
     /// The attempts that have ended.
     pub(crate) attempts: Vec<AttemptResult>,
-    repetitions: Option<usize>,
+    /// By the index of the step.
+    matches: Vec<Option<StepMatch>>,
+    pub(crate) repetitions: Option<usize>,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct AttemptResult {
     pub(crate) status: Option<Status>,
+    pub(crate) number: usize,
+    pub(crate) ended_us: u64,
     pub(crate) duration_us: u64,
     pub(crate) reason: Reason,
     pub(crate) steps: Vec<FinishedStep>,
+    /// When each step ended.
+    pub(crate) steps_ended_us: Vec<u64>,
     pub(crate) hooks: Vec<(Hook, String)>,
 }
 
@@ -119,14 +131,29 @@ impl RunResults {
                     run, started_at, ..
                 },
                 _,
-            ) => (self.run, self.started_at) = (run, started_at),
+            ) => {
+                self.began = humantime::parse_rfc3339(&started_at).ok();
+                (self.run, self.started_at) = (run, started_at);
+            }
             (Event::Repeated { times }, _) => self.repetitions = Some(times),
             (Event::FeatureSelected(selected), _) => self.features.push(FeatureResult {
                 selected,
                 scenarios: Vec::new(),
             }),
             (Event::ScenarioSelected(scenario), _) => return self.select(scenario),
-            (Event::StepFinished(step), Some(attempt)) => self.running(attempt).steps.push(step),
+            (Event::StepDefined(definition), _) => {
+                self.definitions.insert(definition.id, definition);
+            }
+            (Event::StepsMatched { file, line, steps }, _) => {
+                if let Some((feature, scenario)) = self.positions.get(&format!("{file}:{line}")) {
+                    self.features[*feature].scenarios[*scenario].matches = steps;
+                }
+            }
+            (Event::StepFinished(step), Some(attempt)) => {
+                let running = self.running(attempt);
+                running.steps.push(step);
+                running.steps_ended_us.push(recorded.at_us);
+            }
             (Event::HookFailed { hook, error }, Some(attempt)) => {
                 self.running(attempt).hooks.push((hook, error));
             }
@@ -140,6 +167,8 @@ impl RunResults {
             ) => {
                 let result = AttemptResult {
                     status: Some(status),
+                    number: attempt.attempt,
+                    ended_us: recorded.at_us,
                     duration_us,
                     reason: reason.unwrap_or_default(),
                     ..self.running.remove(&attempt).unwrap_or_default()
@@ -161,6 +190,16 @@ impl RunResults {
         Totals::of(scenarios.map(ScenarioResult::status))
     }
 
+    /// The wall-clock time of a time of the run.
+    pub(crate) fn time(&self, at_us: u64) -> SystemTime {
+        self.began.unwrap_or(SystemTime::UNIX_EPOCH) + Duration::from_micros(at_us)
+    }
+
+    /// The number of steps that a running attempt has finished.
+    pub(crate) fn steps_finished(&self, attempt: &Attempt) -> usize {
+        self.running.get(attempt).map_or(0, |it| it.steps.len())
+    }
+
     fn select(&mut self, selected: SelectedScenario) -> bool {
         let mut features = self.features.iter();
         // Usually the last one.
@@ -174,6 +213,7 @@ impl RunResults {
         scenarios.push(ScenarioResult {
             selected,
             attempts: Vec::new(),
+            matches: Vec::new(),
             repetitions: self.repetitions,
         });
         true
@@ -216,6 +256,11 @@ impl ScenarioResult {
         earlier.iter().enumerate().filter(|(_, it)| it.has_failed())
     }
 
+    /// How its step at `index` matches a definition.
+    pub(crate) fn step_match(&self, index: usize) -> Option<&StepMatch> {
+        self.matches.get(index)?.as_ref()
+    }
+
     /// Its name, after the name of its rule.
     pub(crate) fn name(&self) -> String {
         match &self.selected.rule {
@@ -241,7 +286,17 @@ impl ScenarioResult {
 }
 
 impl AttemptResult {
-    fn has_failed(&self) -> bool {
+    pub(crate) fn began_us(&self) -> u64 {
+        self.ended_us.saturating_sub(self.duration_us)
+    }
+
+    /// Whether it failed although no step or hook did, as a scenario file does. Formats that know only those need a failed hook for it.
+    pub(crate) fn has_failed_as_a_whole(&self) -> bool {
+        let mut steps = self.steps.iter();
+        self.has_failed() && self.hooks.is_empty() && !steps.any(|it| it.status == Status::Failed)
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
         self.status == Some(Status::Failed)
     }
 }

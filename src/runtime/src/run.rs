@@ -19,7 +19,7 @@ use trellis_bootstrap::{
 use trellis_domain::{NameError, RunId};
 use trellis_report::{
     Attempt, EVENTS_VERSION, Event, EventLog, EventLogError, PageError, ReportError, Reports,
-    RunFolder, RunFolderError, write_page,
+    RunFolder, RunFolderError, write_messages, write_page,
 };
 
 pub use clusters::{ClusterPlan, Dependency, OwnedCluster};
@@ -90,7 +90,7 @@ pub enum RunError {
     /// A report cannot be written.
     #[error(transparent)]
     Report(#[from] ReportError),
-    /// The page of the run cannot be written.
+    /// The page or the Cucumber Messages of the run cannot be written.
     #[error(transparent)]
     Page(#[from] PageError),
 }
@@ -178,6 +178,7 @@ impl Run {
         self.reports().save()?;
         self.log.check()?;
         write_page(self.folder.path())?;
+        write_messages(self.folder.path())?;
         Ok(())
     }
 }

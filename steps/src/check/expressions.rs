@@ -35,7 +35,7 @@ fn parameters() -> HashMap<&'static str, &'static str> {
 }
 
 /// The regular expression that cucumber makes of `expression`.
-pub(super) fn compile(expression: &str) -> Option<Regex> {
+pub(crate) fn compile(expression: &str) -> Option<Regex> {
     Expression::regex_with_parameters(expression, &parameters())
 }
 

@@ -1,18 +1,23 @@
 //! The recording of a run: its events, and the reports that are made from them.
 
-use std::{collections::HashSet, sync::Arc, time::Instant};
+use std::{collections::HashSet, fs, sync::Arc, time::Instant};
 
 use cucumber::gherkin::Feature;
 use trellis_report::{Event, Reason, SelectedFeature, SelectedScenario, Status, Totals};
 use trellis_runtime::Run;
 
 use super::{hooks::AttemptKey, screen::Screen};
-use crate::{Program, ScenarioKey, ScenarioRef, StepError};
+use crate::{Program, ScenarioKey, ScenarioRef, StepError, glue::StepMatcher};
+
+/// The maximum size of a feature whose text is recorded. Its event must fit into a NATS message.
+const SOURCE_BYTES_MAX: usize = 256 * 1024;
 
 /// Writes `events.ndjson` of a run, and the reports that are made from it.
 pub(crate) struct Recording {
     run: Arc<Run>,
     screen: Screen,
+    /// The texts of the features. They are recorded last, because a run learns secrets as it goes.
+    sources: Vec<Event>,
     /// Whether a write error was printed.
     has_reported_error: bool,
 }
@@ -23,6 +28,7 @@ impl Recording {
         let mut recording = Self {
             run,
             screen,
+            sources: features.iter().filter_map(source).collect(),
             has_reported_error: false,
         };
         for event in selected(features) {
@@ -80,6 +86,9 @@ impl Recording {
     /// # Errors
     /// Events or reports that are missing in the folder of the run.
     pub(crate) fn end(&mut self, interrupted: bool) -> Result<(), StepError> {
+        for source in std::mem::take(&mut self.sources) {
+            self.add(None, source);
+        }
         Ok(self.run.finish(interrupted)?)
     }
 
@@ -92,9 +101,19 @@ impl Recording {
     }
 }
 
-/// The events that list the selected scenarios.
+/// The event with the text of `feature`. Without it, reports describe the feature by its results.
+fn source(feature: &Feature) -> Option<Event> {
+    let file = feature.path.as_ref()?;
+    // A pipe can be read only once.
+    let text = fs::read_to_string(Some(file).filter(|it| it.is_file())?).ok()?;
+    let fits = text.len() <= SOURCE_BYTES_MAX;
+    fits.then(|| Event::feature_source(file.display().to_string(), text))
+}
+
+/// The events that list the selected scenarios, and the definitions of their steps.
 fn selected(features: &[Feature]) -> Vec<Event> {
     let mut events = Vec::new();
+    let mut matcher = StepMatcher::default();
     for feature in features {
         let file = feature.path.clone().unwrap_or_default();
         let file = file.display().to_string();
@@ -119,6 +138,7 @@ fn selected(features: &[Feature]) -> Vec<Event> {
                 rule: rule.map(|rule| rule.name.clone()),
                 tags: tags.map(str::to_owned).collect(),
             }));
+            matcher.describe(target, &mut events);
         }
     }
     events

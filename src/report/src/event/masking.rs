@@ -21,6 +21,8 @@ impl Event {
                 mask(&mut scenario.name);
                 scenario.rule.iter_mut().for_each(mask);
             }
+            Self::StepDefined(definition) => mask(&mut definition.pattern),
+            Self::FeatureSource { file: _, text } => mask(text),
             Self::StepFinished(step) => step.mask(),
             Self::HookFailed { hook: _, error } => mask(error),
             Self::Cluster(event) => event.mask(),
@@ -37,6 +39,11 @@ impl Event {
             }
             Self::RunStarted { .. }
             | Self::Repeated { times: _ }
+            | Self::StepsMatched {
+                file: _,
+                line: _,
+                steps: _,
+            }
             | Self::AttemptStarted
             | Self::RunFinished { interrupted: _ }
             | Self::Unknown => {}
