@@ -1,8 +1,10 @@
 //! `trellis init`: writes the first files for a program.
 
+mod editor;
+
 use std::{fs, path::Path};
 
-use clap::{Args, ValueEnum as _};
+use clap::Args;
 use trellis_systems::Starter;
 
 use super::{console::print_progress, exit::Failure, schema::FileKind};
@@ -16,18 +18,24 @@ apps = "apps"
 /// Writes the first files for a program.
 ///
 /// `apps/NAME.toml` describes how a node runs, and `features/NAME.feature` is a first test.
-/// The folder `.trellis` gets the JSON Schemas with which editors complete and check the files.
+/// The folder `.trellis` gets the JSON Schemas and the phrases with which editors complete and check the files, and `.vscode/settings.json` names the phrases.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     /// The program that runs a node: a name on `PATH`, or a path. Known systems: cometbft, devchain, etcd, etcd-tls, ethereum, litecoin, logos, mosquitto, nats, nats-upgrade, postgres, redis, redis-sentinel, substrate
-    program: String,
+    #[arg(required_unless_present = "editor")]
+    program: Option<String>,
     /// Name of the application [default: that of the program]
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
+    /// Only write the files for editors, as after an upgrade
+    #[arg(long, conflicts_with_all = ["program", "name"])]
+    editor: bool,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let program = &arguments.program;
+    let Some(program) = &arguments.program else {
+        return editor::write_files();
+    };
     let known = Starter::find(program);
     let file = Path::new(program).file_name().unwrap_or_default();
     let default = known.map_or_else(
@@ -66,11 +74,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         fs::write(path, text)?;
         print_progress(format_args!("wrote {path}"));
     }
-    // Those of an earlier version are replaced.
-    fs::create_dir_all(".trellis")?;
-    for kind in FileKind::value_variants() {
-        fs::write(kind.path(), kind.schema())?;
-    }
+    editor::write_files()?;
     if known.is_none_or(|known| !known.is_complete) {
         print_progress(format_args!(
             "\nNext, edit apps/{name}.toml to pass the listen address to {program}, and run:"

@@ -34,3 +34,20 @@ fn the_step_passes_on_an_answer_and_fails_without_one() {
         assert!(format!("{output:?}").contains(expected), "{output:?}");
     }
 }
+
+#[test]
+fn editors_get_the_step() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_team-trellis"));
+    let output = command
+        .args(["init", "--editor"])
+        .current_dir(&folder)
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let glue = fs::read_to_string(folder.path().join(".trellis/steps.rs")).unwrap();
+    assert!(
+        glue.contains("{node} reaches slot {int} within {duration}"),
+        "{glue}"
+    );
+}
