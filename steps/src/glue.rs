@@ -35,7 +35,7 @@ pub fn editor_glue() -> String {
         let (key, pattern) = if has_exact_expression(definition) {
             ("expr", definition.expression.clone())
         } else {
-            ("regex", portable(&definition.regex))
+            ("regex", portable(definition.regex()))
         };
         let pattern = doubled(&pattern);
         let literal = if pattern.contains('"') {
@@ -89,7 +89,7 @@ impl StepMatcher {
         let mut found = StepMatch::default();
         found.definition = id.unwrap_or(self.defined.len());
         found.text_bytes = text.len();
-        found.arguments = arguments(&definition.regex, text);
+        found.arguments = arguments(definition.regex(), text);
         if id.is_none() {
             self.defined.push(definition);
             events.push(Event::StepDefined(recorded(found.definition, definition)));
@@ -104,7 +104,7 @@ fn recorded(id: usize, definition: &Definition) -> StepDefinition {
     // A test shows that shipped expressions are exact, which spares each run their compilation.
     recorded.is_regex = !definition.is_shipped() && !has_exact_expression(definition);
     recorded.pattern = if recorded.is_regex {
-        portable(&definition.regex)
+        portable(definition.regex())
     } else {
         definition.expression.clone()
     };
@@ -113,9 +113,9 @@ fn recorded(id: usize, definition: &Definition) -> StepDefinition {
     recorded
 }
 
-/// An expression is reconstructed from its pattern. That fails for a regular expression, and for a parameter type that is not registered.
+/// Whether tools can use its expression: it is not a regular expression, and its parameter types are registered.
 fn has_exact_expression(definition: &Definition) -> bool {
-    compile(&definition.expression).is_some_and(|it| it.as_str() == definition.regex.as_str())
+    compile(&definition.expression).is_some_and(|it| it.as_str() == definition.regex().as_str())
 }
 
 /// `regex` for JavaScript, with the anchor by which tools tell it from an expression.

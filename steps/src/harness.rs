@@ -3,6 +3,7 @@
 //! The phases are: options, check, preparation, run, summary.
 
 mod board;
+mod annotations;
 mod empty;
 mod execute;
 mod faults;

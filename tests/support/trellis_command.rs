@@ -132,6 +132,7 @@ impl TrellisCommand {
             .current_dir(self.folder.path())
             .env("TRELLIS_STATE", self.state())
             .env_remove("TRELLIS_CONFIG")
+            .env_remove("GITHUB_ACTIONS")
             .stdin(Stdio::null());
         if let Some(user) = self.user {
             command.uid(user).gid(user).env("HOME", self.folder.path());

@@ -74,6 +74,7 @@ impl Harness {
             return Ok(code.into());
         }
         if !checked.problems.is_empty() {
+            super::annotations::problems(&checked.problems, screen);
             summary::problems(&checked, options, screen);
             return Ok(EXIT_REFUSED.into());
         }
@@ -214,6 +215,7 @@ impl Harness {
                 "error: no scenario ran, because all were skipped; install the missing programs, or use --allow-empty",
             );
         }
+        super::annotations::failures(&outcome.failed, screen);
         summary::outcome(&outcome, run.folder().path(), screen);
         ended.map_err(HarnessError::Broken)?;
         Ok(exit_code(&outcome, cancel.is_cancelled(), is_vacuous))

@@ -143,7 +143,7 @@ fn masked(text: &str) -> String {
         let introducer = if index > 0 { "\x1b[" } else { "" };
         shown.extend([introducer, color, &readable::masked(rest)]);
     }
-    shown
+    readable::without_workflow_commands(&shown).into_owned()
 }
 
 #[cfg(test)]

@@ -69,6 +69,7 @@ impl Run {
             .env("TRELLIS_STATE", self.path("state"))
             .env_remove("CUCUMBER_FILTER_TAGS")
             .env_remove("TRELLIS_CONFIG")
+            .env_remove("GITHUB_ACTIONS")
             .envs(self.variables.iter().map(|(name, value)| (name, value)))
             .stdin(Stdio::null())
             .stdout(output.try_clone().expect("a file can be shared"))

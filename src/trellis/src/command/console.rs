@@ -21,12 +21,16 @@ const WAITING_EVERY: Duration = Duration::from_secs(3);
 /// # Errors
 /// An output that cannot be written, such as a file on a full disk.
 pub(crate) fn print_result(text: impl fmt::Display) -> Result<(), Failure> {
-    let text = text.to_string();
-    let text = readable::masked(&text);
+    let text = shown(&text.to_string());
     match console::Term::stdout().size_checked() {
         Some((_, columns)) => print_unmasked(trellis_report::fit_tables(&text, columns.into())),
         None => print_unmasked(text),
     }
+}
+
+/// `text` without secrets and workflow commands.
+pub(crate) fn shown(text: &str) -> String {
+    readable::without_workflow_commands(&readable::masked(text)).into_owned()
 }
 
 /// Prints data that masking would destroy.
@@ -45,13 +49,18 @@ pub(crate) fn print_unmasked(text: impl fmt::Display) -> Result<(), Failure> {
 pub(crate) fn print_json(value: &Value) -> Result<(), Failure> {
     let mut value = value.clone();
     readable::mask_json(&mut value);
-    print_unmasked(readable::json(&format!("{value:#}")))
+    print_unmasked(json_shown(&format!("{value:#}")))
 }
 
 /// Prints progress as one line of JSON. Errors are ignored, so that the command completes.
 pub(crate) fn print_json_line(mut value: Value) {
     readable::mask_json(&mut value);
-    let _ = print_unmasked(readable::json(&value.to_string()));
+    let _ = print_unmasked(json_shown(&value.to_string()));
+}
+
+/// The same JSON without control characters, and without the marker of a workflow command in its strings.
+fn json_shown(json: &str) -> String {
+    readable::json(json).replace("##[", "##\\u005b")
 }
 
 /// Replaces the report of a panic whose message has a secret.

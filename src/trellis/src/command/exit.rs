@@ -53,7 +53,7 @@ impl Failure {
 
     /// Prints the reason and returns the exit code.
     pub(crate) fn exit(self) -> ExitCode {
-        let _ = writeln!(std::io::stderr(), "{}", readable::masked(&self.text));
+        let _ = writeln!(std::io::stderr(), "{}", super::console::shown(&self.text));
         self.code.into()
     }
 }

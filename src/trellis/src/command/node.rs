@@ -126,7 +126,7 @@ async fn follow(file: &str, lines: usize) -> io::Result<()> {
             None => &text,
         };
         let mut out = io::stdout().lock();
-        out.write_all(readable::text(text).as_bytes())?;
+        out.write_all(readable::without_workflow_commands(&readable::text(text)).as_bytes())?;
         out.flush()?;
         if is_removed {
             return Ok(());

@@ -70,6 +70,7 @@ impl HarnessRun {
             .args(arguments)
             // Its settings come only from the scenario.
             .env_remove("TRELLIS_CONFIG")
+            .env_remove("GITHUB_ACTIONS")
             .envs(variables.iter().map(|(name, value)| (name, value.expose())));
         Ok(Self {
             process: ChildProcess::start("the harness", &mut command)?,

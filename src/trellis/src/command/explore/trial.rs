@@ -128,6 +128,8 @@ impl Trials {
                 &seed.to_string(),
             ])
             .args(["--out".as_ref(), &*path, "--input".as_ref(), &*feature])
+            // The failure of a trial is no annotation.
+            .env_remove("GITHUB_ACTIONS")
             .stdin(Stdio::null())
             .stdout(output.try_clone()?)
             .stderr(output)

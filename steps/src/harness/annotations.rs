@@ -1,0 +1,119 @@
+//! Annotations on GitHub Actions: failures and problems appear at their lines in a pull request.
+
+use std::{env, path::Path};
+
+use miette::Diagnostic as _;
+use trellis_report::FailureReport;
+
+use super::screen::Screen;
+use crate::check::Problem;
+
+/// The most annotations that GitHub keeps of a job.
+const ANNOTATIONS_MAX: usize = 50;
+const TITLE_CHARS_MAX: usize = 200;
+const MESSAGE_CHARS_MAX: usize = 4_000;
+
+/// An error with its `FILE:LINE`.
+struct Annotation {
+    place: Option<String>,
+    title: String,
+    message: String,
+}
+
+/// Annotates each failed step, or the scenario if no step failed.
+pub(super) fn failures(reports: &[FailureReport], screen: &Screen) {
+    let annotation = |report: &FailureReport| {
+        let step = report.step.as_ref();
+        let scenario = leading_place(&report.title).map(str::to_owned);
+        let at = step.map(|it| format!("{}\n", it.text)).unwrap_or_default();
+        Annotation {
+            place: step.map(|it| it.place.clone()).or(scenario),
+            title: report.title.clone(),
+            message: format!("{at}{}\nrun again: {}", report.error, report.again),
+        }
+    };
+    print(reports.iter().map(annotation), screen);
+}
+
+/// Annotates the problems that the check found.
+pub(super) fn problems(problems: &[Problem], screen: &Screen) {
+    let annotation = |problem: &Problem| {
+        let (brief, message) = (problem.brief(), problem.to_string());
+        let help = problem.help().map(|help| format!("\n{help}"));
+        Annotation {
+            place: brief
+                .strip_suffix(&format!(": {message}"))
+                .map(str::to_owned),
+            title: "Problem in a feature".to_owned(),
+            message: message + &help.unwrap_or_default(),
+        }
+    };
+    print(problems.iter().map(annotation), screen);
+}
+
+fn print(annotations: impl Iterator<Item = Annotation>, screen: &Screen) {
+    if !readable::is_github_actions() {
+        return;
+    }
+    for annotation in annotations.take(ANNOTATIONS_MAX) {
+        // Other lines of the screen cannot be commands.
+        screen.totals(annotation.command());
+    }
+}
+
+impl Annotation {
+    fn command(&self) -> String {
+        let place = self.place.as_ref().and_then(|it| it.rsplit_once(':'));
+        let place = place.map(|(file, line)| {
+            let file = property(&escaped(&in_workspace(file)));
+            format!("file={file},line={line},")
+        });
+        format!(
+            "::error {}title={}::{}",
+            place.unwrap_or_default(),
+            property(&shown(&self.title, TITLE_CHARS_MAX)),
+            shown(&self.message, MESSAGE_CHARS_MAX)
+        )
+    }
+}
+
+/// The `FILE:LINE` of `FILE:LINE: NAME`.
+fn leading_place(title: &str) -> Option<&str> {
+    let mut places = title.match_indices(": ").map(|(end, _)| &title[..end]);
+    let is_line = |(_, line): (&str, &str)| line.parse::<usize>().is_ok();
+    places.find(|it| it.rsplit_once(':').is_some_and(is_line))
+}
+
+/// The path of `file` from the root of the checkout, if it is in there.
+fn in_workspace(file: &str) -> String {
+    let relative = || {
+        let workspace = Path::new(&env::var_os("GITHUB_WORKSPACE")?).canonicalize();
+        let file = Path::new(file).canonicalize().ok()?;
+        Some(
+            file.strip_prefix(workspace.ok()?)
+                .ok()?
+                .display()
+                .to_string(),
+        )
+    };
+    relative().unwrap_or_else(|| file.to_owned())
+}
+
+/// Masks first, because a secret that is cut or escaped may not be found.
+fn shown(text: &str, chars_max: usize) -> String {
+    let text = readable::masked(text);
+    match text.char_indices().nth(chars_max) {
+        Some((end, _)) => escaped(&text[..end]) + "..",
+        None => escaped(&text),
+    }
+}
+
+fn escaped(text: &str) -> String {
+    let text = readable::text(text);
+    let text = readable::without_workflow_commands(&text);
+    text.replace('%', "%25").replace('\n', "%0A")
+}
+
+fn property(escaped: &str) -> String {
+    escaped.replace(':', "%3A").replace(',', "%2C")
+}
