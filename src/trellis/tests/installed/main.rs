@@ -3,6 +3,7 @@
 mod anvil;
 mod canned_chains;
 mod clusters;
+mod ecosystem;
 mod explore;
 mod faults;
 mod help;
