@@ -26,8 +26,8 @@ check:
 
 # Checks that the Cucumber extension of VS Code finds every step; needs Node.js.
 editor:
-    npm ci --prefix .ci/cucumber --ignore-scripts --no-audit --no-fund
-    node .ci/cucumber/editor.mjs .
+    npm ci --prefix .ci/node --ignore-scripts --no-audit --no-fund
+    node .ci/node/editor.mjs .
 
 # Licences and sources of dependencies; needs `cargo install cargo-deny`.
 deny:

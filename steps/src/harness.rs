@@ -2,8 +2,8 @@
 //!
 //! The phases are: options, check, preparation, run, summary.
 
-mod board;
 mod annotations;
+mod board;
 mod empty;
 mod execute;
 mod faults;

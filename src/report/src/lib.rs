@@ -20,8 +20,9 @@ mod table;
 mod version;
 
 pub use event::{
-    Attempt, ClusterEvent, EVENTS_VERSION, Event, Exchange, FinishedStep, Hook, LinkRecord, OperationRecord,
-    Reason, RecordedEvent, SelectedFeature, SelectedScenario, Status, StepDefinition, StepMatch,
+    Attempt, ClusterEvent, EVENTS_VERSION, Event, Exchange, FinishedStep, Hook, LinkRecord,
+    OperationRecord, Reason, RecordedEvent, SelectedFeature, SelectedScenario, Status,
+    StepDefinition, StepMatch,
 };
 pub use event_log::{EventLog, EventLogError, EventReadError, EventReader};
 pub use fact::{ChainFact, Fact, LeaderFact, NodeFact, ReorgFact};

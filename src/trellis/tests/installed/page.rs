@@ -1,6 +1,6 @@
 //! `run.html` in Chromium. These tests make the runs; the checks of the same names in `page/checks.cjs` drive their pages.
 
-use std::{fmt::Write as _, fs, process::Command};
+use std::{fmt::Write as _, fs};
 
 use serde_json::{Value, json};
 use test_support::{
@@ -8,7 +8,7 @@ use test_support::{
     trellis_command::{Printed, TrellisCommand},
 };
 
-use super::{SLEEPER, assert_steps, trellis, with_file};
+use super::{SLEEPER, assert_steps, node, trellis, with_file};
 
 const LATEST: &str = "target/trellis/latest";
 /// Markup, and characters that control terminals or reorder text.
@@ -22,9 +22,7 @@ ready = ["log up"]
 "#;
 
 fn has_browser() -> bool {
-    let puppeteer = "npm install --global puppeteer-core && export NODE_PATH=$(npm root --global)";
-    has(&["chromium", "--version"], "apt-get install chromium")
-        && has(&["node", "-e", "require('puppeteer-core')"], puppeteer)
+    has(&["chromium", "--version"], "apt-get install chromium") && node::is_installed()
 }
 
 #[track_caller]
@@ -33,8 +31,8 @@ fn check(trellis: &TrellisCommand, folder: &str, name: &str) {
         env!("CARGO_MANIFEST_DIR"),
         "/tests/installed/page/drive.cjs"
     );
-    let mut node = Command::new("node");
-    node.args([script, name, MARKUP]);
+    let mut node = node::command(script.as_ref());
+    node.args([name, MARKUP]);
     let output = node.arg(trellis.path(folder).join("run.html")).output();
     Printed::from(output.unwrap()).assert(0, &["checked"]);
 }

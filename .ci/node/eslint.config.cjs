@@ -1,4 +1,4 @@
-// Lints the scripts of run.html, and the test that drives it.
+// Lints the scripts of run.html, and those of tests.
 const js = require('@eslint/js');
 const globals = require('globals');
 
@@ -17,5 +17,5 @@ module.exports = [
       ],
     },
   },
-  { files: ['**/*.cjs'], languageOptions: { globals: { ...globals.node, ...globals.browser } } },
+  { files: ['**/*.{cjs,mjs}'], languageOptions: { globals: { ...globals.node, ...globals.browser } } },
 ];
