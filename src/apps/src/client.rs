@@ -228,13 +228,14 @@ impl NodeClient {
         variables: &Variables,
     ) -> Result<Received, RequestError> {
         // Most requests have no template, and a workload sends thousands a second.
-        let variables = LazyLock::new(|| self.variables(variables));
+        let all = LazyLock::new(|| self.variables(variables));
         let render = |text: &str, escape: Escape| {
-            if !["{{", "{%", "{#"].iter().any(|tag| text.contains(tag)) {
-                return Ok(text.to_owned());
+            let escape = escaping(request, escape);
+            if let Some(text) = escape.insert_operands(text, variables) {
+                return Ok(text);
             }
-            escaping(request, escape)
-                .render(text, &variables)
+            escape
+                .render(text, &all)
                 .map_err(|error| RequestError::Template {
                     request: request.text().to_owned(),
                     problem: template::explain(&error),

@@ -9,6 +9,9 @@ use crate::{
     template::{self, Variables},
 };
 
+/// The variables of the requests in `[client]`.
+pub(crate) const OPERANDS: [&str; 3] = ["key", "value", "old"];
+
 /// The escaping of inserted values. The filter `safe` turns it off for one value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Escape {
@@ -35,6 +38,25 @@ impl Escape {
         } else {
             Self::Nothing
         }
+    }
+
+    /// The result of [`Escape::render`] for a template that only inserts operands of a client, which sends thousands a second. `None` for any other.
+    pub(crate) fn insert_operands(self, text: &str, operands: &Variables) -> Option<String> {
+        let mut parts = text.split("{{");
+        let mut rendered = parts.next()?.to_owned();
+        for part in parts {
+            let (name, rest) = part.split_once("}}")?;
+            let name = OPERANDS.iter().find(|it| **it == name.trim_matches(' '))?;
+            let value = operands.get(*name).filter(|it| !it.is_safe())?.as_str()?;
+            rendered += &match self {
+                Self::Nothing => value.to_owned(),
+                Self::Url => percent_encoded(value),
+                Self::Json => inside_json_string(value),
+                Self::Argument => data::placeholder(&value.into()),
+            };
+            rendered += rest;
+        }
+        (!text.contains("{%") && !text.contains("{#")).then_some(rendered)
     }
 
     pub(crate) fn render(self, text: &str, variables: &Variables) -> Result<String, Error> {
@@ -97,6 +119,20 @@ mod tests {
 
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn operands_are_inserted_as_the_engine_does(
+            text in r#"([a/"{}%#\n-]|\{\{ key \}\}|\{\{old\}\}|\{\{ key \| base64 \}\}){0,6}"#,
+            value in "[ -~\n\u{fc}]{0,12}",
+        ) {
+            let operands = Variables::from([("key".to_owned(), value.as_str().into())]);
+            for escape in [Escape::Nothing, Escape::Url, Escape::Json, Escape::Argument] {
+                prop_assert!(escape.insert_operands("/{{ key }}", &operands).is_some());
+                if let Some(inserted) = escape.insert_operands(&text, &operands) {
+                    prop_assert_eq!(Some(inserted), escape.render(&text, &operands).ok());
+                }
+            }
+        }
 
         #[test]
         fn any_value_arrives_unchanged(value in "[ -~\n\u{fc}]{0,12}") {

@@ -7,7 +7,8 @@ use thiserror::Error;
 use tokio::time::timeout;
 
 use crate::{
-    Answer, AppFile, NodeClient, Request, Variables, answer::Received, driver::Drivers, json,
+    Answer, AppFile, NodeClient, Request, Variables, answer::Received, driver::Drivers,
+    escape::OPERANDS, json,
 };
 
 /// Longer than stores usually try to commit a write, so that their own error arrives.
@@ -261,7 +262,7 @@ fn has_any(answer: &Answer, texts: &[String]) -> bool {
 
 /// The variables `key`, `value` and `old`, as far as there are `texts`.
 fn operands(texts: &[&str]) -> Variables {
-    let names = ["key", "value", "old"].map(str::to_owned).into_iter();
+    let names = OPERANDS.map(str::to_owned).into_iter();
     names.zip(texts.iter().map(|it| (*it).into())).collect()
 }
 
