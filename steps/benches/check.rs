@@ -1,4 +1,4 @@
-//! How long the check before boot takes. The goals: 1,000 scenarios in under 1 s, an outline with 10,000 rows in under 2 s, and 5,000 undefined steps in under 1 s.
+//! How long the check before boot takes. The goals: 1,000 scenarios in under 1 s, an outline with 10,000 rows in under 1 s, and 5,000 undefined steps in under 1 s.
 //!
 //! Run it with `cargo bench -p trellis-steps --bench check --profile dev`: the goals apply to the dev profile.
 
@@ -18,7 +18,7 @@ const FEATURES: usize = 50;
 const SCENARIOS_OF_EACH: usize = 20;
 const GOAL: Duration = Duration::from_secs(1);
 const ROWS: usize = 10_000;
-const ROWS_GOAL: Duration = Duration::from_secs(2);
+const ROWS_GOAL: Duration = Duration::from_secs(1);
 const UNDEFINED: usize = 5_000;
 /// How many of the undefined steps have a phrase of their own.
 const UNDEFINED_PHRASES: usize = 500;

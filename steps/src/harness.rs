@@ -98,8 +98,10 @@ enum HarnessError {
     NoApplications(PathBuf, #[source] io::Error),
     #[error("{0}\nnothing was started; use --allow-empty to allow an empty selection")]
     Empty(String),
-    #[error("--last-failed needs an earlier run in the same --out; run without it first")]
-    NoLastRun(#[source] trellis_report::EventReadError),
+    #[error("--last-failed needs an earlier run: {0}")]
+    NoLastRun(String),
+    #[error("cannot read an earlier run for --last-failed")]
+    LastRun(#[from] trellis_report::EventReadError),
     #[error("{0}")]
     NoPhrase(String),
     #[error(transparent)]

@@ -242,6 +242,7 @@ fn an_interrupted_repetition_is_not_a_pass() {
     fs::write(run.path("features/go"), "").expect("a file can be written");
     run.ended(child)
         .assert(130, &["0 passed, 0 failed, 3 skipped"]);
+    assert!(!run.read_result("cucumber.json").contains("\"passed\""));
     run.run(&["--last-failed"]).assert(0, &["3 passed"]);
 }
 

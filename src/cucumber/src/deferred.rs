@@ -11,8 +11,8 @@ use cucumber::codegen::{LazyRegex, Regex, Spanned};
 use crate::codegen::Expression;
 
 thread_local! {
-    /// `Some` during [`step_pattern`].
-    static WANTED: RefCell<Option<Option<Deferred>>> = const { RefCell::new(None) };
+    /// The expressions that were handed over; `Some` during [`step_pattern`].
+    static WANTED: RefCell<Option<Vec<Deferred>>> = const { RefCell::new(None) };
 }
 
 /// An expression that is not compiled yet.
@@ -50,9 +50,9 @@ pub struct StepPattern {
 
 /// The pattern that `regex` compiles. Call it only once for each step.
 pub fn step_pattern(regex: LazyRegex) -> StepPattern {
-    WANTED.set(Some(None));
+    WANTED.set(Some(Vec::new()));
     let compiled = regex();
-    let deferred = WANTED.take().flatten();
+    let deferred = WANTED.take().unwrap_or_default().pop();
     StepPattern {
         compiled: deferred.is_none().then_some(compiled),
         deferred,
@@ -73,7 +73,7 @@ pub(crate) fn intercept<'s>(
             let (name, _) = rest.split_once('}')?;
             Some((name.to_owned(), parameter(&Spanned::new(name))?.to_owned()))
         });
-        *wanted = Some(Deferred {
+        wanted.push(Deferred {
             expression: expression.to_owned(),
             parameters: parameters.collect(),
         });

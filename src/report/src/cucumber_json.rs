@@ -45,7 +45,14 @@ fn element(results: &RunResults, scenario: &ScenarioResult) -> Value {
     let whole =
         whole.map(|last| json!({ "result": result(Status::Failed, 0, Some(last.reason.text())) }));
     let steps = last.into_iter().flat_map(|last| &last.steps).enumerate();
-    let steps = steps.map(|(index, it)| step(results, it, scenario.step_match(index)));
+    let steps = steps.map(|(index, it)| {
+        let mut step = step(results, it, scenario.step_match(index));
+        // Repetitions are missing, and some tools read only the steps.
+        if scenario.status() == ScenarioStatus::NotRun {
+            step["result"] = result(Status::Skipped, 0, None);
+        }
+        step
+    });
     // Tools require a start, also of a scenario that was not run.
     let began = results.time(last.map_or(0, AttemptResult::began_us));
     json!({

@@ -33,6 +33,6 @@ pub use log_excerpt::LogExcerpt;
 pub use messages::write_messages;
 pub use page::{PageError, write_page};
 pub use reports::{ReportError, Reports};
-pub use rerun::unsuccessful;
+pub use rerun::EarlierRuns;
 pub use results::Totals;
 pub use table::{fit_tables, inventory_table};

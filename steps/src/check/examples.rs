@@ -83,7 +83,7 @@ const DATA: &[(&str, &str)] = &[
     ("partition", "| NODE_1 | NODE_2 |\n| NODE_3 |        |"),
     (
         "external nodes",
-        "| node  | url          |\n| LAB_1 | env(LAB_URL) |",
+        "| node  | url                   |\n| LAB_1 | http://127.0.0.1:8080 |",
     ),
     (
         "headers",

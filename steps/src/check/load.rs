@@ -60,6 +60,7 @@ pub(crate) fn load(
     };
     refuse_outlines_without_rows(&document, is_selected, &text, problems);
     let selected: Vec<Pickle<'_>> = document.pickles().filter(is_selected).collect();
+    refuse_rows_as_headers(&selected, &text, problems);
     refuse_dropped_text(&selected, &text, problems);
     refuse_steps_in_descriptions(document.feature.as_ref()?, &selected, &text, problems);
     let unfilled = refuse_unknown_placeholders(&selected, &text, problems);
@@ -90,6 +91,30 @@ fn refuse_outlines_without_rows(
     for outline in outlines.filter(|outline| is_selected(outline)) {
         let message = "the outline has no example rows, so it would not run";
         problems.add(Problem::new(text, outline.location().line, message));
+    }
+}
+
+/// The first row of examples is their header, so a single row without one would not run.
+fn refuse_rows_as_headers(selected: &[Pickle<'_>], text: &FeatureText, problems: &mut Problems) {
+    for rows in selected.chunk_by(|a, b| std::ptr::eq(a.scenario, b.scenario)) {
+        let examples = rows[0].scenario.examples.iter();
+        let (empty, filled): (Vec<_>, Vec<_>) = examples.partition(|it| it.rows.is_empty());
+        let columns = filled
+            .iter()
+            .flat_map(|it| &it.header)
+            .flat_map(|it| &it.cells);
+        let columns: BTreeSet<&str> = columns.map(|cell| cell.value.as_str()).collect();
+        for header in empty.iter().flat_map(|it| &it.header) {
+            if header
+                .cells
+                .iter()
+                .all(|it| !columns.contains(it.value.as_str()))
+            {
+                let message = "this row is read as the header of its examples, so it would not run";
+                let problem = Problem::new(text, header.location.line, message);
+                problems.add(problem.with_help("repeat the header above it".to_owned()));
+            }
+        }
     }
 }
 

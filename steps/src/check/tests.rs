@@ -219,7 +219,15 @@ fn empty_scenarios_and_outlines_are_refused() {
 }
 
 #[test]
-fn expressions_are_reconstructed_from_their_regular_expressions() {
+fn a_row_of_examples_without_a_header_is_refused() {
+    let outline = "Feature: F\nScenario Outline: O\nGiven a cluster of <n> nodes\nExamples:\n| n |\n| 1 |\nExamples:\n";
+    let text = problems_of(&format!("{outline}| 2 |"));
+    assert!(text.contains("read as the header"), "{text}");
+    assert_eq!(problems_of(&format!("{outline}| n |\n# | 2 |")), "");
+}
+
+#[test]
+fn expressions_are_readable() {
     let expressions: Vec<&str> = Definitions::get()
         .all()
         .map(|step| step.expression.as_str())

@@ -12,8 +12,16 @@ use trellis_settings::Settings;
 
 use super::{
     EXIT_INTERRUPTED, EXIT_RED, EXIT_REFUSED, Harness, HarnessError, RemoteRun, faults, missing,
-    options::HarnessOptions, phrases, prepare::Backend, recording::Recording, run, screen::Screen,
-    signals::Signals, subset::LastFailed, summary, tracker::Outcome,
+    options::HarnessOptions,
+    phrases,
+    prepare::{Backend, rerun_command},
+    recording::Recording,
+    run,
+    screen::Screen,
+    signals::Signals,
+    subset::LastFailed,
+    summary,
+    tracker::Outcome,
 };
 use crate::{
     StepError, SuiteApp,
@@ -37,14 +45,14 @@ impl Harness {
         let mut selection = options.selection(&self.features);
         let last = options
             .last_failed
-            .then(|| LastFailed::read(self.out(options)));
+            .then(|| LastFailed::read(self.out(options), &rerun_command(self.command, options)));
         let last = last.transpose()?;
         if let Some(last) = &last {
             match last.why_empty() {
                 Some(why) if !selection.allow_empty => return Err(HarnessError::Empty(why)),
                 // A shard is a part of all features.
                 None if selection.inputs.is_empty() && options.shard.is_none() => {
-                    selection.inputs = last.files();
+                    selection.inputs = last.files(&self.features.with_file_name(""));
                 }
                 _ => {}
             }
@@ -174,11 +182,13 @@ impl Harness {
         backend: Backend,
     ) -> Result<ExitCode, HarnessError> {
         let allows_empty = options.allows_empty(&options.selection(&self.features));
+        let base = self.features.with_file_name("");
         let publisher = self.publisher.take();
         let plans = std::mem::take(&mut checked.plans);
         let context = runtime.block_on(self.prepare(options, settings, screen, backend, plans))?;
         let run = &context.suite.run;
-        let mut recording = Recording::begin(Arc::clone(run), &checked.features, screen.clone());
+        let mut recording =
+            Recording::begin(Arc::clone(run), &checked.features, &base, screen.clone());
         let plans = &context.suite.plans;
         for (scenario, plan) in plans.iter().filter(|(_, plan)| !plan.missing.is_empty()) {
             recording.skip(scenario, &plan.missing);

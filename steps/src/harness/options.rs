@@ -65,7 +65,7 @@ pub(crate) struct HarnessOptions {
     /// Compares FILTER and --skip with full names, as --list prints them
     #[arg(long)]
     exact: bool,
-    /// Runs only the scenarios that failed in the last run, or that it did not finish
+    /// Runs only the scenarios that failed or did not finish in earlier runs, and have not passed since
     #[arg(long, conflicts_with = "inside")]
     pub(crate) last_failed: bool,
     /// Runs one of several equal parts of the selected scenarios, such as 1/3

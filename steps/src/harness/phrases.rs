@@ -25,11 +25,17 @@ pub(super) fn list(apps: &[&SuiteApp], word: &str, screen: &Screen) -> Result<()
     let names: Vec<&str> = apps.iter().map(|app| app.name().as_str()).collect();
     let names = names.join(", ");
     let wanted = word.to_lowercase();
-    let has_word = |phrase: &&Definition| {
-        let texts = [phrase.expression.as_str(), topic(phrase).1];
-        phrase.is_current() && texts.iter().any(|it| it.to_lowercase().contains(&wanted))
+    let with_word = |text: fn(&Definition) -> &str| -> Vec<&Definition> {
+        let current = Definitions::get().all().filter(|it| it.is_current());
+        current
+            .filter(|it| text(it).to_lowercase().contains(&wanted))
+            .collect()
     };
-    let matching = Definitions::get().all().filter(has_word);
+    let mut matching = with_word(|phrase| &phrase.expression);
+    if matching.is_empty() {
+        matching = with_word(|phrase| topic(phrase).1);
+    }
+    let matching = matching.into_iter();
     let (mut usable, others): (Vec<_>, Vec<_>) =
         matching.partition(|phrase| apps.iter().any(|app| phrase.is_usable_with(app)));
     let others = match others.len() {

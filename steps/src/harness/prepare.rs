@@ -208,6 +208,8 @@ impl Harness {
             run.folder().path(),
             options.run.log.as_deref().unwrap_or("info"),
         );
+        let command = rerun_command(self.command, options);
+        run.record(None, Event::invoked(command.clone()));
         let mut scenarios = summary::counted(plans.len(), "scenario");
         if let Some(times) = options.repeat.map(usize::from) {
             run.record(None, Event::repeated(times));
@@ -234,7 +236,6 @@ impl Harness {
             varies_seed: options.repeat.is_some() && options.seed.is_none(),
             clusters: AtomicU64::new(0),
         };
-        let command = rerun_command(self.command, options);
         let (keep, board) = (
             options.run.keep.unwrap_or_default(),
             Board::new(screen.clone()),
@@ -250,7 +251,7 @@ impl Harness {
 }
 
 /// The command that runs a scenario again with the same options.
-fn rerun_command(command: &str, options: &HarnessOptions) -> String {
+pub(super) fn rerun_command(command: &str, options: &HarnessOptions) -> String {
     let (run, config) = (&options.run, options.config.as_ref());
     let mut command = command.to_owned();
     command.extend(config.map(|file| format!(" --config {}", quoted(&file.to_string_lossy()))));

@@ -1,6 +1,6 @@
 //! The recording of a run: its events, and the reports that are made from them.
 
-use std::{collections::HashSet, fs, sync::Arc, time::Instant};
+use std::{collections::HashSet, fs, path::Path, sync::Arc, time::Instant};
 
 use cucumber::gherkin::Feature;
 use trellis_report::{Event, Reason, SelectedFeature, SelectedScenario, Status, Totals};
@@ -23,12 +23,12 @@ pub(crate) struct Recording {
 }
 
 impl Recording {
-    /// Begins the recording of `run`, with the scenarios that are selected.
-    pub(crate) fn begin(run: Arc<Run>, features: &[Feature], screen: Screen) -> Self {
+    /// Begins the recording of `run`, with the scenarios that are selected. The paths of their files begin at `base`.
+    pub(crate) fn begin(run: Arc<Run>, features: &[Feature], base: &Path, screen: Screen) -> Self {
         let mut recording = Self {
             run,
             screen,
-            sources: features.iter().filter_map(source).collect(),
+            sources: features.iter().filter_map(|it| source(it, base)).collect(),
             has_reported_error: false,
         };
         for event in selected(features) {
@@ -102,10 +102,10 @@ impl Recording {
 }
 
 /// The event with the text of `feature`. Without it, reports describe the feature by its results.
-fn source(feature: &Feature) -> Option<Event> {
+fn source(feature: &Feature, base: &Path) -> Option<Event> {
     let file = feature.path.as_ref()?;
     // A pipe can be read only once.
-    let text = fs::read_to_string(Some(file).filter(|it| it.is_file())?).ok()?;
+    let text = fs::read_to_string(Some(base.join(file)).filter(|it| it.is_file())?).ok()?;
     let fits = text.len() <= SOURCE_BYTES_MAX;
     fits.then(|| Event::feature_source(file.display().to_string(), text))
 }

@@ -86,7 +86,7 @@ impl Screen {
         let (rows, columns) = (state.size)().unwrap_or((24, 80));
         let cut = |line: &String| {
             let line = masked(line).replace(char::is_control, " ");
-            truncate_str(&line, usize::from(columns).saturating_sub(1), "").into_owned()
+            truncate_str(&line, usize::from(columns).saturating_sub(1), "..").into_owned()
         };
         let lines: Vec<String> = lines.iter().take(usize::from(rows) / 2).map(cut).collect();
         // One write, so that the terminal does not flicker.
@@ -188,8 +188,8 @@ pub(super) mod tests {
         readable::conceal("38;5;208");
         let (screen, text) = screen(true);
         screen.line("\x1b[38;5;208m38;5;208\x1b[0m");
-        let start = "x".repeat(56);
+        let start = "x".repeat(54);
         screen.status(&[format!("{start}38;5;208 and more")]);
-        assert_eq!(text(), format!("\x1b[38;5;208m***\x1b[0m\n{start}***"));
+        assert_eq!(text(), format!("\x1b[38;5;208m***\x1b[0m\n{start}***.."));
     }
 }

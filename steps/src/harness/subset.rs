@@ -1,12 +1,12 @@
-//! Narrows the selected scenarios to a shard, or to those that the last run did not pass.
+//! Narrows the selected scenarios to a shard, or to those that earlier runs did not pass.
 
 use std::{
     collections::{HashMap, HashSet},
-    path::{Path, PathBuf},
+    path::Path,
     str::FromStr,
 };
 
-use trellis_report::{SelectedScenario, unsuccessful};
+use trellis_report::EarlierRuns;
 
 use super::{HarnessError, screen::Screen};
 use crate::{ScenarioKey, ScenarioRef, check::SuiteCheck};
@@ -44,56 +44,69 @@ impl Shard {
     }
 }
 
-/// The scenarios that failed in the last run, or that it did not finish.
-pub(super) struct LastFailed {
-    folder: PathBuf,
-    scenarios: Vec<SelectedScenario>,
-}
+/// The scenarios that failed or did not finish in the kept runs, and have not passed since.
+pub(super) struct LastFailed(EarlierRuns);
 
 impl LastFailed {
-    /// Reads the latest run in `out`.
-    pub(super) fn read(out: &Path) -> Result<Self, HarnessError> {
-        let folder = out.join("latest");
-        let scenarios = unsuccessful(&folder).map_err(HarnessError::NoLastRun)?;
-        Ok(Self { folder, scenarios })
+    /// Reads the runs in `out` that `command` started. A pass with another application or backend says nothing about a failure.
+    pub(super) fn read(out: &Path, command: &str) -> Result<Self, HarnessError> {
+        let earlier = EarlierRuns::read(out, &readable::masked(command))?;
+        if earlier.runs() == 0 {
+            let text = format!("there is no run of `{command}` in {}", out.display());
+            return Err(HarnessError::NoLastRun(text + &other_options(&earlier)));
+        }
+        Ok(Self(earlier))
     }
 
-    /// Their feature files, which need not be in the folder of features.
-    pub(super) fn files(&self) -> Vec<String> {
-        let mut files: Vec<String> = self.scenarios.iter().map(|it| it.file.clone()).collect();
+    /// Those of their feature files that still exist below `base`. They need not be in the folder of features.
+    pub(super) fn files(&self, base: &Path) -> Vec<String> {
+        let mut files: Vec<String> = self
+            .0
+            .unsuccessful()
+            .iter()
+            .map(|it| it.file.clone())
+            .collect();
         files.dedup();
+        files.retain(|file| base.join(file).is_file());
         files
     }
 
     /// Why it selects nothing, if it has no scenario.
     pub(super) fn why_empty(&self) -> Option<String> {
-        let folder = self.folder.display();
-        let text = format!("no scenario failed in the last run ({folder})");
-        self.scenarios.is_empty().then_some(text)
+        let text = || format!("no failed scenario is left{}", other_options(&self.0));
+        self.0.unsuccessful().is_empty().then(text)
     }
 
-    /// Keeps these scenarios, and names those that are not among the selected ones.
-    ///
-    /// An edit moves lines, so a scenario is found by its file and name. All rows of an outline that share the name run again.
+    /// Keeps these scenarios, with all others of the same file and name. In place of one that may have been renamed, it keeps those of its file that have never passed.
     pub(super) fn narrow(&self, checked: &mut SuiteCheck, screen: &Screen) {
-        let mut by_name: HashMap<(PathBuf, String), Vec<ScenarioKey>> = HashMap::new();
+        let mut by_file: HashMap<String, HashMap<String, Vec<ScenarioKey>>> = HashMap::new();
         for target in checked.features.iter().flat_map(ScenarioRef::all) {
             // The events have the name without secrets.
             let (key, name) = (target.key(), readable::masked(&target.scenario.name));
-            let named = by_name.entry((key.feature.clone(), name.into_owned()));
-            named.or_default().push(key);
+            let file = by_file
+                .entry(key.feature.display().to_string())
+                .or_default();
+            file.entry(name.into_owned()).or_default().push(key);
         }
         let mut kept = HashSet::new();
-        for failed in &self.scenarios {
-            match by_name.get(&(failed.file.clone().into(), failed.name.clone())) {
-                Some(named) => kept.extend(named),
-                None => screen.error_line(readable::line(&format!(
-                    "note: {}: {} did not pass in the last run, and is not selected now",
-                    failed.id(),
-                    failed.name
-                ))),
+        for failed in self.0.unsuccessful() {
+            let file = by_file.get(&failed.file);
+            if let Some(named) = file.and_then(|it| it.get(&failed.name)) {
+                kept.extend(named);
+                continue;
             }
+            let others = file.into_iter().flatten();
+            let new = others.filter(|(name, _)| !self.0.has_passed(&failed.file, name));
+            kept.extend(new.flat_map(|(_, keys)| keys));
+            let (id, name) = (failed.id(), &failed.name);
+            let note = format!("note: {id}: {name} has not passed, and is not selected now");
+            screen.error_line(readable::line(&note));
         }
         checked.retain(|key| kept.contains(key));
     }
+}
+
+fn other_options(earlier: &EarlierRuns) -> String {
+    let advice = |other| format!("; for the failures of `{other}`, repeat its options");
+    earlier.other_command().map(advice).unwrap_or_default()
 }

@@ -171,7 +171,12 @@ pub(super) fn run_and_show(
         transcript.set_step(&text);
         let running = AssertUnwindSafe(run_step(world, step.clone()));
         let ended = running.catch_unwind().await;
-        transcript.result(ended.is_ok(), &text);
+        if ended.is_err() {
+            world.conceal_unrecorded_secrets();
+        }
+        let is_interrupted = ended.is_err() && world.suite.cancel.is_cancelled();
+        let suffix = if is_interrupted { " (interrupted)" } else { "" };
+        transcript.result(ended.is_ok(), &format!("{text}{suffix}"));
         transcript.step_data(&step);
         transcript.evidence(world, true);
         // The failure report has the error.

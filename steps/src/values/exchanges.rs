@@ -24,6 +24,8 @@ struct Exchanges {
     dropped: usize,
     /// The number of the last step that records a secret, until it has done so. Until then any answer may have a secret that cannot be masked.
     secret_step: Option<u64>,
+    /// The texts of the steps of the scenario.
+    steps: Vec<String>,
 }
 
 #[async_trait]
@@ -81,9 +83,27 @@ impl TrellisWorld {
 
     /// Notes which of the `steps` of the scenario record secrets, since it may fail before them.
     pub(crate) fn expect_secrets<'a>(&mut self, steps: impl Iterator<Item = &'a Step>) {
-        let secret = (1..).zip(steps);
-        let secret = secret.filter(|(_, step)| step.value.contains(RECORDS_SECRET));
-        self.extension_mut::<Exchanges>().secret_step = secret.last().map(|(number, _)| number);
+        let exchanges = self.extension_mut::<Exchanges>();
+        exchanges.steps = steps.map(|step| step.value.clone()).collect();
+        let secret = (1..).zip(&exchanges.steps);
+        let secret = secret.filter(|(_, step)| step.contains(RECORDS_SECRET));
+        exchanges.secret_step = secret.last().map(|(number, _)| number);
+    }
+
+    /// After a failed step, conceals what later steps would have recorded as secrets of the last answer, since the error may show that answer.
+    pub(crate) fn conceal_unrecorded_secrets(&mut self) {
+        let begun = usize::try_from(self.steps_begun).unwrap_or(usize::MAX);
+        let later = self.extension_mut::<Exchanges>().steps.iter().skip(begun);
+        let later = later.take_while(|it| !it.starts_with("I send ") && !it.starts_with("I run "));
+        let value = |step: &String| {
+            let (value, _) = step.strip_prefix("I record ")?.split_once(RECORDS_SECRET)?;
+            Some(value.to_owned())
+        };
+        for value in later.filter_map(value).collect::<Vec<_>>() {
+            if let Ok(secret) = self.value_in_answer(&value, |_| String::new()) {
+                super::requests::conceal(&secret);
+            }
+        }
     }
 
     /// Notes that the current step records a secret; it may be a part of a composite step.

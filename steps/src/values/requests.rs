@@ -173,7 +173,11 @@ impl ValueState {
 
 impl TrellisWorld {
     /// A value of the last answer. An error has the answer as `shown`.
-    fn value_in_answer(&mut self, value: &str, shown: fn(&Answer) -> String) -> StepResult<Value> {
+    pub(super) fn value_in_answer(
+        &mut self,
+        value: &str,
+        shown: fn(&Answer) -> String,
+    ) -> StepResult<Value> {
         let value = self.extension_mut::<ValueState>().fill_condition(value)?;
         let value: ValueRef = value.parse().map_err(StepError::new)?;
         let (_, answer) = self.last_answer()?;
@@ -369,7 +373,7 @@ fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String) -> St
 }
 
 /// Conceals `value`, and each string in it.
-fn conceal(value: &Value) {
+pub(super) fn conceal(value: &Value) {
     let parts: Vec<&Value> = match value {
         Value::String(text) => return readable::conceal(text),
         Value::Array(list) => list.iter().collect(),

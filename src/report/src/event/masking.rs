@@ -23,6 +23,7 @@ impl Event {
             }
             Self::StepDefined(definition) => mask(&mut definition.pattern),
             Self::FeatureSource { file: _, text } => mask(text),
+            Self::Invoked { command } => mask(command),
             Self::StepFinished(step) => step.mask(),
             Self::HookFailed { hook: _, error } => mask(error),
             Self::Cluster(event) => event.mask(),

@@ -96,7 +96,7 @@ fn template(program: &str) -> String {
         program.to_owned()
     };
     format!(
-        r#"# How a node runs. All fields: docs/src/reference/application-file.md
+        r#"# How a node runs. All fields: `trellis schema application`, or "Application files" in the manual.
 program = "{program}"
 
 # The arguments of the program. Each node has its own ports and folders:

@@ -7,7 +7,7 @@ use super::test;
 /// Lists the phrases that the applications of this project can use, each with an example.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// Text in the phrase or in its heading, such as `leader`
+    /// Text in the phrase, or else in its heading, such as `leader`
     #[arg(value_name = "WORD")]
     words: Vec<String>,
     /// Lists the phrases for this application only

@@ -35,18 +35,36 @@ fn the_last_failed_scenarios_are_found_after_an_edit() {
     again().assert(1, &["0 passed, 2 failed"]);
     // Its old line is now that of the first scenario.
     write("\n\n", PASSES, "renamed");
-    again().assert(
-        0,
-        &[
-            "Scenario: two",
-            "three did not pass in the last run",
-            "1 passed, 0 failed",
-        ],
-    );
-    again().assert(2, &["no scenario failed in the last run"]);
-    trellis
-        .call(&["test", "other", "--last-failed", "--allow-empty"])
-        .assert(0, &["0 passed"]);
+    let expected = [
+        "Scenario: two",
+        "Scenario: renamed",
+        "three has not passed",
+        "1 passed, 1 failed",
+    ];
+    again().assert(1, &expected);
+}
+
+#[test]
+fn a_failure_stays_listed_until_it_passes_with_the_same_application() {
+    let trellis = with_file(SLEEPER);
+    let write = |first: &str, second: &str| {
+        let rows = format!("| {} |\n| {} |", &first[5..], &second[5..]);
+        let text =
+            format!("Feature: F\nScenario Outline: O\nGiven <step>\nExamples:\n| step |\n{rows}");
+        trellis.write("features/a.feature", &text);
+    };
+    let test = |options: &[&str]| trellis.call(&[&["test"], options].concat());
+    write(FAILS, PASSES);
+    test(&["--app", "mine"]).assert(1, &["1 passed, 1 failed"]);
+    test(&["--app", "mine", "--shard", "2/2"]).assert(0, &["1 passed"]);
+    let advice = "for the failures of `trellis test --app mine`, repeat its options";
+    test(&["--last-failed"]).assert(2, &[advice]);
+    write(PASSES, PASSES);
+    test(&[]).assert(0, &["2 passed"]);
+    test(&["--last-failed"]).assert(2, &["no failed scenario is left", advice]);
+    test(&["--app", "mine", "--last-failed"]).assert(0, &["2 passed"]);
+    test(&["--app", "mine", "--last-failed"]).assert(2, &["no failed scenario is left"]);
+    test(&["--last-failed", "--allow-empty"]).assert(0, &["0 passed"]);
 }
 
 #[test]

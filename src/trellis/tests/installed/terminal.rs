@@ -104,3 +104,19 @@ fn a_terminal_shows_what_a_scenario_waits_for_and_tables_that_fit() {
         "{shown}"
     );
 }
+
+#[test]
+fn a_secret_is_masked_although_a_step_fails_before_it_is_recorded() {
+    let trellis = with_file(SLEEPER);
+    trellis.write("login", r#"{"user": "qa", "token": "s3ss10n-t0k3n"}"#);
+    trellis.write_scenario(
+        r#"Given a cluster of 1 node
+        When I run "cat login" on NODE_1
+        Then the answer has /user = "other"
+        And I record /token of the answer as secret "token""#,
+    );
+    let printed = trellis.call(&["test"]);
+    printed.assert(1, &["qa", "***"]);
+    let all = printed.out + &super::texts_below(&trellis.path("target/trellis/latest"));
+    assert!(!all.contains("s3ss10n-t0k3n"), "{all}");
+}

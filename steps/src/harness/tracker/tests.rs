@@ -88,7 +88,12 @@ impl Run {
         let mut feature = Feature::parse(text, GherkinEnv::default()).unwrap();
         feature.path = Some("a b.feature".into());
         let scenario = Source::new(feature.scenarios[0].clone());
-        let recording = Recording::begin(run, std::slice::from_ref(&feature), Screen::of_process());
+        let recording = Recording::begin(
+            run,
+            std::slice::from_ref(&feature),
+            root.path(),
+            Screen::of_process(),
+        );
         let context = Context::new(
             Arc::new(suite),
             false,
