@@ -57,7 +57,8 @@ fn a_terminal_shows_what_a_scenario_waits_for_and_tables_that_fit() {
     if !has(&["script", "--version"], "apt-get install bsdutils") {
         return;
     }
-    let ports = "ports = { one = 1, two = 2, three = 3 }";
+    let ports = "ports = { a = 1, b = 2, c = 3 }
+        env = { PORTS = '{{ node.a.port }} {{ node.b.port }} {{ node.c.port }}' }";
     let trellis = with_file(&format!("{SLEEPER}{ports}"));
     trellis.write_scenario(
         "Given a cluster of 1 node\nThen \"test -e go\" succeeds on NODE_1 within 60 seconds",
