@@ -36,7 +36,7 @@ fn main() {
         apps: vec![AppFacts {
             name,
             capabilities: all,
-            subjects: Vec::new(),
+            subjects: vec!["key-value"],
             missing: Vec::new(),
             registered: None,
         }],
@@ -134,7 +134,7 @@ fn measure(root: &Path, facts: &SuiteFacts) -> Duration {
 fn write_feature(root: &Path, number: usize) {
     let mut text = format!("Feature: number {number}\n");
     for scenario in 0..SCENARIOS_OF_EACH {
-        let unique = number * SCENARIOS_OF_EACH + scenario;
+        let unique = number * SCENARIOS_OF_EACH + scenario + 1;
         write!(
             text,
             "
