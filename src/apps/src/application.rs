@@ -14,6 +14,7 @@ use std::{
 use async_trait::async_trait;
 use futures::future::join_all;
 use minijinja::{Value, value::Serde};
+use opaque::Opaque;
 use reqwest::Client;
 use serde::Serialize;
 use trellis_bootstrap::{
@@ -44,8 +45,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// An application that a file describes. Cheap to clone.
 #[derive(Clone)]
 pub struct FileApp {
-    file: Arc<AppFile>,
-    http: Client,
+    file: Opaque<Arc<AppFile>>,
+    http: Opaque<Client>,
     /// The folder with the logs of the nodes, once there is a cluster.
     logs: Option<PathBuf>,
     /// The access to the ports of managed nodes.
@@ -72,11 +73,11 @@ impl FileApp {
     /// The application of a checked file.
     pub fn new(mut file: AppFile) -> Self {
         file.update_kinds();
-        let file = Arc::new(file);
+        let file = Opaque::new(Arc::new(file));
         Self {
             cluster: ClusterState::new(&file, Vec::new()),
             file,
-            http: node_http::client(),
+            http: Opaque::new(node_http::client()),
             logs: None,
             access: PortAccess::Proxy,
             values: Variables::new(),
@@ -86,6 +87,7 @@ impl FileApp {
     /// Replaces the HTTP client, for example by one with other certificates.
     #[must_use]
     pub fn with_http(self, http: Client) -> Self {
+        let http = Opaque::new(http);
         Self { http, ..self }
     }
 

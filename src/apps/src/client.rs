@@ -10,7 +10,9 @@ use std::{
     time::Duration,
 };
 
+use futures::future::BoxFuture;
 use node_http::RateLimit;
+use opaque::Opaque;
 use reqwest::{
     Client, Method, RequestBuilder,
     header::{CONTENT_LENGTH, CONTENT_TYPE},
@@ -110,9 +112,9 @@ pub enum RequestError {
 pub struct NodeClient {
     node: NodeHandle,
     /// The file of its kind.
-    pub(crate) file: Arc<AppFile>,
+    pub(crate) file: Opaque<Arc<AppFile>>,
     cluster: Arc<ClusterState>,
-    http: Client,
+    http: Opaque<Client>,
     pub(crate) connection: Option<KeyConnection>,
     /// Notes the pauses that the node asks for.
     pub(crate) rate_limit: Option<Arc<RateLimit>>,
@@ -123,7 +125,7 @@ impl NodeClient {
     pub(crate) fn new(
         file: &Arc<AppFile>,
         cluster: Arc<ClusterState>,
-        http: &Client,
+        http: &Opaque<Client>,
         node: &NodeHandle,
     ) -> Self {
         // Borrowed nodes do not know a generated authority.
@@ -132,7 +134,7 @@ impl NodeClient {
         Self {
             http: tls.flatten().map_or(http, |tls| &tls.http).clone(),
             node: node.clone(),
-            file: Arc::clone(file.of_kind(node.kind.as_ref())),
+            file: Opaque::new(Arc::clone(file.of_kind(node.kind.as_ref()))),
             cluster,
             connection: None,
             rate_limit: None,
@@ -218,7 +220,9 @@ impl NodeClient {
         within: Duration,
     ) -> Result<Received, RequestError> {
         let within = request.answer_within.unwrap_or(within);
-        let answer = timeout(within, self.send_without_deadline(request, variables));
+        // Boxed, because the future is large: callers would copy it, and the compiler would check it again for each.
+        let answer: BoxFuture<_> = Box::pin(self.send_without_deadline(request, variables));
+        let answer = timeout(within, answer);
         answer.await.map_err(|_| RequestError::TimedOut(within))?
     }
 

@@ -6,6 +6,7 @@ use std::{
 };
 
 use minijinja::Value;
+use opaque::Opaque;
 use trellis_bootstrap::{DynError, NodePlan, SharedInventory};
 use trellis_domain::{ClusterContext, Endpoint, NodeHandle, NodeInventory, NodeName};
 
@@ -18,7 +19,7 @@ use crate::{
 
 /// The state of one cluster. The handles of its nodes link to it.
 pub(crate) struct ClusterState {
-    file: Arc<AppFile>,
+    file: Opaque<Arc<AppFile>>,
     /// The nodes of the applications in `needs`, by their names in the file.
     pub(crate) needs: Vec<(String, NodeHandle)>,
     nodes: Mutex<BTreeMap<NodeName, NodeState>>,
@@ -41,7 +42,7 @@ pub(crate) struct NodeState {
 impl ClusterState {
     pub(crate) fn new(file: &Arc<AppFile>, needs: Vec<(String, NodeHandle)>) -> Arc<Self> {
         Arc::new(Self {
-            file: Arc::clone(file),
+            file: Opaque::new(Arc::clone(file)),
             needs,
             nodes: Mutex::default(),
             inventory: Mutex::default(),

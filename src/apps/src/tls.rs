@@ -11,6 +11,7 @@ use std::{
 
 use minijinja::Value;
 use node_http::PrivateTls;
+use opaque::Opaque;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
@@ -59,7 +60,7 @@ pub(crate) struct ClusterTls {
     authority: String,
     nodes: NodeIdentities,
     /// Trusts the authority, and presents the certificate of the harness.
-    pub(crate) http: Client,
+    pub(crate) http: Opaque<Client>,
     /// The folder with the files of the harness, for commands.
     pub(crate) folder: PathBuf,
     /// Removes that folder.
@@ -97,7 +98,7 @@ impl ClusterTls {
             file.write_to(&mut File::create_new(folder.path().join(&file.path))?)?;
         }
         Ok(Self {
-            http: http_client(&authority, client.as_ref())?,
+            http: Opaque::new(http_client(&authority, client.as_ref())?),
             authority,
             nodes,
             folder: folder.path().to_owned(),

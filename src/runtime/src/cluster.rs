@@ -7,6 +7,7 @@ use std::{
 };
 
 use futures::FutureExt as _;
+use opaque::Opaque;
 use tokio::time::Instant;
 use tracing::warn;
 use trellis_bootstrap::{
@@ -37,7 +38,7 @@ const TASKS_END_WITHIN: Duration = Duration::from_secs(5);
 /// Call [`Cluster::release`] to remove it. If it is only dropped, the backend kills its processes, and its files remain until `trellis clean`.
 #[derive(Clone)]
 pub struct Cluster {
-    pub(crate) inner: Arc<Inner>,
+    pub(crate) inner: Opaque<Inner>,
 }
 
 pub(crate) struct Inner {
@@ -119,7 +120,7 @@ impl Cluster {
         let network = fleet.and_then(|fleet| fleet.control().network());
         let links = network.map(|network| Links::new(network, journal.clone()));
         let cluster = Self {
-            inner: Arc::new(Inner {
+            inner: Opaque::new(Inner {
                 id,
                 spec,
                 app,

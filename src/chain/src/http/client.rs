@@ -2,7 +2,9 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
+use futures::future::BoxFuture;
 use node_http::RateLimit;
+use opaque::Opaque;
 use readable::NodeUrl;
 use reqwest::{
     Client, Response,
@@ -20,7 +22,7 @@ const SNIPPET_CHARS: usize = 120;
 
 /// A client for one node. Clones share its connections.
 #[derive(Clone)]
-pub(crate) struct HttpClient(Arc<Shared>);
+pub(crate) struct HttpClient(Opaque<Shared>);
 
 struct Shared {
     config: HttpConfig,
@@ -63,7 +65,7 @@ impl HttpClient {
             return Err(HttpConfigError::Scheme { scheme });
         }
         let client = node_http::builder().pool_max_idle_per_host(idle_max);
-        Ok(Self(Arc::new(Shared {
+        Ok(Self(Opaque::new(Shared {
             client: client.build().expect("the TLS configuration is valid"),
             rate_limit: RateLimit::of(url.as_str()),
             config,
@@ -92,13 +94,14 @@ impl HttpClient {
         json: Option<String>,
         within: Duration,
     ) -> Result<HttpAnswer, SourceErrorKind> {
-        let answer = async {
+        // Boxed, because the future is large: callers would copy it, and the compiler would check it again for each.
+        let answer: BoxFuture<_> = Box::pin(async {
             let response = self.response(path, json).await?;
             let status = response.status().as_u16();
             let body = node_http::body(response, ANSWER_BYTES_MAX).await;
             let body = body.map_err(|error| SourceErrorKind::Body(Arc::new(error)))?;
             Ok(HttpAnswer { status, body })
-        };
+        });
         let answer = timeout(within, answer).await;
         answer.unwrap_or(Err(SourceErrorKind::TimedOut { within }))
     }

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use opaque::Opaque;
 use trellis_chain::{
     ChainEvent, ChainObserver, ChainSource, ChainView, NodeView, Owner, Reorg, Submitted,
 };
@@ -33,7 +34,7 @@ type MakeSource = Box<dyn Fn(&NodeHandle) -> Option<Arc<dyn ChainSource>> + Send
 
 /// The chain side of a running cluster. Cheap to clone; clones share it.
 #[derive(Clone)]
-pub struct ChainSession(Arc<Inner>);
+pub struct ChainSession(Opaque<Inner>);
 
 struct Inner {
     deployment: Arc<dyn ChainDeployment>,
@@ -90,7 +91,7 @@ impl ChainSession {
             wallets,
             ..State::default()
         };
-        Self(Arc::new(Inner {
+        Self(Opaque::new(Inner {
             signer: deployment.wallets(&network),
             deployment,
             waiter: Waiter::of(&cluster),

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use opaque::Opaque;
 use tokio::{sync::watch, time::Instant};
 use trellis_consistency::Action;
 use trellis_domain::{Evidence, NoEvidence, NodeHandle, NodeName};
@@ -32,7 +33,7 @@ const A_LEADER: &str = "a leader that a quorum agrees on";
 #[derive(Clone)]
 pub struct KvSession {
     port: Arc<dyn ReplicatedKv>,
-    replicas: ObservationHandle<ReplicaObserver>,
+    replicas: Opaque<ObservationHandle<ReplicaObserver>>,
     had_leader: Arc<AtomicBool>,
     cluster: Cluster,
     waiter: Waiter,
@@ -61,7 +62,7 @@ impl KvSession {
         Self {
             recorder: Recorder::start(&cluster, &replicas),
             clients: Arc::default(),
-            replicas,
+            replicas: Opaque::new(replicas),
             had_leader,
             port,
             waiter: Waiter::of(&cluster),
