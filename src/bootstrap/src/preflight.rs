@@ -151,13 +151,12 @@ impl ReadinessBarrier<'_> {
         &self,
         ready: &[NodeHandle],
     ) -> Result<Vec<UnknownField>, BootstrapError> {
+        let mut reports = Vec::new();
         for (node, answer) in identify_ready(self.app, ready).await {
             match answer {
                 Ok(reported) => {
                     let network = with_auth_class(reported.network, &node);
-                    let peer_id = reported.peer_id.as_ref();
-                    self.inventory
-                        .update(|nodes| nodes.identify(node.name(), peer_id, &network))?;
+                    reports.push((node, reported.peer_id, network));
                 }
                 Err(source) if node.ownership == Ownership::Owned => {
                     let node = node.name().clone();
@@ -166,6 +165,9 @@ impl ReadinessBarrier<'_> {
                 Err(error) => debug!(%node, %error, "a borrowed node does not report its identity"),
             }
         }
+        let reports = reports.iter();
+        let reports = reports.map(|(node, id, network)| (node.name(), id.as_ref(), network));
+        self.inventory.update(|nodes| nodes.identify_all(reports))?;
         let nodes: Vec<NodeHandle> = self.inventory.snapshot().nodes().cloned().collect();
         check_compatible(&nodes)?;
         self.check_known(&nodes, ready)

@@ -1,6 +1,6 @@
 //! The inventory: the list of all nodes of a scenario, with a version. `trellis-runtime` notifies watchers of new versions.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use thiserror::Error;
 
@@ -78,7 +78,7 @@ impl NodeInventory {
         name: &NodeName,
         endpoints: &BTreeSet<Endpoint>,
     ) -> Result<(), InventoryError> {
-        self.amend(name, |sighting| {
+        self.amend([(name, ())], |sighting, ()| {
             let published = endpoints.iter().cloned().map(|endpoint| {
                 let mut before = sighting.endpoints.iter();
                 match before.find(|before| before.name() == endpoint.name()) {
@@ -100,7 +100,20 @@ impl NodeInventory {
         peer_id: Option<&PeerId>,
         network: &NetworkIdentity,
     ) -> Result<(), InventoryError> {
-        self.amend(name, |sighting| {
+        self.identify_all([(name, peer_id, network)])
+    }
+
+    /// Like [`Self::identify`] for many nodes, which are merged again only once.
+    ///
+    /// # Errors
+    /// An unknown node, or an id that another node has. Then no report is stored.
+    pub fn identify_all<'a>(
+        &mut self,
+        reports: impl IntoIterator<Item = (&'a NodeName, Option<&'a PeerId>, &'a NetworkIdentity)>,
+    ) -> Result<(), InventoryError> {
+        let reports = reports.into_iter();
+        let reports = reports.map(|(name, peer_id, network)| (name, (peer_id, network)));
+        self.amend(reports, |sighting, (peer_id, network)| {
             sighting.peer_id = peer_id.cloned();
             sighting.network = network.clone();
         })
@@ -220,16 +233,19 @@ impl NodeInventory {
             .expect("the name was just looked up"))
     }
 
-    /// Changes every sighting of a node, then merges again.
-    fn amend(
+    /// Changes every sighting of the named nodes with the value beside the name, then merges again.
+    fn amend<'a, T: Copy>(
         &mut self,
-        name: &NodeName,
-        change: impl Fn(&mut NodeSighting),
+        nodes: impl IntoIterator<Item = (&'a NodeName, T)>,
+        change: impl Fn(&mut NodeSighting, T),
     ) -> Result<(), InventoryError> {
-        let node = self.node(name)?.clone();
+        let mut values = HashMap::new();
+        for (name, value) in nodes {
+            values.extend(names(self.node(name)?).map(|name| (name, value)));
+        }
         let amended = self.sightings.iter().cloned().map(|mut sighting| {
-            if node.has_name(&sighting.name) {
-                change(&mut sighting);
+            if let Some(value) = values.get(&sighting.name) {
+                change(&mut sighting, *value);
             }
             sighting
         });
@@ -238,12 +254,15 @@ impl NodeInventory {
 
     /// Merges `sightings` again and keeps the state of running instances.
     fn rebuild(&mut self, sightings: BTreeSet<NodeSighting>) -> Result<(), MergeError> {
+        let mut by_any_name = HashMap::new();
+        for node in self.nodes.values() {
+            by_any_name.extend(names(node).map(|name| (name, node)));
+        }
         let mut nodes = BTreeMap::new();
         for (name, mut facts) in merge(&sightings, &self.adopted)? {
-            let before = self
-                .nodes
-                .values()
-                .find(|node| node.has_name(&name) || facts.aliases.contains(node.name()));
+            let absorbed = facts.aliases.iter().filter_map(|it| self.nodes.get(it));
+            let before = absorbed.chain(by_any_name.get(&name).copied());
+            let before = before.min_by_key(|node| node.name());
             if let Some(before) = before {
                 facts.state = before.state.clone();
                 facts.incarnation = before.incarnation;
@@ -260,6 +279,11 @@ impl NodeInventory {
         self.nodes = nodes;
         Ok(())
     }
+}
+
+/// The name of a node and its aliases.
+fn names(node: &NodeHandle) -> impl Iterator<Item = &NodeName> {
+    node.aliases.iter().chain([node.name()])
 }
 
 #[cfg(test)]

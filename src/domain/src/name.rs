@@ -71,6 +71,9 @@ fn check(kind: &'static str, text: &str) -> Result<Arc<str>, NameError> {
 
 /// Compares numbers by value and other text by its bytes; equal texts by all their bytes.
 fn natural(left: &str, right: &str) -> Ordering {
+    if left == right {
+        return Ordering::Equal;
+    }
     let (mut a, mut b) = (left.as_bytes(), right.as_bytes());
     while let (Some(x), Some(y)) = (a.first(), b.first()) {
         let order = if x.is_ascii_digit() && y.is_ascii_digit() {

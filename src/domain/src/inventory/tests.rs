@@ -382,3 +382,27 @@ proptest! {
         prop_assert_eq!(settled[&victim.name].ownership, Ownership::Owned);
     }
 }
+
+#[test]
+fn many_reports_give_the_same_nodes_as_single_ones() {
+    let mut single = NodeInventory::default();
+    let sightings = [external("A", 1), external("B", 2), external("C", 3)];
+    single.merge(sightings).unwrap();
+    single.started(&name("A"), Some("first".into())).unwrap();
+    let mut together = single.clone();
+    let (names, network) = (["A", "B", "C"].map(name), NetworkIdentity::default());
+    // A and C are one node.
+    let ids = ["one", "two", "one"].map(PeerId::new);
+    let reports = names.iter().zip(&ids);
+    let reports = reports.map(|(name, id)| (name, Some(id), &network));
+
+    for (name, id, network) in reports.clone() {
+        single.identify(name, id, network).unwrap();
+    }
+    together.identify_all(reports).unwrap();
+
+    assert!(together.nodes().eq(single.nodes()));
+    assert_eq!(together.len(), 2);
+    let merged = together.node(&name("C")).unwrap();
+    assert_eq!(merged.instance.as_deref(), Some("first"));
+}

@@ -100,11 +100,22 @@ pub(crate) fn self_and_ancestors() -> Vec<Pid> {
 pub(crate) fn group(leader: Pid) -> Vec<Pid> {
     let processes = processes().into_iter().flatten();
     processes
+        // Much cheaper than reading the file of each process of the machine.
+        .filter(|pid| is_in_group(*pid, leader))
         .filter(|pid| {
             stat(&format!("/proc/{pid}/stat"))
                 .is_some_and(|s| s.group == leader.as_raw_pid() && !is_dead(s.state))
         })
         .collect()
+}
+
+#[expect(
+    unsafe_code,
+    reason = "rustix cannot return the group 0 of a kernel thread"
+)]
+fn is_in_group(pid: Pid, leader: Pid) -> bool {
+    // SAFETY: the call takes and returns a number.
+    unsafe { libc::getpgid(pid.as_raw_pid()) == leader.as_raw_pid() }
 }
 
 /// Whether no thread of a stopped process is running. An ended process counts as frozen.
