@@ -5,9 +5,12 @@
 
 use std::{fmt, sync::Arc};
 
-use rpds::{HashTrieMapSync, RedBlackTreeMapSync};
+use rpds::RedBlackTreeMapSync;
 
-use crate::{id::BlockId, model::Block};
+use crate::{
+    id::{BlockId, IdMap},
+    model::Block,
+};
 
 /// A block and its height.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -47,7 +50,7 @@ impl Entry {
 /// Blocks of all branches.
 #[derive(Clone, Debug, Default)]
 pub struct Graph {
-    entries: HashTrieMapSync<BlockId, Arc<Entry>>,
+    entries: IdMap<BlockId, Arc<Entry>>,
     by_height: RedBlackTreeMapSync<u64, Vec<BlockId>>,
 }
 

@@ -12,15 +12,13 @@ pub struct IdError {
     text: String,
 }
 
+/// A map by id whose clones share their structure. The default hash function would take a third of the time of a change.
+pub(crate) type IdMap<K, V> =
+    rpds::HashTrieMap<K, V, archery::ArcTK, foldhash::quality::RandomState>;
+
 fn from_hex(text: &str) -> Option<[u8; 32]> {
-    let digits = text.strip_prefix("0x").unwrap_or(text);
-    if digits.len() != 64 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-        return None;
-    }
     let mut bytes = [0; 32];
-    for (byte, at) in bytes.iter_mut().zip((0..64).step_by(2)) {
-        *byte = u8::from_str_radix(&digits[at..at + 2], 16).ok()?;
-    }
+    hex::decode_to_slice(text.strip_prefix("0x").unwrap_or(text), &mut bytes).ok()?;
     Some(bytes)
 }
 

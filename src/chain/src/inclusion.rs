@@ -5,14 +5,12 @@
 
 use std::fmt;
 
-use rpds::HashTrieMapSync;
-
 use crate::{
     graph::{BlockRef, Entry, Graph},
-    id::TxId,
+    id::{IdMap, TxId},
 };
 
-/// The maximum number of final transactions that are kept after their blocks were pruned.
+/// The number of final transactions of pruned blocks at which they are forgotten.
 const SETTLED_MAX: usize = 1_000_000;
 
 /// The state of a transaction on one chain.
@@ -65,42 +63,65 @@ impl fmt::Display for Inclusion {
 /// The blocks of each transaction.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Inclusions {
-    blocks: HashTrieMapSync<TxId, Vec<BlockRef>>,
-    /// Transactions whose block was final when it was pruned.
-    settled: HashTrieMapSync<TxId, BlockRef>,
+    blocks: IdMap<TxId, Vec<BlockRef>>,
+    /// Blocks below this height are settled: they were final when they were pruned.
+    floor: u64,
+    /// The number of transactions in settled blocks.
+    settled: usize,
 }
 
 impl Inclusions {
     pub(crate) fn add(&mut self, entry: &Entry) {
+        let block = entry.block_ref();
         for transaction in entry.block.transactions.iter().flatten() {
-            let mut blocks = self.blocks_with(&transaction.id).to_vec();
-            blocks.push(entry.block_ref());
+            let blocks = [self.all_with(&transaction.id), &[block]].concat();
             self.blocks.insert_mut(transaction.id, blocks);
         }
     }
 
-    /// Removes a block that was pruned from the graph.
+    /// Settles or removes a block that was pruned from the graph. Lower blocks come first.
     pub(crate) fn prune(&mut self, entry: &Entry, is_final: bool) {
-        for transaction in entry.block.transactions.iter().flatten() {
-            let mut blocks = self.blocks_with(&transaction.id).to_vec();
+        if self.settled >= SETTLED_MAX && self.floor <= entry.height {
+            self.forget_settled();
+        }
+        self.floor = entry.height.saturating_add(1);
+        let transactions = entry.block.transactions.as_deref().unwrap_or_default();
+        if is_final {
+            self.settled += transactions.len();
+            return;
+        }
+        for transaction in transactions {
+            let mut blocks = self.all_with(&transaction.id).to_vec();
             blocks.retain(|block| *block != entry.block_ref());
-            if blocks.is_empty() {
-                self.blocks.remove_mut(&transaction.id);
-            } else {
-                self.blocks.insert_mut(transaction.id, blocks);
-            }
-            if is_final {
-                if self.settled.size() >= SETTLED_MAX {
-                    self.settled = HashTrieMapSync::default();
-                }
-                self.settled.insert_mut(transaction.id, entry.block_ref());
-            }
+            self.set(transaction.id, blocks);
         }
     }
 
-    /// The blocks of the graph that have the transaction, on all branches.
-    pub(crate) fn blocks_with(&self, transaction: &TxId) -> &[BlockRef] {
+    fn forget_settled(&mut self) {
+        let (all, floor) = (std::mem::take(&mut self.blocks), self.floor);
+        for (id, blocks) in &all {
+            let kept = blocks.iter().filter(|block| block.height >= floor);
+            self.set(*id, kept.copied().collect());
+        }
+        self.settled = 0;
+    }
+
+    fn set(&mut self, transaction: TxId, blocks: Vec<BlockRef>) {
+        if blocks.is_empty() {
+            self.blocks.remove_mut(&transaction);
+        } else {
+            self.blocks.insert_mut(transaction, blocks);
+        }
+    }
+
+    fn all_with(&self, transaction: &TxId) -> &[BlockRef] {
         self.blocks.get(transaction).map_or(&[], Vec::as_slice)
+    }
+
+    /// The blocks of the graph that have the transaction, on all branches.
+    pub(crate) fn blocks_with(&self, transaction: &TxId) -> Vec<BlockRef> {
+        let blocks = self.all_with(transaction).iter().copied();
+        blocks.filter(|block| block.height >= self.floor).collect()
     }
 
     /// The block that has the transaction on the chain that ends with `head`.
@@ -110,14 +131,13 @@ impl Inclusions {
         graph: &Graph,
         head: &BlockRef,
     ) -> Option<BlockRef> {
+        let blocks = self.all_with(transaction).iter();
         let is_on_chain =
             |block: &&BlockRef| graph.is_on_chain_of(&block.id, &head.id) == Some(true);
-        let found = self.blocks_with(transaction).iter().find(is_on_chain);
         // Every chain that reaches the height of a settled block contains it.
-        let settled = self.settled.get(transaction);
-        found
-            .or(settled.filter(|block| block.height <= head.height))
-            .copied()
+        let is_settled = |it: &&BlockRef| it.height < self.floor && it.height <= head.height;
+        let found = blocks.clone().find(is_on_chain);
+        found.or_else(|| blocks.clone().rfind(is_settled)).copied()
     }
 }
 

@@ -225,11 +225,11 @@ impl ChainView {
         if nodes.any(|node| node.has_pending(transaction)) {
             return Some(Inclusion::Pending);
         }
-        Some(match self.inclusions.blocks_with(transaction) {
-            [] => Inclusion::Unseen,
-            blocks => Inclusion::OtherBranch {
-                blocks: blocks.to_vec(),
-            },
+        let blocks = self.inclusions.blocks_with(transaction);
+        Some(if blocks.is_empty() {
+            Inclusion::Unseen
+        } else {
+            Inclusion::OtherBranch { blocks }
         })
     }
 

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::{
-    model::Transaction,
+    model::{Block, Transaction},
     testing::{Tree, id},
 };
 
@@ -57,4 +57,36 @@ proptest! {
             prop_assert_eq!(is_included(&inclusions, &graph, number), has(number));
         }
     }
+}
+
+#[test]
+fn settled_transactions_are_forgotten_at_the_limit() {
+    let entry = |height: usize| {
+        let mut block = Block::header(id(height), None);
+        block.transactions = Some(vec![transaction(height)]);
+        let height = height as u64;
+        Entry { height, block }
+    };
+    let (graph, head) = (Graph::default(), entry(9).block_ref());
+    let mut inclusions = Inclusions::default();
+    (1..=3).for_each(|height| inclusions.add(&entry(height)));
+    let is_settled = |inclusions: &Inclusions, number| {
+        let block = inclusions.on_chain(&transaction(number).id, &graph, &head);
+        block.is_some()
+    };
+
+    inclusions.prune(&entry(1), true);
+    assert!(is_settled(&inclusions, 1));
+    assert_eq!(inclusions.blocks_with(&transaction(1).id), []);
+    inclusions.settled = SETTLED_MAX;
+    inclusions.prune(&entry(2), true);
+
+    assert_eq!(
+        [1, 2, 3].map(|it| is_settled(&inclusions, it)),
+        [false, true, false]
+    );
+    assert_eq!(
+        inclusions.blocks_with(&transaction(3).id),
+        [entry(3).block_ref()]
+    );
 }
