@@ -333,9 +333,9 @@ impl NodeClient {
                 known: known.join(", "),
             });
         };
-        let base = endpoint.url().expose();
-        if base.scheme().starts_with("http") {
-            return Ok(endpoint.url().at(path).expose());
+        let url = endpoint.url().at(path).expose();
+        if url.scheme().starts_with("http") {
+            return Ok(url);
         }
         // A feature may send HTTP to a port that the file does not use for HTTP.
         let url = Url::parse(&format!("http://{}{path}", endpoint.address()));

@@ -124,6 +124,9 @@ fn fill_literal(text: &str, operator: &str) -> String {
 /// # Errors
 /// The path, if a value makes a segment `.` or `..`: URLs resolve these even if they are encoded.
 pub(crate) fn fill_path(text: &str) -> Result<String, String> {
+    if !text.contains(MARK) {
+        return Ok(text.to_owned());
+    }
     let encoded = |text| fill(text, |_, value| percent_encoded(&value.text));
     let path = text.split('?').next().unwrap_or_default();
     let mut filled = path.split('/').filter(|segment| segment.contains(MARK));

@@ -262,8 +262,12 @@ fn has_any(answer: &Answer, texts: &[String]) -> bool {
 
 /// The variables `key`, `value` and `old`, as far as there are `texts`.
 fn operands(texts: &[&str]) -> Variables {
-    let names = OPERANDS.map(str::to_owned).into_iter();
-    names.zip(texts.iter().map(|it| (*it).into())).collect()
+    // `collect` would sort them first.
+    let mut operands = Variables::new();
+    for (name, text) in OPERANDS.iter().zip(texts) {
+        operands.insert((*name).to_owned(), (*text).into());
+    }
+    operands
 }
 
 /// A string without its quotes, other values as JSON, and nothing for `null`.

@@ -141,6 +141,10 @@ pub(crate) fn conceal_keys(text: &str) {
     static KEY: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"-----BEGIN [A-Z ]*PRIVATE KEY-----([^-]+)").expect("the expression is valid")
     });
+    // Each answer passes here, and a search for groups is much slower.
+    if !KEY.is_match(text) {
+        return;
+    }
     for key in KEY.captures_iter(text) {
         // The line breaks may be those of a JSON string.
         let lines = key[1].split("\\n").flat_map(str::split_whitespace);

@@ -27,9 +27,16 @@ const GIVE_UP_AFTER: Duration = Duration::from_secs(3);
 #[derive(Default)]
 pub(super) struct Clients {
     state: Mutex<State>,
-    /// The number of successful operations.
-    successes: watch::Sender<u64>,
+    successes: watch::Sender<Successes>,
     values: AtomicU64,
+}
+
+#[derive(Default)]
+struct Successes {
+    /// The number of successful operations.
+    count: u64,
+    /// The lowest count that is awaited. Waking a step for each operation would slow the clients down.
+    awaited: Option<u64>,
 }
 
 #[derive(Default)]
@@ -61,12 +68,31 @@ impl Clients {
     /// Counts an answer.
     pub(super) fn count(&self, is_success: bool) {
         if is_success {
-            self.successes.send_modify(|count| *count += 1);
+            self.successes.send_if_modified(|it| {
+                it.count += 1;
+                it.awaited.take_if(|awaited| *awaited <= it.count).is_some()
+            });
         }
     }
 
-    pub(super) fn successes(&self) -> watch::Receiver<u64> {
-        self.successes.subscribe()
+    pub(super) fn successes(&self) -> u64 {
+        self.successes.borrow().count
+    }
+
+    /// Waits until `count` operations have succeeded in all. Cancel-safe.
+    pub(super) async fn reach(&self, count: u64) {
+        let mut changes = self.successes.subscribe();
+        loop {
+            self.successes.send_if_modified(|it| {
+                it.awaited = Some(count.min(it.awaited.unwrap_or(count)));
+                false
+            });
+            if self.successes() >= count {
+                return;
+            }
+            // `self` owns the sender.
+            drop(changes.changed().await);
+        }
     }
 
     pub(super) fn note_error(&self, node: &NodeName, error: &KvError) {
@@ -210,18 +236,16 @@ impl KvSession {
             let counts = counts.map(|(node, it)| (node.to_owned(), it.successes()));
             counts.filter(|(_, it)| *it > 0).collect::<Vec<_>>()
         };
-        let mut successes = self.clients.successes();
         let wait = async {
             loop {
-                let before = *successes.borrow_and_update();
+                let before = self.clients.successes();
                 let (nodes, counts): (Vec<_>, Vec<u64>) = by_node().into_iter().unzip();
                 let done: u64 = counts.iter().sum();
                 if done >= count {
                     return Evidence::new(nodes, done, began.elapsed());
                 }
                 let target = before.saturating_add(count - done);
-                // The session owns the sender.
-                drop(successes.wait_for(|it| *it >= target).await);
+                self.clients.reach(target).await;
             }
         };
         let (goal, seen) = (format!("{count} more operations to succeed"), || {
@@ -256,7 +280,7 @@ impl KvSession {
 
     /// The number of successes, and the last error of each node.
     pub(super) fn progress(&self) -> String {
-        let successes = *self.clients.successes.borrow();
+        let successes = self.clients.successes();
         let state = self.clients.state();
         let errors = state.last_errors.iter();
         let errors = errors.map(|(node, text)| format!("\n  the last error of {node}: {text}"));
@@ -283,4 +307,28 @@ impl KvSession {
 
 fn no_clients() -> StepError {
     StepError::new("there are no clients; start them first")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use futures::FutureExt as _;
+
+    use super::*;
+
+    #[test]
+    fn each_wait_ends_at_its_own_count() {
+        let clients = Clients::default();
+        let (mut low, mut high) = (pin!(clients.reach(1).fuse()), pin!(clients.reach(3).fuse()));
+        let mut ended = Vec::new();
+        for _ in 0..4 {
+            let has_ended = [low.as_mut().now_or_never(), high.as_mut().now_or_never()];
+            ended.push(has_ended.map(|it| it.is_some()));
+            clients.count(false);
+            clients.count(true);
+        }
+        let expected = [[false, false], [true, false], [false, false], [false, true]];
+        assert_eq!(ended, expected);
+    }
 }

@@ -136,16 +136,10 @@ impl KvSession {
         let mut waited = Ok(());
         if is_open() {
             self.resume_clients()?;
-            let mut successes = self.clients.successes();
             let closed = timeout(within, async {
                 while is_open() {
-                    let count = *successes.borrow_and_update();
-                    // The session owns the sender.
-                    drop(
-                        successes
-                            .wait_for(|it| *it > count + count / GROWTH_PARTS)
-                            .await,
-                    );
+                    let count = self.clients.successes();
+                    self.clients.reach(count + count / GROWTH_PARTS + 1).await;
                 }
             });
             let (goal, seen) = ("enough operations of the clients", || self.progress());
