@@ -12,6 +12,7 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
 ///
 /// A new dependency is an architectural decision; give the reason in the commit.
 const ALLOWED: &[(&str, &[&str])] = &[
+    ("opaque", &[]),
     ("readable", &[]),
     ("node-http", &[]),
     ("released-book", &[]),
@@ -62,7 +63,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("projection", &["node-http", "readable"]),
     (
         "trellis-chain",
-        &["node-http", "readable", "trellis-observation"],
+        &["node-http", "opaque", "readable", "trellis-observation"],
     ),
     (
         "trellis-bootstrap",
@@ -77,6 +78,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "trellis-apps",
         &[
             "node-http",
+            "opaque",
             "readable",
             "trellis-bootstrap",
             "trellis-domain",
@@ -88,6 +90,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "trellis-runtime",
         &[
+            "opaque",
             "trellis-bootstrap",
             "trellis-domain",
             "trellis-network",
@@ -98,6 +101,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "trellis-sessions",
         &[
+            "opaque",
             "readable",
             "trellis-apps",
             "trellis-bootstrap",
@@ -256,7 +260,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "trellis-publish",
         &["node-http", "readable", "trellis-report"],
     ),
-    ("fixture-node", &["node-http", "readable", "trellis-domain"]),
+    (
+        "fixture-node",
+        &["node-http", "opaque", "readable", "trellis-domain"],
+    ),
     ("devchain", &["fixture-node", "node-http"]),
     ("bitcoin-node", &["trellis-systems"]),
     ("logos-node", &["trellis-systems"]),
