@@ -34,7 +34,11 @@ mod usable;
 #[cfg(test)]
 mod vocabulary;
 
-use std::{collections::HashMap, path::Path, sync::Arc};
+use std::{
+    collections::HashMap,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use cucumber::gherkin::Feature;
 use trellis_bootstrap::ClusterFiles;
@@ -98,6 +102,8 @@ pub struct SuiteCheck {
     pub features: Vec<Feature>,
     /// The plan of each scenario.
     pub(crate) plans: HashMap<ScenarioKey, ScenarioPlan>,
+    /// The selected files that have no scenario.
+    pub(crate) empty_files: Vec<PathBuf>,
     /// The problems, by file and line.
     pub problems: Vec<Problem>,
     /// How many steps the scenarios have, backgrounds not counted.
@@ -152,7 +158,7 @@ pub(crate) fn check_with(
         problems.add(problem);
     }
     for file in files {
-        let Some(loaded) = load(&file, selection, &mut problems) else {
+        let Some(loaded) = load(&file, selection, &mut problems, &mut result.empty_files) else {
             continue;
         };
         for target in ScenarioRef::all(&loaded.feature) {

@@ -100,7 +100,9 @@ enum HarnessError {
     Empty(String),
     #[error("--last-failed needs an earlier run: {0}")]
     NoLastRun(String),
-    #[error("cannot read an earlier run for --last-failed")]
+    #[error(
+        "cannot read an earlier run for --last-failed; remove the folder of that run, or run all scenarios"
+    )]
     LastRun(#[from] trellis_report::EventReadError),
     #[error("{0}")]
     NoPhrase(String),

@@ -26,6 +26,7 @@ mod monitoring;
 mod network;
 mod parameters;
 mod random;
+mod retry;
 mod roles;
 mod scenario;
 mod serial;

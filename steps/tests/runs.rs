@@ -41,6 +41,9 @@ fn main() -> ExitCode {
         reports_are_readable_with_any_text,
         a_wall_clock_that_is_set_back_loses_no_result,
         a_scenario_that_passed_at_its_second_attempt_is_flaky,
+        only_a_well_formed_tag_causes_a_retry,
+        a_feature_file_without_scenarios_is_named,
+        a_damaged_earlier_run_is_named_with_the_remedy,
         a_closed_terminal_stops_the_run_gracefully,
         a_run_under_nohup_outlives_its_terminal,
         reports_survive_a_kill,
@@ -206,6 +209,53 @@ fn a_scenario_that_passed_at_its_second_attempt_is_flaky() {
     assert_eq!(pairs(&run.results()), [("unlucky", "flakyFailure")]);
     let xml = run.read_result("junit.xml");
     assert!(xml.contains(r#"tests="1" failures="0""#), "{xml}");
+}
+
+fn only_a_well_formed_tag_causes_a_retry() {
+    let run = |tags: &str, arguments: &[&str]| {
+        let scenario = "Scenario: unlucky\nGiven it fails at its first attempt";
+        Run::of(&format!("Feature: F\n{tags}\n{scenario}\n")).run(arguments)
+    };
+    for tags in ["@retry", "@retry(2).after(1ms)", "@retrying @retry(1)"] {
+        run(tags, &[]).assert(0, &["1 passed (1 flaky)"]);
+    }
+    for tags in ["@retry-logic", "@retrying", "@retry(0)"] {
+        run(tags, &[]).assert(1, &["0 passed, 1 failed"]);
+    }
+    let only = |tags| ["--retry", "1", "--retry-tag-filter", tags];
+    run("@retrying", &only("@retrying")).assert(0, &["1 passed (1 flaky)"]);
+    run("@retrying", &only("@other")).assert(1, &["0 passed, 1 failed"]);
+    for tag in [
+        "@retry(two)",
+        "@retry(2",
+        "@retry(2).after(3)",
+        "@retry(2)x",
+    ] {
+        run(tag, &[]).assert(2, &[tag, "a.feature:2", "@retry(2).after(3s)"]);
+    }
+}
+
+fn a_feature_file_without_scenarios_is_named() {
+    let run = Run::of("Feature: F\nScenario: steady\nGiven it passes\n");
+    for (name, text) in [("b", "Feature: G\n# Scenario: off\n"), ("c", "")] {
+        let file = run.path(&format!("features/{name}.feature"));
+        fs::write(file, text).expect("a file can be written");
+    }
+    let expected = [
+        "note: features/b.feature has no scenario",
+        "note: features/c.feature has no scenario",
+        "1 passed, 0 failed",
+    ];
+    run.run(&[]).assert(0, &expected);
+}
+
+fn a_damaged_earlier_run_is_named_with_the_remedy() {
+    let run = Run::of("Feature: F\nScenario: unlucky\nGiven it fails at its first attempt\n");
+    run.run(&[]).assert(1, &[]);
+    let events = run.read_result("events.ndjson").replacen('\n', "\n?\n", 2);
+    fs::write(run.path("out/latest/events.ndjson"), events).expect("a file can be written");
+    run.run(&["--last-failed"])
+        .assert(2, &["events.ndjson", "remove the folder of that run"]);
 }
 
 fn one_failed_repetition_fails_the_scenario_in_every_report() {

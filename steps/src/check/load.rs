@@ -14,6 +14,7 @@ use super::{
     placeholders::refuse_unknown_placeholders,
     problem::{FeatureText, Problem, Problems},
 };
+use crate::retry::RetryTag;
 
 /// A feature with the selected scenarios, and its text for messages.
 pub(crate) struct LoadedFeature {
@@ -26,10 +27,13 @@ pub(crate) struct LoadedFeature {
 }
 
 /// Reads a feature and keeps the selected scenarios; `None` if it is unreadable or none is selected.
+///
+/// A file that has no scenario at all is added to `empty`.
 pub(crate) fn load(
     file: &FeatureFile,
     selection: &Selection,
     problems: &mut Problems,
+    empty: &mut Vec<PathBuf>,
 ) -> Option<LoadedFeature> {
     let text = match fs::read_to_string(&file.file) {
         Ok(text) => text,
@@ -50,6 +54,9 @@ pub(crate) fn load(
             return None;
         }
     };
+    if document.scenarios().next().is_none() {
+        empty.push(file.name.clone());
+    }
     let lines = file.lines.iter();
     let lines: Vec<Block> = lines.map(|line| Block::at(*line, &document)).collect();
     let is_selected = |pickle: &Pickle<'_>| {
@@ -61,6 +68,7 @@ pub(crate) fn load(
     refuse_outlines_without_rows(&document, is_selected, &text, problems);
     let selected: Vec<Pickle<'_>> = document.pickles().filter(is_selected).collect();
     refuse_rows_as_headers(&selected, &text, problems);
+    refuse_malformed_retries(&selected, &text, problems);
     refuse_dropped_text(&selected, &text, problems);
     refuse_steps_in_descriptions(document.feature.as_ref()?, &selected, &text, problems);
     let unfilled = refuse_unknown_placeholders(&selected, &text, problems);
@@ -114,6 +122,17 @@ fn refuse_rows_as_headers(selected: &[Pickle<'_>], text: &FeatureText, problems:
                 let problem = Problem::new(text, header.location.line, message);
                 problems.add(problem.with_help("repeat the header above it".to_owned()));
             }
+        }
+    }
+}
+
+fn refuse_malformed_retries(selected: &[Pickle<'_>], text: &FeatureText, problems: &mut Problems) {
+    for tag in selected.iter().flat_map(Pickle::tags) {
+        if let Some(Err(_)) = RetryTag::parse(tag.name.trim_start_matches('@')) {
+            let message = format!("the tag {} is not a valid retry", tag.name);
+            let help = "write @retry(2) or @retry(2).after(3s), without spaces";
+            let problem = Problem::new(text, tag.location.line, message);
+            problems.add(problem.with_help(help.to_owned()));
         }
     }
 }

@@ -72,6 +72,10 @@ impl Harness {
         let begun = Instant::now();
         let settings = Arc::new(settings);
         let mut checked = self.check(options, &selection, &settings, &backend)?;
+        for file in &checked.empty_files {
+            let note = format!("note: {} has no scenario", file.display());
+            screen.error_line(readable::line(&note));
+        }
         if checked.problems.is_empty() && !options.allows_unmatched(&selection) {
             self.require_matches(options, &selection, &checked, &settings, &backend)?;
         }

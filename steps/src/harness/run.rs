@@ -16,7 +16,7 @@ use super::{
     tracker::{Outcome, Tracker, panic_text},
     transcript::run_and_show,
 };
-use crate::{ScenarioRef, StepError, StepResult, TrellisWorld, check::TagFilter};
+use crate::{ScenarioRef, StepError, StepResult, TrellisWorld, check::TagFilter, retry};
 
 type Events = <runner::Basic<TrellisWorld> as Runner<TrellisWorld>>::EventStream;
 
@@ -98,11 +98,13 @@ fn events(context: &Arc<Context>, features: &[Feature], options: &HarnessOptions
         .given(None, any.clone(), run_and_show)
         .when(None, any.clone(), run_and_show)
         .then(None, any, run_and_show);
-    let mut runner = runner::Basic::<TrellisWorld>::default().steps(steps);
-    if context.repeat.is_some() {
+    let runner = runner::Basic::<TrellisWorld>::default().steps(steps);
+    let runner = if context.repeat.is_some() {
         // A retry, also that of the settings or of a tag, would hide the failures that are counted.
-        runner = runner.retry_options(|_, _, _, _| None);
-    }
+        runner.retry_options(|_, _, _, _| None)
+    } else {
+        runner.retry_options(retry::options)
+    };
     let features: Vec<_> = features.iter().cloned().map(Ok).collect();
     runner
         .before(move |feature, rule, scenario, world| {

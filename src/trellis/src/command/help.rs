@@ -1,6 +1,6 @@
 //! `trellis help` and `trellis completions`: the definition of all commands, for people and for shells.
 
-use clap::{Args, Command, CommandFactory as _};
+use clap::{Args, Command, CommandFactory as _, ValueHint};
 use clap_complete::Shell;
 use trellis_settings::suggest;
 use trellis_steps::Harness;
@@ -43,11 +43,26 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 pub(crate) fn completions(arguments: &CompletionsArguments) -> Result<(), Failure> {
-    let mut definition = definition().mut_subcommands(|command| command.hide(false));
+    let mut definition = definition().mut_subcommands(|command| with_hints(command.hide(false)));
     // The generator panics on a closed output.
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut definition, "trellis", &mut script);
     print_unmasked(String::from_utf8_lossy(&script).trim_end())
+}
+
+/// Keeps shells from offering files for values that are no paths.
+fn with_hints(command: Command) -> Command {
+    const NO_PATHS: [&str; 4] = ["NAME", "BACKEND", "N", "DURATION"];
+    command
+        .mut_subcommands(with_hints)
+        .mut_args(|option| match option.get_value_names() {
+            Some([name])
+                if NO_PATHS.contains(&name.as_str()) && option.get_action().takes_values() =>
+            {
+                option.value_hint(ValueHint::Other)
+            }
+            _ => option,
+        })
 }
 
 /// All commands, with the options that `test` passes on to the harness.

@@ -55,7 +55,13 @@ fn bash_completes_hidden_commands_and_the_options_of_the_harness() {
     let trellis = trellis();
     let script = trellis.ok(&["completions", "bash"]);
     trellis.write("complete.bash", &script);
-    for (words, expected) in [("hist", "history\n"), ("test --last", "--last-failed\n")] {
+    let cases = [
+        ("hist", "history\n"),
+        ("test --last", "--last-failed\n"),
+        ("test --apps comp", "complete.bash\n"),
+        ("test --app comp", "comp\n"),
+    ];
+    for (words, expected) in cases {
         let call = format!(
             r#"source complete.bash; COMP_WORDS=(trellis {words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1))
             _trellis trellis "${{COMP_WORDS[-1]}}" "${{COMP_WORDS[-2]}}"; echo "${{COMPREPLY[@]}}""#
