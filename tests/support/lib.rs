@@ -1,6 +1,8 @@
 //! Steps that test Trellis itself, and shared code for tests of several crates.
 
 mod chain_faucet;
+#[path = "../../src/providers/contract/src/copy_program.rs"]
+mod copy_program;
 mod falsify;
 mod legacy;
 pub mod machine;
@@ -12,6 +14,7 @@ pub mod steps;
 pub mod test_folder;
 pub mod trellis_command;
 
+pub use copy_program::copy_program;
 pub use legacy::{bitcoin, bitcoin_wallets, devchain, etcd_kv, logos, openraft};
 #[doc(hidden)]
 pub use legacy::{bitcoin_outsiders, chain_outsiders, etcd_outside, outsiders, squatter};

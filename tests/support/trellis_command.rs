@@ -17,6 +17,8 @@ use std::{
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::copy_program;
+
 /// Longer than any wait here.
 const WITHIN: Duration = Duration::from_mins(1);
 
@@ -89,7 +91,7 @@ impl TrellisCommand {
         let folder = self.folder.path();
         if folder.metadata().is_ok_and(|it| it.uid() == 0) {
             let copy = folder.join("trellis");
-            fs::copy(&self.program, &copy).expect("the command can be copied");
+            copy_program(&self.program, &copy);
             chown(folder, Some(NOBODY), Some(NOBODY)).expect("root can give a folder away");
             (self.program, self.user) = (copy, Some(NOBODY));
         }

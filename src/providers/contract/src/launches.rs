@@ -8,7 +8,7 @@ use trellis_bootstrap::{ArtifactFile, Shutdown};
 use trellis_domain::Operation;
 
 use crate::{
-    Backend, SOON, TestCluster, TestNode, command, http,
+    Backend, SOON, TestCluster, TestNode, command, copy_program, http,
     network::{assert_reaches, with_faults},
     node, permit,
     program::INIT_LINES,
@@ -50,7 +50,7 @@ pub async fn a_node_is_initialised_upgraded_and_stopped_by_its_signal(backend: B
 
     // A program with another name is another image.
     let upgrade = cluster.home.path().join("contract-upgrade");
-    fs::copy(program, &upgrade).unwrap();
+    copy_program(program, &upgrade);
     let replaced = [ArtifactFile::new("sub/seed", "replaced")];
     control.write_data(&name, &replaced).await.unwrap();
     let upgrade = serve(&upgrade, &placement, "obedient");

@@ -6,6 +6,7 @@
 
 mod cluster;
 pub mod contract;
+mod copy_program;
 mod launches;
 mod network;
 mod program;
@@ -14,6 +15,7 @@ pub use cluster::{
     Backend, SOON, TestCluster, TestNode, ask, ask_until_answered, command, http, node, owned,
     permit, serve, skip, unique, until,
 };
+pub use copy_program::copy_program;
 pub use program::program;
 
 /// Defines a test for each function of [`contract`]. `$backend` is a function that returns a [`Backend`].

@@ -13,7 +13,7 @@ use std::{
     thread,
 };
 
-use deployer_contract::{skip, until};
+use deployer_contract::{copy_program, skip, until};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use trellis_bootstrap::{Deployer as _, known_runs};
@@ -56,7 +56,7 @@ fn a_socket_without_permission_is_an_error_with_advice() {
     fs::set_permissions(&socket, Permissions::from_mode(0o000)).unwrap();
     // Another user may not be able to read the build folder.
     let program = folder.path().join("program");
-    fs::copy(PROGRAM, &program).unwrap();
+    copy_program(PROGRAM, &program);
     let mut program = Command::new(program);
     if is_root() {
         // Root ignores permissions.

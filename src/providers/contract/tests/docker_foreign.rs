@@ -8,7 +8,7 @@ use std::{
     sync::{Arc, LazyLock},
 };
 
-use deployer_contract::{Backend, skip, unique};
+use deployer_contract::{Backend, copy_program, skip, unique};
 use serde_json::json;
 use trellis_docker::DockerDeployer;
 
@@ -159,9 +159,7 @@ fn images_are_pushed_and_pulled_with_the_login_of_the_user() {
         output(command.args(args).env("DOCKER_CONFIG", home.path()))
     };
     let (docker, program) = (Path::new("docker"), home.path().join("contract-program"));
-    fs::hard_link(PROGRAM, &program)
-        .or_else(|_| fs::copy(PROGRAM, &program).map(drop))
-        .unwrap();
+    copy_program(PROGRAM, &program);
     let push = || run(&program, &["push", address, "sleep"]);
     let refused = push();
     assert!(refused.contains("`docker login`"), "{refused}");

@@ -13,7 +13,9 @@ use std::{
     time::Duration,
 };
 
-use deployer_contract::{SOON, TestCluster, command, contract, node, permit, unique, until};
+use deployer_contract::{
+    SOON, TestCluster, command, contract, copy_program, node, permit, unique, until,
+};
 use serde_json::json;
 use tokio::{task::JoinSet, time::timeout};
 use trellis_bootstrap::{AttachProvider as _, NodeCommand, known_runs};
@@ -93,9 +95,10 @@ async fn built_images_are_loaded_into_kind() {
     kubeconfig["clusters"][0]["name"] = json!("kind-qa");
     kubeconfig["contexts"][0]["context"]["cluster"] = json!("kind-qa");
     let (kubeconfig, home) = (file(&kubeconfig.to_string()), tempfile::tempdir().unwrap());
-    let kind = home.path().join("kind");
+    let kind = home.path().join("script");
     fs::write(&kind, "#!/bin/sh\necho \"refused $*\" >&2\nexit 1\n").unwrap();
-    fs::set_permissions(kind, fs::Permissions::from_mode(0o755)).unwrap();
+    fs::set_permissions(&kind, fs::Permissions::from_mode(0o755)).unwrap();
+    copy_program(kind, home.path().join("kind"));
     let path = format!("{}:{}", home.path().display(), env::var("PATH").unwrap());
     let mut harness = Command::new(PROGRAM);
     harness.args(["watch", "kubernetes"]).arg(home.path());

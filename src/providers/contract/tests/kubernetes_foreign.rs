@@ -9,7 +9,7 @@ use std::{
     sync::LazyLock,
 };
 
-use deployer_contract::{Backend, contract_tests};
+use deployer_contract::{Backend, contract_tests, copy_program};
 use tempfile::NamedTempFile;
 use trellis_kubernetes::KubernetesConfig;
 
@@ -35,7 +35,7 @@ fn import(kind: &str, entry_point: &str, user: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("pod-{kind}"));
     let program = folder.join("contract-program");
     fs::create_dir_all(folder).unwrap();
-    fs::copy(PROGRAM, &program).unwrap();
+    copy_program(PROGRAM, &program);
     fs::write(program.with_extension("image"), &image).unwrap();
     let docker = Command::new("docker").arg("info").output();
     // The check of the backend skips the tests on such a machine.

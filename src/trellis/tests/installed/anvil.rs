@@ -8,6 +8,7 @@ use std::{
 };
 
 use test_support::{
+    copy_program,
     machine::has,
     trellis_command::{Printed, TrellisCommand},
 };
@@ -36,7 +37,7 @@ fn the_first_feature_passes_for_an_ordinary_user() {
     let path = env::var_os("PATH").unwrap();
     let mut installed = env::split_paths(&path).map(|folder| folder.join("anvil"));
     let installed = installed.find(|it| it.is_file()).unwrap();
-    fs::copy(installed, trellis.path("anvil")).unwrap();
+    copy_program(installed, trellis.path("anvil"));
     let output = trellis
         .command(&["test"])
         .env("PATH", trellis.path(""))

@@ -3,6 +3,7 @@
 use std::fs;
 
 use test_support::{
+    copy_program,
     machine::{has, has_etcd},
     trellis_command::TrellisCommand,
 };
@@ -72,7 +73,7 @@ fn nats_is_upgraded_under_writes() {
     {
         let trellis = initialised("nats-upgrade");
         fs::create_dir_all(trellis.path(".nats/bin")).unwrap();
-        fs::copy(newer, trellis.path(".nats/bin/nats-server")).unwrap();
+        copy_program(newer, trellis.path(".nats/bin/nats-server"));
         assert_passes(&trellis);
     }
 }
