@@ -8,7 +8,10 @@ use std::{
 use trellis_bootstrap::{ArtifactFile, DynError, ProviderError};
 use trellis_domain::NodeName;
 
-use crate::files::{At as _, FileError, replace_folder};
+use crate::{
+    files::{At as _, FileError, replace_folder},
+    programs,
+};
 
 /// Replaces the folder `config` with one that contains exactly these files.
 pub(crate) fn write(
@@ -58,7 +61,10 @@ fn write_one(path: &Path, artifact: &ArtifactFile) -> Result<(), FileError> {
     if let Some(parent) = path.parent() {
         fs::create_dir_all(parent).at(parent)?;
     }
-    // Fails for a duplicate path.
+    // Both fail for a duplicate path.
+    if programs::is_executable(artifact.mode.bits()) {
+        return programs::create(path, artifact).at(path);
+    }
     let mut file = File::create_new(path).at(path)?;
     artifact.write_to(&mut file).at(path)
 }

@@ -9,6 +9,8 @@ use std::{
 
 use thiserror::Error;
 
+use crate::programs;
+
 /// A failed operation on a file or folder. With its cause, it is shown as `PATH: CAUSE`.
 #[derive(Debug, Error)]
 #[error("{}", path.display())]
@@ -56,14 +58,25 @@ fn copy_filtered(from: &Path, to: &Path, filter: fn(&Metadata) -> bool) -> Resul
         } else if kind.is_symlink() {
             let link = fs::read_link(&source).at(&source)?;
             std::os::unix::fs::symlink(link, &target).at(&target)?;
-        } else if kind.is_file() && filter(&entry.metadata().at(&source)?) {
-            // The source may be the cause, but a full disk is that of the target.
-            fs::copy(&source, &target).at(&target)?;
+        } else if kind.is_file() {
+            let metadata = entry.metadata().at(&source)?;
+            if filter(&metadata) {
+                // The source may be the cause, but a full disk is that of the target.
+                copy_file(&source, &target, metadata.mode()).at(&target)?;
+            }
         }
     }
     // Last, because files cannot be created in a read-only folder.
     let permissions = fs::metadata(from).at(from)?.permissions();
     fs::set_permissions(to, permissions).at(to)
+}
+
+fn copy_file(from: &Path, to: &Path, mode: u32) -> io::Result<()> {
+    if programs::is_executable(mode) {
+        programs::copy(from, to)
+    } else {
+        fs::copy(from, to).map(drop)
+    }
 }
 
 /// Replaces the folder `target` with the result of `make`, or leaves it unchanged.

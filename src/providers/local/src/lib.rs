@@ -23,6 +23,7 @@ mod node;
 mod ports;
 mod process;
 mod procfs;
+mod programs;
 mod reap;
 mod sandbox;
 mod segments;
