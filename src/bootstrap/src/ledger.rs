@@ -67,7 +67,7 @@ enum Entry {
 pub struct RunLedger {
     run: RunId,
     path: PathBuf,
-    file: Mutex<File>,
+    file: Mutex<Locked>,
 }
 
 impl RunLedger {
@@ -100,7 +100,7 @@ impl RunLedger {
         Ok(Self {
             run,
             path,
-            file: Mutex::new(file),
+            file: Mutex::new(Locked(file)),
         })
     }
 
@@ -144,7 +144,7 @@ impl RunLedger {
             .file
             .lock()
             .unwrap_or_else(std::sync::PoisonError::into_inner);
-        file.write_all(&line).map_err(failed("write", &self.path))
+        file.0.write_all(&line).map_err(failed("write", &self.path))
     }
 
     /// Removes the ledger if no resources are left. Returns the remaining ones.
@@ -167,7 +167,7 @@ pub struct AbandonedRun {
     path: PathBuf,
     left: Vec<Resource>,
     /// Prevents concurrent cleanups.
-    lock: File,
+    lock: Locked,
 }
 
 impl AbandonedRun {
@@ -257,11 +257,22 @@ fn remove_unnamed(path: &Path) {
     }
 }
 
-fn try_lock(path: &Path) -> io::Result<Option<File>> {
+/// A locked ledger. Dropping it releases the lock at once.
+#[derive(Debug)]
+struct Locked(File);
+
+impl Drop for Locked {
+    fn drop(&mut self) {
+        // Closing is not enough: a child that another thread is starting has a copy of the descriptor.
+        let _ = self.0.unlock();
+    }
+}
+
+fn try_lock(path: &Path) -> io::Result<Option<Locked>> {
     let file = File::open(path)?;
     match file.try_lock() {
         Ok(()) if file.metadata()?.nlink() == 0 => Err(io::ErrorKind::NotFound.into()),
-        Ok(()) => Ok(Some(file)),
+        Ok(()) => Ok(Some(Locked(file))),
         Err(TryLockError::WouldBlock) => Ok(None),
         Err(TryLockError::Error(error)) => Err(error),
     }
@@ -322,6 +333,7 @@ mod tests {
         ledger.removed(&folder("a")).unwrap();
         let known = known_runs(state.path()).unwrap();
         assert_eq!((known.live.len(), known.abandoned.len()), (1, 0));
+        let _in_a_child = ledger.file.lock().unwrap().0.try_clone().unwrap();
         drop(ledger);
         let mut known = known_runs(state.path()).unwrap();
         let abandoned = known.abandoned.pop().unwrap();
@@ -405,6 +417,7 @@ mod tests {
             .file
             .lock()
             .unwrap()
+            .0
             .write_all(br#"{"owned":{"backend":"lo"#)
             .unwrap();
         let path = ledger.path.clone();

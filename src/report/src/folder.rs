@@ -41,7 +41,14 @@ pub struct RunFolderError {
 pub struct RunFolder {
     id: String,
     path: PathBuf,
-    _lock: File,
+    lock: File,
+}
+
+impl Drop for RunFolder {
+    fn drop(&mut self) {
+        // Closing is not enough: a child that another thread is starting has a copy of the descriptor.
+        let _ = self.lock.unlock();
+    }
 }
 
 impl RunFolder {
@@ -67,11 +74,7 @@ impl RunFolder {
         lock.lock().map_err(fail("lock", &marker))?;
         link_latest(&root, &id).map_err(fail("link to", &path))?;
         remove_oldest(&root);
-        Ok(Self {
-            id,
-            path,
-            _lock: lock,
-        })
+        Ok(Self { id, path, lock })
     }
 
     /// Whether the run in `folder` is still running.
@@ -270,6 +273,7 @@ mod tests {
         let run = RunFolder::create(root.path()).unwrap();
         let path = run.path().to_owned();
         assert!(RunFolder::is_live(&path));
+        let _in_a_child = run.lock.try_clone().unwrap();
         drop(run);
         assert!(!RunFolder::is_live(&path));
     }
