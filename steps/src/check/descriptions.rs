@@ -28,7 +28,8 @@ pub(super) fn refuse_steps_in_descriptions(
     };
     let mut refuse = |title: Location, description: &str, scenario: Option<&Scenario>| {
         let mut lines = description.lines();
-        let Some(step) = lines.find(|line| is_step(&sampled(line, scenario), keyword_words)) else {
+        let is_lost = |line: &&str| is_step(&sampled(&plain(line), scenario), keyword_words);
+        let Some(step) = lines.find(is_lost) else {
             return;
         };
         // Comments may stand between the lines of a description.
@@ -39,7 +40,7 @@ pub(super) fn refuse_steps_in_descriptions(
             "{:?} is read as description, so this step would not run",
             step.trim()
         );
-        let help = "check the spelling and the case of its keyword, and that a title such as `Scenario:` with a colon is above it; if it is prose, reword it or begin the line with #";
+        let help = "check the spelling and the case of its keyword, that nothing is before it and a plain space after it, and that a title such as `Scenario:` with a colon is above it; if it is prose, reword it or begin the line with #";
         problems.add(Problem::new(text, line, message).with_help(help.to_owned()));
     };
     refuse(feature.location, &feature.description, None);
@@ -66,6 +67,21 @@ fn is_step(line: &str, keyword_words: usize) -> bool {
     });
     let mut phrases = rests.take(keyword_words + 1);
     phrases.any(|phrase| !matches!(Definitions::get().find(phrase), Found::Undefined(_)))
+}
+
+/// `line` without what pasting from a terminal or a document adds: colour codes, invisible characters, unusual spaces, and a list marker before a keyword.
+fn plain(line: &str) -> String {
+    static FORMATTING: LazyLock<[Regex; 2]> = LazyLock::new(|| {
+        [
+            r"\x1b\[[0-9;]*m|\p{Cf}",
+            r"^\P{L}+((?i:given|when|then|and|but) )",
+        ]
+        .map(|it| Regex::new(it).expect("the expression is valid"))
+    });
+    let [invisible, marker] = &*FORMATTING;
+    let visible = invisible.replace_all(line, "");
+    let spaced = visible.split_whitespace().collect::<Vec<_>>().join(" ");
+    marker.replace(&spaced, "$1").into_owned()
 }
 
 /// `line` with the first example of `scenario` for its placeholders. Those without a column become a number, which fits most parameters.

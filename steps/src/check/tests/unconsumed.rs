@@ -48,6 +48,21 @@ fn a_step_in_any_description_is_refused() {
 }
 
 #[test]
+fn a_first_step_pasted_with_its_formatting_is_refused() {
+    let feature = |line| format!("Feature: F\nScenario: S\n{line}\nGiven a cluster of 1 node\n");
+    for pasted in [
+        "Given\u{a0}a\u{a0}cluster\u{a0}of\u{a0}2\u{a0}nodes",
+        "\u{200b}Given a cluster of 2 nodes\u{200b}",
+        "\u{1b}[1;32mGiven a cluster of 2 nodes\u{1b}[0m",
+        "- Given a cluster of 2 nodes",
+        "> 12. and a cluster of 2 nodes",
+    ] {
+        assert_refused(&feature(pasted), 3, "is read as description");
+    }
+    assert_eq!(briefs(&feature("- Needs a cluster of 2 nodes")), [""; 0]);
+}
+
+#[test]
 fn prose_may_begin_with_a_keyword_and_contain_a_phrase() {
     let feature = "Feature: F\nGiven enough time, a cluster of 3 nodes recovers.\nScenario: S\nIt starts a cluster of 1 node\nGiven a cluster of 1 node\n";
     assert_eq!(briefs(feature), [""; 0]);
