@@ -90,3 +90,12 @@ fn copy(from: &Path, to: &Path) {
         fs::write(to, fs::read(from).unwrap()).unwrap();
     }
 }
+
+/// It compiles only if the types have kept their auto traits.
+const _: () = {
+    use std::panic::{RefUnwindSafe, UnwindSafe};
+
+    const fn is_unwind_safe<T: UnwindSafe + RefUnwindSafe>() {}
+    is_unwind_safe::<trellis_chain::ChainObserver>();
+    is_unwind_safe::<trellis_chain::ChainState>();
+};

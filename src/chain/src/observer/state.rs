@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
+    panic::{RefUnwindSafe, UnwindSafe},
     sync::Arc,
 };
 
@@ -39,6 +40,10 @@ pub struct ChainState {
     inclusions: Inclusions,
     pub(super) reports: Option<Arc<super::Reports>>,
 }
+
+// The sources in `finality` are only compared by address. The released state is unwind safe.
+impl UnwindSafe for ChainState {}
+impl RefUnwindSafe for ChainState {}
 
 impl ChainState {
     pub(super) fn new(ledger: Option<LedgerConfig>) -> Self {
