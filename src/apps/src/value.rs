@@ -13,6 +13,10 @@ use crate::{
 
 /// Characters that suggest quotes, a placeholder, a list or a pattern.
 const NOT_IN_WORDS: &str = "\"'`‘’“”<>[]{}()|&,;*\\";
+/// Characters without a width that come with pasted text: the soft hyphen, spaces, marks of direction and the byte order mark.
+const INVISIBLE: [char; 6] = [
+    '\u{ad}', '\u{200b}', '\u{200e}', '\u{200f}', '\u{2060}', '\u{feff}',
+];
 
 /// A value of a node, as features write it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -211,12 +215,16 @@ pub fn is_same_in_any_order(one: &Value, other: &Value) -> bool {
 /// Anything else. Taken as a string, a mistake such as `a or b` would differ from every value.
 pub fn literal(text: &str) -> Result<Value, String> {
     let is_syntax = |c: char| c.is_whitespace() || NOT_IN_WORDS.contains(c);
+    let is_invisible = |c: char| c.is_control() || INVISIBLE.contains(&c);
     match json::read(text) {
         Ok(value) => Ok(value),
         Err(JsonError::Unreadable(problem)) => Err(problem),
         Err(JsonError::Syntax(error)) if text.starts_with(['"', '[', '{']) => {
             Err(format!("{text} is not valid JSON: {error}"))
         }
+        Err(_) if text.contains(is_invisible) => Err(format!(
+            "{text:?} has an invisible character, so it is not one plain word; type it again"
+        )),
         Err(_) if text.is_empty() || text.contains(is_syntax) => Err(format!(
             "{text} is neither JSON nor one plain word; to compare with this text, write {}",
             Value::from(text)
@@ -284,6 +292,8 @@ mod tests {
             "up|down",
             "up,down",
             "up*",
+            "up\u{200b}",
+            "\u{1b}up",
             "",
         ] {
             let error = literal(mistake).unwrap_err();

@@ -259,6 +259,9 @@ impl Definition {
         if has_data && !self.expression.ends_with(':') && self.is_shipped() {
             return Err("the step takes no table or doc string".to_owned());
         }
+        if step.table.is_some() && step.docstring.is_some() && self.is_shipped() {
+            return Err("the step takes a table or a doc string, not both".to_owned());
+        }
         if let Some(effects) = self.effects {
             return effects(step);
         }

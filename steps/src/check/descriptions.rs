@@ -12,6 +12,8 @@ use super::{
 
 /// The most words of a keyword in other languages than English, as in `Étant donné que`.
 const KEYWORD_WORDS_MAX: usize = 4;
+/// The most closing marks and remarks after a pasted step.
+const SUFFIXES_MAX: usize = 4;
 
 /// Refuses the steps in the descriptions of `feature`, its rules, its backgrounds and the `selected` scenarios.
 ///
@@ -28,7 +30,11 @@ pub(super) fn refuse_steps_in_descriptions(
     };
     let mut refuse = |title: Location, description: &str, scenario: Option<&Scenario>| {
         let mut lines = description.lines();
-        let is_lost = |line: &&str| is_step(&sampled(&plain(line), scenario), keyword_words);
+        let is_lost = |line: &&str| {
+            let line = plain(line);
+            is_step(&sampled(&line, scenario), keyword_words)
+                || undecorated(&line).any(|it| is_step(&sampled(it, scenario), 0))
+        };
         let Some(step) = lines.find(is_lost) else {
             return;
         };
@@ -40,7 +46,7 @@ pub(super) fn refuse_steps_in_descriptions(
             "{:?} is read as description, so this step would not run",
             step.trim()
         );
-        let help = "check the spelling and the case of its keyword, that nothing is before it and a plain space after it, and that a title such as `Scenario:` with a colon is above it; if it is prose, reword it or begin the line with #";
+        let help = "check the spelling and the case of its keyword, that nothing is before it and a plain space after it, and that a title such as `Scenario:` with a colon is above it; if it is prose, end it with a full stop or begin the line with #";
         problems.add(Problem::new(text, line, message).with_help(help.to_owned()));
     };
     refuse(feature.location, &feature.description, None);
@@ -69,25 +75,33 @@ fn is_step(line: &str, keyword_words: usize) -> bool {
     phrases.any(|phrase| !matches!(Definitions::get().find(phrase), Found::Undefined(_)))
 }
 
-/// `line` without what pasting from a terminal or a document adds: colour codes, invisible characters, unusual spaces, and a list marker before a keyword.
+/// `line` without colour codes and invisible characters, and with plain spaces and quotes.
 fn plain(line: &str) -> String {
-    static FORMATTING: LazyLock<[Regex; 2]> = LazyLock::new(|| {
-        [
-            r"\x1b\[[0-9;]*m|\p{Cf}",
-            r"^\P{L}+((?i:given|when|then|and|but) )",
-        ]
-        .map(|it| Regex::new(it).expect("the expression is valid"))
-    });
-    let [invisible, marker] = &*FORMATTING;
-    let visible = invisible.replace_all(line, "");
-    let spaced = visible.split_whitespace().collect::<Vec<_>>().join(" ");
-    marker.replace(&spaced, "$1").into_owned()
+    static INVISIBLE: LazyLock<Regex> = LazyLock::new(|| regex(r"\x1b\[[0-9;]*m|\p{Cf}"));
+    let visible = INVISIBLE.replace_all(line, "").replace(['“', '”'], "\"");
+    visible.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// The possible phrases of a step that was pasted with a prefix, such as a list marker or a time, or inside markup.
+///
+/// A full stop is kept, so a sentence is not mistaken for a step.
+fn undecorated(line: &str) -> impl Iterator<Item = &str> {
+    const KEYWORD: &str = "Given|When|Then|And|But";
+    static PREFIX: LazyLock<Regex> =
+        LazyLock::new(|| regex(&format!(r"(?:^\P{{L}}*(?i:{KEYWORD})|{KEYWORD})[*_:]* ?")));
+    static SUFFIX: LazyLock<Regex> = LazyLock::new(|| regex(r#"(?: #.*|</\w+>|[*_`]+|["'])$"#));
+    let phrase = PREFIX.find(line).map(|prefix| &line[prefix.end()..]);
+    let phrases = std::iter::successors(phrase, |it| Some(&it[..SUFFIX.find(it)?.start()]));
+    phrases.take(SUFFIXES_MAX + 1)
+}
+
+fn regex(expression: &str) -> Regex {
+    Regex::new(expression).expect("the expression is valid")
 }
 
 /// `line` with the first example of `scenario` for its placeholders. Those without a column become a number, which fits most parameters.
 fn sampled(line: &str, scenario: Option<&Scenario>) -> String {
-    static PLACEHOLDER: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r"<([^<>\s][^<>]*)>").expect("the expression is valid"));
+    static PLACEHOLDER: LazyLock<Regex> = LazyLock::new(|| regex(r"<([^<>\s][^<>]*)>"));
     let value = |name: &str| {
         let examples = scenario?.examples.first()?;
         let mut cells = examples.header.as_ref()?.cells.iter();

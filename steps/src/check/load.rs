@@ -68,6 +68,7 @@ pub(crate) fn load(
     refuse_outlines_without_rows(&document, is_selected, &text, problems);
     let selected: Vec<Pickle<'_>> = document.pickles().filter(is_selected).collect();
     refuse_rows_as_headers(&selected, &text, problems);
+    refuse_ignored_examples(&selected, &text, problems);
     refuse_malformed_retries(&selected, &text, problems);
     refuse_dropped_text(&selected, &text, problems);
     refuse_steps_in_descriptions(document.feature.as_ref()?, &selected, &text, problems);
@@ -122,6 +123,26 @@ fn refuse_rows_as_headers(selected: &[Pickle<'_>], text: &FeatureText, problems:
                 let problem = Problem::new(text, header.location.line, message);
                 problems.add(problem.with_help("repeat the header above it".to_owned()));
             }
+        }
+    }
+}
+
+/// Gherkin reads a table without `|` as description, and uses only the first column of a name.
+fn refuse_ignored_examples(selected: &[Pickle<'_>], text: &FeatureText, problems: &mut Problems) {
+    let outlines = selected.chunk_by(|a, b| std::ptr::eq(a.scenario, b.scenario));
+    for examples in outlines.flat_map(|rows| &rows[0].scenario.examples) {
+        if let Some(header) = &examples.header {
+            let mut seen = BTreeSet::new();
+            let mut names = header.cells.iter().map(|cell| &cell.value);
+            if let Some(name) = names.find(|it| !it.is_empty() && !seen.insert(*it)) {
+                let message = format!("the examples have the column {name} twice");
+                let problem = Problem::new(text, header.location.line, message);
+                problems.add(problem.with_help("rename or remove one of them".to_owned()));
+            }
+        } else if !examples.description.trim().is_empty() {
+            let message = "these examples have no table, so they would not run";
+            let problem = Problem::new(text, examples.location.line, message);
+            problems.add(problem.with_help("begin and end each row with |".to_owned()));
         }
     }
 }

@@ -231,6 +231,8 @@ fn ignored_tables_and_missing_doc_strings_are_refused() {
         ("I send PUT /a to NODE_1\n```\n1\n```", "takes no table"),
         ("I send PUT /a to NODE_1:", "needs a doc string"),
         ("the answer is:", "needs a doc string"),
+        ("the answer is:\n```\n1\n```\n| /a = 1 |", "not both"),
+        ("the answer has:\n| /a = 1 |\n```\n1\n```", "not both"),
     ] {
         let text = problems(&format!("Given a cluster of 1 node\nThen {step}"));
         assert!(text.contains(expected), "{step}: {text}");

@@ -56,10 +56,21 @@ fn a_first_step_pasted_with_its_formatting_is_refused() {
         "\u{1b}[1;32mGiven a cluster of 2 nodes\u{1b}[0m",
         "- Given a cluster of 2 nodes",
         "> 12. and a cluster of 2 nodes",
+        "- [x] Given a cluster of 2 nodes  # a remark",
+        "**Given a cluster of 2 nodes**",
+        "`Then NODE_1 has logged “up”`",
+        "\"Then NODE_1 has logged \"up\"\"",
+        "<li>Given a cluster of 2 nodes</li>",
+        "2026-01-02T03:04:05Z a.feature:12: Given a cluster of 2 nodes",
     ] {
         assert_refused(&feature(pasted), 3, "is read as description");
     }
-    assert_eq!(briefs(&feature("- Needs a cluster of 2 nodes")), [""; 0]);
+    for prose in [
+        "- Needs a cluster of 2 nodes",
+        "It fails. Then NODE_1 is stopped.",
+    ] {
+        assert_eq!(briefs(&feature(prose)), [""; 0]);
+    }
 }
 
 #[test]
@@ -91,6 +102,17 @@ fn an_unknown_placeholder_is_refused_at_its_line() {
         "Feature: F\nBackground:\nGiven a document:\n| <size> |\n",
     );
     assert_refused(&background, 4, "not replaced in a background");
+}
+
+#[test]
+fn examples_that_would_be_ignored_are_refused() {
+    let outline = outline("Given a cluster of <size> nodes");
+    let boxed = format!("{outline}Examples:\n│ size │\n│ 3 │\n");
+    assert_refused(&boxed, 8, "these examples have no table");
+    let twice = format!("{outline}Examples:\n| size | size |\n| 3 | 4 |\n");
+    assert_refused(&twice, 9, "the column size twice");
+    let disabled = format!("{outline}Examples:\n# | size |\n# | 3 |\n");
+    assert_eq!(briefs(&disabled), [""; 0]);
 }
 
 #[test]
