@@ -6,20 +6,24 @@ use std::{
     path::Path,
 };
 
+use trellis_gherkin::Document;
+
 use crate::{
     Event, EventReadError, EventReader, SelectedScenario,
     folder::MARKER,
     results::{RunResults, ScenarioStatus},
 };
 
-/// The file and the name of a scenario. An edit moves lines, so they only tell rows of an outline apart.
+/// The file and the name of a scenario. An edit moves lines, so they do not identify it.
 type Name = (String, String);
+
+/// The cells of an example row and the texts of its steps, which tell scenarios of the same name apart; its id, if the run lacks the text of its file.
+type Content = Vec<String>;
 
 /// The results of the kept runs that had the same options.
 #[derive(Debug, Default)]
 pub struct EarlierRuns {
-    /// By name, each with the number of scenarios of that name in its run.
-    unsuccessful: HashMap<Name, Vec<(SelectedScenario, usize)>>,
+    unsuccessful: HashMap<Name, Vec<(SelectedScenario, Content)>>,
     passed: HashSet<Name>,
     runs: usize,
     other_command: Option<String>,
@@ -40,15 +44,16 @@ impl EarlierRuns {
         let mut earlier = Self::default();
         for (_, folder) in folders {
             let (mut events, mut results) = (EventReader::open(&folder)?, RunResults::default());
-            let mut invoked = None;
+            let (mut invoked, mut sources) = (None, HashMap::new());
             while let Some(recorded) = events.next_event()? {
                 match recorded.event {
                     Event::Invoked { command } => invoked = Some(command),
+                    Event::FeatureSource { file, text } => _ = sources.insert(file, text),
                     _ => _ = results.apply(recorded),
                 }
             }
             match invoked {
-                Some(invoked) if invoked == command => earlier.add(results),
+                Some(invoked) if invoked == command => earlier.add(results, &sources),
                 Some(other) if !results.totals().is_green() => earlier.other_command = Some(other),
                 // A run of `trellis run` or `up` has no command.
                 _ => {}
@@ -80,7 +85,7 @@ impl EarlierRuns {
         self.other_command.as_deref()
     }
 
-    fn add(&mut self, results: RunResults) {
+    fn add(&mut self, results: RunResults, sources: &HashMap<String, String>) {
         self.runs += 1;
         let mut by_name: HashMap<Name, Vec<_>> = HashMap::new();
         for it in results.features.into_iter().flat_map(|it| it.scenarios) {
@@ -92,19 +97,42 @@ impl EarlierRuns {
                     .push((it.status(), it.selected));
             }
         }
+        let written = written_scenarios(sources);
         for (name, scenarios) in by_name {
-            let count = scenarios.len();
-            let lines: HashSet<usize> = scenarios.iter().map(|(_, it)| it.line).collect();
+            let written = written.get(&name);
+            let content = |it: &SelectedScenario| {
+                let content = written.and_then(|all| all.get(&it.line)).cloned();
+                content.unwrap_or_else(|| vec![it.id()])
+            };
+            let ran: HashSet<_> = scenarios.iter().map(|(_, it)| content(it)).collect();
+            let has_all = written.is_some_and(|all| all.len() == scenarios.len());
             let open = self.unsuccessful.entry(name.clone()).or_default();
-            // One row that passed says nothing about another one, unless that may have moved here.
-            open.retain(|(it, rows)| count < *rows && !lines.contains(&it.line));
+            // The result of one row says nothing about another one.
+            open.retain(|(_, it)| !has_all && !ran.contains(it));
             for (status, scenario) in scenarios {
                 if matches!(status, ScenarioStatus::Passed | ScenarioStatus::Flaky) {
                     self.passed.insert(name.clone());
                 } else {
-                    open.push((scenario, count));
+                    let content = content(&scenario);
+                    open.push((scenario, content));
                 }
             }
         }
     }
+}
+
+/// The scenarios in the feature files of a run, selected or not, by name and line. A file that masking has made invalid has none.
+fn written_scenarios(sources: &HashMap<String, String>) -> HashMap<Name, HashMap<usize, Content>> {
+    let mut written: HashMap<Name, HashMap<_, _>> = HashMap::new();
+    for (file, text) in sources {
+        let document = trellis_gherkin::parse(text);
+        for pickle in document.iter().flat_map(Document::pickles) {
+            let cells = pickle.example.iter().flat_map(|it| &it.row.cells);
+            let steps = pickle.own_steps().map(|it| it.text().into_owned());
+            let content = cells.map(|it| it.value.clone()).chain(steps).collect();
+            let named = written.entry((file.clone(), pickle.name().into_owned()));
+            named.or_default().insert(pickle.location().line, content);
+        }
+    }
+    written
 }

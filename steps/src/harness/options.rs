@@ -116,6 +116,9 @@ pub(crate) struct HarnessOptions {
     pub(crate) config: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) run: RunSettings,
+    /// `--apps`, without the default of the settings file.
+    #[arg(skip)]
+    pub(crate) given_apps: Option<PathBuf>,
     #[command(flatten)]
     libtest: LibtestOptions,
 }
@@ -166,6 +169,7 @@ impl HarnessOptions {
         let matches = definition.try_get_matches_from_mut(arguments);
         let matches = matches.map_err(|error| name_variable(error, &definition))?;
         let mut options = Self::from_arg_matches(&matches)?;
+        options.given_apps.clone_from(&options.run.apps);
         options.tags_are_from_command_line =
             matches.value_source("tags") == Some(ValueSource::CommandLine);
         let format = options.libtest.format.as_deref().filter(|_| options.list);

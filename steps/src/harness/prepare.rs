@@ -255,6 +255,8 @@ pub(super) fn rerun_command(command: &str, options: &HarnessOptions) -> String {
     let (run, config) = (&options.run, options.config.as_ref());
     let mut command = command.to_owned();
     command.extend(config.map(|file| format!(" --config {}", quoted(&file.to_string_lossy()))));
+    let apps = options.given_apps.iter();
+    command.extend(apps.map(|it| format!(" --apps {}", quoted(&it.to_string_lossy()))));
     command.extend(
         run.app
             .iter()

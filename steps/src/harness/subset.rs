@@ -73,7 +73,12 @@ impl LastFailed {
 
     /// Why it selects nothing, if it has no scenario.
     pub(super) fn why_empty(&self) -> Option<String> {
-        let text = || format!("no failed scenario is left{}", other_options(&self.0));
+        let text = || {
+            format!(
+                "no failed scenario is left in the kept runs{}",
+                other_options(&self.0)
+            )
+        };
         self.0.unsuccessful().is_empty().then(text)
     }
 

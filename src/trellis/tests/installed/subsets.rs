@@ -68,6 +68,33 @@ fn a_failure_stays_listed_until_it_passes_with_the_same_application() {
 }
 
 #[test]
+fn a_pass_of_another_row_or_application_file_does_not_clear_a_failure() {
+    let trellis = with_file(SLEEPER);
+    let write = |rows: &[&str]| {
+        let rows: Vec<_> = rows.iter().map(|it| format!("| {} |", &it[5..])).collect();
+        let head = "Feature: F\nScenario Outline: O\nGiven <step>\nExamples:\n| step |";
+        trellis.write(
+            "features/a.feature",
+            &format!("{head}\n{}", rows.join("\n")),
+        );
+    };
+    let test = |options: &[&str]| trellis.call(&[&["test"], options].concat());
+    trellis.write("other/mine.toml", SLEEPER);
+    write(&[FAILS]);
+    test(&[]).assert(1, &["1 failed"]);
+    let again = "run again: trellis test --apps other features/a.feature:6";
+    test(&["--apps", "other"]).assert(1, &[again]);
+    // The new row has the line of the failed one.
+    write(&[PASSES, FAILS]);
+    test(&["features/a.feature:6"]).assert(0, &["1 passed"]);
+    test(&["--last-failed"]).assert(1, &["1 passed, 1 failed"]);
+    write(&[PASSES]);
+    test(&[]).assert(0, &["1 passed"]);
+    test(&["--last-failed"]).assert(2, &["no failed scenario is left"]);
+    test(&["--apps", "other", "--last-failed"]).assert(0, &["1 passed"]);
+}
+
+#[test]
 fn shards_have_each_scenario_once() {
     let trellis = with_file(SLEEPER);
     let rows = "| 1 |\n".repeat(4);
