@@ -26,7 +26,7 @@ effects! {
     },
 }
 
-/// Runs a program of this machine against the node, and keeps its output for `the answer has`: JSON, or lines such as `role:master` as a table. Any exit code but 0 fails, and so does a command that takes 30 seconds. For example `I run "redis-cli -p {{ node.client.port }} ping" on NODE_1`.
+/// Runs a program of this machine against the node, and keeps its output for `the answer has`: JSON, or lines such as `role:master` as a table. Any exit code but 0 fails, and so does a command that takes 30 seconds. There is no shell: `|` and `&&` are plain arguments, so write `sh -c '..'` for them. For example `I run "redis-cli -p {{ node.client.port }} ping" on NODE_1`.
 #[when(expr = "I run {string} on {node}")]
 async fn run(world: &mut TrellisWorld, command: String, node: NodeRef) -> StepResult {
     run_command(world, &command, &node, 0).await

@@ -67,7 +67,7 @@ pub(crate) fn hint(command: &NodeCommand, error: &std::io::Error) -> String {
     };
     match error.kind() {
         std::io::ErrorKind::NotFound if program.is_file() => {
-            "the file exists, so its interpreter is missing".to_owned()
+            "the file exists, so its interpreter is missing, or its lines end with CR LF".to_owned()
         }
         std::io::ErrorKind::NotFound if program.is_absolute() => {
             "there is no such file; build it or correct the path".to_owned()
@@ -76,7 +76,8 @@ pub(crate) fn hint(command: &NodeCommand, error: &std::io::Error) -> String {
             format!("install it, or put its folder on PATH ({})", path())
         }
         std::io::ErrorKind::PermissionDenied => {
-            format!("make it executable: chmod +x {}", program.display())
+            let copy = "or on the original, if it is copied with `from`";
+            format!("make it executable: chmod +x {}, {copy}", program.display())
         }
         _ => "try to run it in a shell".to_owned(),
     }
