@@ -76,8 +76,11 @@ pub(crate) fn hint(command: &NodeCommand, error: &std::io::Error) -> String {
             format!("install it, or put its folder on PATH ({})", path())
         }
         std::io::ErrorKind::PermissionDenied => {
-            let copy = "or on the original, if it is copied with `from`";
-            format!("make it executable: chmod +x {}, {copy}", program.display())
+            let copy = "in `files`, use `from` with an executable file";
+            format!(
+                "make it executable: chmod +x {} ({copy})",
+                program.display()
+            )
         }
         _ => "try to run it in a shell".to_owned(),
     }
