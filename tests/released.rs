@@ -27,22 +27,35 @@ const CFGSYNC_SERVER: &str = env!("CARGO_BIN_EXE_cfgsync-server-command");
 const CFGSYNC_CLIENT: &str = env!("CARGO_BIN_EXE_cfgsync-client-command");
 const KV_NODE: &str = env!("CARGO_BIN_EXE_openraft-kv-node");
 
+const V0_0_2: &str = "e283cb3";
+const V0_1_0: &str = "ba129d29";
+/// The releases whose folders have the same layout.
+const RELEASES: [&str; 2] = [V0_0_2, V0_1_0];
+
 #[test]
 fn flags_and_variables_are_accepted() {
-    command_lines::check(TRELLIS, &sample("commands/trellis.txt"));
+    for release in RELEASES {
+        command_lines::check(TRELLIS, &sample_of(release, "commands/trellis.txt"));
+    }
+    // A line of the samples cannot have a value with a space.
+    TrellisCommand::new(TRELLIS).ok(&["up", "--kinds", "2 data and 3 sentinel", "--help"]);
     command_lines::check(CFGSYNC_SERVER, &sample("commands/cfgsync-server.txt"));
     command_lines::check(CFGSYNC_CLIENT, &sample("commands/cfgsync-client.txt"));
 }
 
+fn sample_of(release: &str, path: &str) -> PathBuf {
+    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("released");
+    samples.join(release).join(path)
+}
+
+/// A sample of e283cb3.
 fn sample(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("released/e283cb3")
-        .join(path)
+    sample_of(V0_0_2, path)
 }
 
 /// A sample of 9009a13.
 fn earlier(path: &str) -> PathBuf {
-    sample("../9009a13").join(path)
+    sample_of("9009a13", path)
 }
 
 /// The command in a copy of a sample folder of 9009a13.
@@ -70,10 +83,15 @@ fn read(file: &Path) -> String {
     fs::read_to_string(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
 
-/// The command in a copy of a sample folder, with the node program that the samples name.
+/// The command in a copy of a sample folder of e283cb3.
 fn trellis_in(folder: &str) -> TrellisCommand {
+    trellis_of(V0_0_2, folder)
+}
+
+/// The command in a copy of a sample folder, with the node program that the samples name.
+fn trellis_of(release: &str, folder: &str) -> TrellisCommand {
     let trellis = TrellisCommand::new(TRELLIS);
-    copy(&sample(folder), &trellis.path(""));
+    copy(&sample_of(release, folder), &trellis.path(""));
     fs::create_dir(trellis.path("bin")).unwrap();
     symlink(KV_NODE, trellis.path("bin/openraft-kv-node")).unwrap();
     trellis

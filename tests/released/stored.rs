@@ -1,16 +1,16 @@
-//! Event logs and ledgers that the released command wrote are read back.
+//! Event logs, ledgers, histories and snapshots that a released command wrote are read back.
 
 use serde_json::{Value, json};
 use trellis_report::EventReader;
 
-use crate::{parse, read, sample, trellis_in};
+use crate::{RELEASES, V0_1_0, parse, read, sample_of, trellis_of};
 
 const RUNS: [&str; 2] = ["features", "scenario"];
 
 #[test]
 fn every_field_of_every_event_is_read() {
-    for run in RUNS {
-        let folder = sample("runs").join(run);
+    for (release, run) in runs() {
+        let folder = sample_of(release, "runs").join(run);
         let mut reader = EventReader::open(&folder).unwrap();
         for line in read(&folder.join("events.ndjson")).lines() {
             let event = reader.next_event().unwrap().expect(line);
@@ -22,13 +22,13 @@ fn every_field_of_every_event_is_read() {
 
 #[test]
 fn history_shows_what_the_release_showed() {
-    let trellis = trellis_in("runs");
-    for run in RUNS {
+    for (release, run) in runs() {
+        let trellis = trellis_of(release, "runs");
         let released = parse(&read(&trellis.path(run).join("history.json")));
         assert_contains(
             &parse(&trellis.ok(&["history", run, "--json"])),
             &released,
-            run,
+            &format!("{release}/{run}"),
         );
         trellis.ok(&["history", run, "--html"]);
         assert!(read(&trellis.path(run).join("run.html")).contains("NODE_1"));
@@ -38,15 +38,46 @@ fn history_shows_what_the_release_showed() {
 /// Only a dry run: the processes and folders in the ledger do not belong to this test.
 #[test]
 fn clean_lists_the_leftovers_in_a_ledger() {
-    let trellis = trellis_in("killed");
-    let printed = trellis.call(&["clean", "--dry-run"]);
-    let released = read(&trellis.path("clean.txt"));
-    printed.assert(0, &released.lines().map(str::trim).collect::<Vec<_>>());
-    let known = trellis_bootstrap::known_runs(&trellis.state()).unwrap();
-    assert_eq!(
-        known.abandoned[0].left().len(),
-        released.lines().count() - 1
-    );
+    for release in RELEASES {
+        let trellis = trellis_of(release, "killed");
+        let printed = trellis.call(&["clean", "--dry-run"]);
+        let released = read(&trellis.path("clean.txt"));
+        printed.assert(0, &released.lines().map(str::trim).collect::<Vec<_>>());
+        let known = trellis_bootstrap::known_runs(&trellis.state()).unwrap();
+        assert_eq!(
+            known.abandoned[0].left().len(),
+            released.lines().count() - 1
+        );
+    }
+}
+
+#[test]
+fn check_history_gives_the_released_verdicts() {
+    let trellis = trellis_of(V0_1_0, "histories");
+    for (name, code) in [("linearizable", 0), ("violation", 1)] {
+        let released = read(&trellis.path(&format!("{name}.txt")));
+        let lines = released
+            .lines()
+            .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
+        let lines: Vec<String> = lines.collect();
+        assert!(!lines.is_empty());
+        let printed = trellis.call(&["check-history", &format!("{name}.ndjson")]);
+        printed.assert(code, &lines.iter().map(String::as_str).collect::<Vec<_>>());
+    }
+}
+
+#[test]
+fn a_chain_continues_from_a_stored_snapshot() {
+    let trellis = trellis_of(V0_1_0, "snapshots");
+    let printed = trellis.call(&["test", "restore.feature", "--snapshots", "."]);
+    printed.assert(0, &["1 passed, 0 failed"]);
+}
+
+/// Each release with each of its run folders.
+fn runs() -> impl Iterator<Item = (&'static str, &'static str)> {
+    RELEASES
+        .into_iter()
+        .flat_map(|release| RUNS.map(|run| (release, run)))
 }
 
 /// Checks that both are equal, except for members that objects have gained.
