@@ -15,7 +15,7 @@ use test_support::{
     logos::{self, LogosPort},
     machine::has_etcd,
     openraft::OpenRaftPort,
-    trellis_command::Printed,
+    trellis_command::{Printed, TrellisCommand},
 };
 use trellis_bootstrap::AttachProvider as _;
 use trellis_domain::{Credential, ReadinessPolicy, ScenarioSources, ScenarioSpec};
@@ -24,18 +24,98 @@ use trellis_scenario::{ScenarioApp, ScenarioFile};
 use trellis_settings::{ColorChoice, RunSettings, Settings};
 use trellis_static::StaticProvider;
 
-use crate::{CFGSYNC_CLIENT, CFGSYNC_SERVER, KV_NODE, read, sample, trellis_in};
+use crate::{
+    CFGSYNC_CLIENT, CFGSYNC_SERVER, KV_NODE, V0_0_2, V0_1_0, copy, read, sample, sample_of,
+    trellis_in, trellis_of,
+};
 
 #[test]
 fn an_application_file_with_every_key_runs() {
-    assert_passes("features/store.feature");
+    assert_passes(&trellis_of(V0_0_2, "project"), "features/store.feature");
 }
 
 #[test]
 fn the_application_file_for_etcd_runs() {
     if has_etcd() {
-        assert_passes("features/etcd.feature");
+        assert_passes(&trellis_of(V0_0_2, "project"), "features/etcd.feature");
     }
+}
+
+#[test]
+fn kinds_are_initialised_and_set_up() {
+    assert_passes(&trellis_of(V0_1_0, "project"), "features/kinds.feature");
+}
+
+#[test]
+fn the_tables_replica_and_client_add_steps() {
+    assert_passes(&trellis_of(V0_1_0, "project"), "features/client.feature");
+}
+
+#[test]
+fn drivers_and_commands_read_write_and_swap() {
+    let trellis = trellis_of(V0_1_0, "project");
+    assert_passes(&trellis, "features/driver.feature");
+    assert_passes(&trellis, "features/commands.feature");
+}
+
+#[test]
+fn the_table_chain_adds_steps() {
+    assert_passes(&trellis_of(V0_1_0, "project"), "features/chain.feature");
+}
+
+/// The samples have no private key, so the first feature writes the PEM files of the second.
+#[test]
+fn nodes_get_generated_and_own_certificates() {
+    let trellis = trellis_of(V0_1_0, "project");
+    assert_passes(&trellis, "features/generated-tls.feature");
+    copy(&trellis.path("own-tls"), &trellis.path("apps"));
+    assert_passes(&trellis, "features/own-tls.feature");
+}
+
+#[test]
+fn the_application_file_for_etcd_with_tls_runs() {
+    if has_etcd() {
+        assert_passes(&trellis_of(V0_1_0, "project"), "features/etcd-tls.feature");
+    }
+}
+
+#[test]
+fn scenario_files_with_histories_network_faults_and_borrowed_nodes_are_valid() {
+    let mut apps = trellis::applications();
+    apps.add_folder(&sample_of(V0_1_0, "project/apps"));
+    for (name, nodes) in [
+        ("history", 3),
+        ("anomaly", 3),
+        ("network", 3),
+        ("kinds", 3),
+        ("attached", 0),
+        ("external", 0),
+    ] {
+        let path = sample_of(V0_1_0, &format!("project/scenarios/{name}.toml"));
+        let file = ScenarioFile::load(&path).unwrap();
+        assert_eq!(file.nodes, nodes, "{name}");
+        let app = apps.choose(file.app.as_deref()).unwrap();
+        file.scenario(app).build().expect(name);
+    }
+}
+
+#[test]
+fn scenario_and_cluster_files_with_kinds_run() {
+    let trellis = trellis_of(V0_1_0, "project");
+    trellis.ok(&["run", "scenarios/kinds.toml"]);
+    let up = trellis.up(&["clusters/kinds.toml"]);
+    let log = trellis.ok(&["logs", "NODE_2"]);
+    assert!(log.contains("started as standby"), "{log}");
+    trellis.ok(&["down"]);
+    assert_eq!(up.wait().0, Some(0));
+}
+
+#[test]
+fn earlier_names_of_keys_are_read() {
+    let settings = Settings::load(None, &sample_of(V0_1_0, "project/settings")).unwrap();
+    assert_eq!(settings.run.on.as_deref(), Some("local"));
+    let file = UpSpec::load(&sample_of(V0_1_0, "project/clusters/kinds.toml")).unwrap();
+    assert_eq!(file.on.as_deref(), Some("local"));
 }
 
 #[test]
@@ -187,8 +267,7 @@ fn a_cfgsync_bundle_is_delivered() {
     assert_eq!(key.metadata().unwrap().permissions().mode() & 0o777, 0o600);
 }
 
-fn assert_passes(feature: &str) {
-    let trellis = trellis_in("project");
+fn assert_passes(trellis: &TrellisCommand, feature: &str) {
     let mut command = trellis.command(&["test", feature]);
     let output = command.env("SAMPLE_TOKEN", "sample-secret").output();
     Printed::from(output.unwrap()).assert(0, &["1 passed, 0 failed"]);
