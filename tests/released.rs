@@ -2,6 +2,8 @@
 
 #[path = "released/command_lines.rs"]
 mod command_lines;
+#[path = "released/faults.rs"]
+mod faults;
 #[path = "released/files.rs"]
 mod files;
 #[path = "released/legacy.rs"]

@@ -1,0 +1,61 @@
+//! A stored seed gives the same faults, and a shrunk feature shows the same failure.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    thread,
+    time::{Duration, Instant},
+};
+
+use test_support::machine::has_namespaces;
+
+use crate::{V0_1_0, read, trellis_of};
+
+#[test]
+fn a_seed_gives_the_same_kills_pauses_and_restarts() {
+    assert_schedule("processes", "7");
+}
+
+#[test]
+fn seeds_give_the_same_faults_of_all_kinds() {
+    if has_namespaces() {
+        assert_schedule("leaders", "1");
+        assert_schedule("halves", "18446744073709551615");
+    }
+}
+
+#[test]
+fn a_shrunk_feature_shows_its_failure() {
+    let trellis = trellis_of(V0_1_0, "faults");
+    let printed = trellis.call(&["test", "explore-shrunk.feature"]);
+    printed.assert(1, &["0 passed, 1 failed", "found a stale lock"]);
+}
+
+/// The schedule is written before its first fault, so the run is interrupted then.
+fn assert_schedule(feature: &str, seed: &str) {
+    let trellis = trellis_of(V0_1_0, "faults");
+    let file = format!("{feature}.feature");
+    let run = trellis.start(&["test", &file, "--seed", seed, "--out", "out"]);
+    let deadline = Instant::now() + Duration::from_mins(1);
+    let mut schedule = String::new();
+    while schedule.is_empty() && Instant::now() < deadline {
+        thread::sleep(Duration::from_millis(20));
+        schedule.extend(find(&trellis.path("out"), "faults-1.txt").map(|it| read(&it)));
+    }
+    run.signal("INT");
+    let (_, printed) = run.wait();
+    let released = read(&trellis.path(&format!("{feature}-{seed}.txt")));
+    assert_eq!(schedule, released, "{printed}");
+}
+
+/// The first file of this name below `folder`, which may be changing.
+fn find(folder: &Path, name: &str) -> Option<PathBuf> {
+    let mut paths = fs::read_dir(folder).ok()?.flatten().map(|it| it.path());
+    paths.find_map(|path| {
+        if path.ends_with(name) {
+            Some(path)
+        } else {
+            find(&path, name)
+        }
+    })
+}
