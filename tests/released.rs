@@ -10,6 +10,8 @@ mod files;
 mod legacy;
 #[path = "released/phrases.rs"]
 mod phrases;
+#[path = "released/properties.rs"]
+mod properties;
 #[path = "released/stored.rs"]
 mod stored;
 #[path = "released/versions.rs"]

@@ -6,14 +6,19 @@ use cucumber::{
 };
 use trellis::TrellisWorld;
 
-use crate::{read, sample};
+use crate::{V0_0_2, V0_1_0, read, sample_of};
 
 #[test]
 fn each_sentence_matches_one_step_of_the_product() {
+    assert_defined(V0_0_2, 203);
+    assert_defined(V0_1_0, 250);
+}
+
+fn assert_defined(release: &str, phrase_count: usize) {
     let steps = TrellisWorld::collection();
-    let text = read(&sample("phrases.txt"));
+    let text = read(&sample_of(release, "phrases.txt"));
     let (phrases, sentences): (Vec<_>, Vec<_>) = text.lines().partition(|it| it.starts_with('#'));
-    assert_eq!(phrases.len(), 203);
+    assert_eq!(phrases.len(), phrase_count);
     for sentence in sentences {
         let keywords = [StepType::Given, StepType::When, StepType::Then].into_iter();
         let found = keywords.filter_map(|ty| steps.find(&step(ty, sentence)).expect(sentence));

@@ -1,0 +1,143 @@
+//! Released phrases keep their topics, their effects, and the applications that accept them.
+//!
+//! All properties come from `trellis steps` and the public check, so the product may derive them in any way.
+
+#[path = "properties/checker.rs"]
+mod checker;
+#[path = "properties/effects.rs"]
+mod effects;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use test_support::trellis_command::TrellisCommand;
+use trellis::{AppFile, FileApp, systems::Starter};
+
+use self::checker::{CLUSTER, Checker};
+use crate::{TRELLIS, V0_1_0, read, sample_of};
+
+/// A line of `phrases.tsv`, whose header explains the columns.
+struct Row {
+    phrase: String,
+    step: String,
+    topic: String,
+    marks: Vec<char>,
+    effects: BTreeSet<String>,
+}
+
+#[test]
+fn phrases_are_listed_under_their_topics_for_the_same_applications() {
+    let (apps, rows) = table();
+    let trellis = project(&apps);
+    let mut changes = Vec::new();
+    for (column, app) in apps.iter().enumerate() {
+        let topics = topics(&trellis.ok(&["steps", "--app", app]));
+        for row in &rows {
+            let released = matches!(row.marks[column], '+' | 'l').then_some(&row.topic);
+            let today = topics.get(&row.phrase);
+            if today != released {
+                changes.push(format!("{}\t{app}\t{released:?}\t{today:?}", row.phrase));
+            }
+        }
+    }
+    assert_unchanged("topic", &changes);
+}
+
+#[test]
+fn the_check_accepts_phrases_for_the_same_applications() {
+    let (apps, rows) = table();
+    let trellis = project(&apps);
+    let mut registry = trellis::applications();
+    registry.add_folder(&trellis.path("apps"));
+    let problems = |checker: &Checker, row: &Row| checker.problems(&[CLUSTER, &row.step]);
+    let universal = Checker::universal();
+    let common: Vec<_> = rows.iter().map(|row| problems(&universal, row)).collect();
+    let mut changes = Vec::new();
+    for (column, app) in apps.iter().enumerate() {
+        let mut found = registry.find(app).unwrap();
+        if app == "logos-rehearsal" {
+            // The check runs its program to make keys, and this program is not the command.
+            let mut file = AppFile::clone(found.file.unwrap().file());
+            file.program = Some(TRELLIS.into());
+            found = registry.resolve(FileApp::new(file).into()).unwrap();
+        }
+        let checker = Checker::of(found);
+        for (row, common) in rows.iter().zip(&common) {
+            let released = matches!(row.marks[column], '+' | 'a');
+            let today = problems(&checker, row).is_subset(common);
+            if today != released {
+                changes.push(format!("{}\t{app}\t{released}\t{today}", row.phrase));
+            }
+        }
+    }
+    assert_unchanged("acceptance", &changes);
+}
+
+#[test]
+fn phrases_have_the_same_effects() {
+    let probes = effects::Probes::new();
+    let mut changes = Vec::new();
+    for row in table().1 {
+        let (mut released, mut today) = (row.effects, probes.effects_of(&row.step));
+        today.retain(|effect| !released.contains(&format!("{effect}?")));
+        released.retain(|effect| !effect.ends_with('?'));
+        if today != released {
+            changes.push(format!("{}\t{released:?}\t{today:?}", row.phrase));
+        }
+    }
+    assert_unchanged("effects", &changes);
+}
+
+#[track_caller]
+fn assert_unchanged(property: &str, changes: &[String]) {
+    assert!(
+        changes.is_empty(),
+        "each phrase with its {property} in the release, and today:\n{}",
+        changes.join("\n")
+    );
+}
+
+/// The applications and the rows of the table.
+fn table() -> (Vec<String>, Vec<Row>) {
+    let text = read(&sample_of(V0_1_0, "phrases.tsv"));
+    let mut lines = text.lines().filter(|line| !line.starts_with('#'));
+    let apps = lines.next().unwrap().split(' ').map(str::to_owned);
+    let row = |line: &str| {
+        let [phrase, step, topic, marks, effects] = line.split('\t').collect::<Vec<_>>()[..] else {
+            panic!("expected 5 columns: {line}")
+        };
+        let effects = effects.split(", ").filter(|effect| *effect != "none");
+        Row {
+            phrase: phrase.to_owned(),
+            step: step.replace("\\n", "\n"),
+            topic: topic.to_owned(),
+            marks: marks.chars().collect(),
+            effects: effects.map(str::to_owned).collect(),
+        }
+    };
+    let rows: Vec<Row> = lines.map(row).collect();
+    assert!(!rows.is_empty());
+    (apps.collect(), rows)
+}
+
+/// A project with today's files of `trellis init`. That of `devchain` replaces the application that `trellis-command` registers.
+fn project(apps: &[String]) -> TrellisCommand {
+    let trellis = TrellisCommand::new(TRELLIS);
+    let starters = apps.iter().filter_map(|app| Starter::find(app));
+    for starter in starters.filter(|starter| starter.is_complete) {
+        trellis.write(&format!("apps/{}.toml", starter.name), starter.file);
+    }
+    trellis
+}
+
+/// The heading of each phrase in the output of `trellis steps`.
+fn topics(listing: &str) -> BTreeMap<String, String> {
+    let (mut topics, mut heading) = (BTreeMap::new(), "");
+    for line in listing.lines() {
+        match line.strip_prefix("  ") {
+            None => heading = line.trim_end_matches(':'),
+            Some(example) if example.starts_with(' ') => {}
+            Some(phrase) => drop(topics.insert(phrase.to_owned(), heading.to_owned())),
+        }
+    }
+    topics
+}
