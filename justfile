@@ -43,7 +43,7 @@ dist:
     .ci/dist
 
 # Compares the public API with a release; needs jq and `cargo install cargo-semver-checks`.
-semver RELEASE="e283cb3":
+semver RELEASE="ba129d29":
     .ci/semver {{RELEASE}}
 
 # The book; needs `cargo install mdbook`.
