@@ -3,8 +3,10 @@
 //! `cargo bench -p projection --bench consumption --profile dist`, which is the profile of the image. Ratios within one run mean something; rates of a shared machine do not.
 //! `PROJECTION_BENCH_EVENTS` sets how many events there are.
 
-#[path = "../tests/group.rs"]
+#[path = "../tests/projection/group.rs"]
 mod group;
+#[path = "../tests/projection/nats.rs"]
+mod nats;
 
 use std::{
     env,
@@ -17,10 +19,8 @@ use async_nats::jetstream::{
     stream::RetentionPolicy,
 };
 use futures::{StreamExt, future::join};
-use group::{
-    Group,
-    nats::{STREAM, subject},
-};
+use group::Group;
+use nats::{STREAM, subject};
 use rustix::time::{ClockId, clock_gettime};
 
 /// As in the binary.

@@ -5,9 +5,9 @@ use std::{env, path::Path, process::ExitCode, time::Duration};
 use serde_json::{Value, json};
 use trellis_report::{Attempt, Event, EventLog, Fact, LeaderFact, NodeFact, Status};
 
-#[path = "../../projection/tests/nats.rs"]
+#[path = "../../projection/tests/projection/nats.rs"]
 mod nats;
-#[path = "../../projection/tests/node.rs"]
+#[path = "../../projection/tests/projection/node.rs"]
 mod node;
 
 /// Far longer than a node needs to fold a few events.

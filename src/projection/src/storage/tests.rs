@@ -1,4 +1,4 @@
-//! Tests of the store. Those that kill processes are in `tests/kills.rs`.
+//! Tests of the store. Those that kill processes are in `tests/projection/kills.rs`.
 
 use serde_json::json;
 

@@ -1,14 +1,13 @@
 //! Requests that one node answers for a group of three.
 
-mod group;
-
 use std::sync::Arc;
 
-use group::{Group, WITHIN, poll, until};
 use projection::{http::Api, node::Node, settings::Settings, shards::SHARDS};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
+
+use crate::group::{self, Group, WITHIN, poll, until};
 
 /// A node whose HTTP server accepts connections, and answers after [`Peer::serve`].
 struct Peer {

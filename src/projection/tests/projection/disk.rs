@@ -2,22 +2,24 @@
 //!
 //! The test runs itself again where it may mount: in a mount namespace of its own.
 
-mod group;
-
 use std::{
     env, fs,
     path::{Path, PathBuf},
     process::Command,
 };
 
-use group::{Group, dump, nats, stop, until};
 use projection::node::NodeStatus;
+
+use crate::{
+    group::{self, Group, dump, stop, until},
+    nats,
+};
 
 const INSIDE: &str = "PROJECTION_TEST_DISK";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_on_a_full_disk_resumes_when_space_is_freed() {
-    let name = "a_node_on_a_full_disk_resumes_when_space_is_freed";
+    let name = "disk::a_node_on_a_full_disk_resumes_when_space_is_freed";
     if let Some(folder) = env::var_os(INSIDE) {
         return fill(PathBuf::from(folder)).await;
     }

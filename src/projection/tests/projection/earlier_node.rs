@@ -1,13 +1,8 @@
 //! Settings, manifests, programs, command lines and requests of release 9009a13, against the current program.
 
-#[path = "earlier_node/files.rs"]
 mod files;
-mod nats;
-mod node;
-#[path = "earlier_node/session.rs"]
 mod session;
 #[cfg(feature = "wasm")]
-#[path = "earlier_node/wasm.rs"]
 mod wasm;
 
 use std::{
@@ -18,10 +13,13 @@ use std::{
 };
 
 use async_nats::jetstream::stream::RetentionPolicy;
-use nats::{Nats, STREAM, servers, subject};
-use node::{Node, WITHIN};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+
+use crate::{
+    nats::{Nats, STREAM, servers, subject},
+    node::{Node, WITHIN},
+};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_projection");
 const OPERATOR: &str = "operator-token";

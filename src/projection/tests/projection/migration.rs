@@ -1,14 +1,8 @@
 //! Stores that 9009a13 and b301508 wrote are migrated whole, and folding continues as it did in those releases.
 
-#[path = "migration/decisions.rs"]
 mod decisions;
-#[path = "migration/failures.rs"]
 mod failures;
-mod nats;
-mod node;
-#[path = "migration/sample.rs"]
 mod sample;
-#[path = "migration/shards.rs"]
 mod shards;
 
 use std::{fs, path::Path};
@@ -16,6 +10,8 @@ use std::{fs, path::Path};
 use projection::{quarantine::Fault, storage::ViewStore};
 use sample::{FORMAT_2, Sample, Server, answered, contents, quarantine, rows, served, stop, until};
 use serde_json::Value;
+
+use crate::node;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_projection");
 

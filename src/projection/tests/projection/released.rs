@@ -1,8 +1,7 @@
 //! Today's node accepts the settings, flags and store of e283cb3, and opening a store of format 1 without a node leaves it intact; see `tests/released/README.md`.
 
-#[path = "../../../tests/released/command_lines.rs"]
+#[path = "../../../../tests/released/command_lines.rs"]
 mod command_lines;
-mod node;
 
 use std::{
     collections::BTreeMap,
@@ -10,7 +9,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use node::Node;
 use projection::{
     manifest::ProjectionManifest,
     quarantine::Fault,
@@ -22,6 +20,8 @@ use projection::{
 use serde_json::{Value, json};
 use signet_libmdbx::{DatabaseFlags, Environment, WriteFlags};
 use tempfile::{TempDir, tempdir};
+
+use crate::node::Node;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_projection");
 const BYTES_MAX: usize = 64 << 20;

@@ -1,14 +1,14 @@
 //! A node on a real server, operated through the command line: queried, corrected, rebuilt, compared and stopped.
 
-mod nats;
-mod node;
-
 use std::path::Path;
 
 use async_nats::jetstream::stream::RetentionPolicy;
-use nats::{Nats, STREAM, servers, subject};
-use node::Node;
 use serde_json::json;
+
+use crate::{
+    nats::{Nats, STREAM, servers, subject},
+    node::Node,
+};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_projection");
 const MANIFEST: &str = "

@@ -1,5 +1,8 @@
 //! A node as a process of its own, which is used by command.
-#![allow(dead_code, reason = "each test uses a part of it")]
+#![allow(
+    dead_code,
+    reason = "other programs include this file and use a part of it"
+)]
 
 use std::{
     fs,

@@ -1,5 +1,5 @@
 //! A group of nodes on a real server: in this process, or as processes that can be killed.
-#![allow(dead_code, reason = "each test uses a part of it")]
+#![allow(dead_code, reason = "the benchmark uses a part of it")]
 
 use std::{
     collections::BTreeMap,
@@ -23,10 +23,7 @@ use projection::{
 };
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
 
-#[path = "nats.rs"]
-pub(crate) mod nats;
-
-use nats::{Nats, STREAM, servers, subject};
+use crate::nats::{Nats, STREAM, servers, subject};
 
 /// Far longer than anything here takes, so running out of it means that it does not happen.
 pub(crate) const WITHIN: Duration = Duration::from_mins(2);
@@ -103,7 +100,7 @@ impl Group {
         start(&self.settings(name, more)).await
     }
 
-    /// A node as a process of its own: the test `child_process`, which each file with such nodes has.
+    /// A node as a process of its own: the test `kills::child_process`.
     pub(crate) fn spawn(&self, name: &str, more: &str) -> Process {
         let log = std::fs::File::options()
             .create(true)
@@ -111,7 +108,7 @@ impl Group {
             .open(self.path(&format!("{name}.log")));
         let log = log.unwrap();
         let child = Command::new(std::env::current_exe().unwrap())
-            .args(["child_process", "--exact", "--nocapture"])
+            .args(["kills::child_process", "--exact", "--nocapture"])
             .env(CHILD, self.settings(name, more))
             .stdout(Stdio::piped())
             .stderr(log)

@@ -2,7 +2,7 @@
 
 use projection::{decisions::Decision, node::NodeStatus, stream::BlockedReason};
 
-use crate::{
+use super::{
     sample::{Sample, Server, answered, quarantine, served, stop, until, until_served},
     stores,
 };

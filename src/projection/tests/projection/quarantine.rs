@@ -1,9 +1,8 @@
 //! Events that cannot be applied: parked, skipped, and dropped by an operator.
 
-mod group;
-
-use group::{Group, MANIFEST, dump, poll, stop, table, until};
 use projection::{decisions::Decision, node::Node, stream::BlockedReason};
+
+use crate::group::{Group, MANIFEST, dump, poll, stop, table, until};
 
 fn balance(node: &Node, account: &str) -> i64 {
     let view = &dump(&node.store())[&format!("account :{account}")];

@@ -1,7 +1,5 @@
 //! Failures of a stream and its server: no event is lost or skipped silently.
 
-mod group;
-
 use std::{collections::BTreeSet, time::Duration};
 
 use async_nats::jetstream::{
@@ -10,16 +8,16 @@ use async_nats::jetstream::{
     stream::RetentionPolicy,
 };
 use futures::StreamExt;
-use group::{
-    Group, dump, event,
-    nats::{STREAM, subject},
-    poll, stop, until,
-};
 use projection::{
     decisions::Decision,
     health::Health,
     node::{NodeState, Role},
     stream::BlockedReason,
+};
+
+use crate::{
+    group::{self, Group, dump, event, poll, stop, until},
+    nats::{self, STREAM, subject},
 };
 
 /// The naive design: all events up to the checkpoint count as duplicates.
@@ -80,7 +78,7 @@ async fn repeated_server_kills_lose_and_double_nothing() {
         return;
     };
     if !group.nats.can_be_restarted() {
-        return group::nats::skip_without_process();
+        return nats::skip_without_process();
     }
     let node = group.start("a", "").await;
     let mut last = 0;
@@ -105,7 +103,7 @@ async fn a_stream_that_was_updated_between_restarts_is_the_same() {
         return;
     };
     if !group.nats.can_be_restarted() {
-        return group::nats::skip_without_process();
+        return nats::skip_without_process();
     }
     group.publish_all(1..=20).await;
     let node = group.start("a", "").await;

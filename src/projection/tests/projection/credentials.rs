@@ -1,13 +1,13 @@
 //! A NATS server that needs credentials: the node sends those of `nats_url`, and shows none.
 
-mod nats;
-mod node;
-
 use std::path::Path;
 
-use nats::Nats;
-use node::Node;
 use serde_json::json;
+
+use crate::{
+    nats::{self, Nats},
+    node::Node,
+};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_projection");
 /// Arguments of servers, with the credentials that they accept and others.

@@ -1,14 +1,13 @@
 //! Generations of views: built while the old one is served, compared with it byte by byte, served, and served again.
 
-mod group;
-
-use group::{Group, Load, MANIFEST, dump, dump_of, poll, stop, table, until};
 use projection::{
     decisions::{Decision, DecisionError},
     node::{Node, Role},
     storage::{Part, ViewStore},
     types::ViewKey,
 };
+
+use crate::group::{Group, Load, MANIFEST, dump, dump_of, poll, stop, table, until};
 
 async fn served(node: &Node, generation: u32) {
     until(node, |status| {

@@ -6,7 +6,7 @@ use projection::{
 };
 use serde_json::{Value, json};
 
-use crate::sample::{FORMAT_2, Sample, Server, answered, served, stop, until};
+use super::sample::{FORMAT_2, Sample, Server, answered, served, stop, until};
 
 async fn plan(server: &Server, view_type: &str) -> ViewPlan {
     let entry = server

@@ -1,11 +1,10 @@
 //! After nodes are killed, their views equal a clean replay.
 
-mod group;
-
 use std::{collections::BTreeMap, time::Duration};
 
-use group::{Group, Load, Process, dump, poll, stop, until};
 use projection::{node::Node, shards::ShardSet, types::TenantScope};
+
+use crate::group::{self, Group, Load, Process, dump, poll, stop, until};
 
 /// The entry point of child processes; does nothing in a normal run.
 #[tokio::test(flavor = "multi_thread")]

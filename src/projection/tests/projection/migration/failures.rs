@@ -12,11 +12,12 @@ use std::{
 
 use serde_json::json;
 
-use crate::{
-    PROGRAM, nats,
+use super::{
+    PROGRAM,
     sample::{FORMAT_2, Sample, Server, answered, contents, served, stop, until},
     stores,
 };
+use crate::nats;
 
 /// Runs a node, and kills it `delay` after its migration began, or else when that has ended. Returns the time until the kill.
 fn kill_during_migration(sample: &mut Sample, delay: Option<Duration>) -> Duration {
@@ -227,7 +228,7 @@ async fn a_full_disk_leaves_the_original() {
     let mut inner = on_small_disk(env::current_exe().unwrap());
     inner.args([
         "--exact",
-        "failures::a_full_disk_leaves_the_original",
+        "migration::failures::a_full_disk_leaves_the_original",
         "--nocapture",
     ]);
     let output = inner.env(INSIDE, folder.path()).output().unwrap();

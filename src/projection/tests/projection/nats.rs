@@ -2,7 +2,10 @@
 //!
 //! With `PROJECTION_TEST_NATS_URL`, tests use that server one at a time and never restart it. Their streams, subjects and buckets have unique names and are removed after each test.
 //! Else `nats-server` of the path and those that `PROJECTION_TEST_NATS_SERVERS` lists, separated by colons; else one in a container.
-#![allow(dead_code, reason = "each test uses a part of it")]
+#![allow(
+    dead_code,
+    reason = "other programs include this file and use a part of it"
+)]
 
 use std::{
     env, fs,
