@@ -1,6 +1,6 @@
 //! Tests that every deployer must pass: place, configure, launch, stop, kill, pause, restart with the same data, save and restore, logs, exit reports, network faults, teardown, and reap after the harness was killed.
 //!
-//! Each backend has a file in `tests` that calls [`contract_tests!`] and contains tests for this backend only.
+//! Each backend has a module in `tests/contract` that calls [`contract_tests!`] and contains tests for this backend only.
 //!
 //! Suggested order of reading: [`contract`], [`TestCluster`] (a cluster for tests), [`program`] (the program of nodes and of a harness that is killed).
 

@@ -1,7 +1,5 @@
 //! The contract on Kubernetes with images that Trellis did not build, none of which has a shell. Skipped without a cluster, except in CI.
 
-mod kubernetes_support;
-
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -13,7 +11,7 @@ use deployer_contract::{Backend, contract_tests, copy_program};
 use tempfile::NamedTempFile;
 use trellis_kubernetes::KubernetesConfig;
 
-use kubernetes_support::{PROGRAM, configured, with_additions};
+use crate::kubernetes_support::{PROGRAM, configured, with_additions};
 
 /// Imports the program `$0` with its libraries as the image `$1`, with the entry point `$2` and the user `$3`.
 const IMPORT: &str = r#"

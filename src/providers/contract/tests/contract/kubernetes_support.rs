@@ -1,7 +1,5 @@
 //! Shared code of the tests for Kubernetes: `kubectl`, kubeconfigs, and the rights in the book.
 
-#![allow(dead_code, reason = "each test program uses a part")]
-
 use std::{
     env, fs,
     io::Write as _,

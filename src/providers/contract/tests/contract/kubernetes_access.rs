@@ -1,7 +1,5 @@
 //! Kubernetes as users have it: proxies, kind, sidecars, and rights in one namespace. Skipped without a cluster, except in CI.
 
-mod kubernetes_support;
-
 use std::{
     env, fs,
     io::{self, BufRead as _, BufReader, Write as _},
@@ -23,7 +21,7 @@ use trellis_docker::Images;
 use trellis_domain::Operation;
 use trellis_kubernetes::{KubernetesConfig, KubernetesProvider};
 
-use kubernetes_support::{
+use crate::kubernetes_support::{
     PROGRAM, as_user, configured, current_kubeconfig, file, items, kubectl, role, try_kubectl,
     user_argument, with_additions, with_token,
 };

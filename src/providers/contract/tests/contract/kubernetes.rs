@@ -1,7 +1,5 @@
 //! Tests for Kubernetes. Skipped without a cluster, except in CI.
 
-mod kubernetes_support;
-
 use std::{
     env,
     process::{Command, Stdio},
@@ -12,7 +10,7 @@ use deployer_contract::{Backend, TestCluster, contract_tests, node, unique, unti
 use trellis_bootstrap::{NodeCommand, known_runs};
 use trellis_kubernetes::KubernetesConfig;
 
-use kubernetes_support::{PROGRAM, configured, with_additions};
+use crate::kubernetes_support::{PROGRAM, configured, with_additions};
 
 fn kubernetes() -> Backend {
     configured(KubernetesConfig::default())

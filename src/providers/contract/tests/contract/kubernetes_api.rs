@@ -2,8 +2,6 @@
 //!
 //! It has no kubelet and no controllers, so the tests report the states of pods and quotas.
 
-mod kubernetes_support;
-
 use std::{
     collections::BTreeSet,
     env, fs,
@@ -23,7 +21,7 @@ use trellis_bootstrap::{ArtifactFile, ClusterRequest, FaultSupport, NodeCommand,
 use trellis_domain::Operation;
 use trellis_kubernetes::{HarnessJob, KubernetesConfig};
 
-use kubernetes_support::{
+use crate::kubernetes_support::{
     as_user, cluster_role, config, configured, items, role, try_kubectl, user_argument, with_token,
 };
 
