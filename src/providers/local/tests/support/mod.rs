@@ -1,6 +1,6 @@
 //! A local cluster for tests.
 
-#![expect(dead_code, reason = "every test file uses its own part")]
+#![expect(dead_code, reason = "every test program uses its own part")]
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 

@@ -1,13 +1,12 @@
 //! Ends that were not requested: their reports, and port conflicts. Tests for all backends are in `deployer-contract`.
 
-mod support;
-
 use std::net::TcpListener;
 
 use deployer_contract::{command, http, node, permit};
-use support::{TESTBED, TestCluster, is_alive};
 use trellis_bootstrap::Transport;
 use trellis_domain::Operation;
+
+use crate::support::{self, TESTBED, TestCluster, is_alive};
 
 #[tokio::test]
 async fn children_of_a_crashed_node_are_ended_before_the_report() {

@@ -1,13 +1,12 @@
 //! The files of a node: artifacts, saved data, logs, collection and removal. Tests for all backends are in `deployer-contract`.
 
-mod support;
-
 use std::{fs, os::unix::fs::PermissionsExt as _, sync::Arc};
 
 use deployer_contract::{node, unique};
-use support::TestCluster;
 use trellis_bootstrap::{ArtifactFile, ClusterRequest, Deployer as _, FileMode, RunLedger};
 use trellis_local::{LocalConfig, LocalDeployer};
+
+use crate::support::TestCluster;
 
 #[tokio::test]
 async fn a_blocking_file_is_named() {

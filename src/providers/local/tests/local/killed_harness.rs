@@ -1,7 +1,5 @@
 //! A harness that is killed during a run: which processes the kernel ends, which `reap` ends, and which must survive.
 
-mod support;
-
 use std::{
     io::{BufRead as _, BufReader},
     path::Path,
@@ -9,8 +7,9 @@ use std::{
 };
 
 use deployer_contract::{unique, until};
-use support::{TESTBED, TestCluster, is_alive, reap, state};
 use trellis_bootstrap::known_runs;
+
+use crate::support::{TESTBED, TestCluster, is_alive, reap, state};
 
 /// A harness with five nodes, two of them paused, and the pids of the nodes.
 struct Harness {
