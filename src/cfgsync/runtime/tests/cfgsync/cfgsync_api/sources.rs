@@ -21,7 +21,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::support::{SOON, node, serve, text, until_held};
+use super::support::{SOON, node, serve, text, until_held};
 
 fn static_state() -> CfgsyncServerState {
     let files = ArtifactSet::new([ArtifactFile::new("x", "1")]).unwrap();

@@ -25,7 +25,7 @@ use cfgsync_runtime::{
 use serde::{Deserialize, Serialize};
 use tokio::{task::JoinSet, time::timeout};
 
-use crate::support::{SOON, client_of, node, serve, text, until_held};
+use super::support::{SOON, client_of, node, serve, text, until_held};
 
 /// Ready when a node named `seed` has registered. Each node but `omitted` gets the address of the seed.
 struct NeedsSeed;

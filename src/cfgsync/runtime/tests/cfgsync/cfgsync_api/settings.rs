@@ -10,7 +10,7 @@ use cfgsync_runtime::{
 };
 use tempfile::TempDir;
 
-use crate::support::{Program, SERVER, SOON, client_command, node, run, text};
+use super::support::{Program, SERVER, SOON, client_command, node, run, text};
 
 const BUNDLE: &str = "nodes: [{identifier: a, files: [{path: x, content: '1'}]}]";
 const SOURCE: &str = "source: {kind: bundle, bundle_path: bundle.yaml}";

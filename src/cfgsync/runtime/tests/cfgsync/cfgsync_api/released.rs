@@ -16,7 +16,7 @@ use cfgsync_core::{CfgsyncClient, ClientError, ConfigStatus, bind_loopback};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::support::{Program, SERVER, SOON, client_command, node, run, text};
+use super::support::{Program, SERVER, SOON, client_command, node, run, text};
 
 #[derive(Clone, Deserialize)]
 struct Exchange {

@@ -1,0 +1,6 @@
+//! The cfgsync server and client, as libraries and as commands.
+
+mod cfgsync_api;
+mod commands;
+mod http;
+mod output;
