@@ -1,7 +1,7 @@
 //! The official test data: documents, pickles and errors are those of the reference parser.
 //!
 //! The data is not in this repository, so the tests are ignored by default. With the absolute path of the folder that has `good/` and `bad/`:
-//! `GHERKIN_TESTDATA=FOLDER cargo test -p trellis-gherkin --test conformance -- --ignored`
+//! `GHERKIN_TESTDATA=FOLDER cargo test -p trellis-gherkin --test gherkin -- conformance --ignored`
 
 use std::{
     env, fs,
