@@ -1,5 +1,5 @@
 //! Bitcoin sources with the answers of newer nodes, Core 29 and Knots 29, which differ from those
-//! of the litecoind in `tests/litecoin.rs`.
+//! of the litecoind in `tests/end_to_end/litecoin.rs`.
 
 use std::sync::Arc;
 

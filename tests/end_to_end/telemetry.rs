@@ -14,11 +14,14 @@ use test_support::{
     trellis_command::TrellisCommand,
 };
 
-const DASHBOARD: &str = include_str!("../fixtures/monitoring/grafana/dashboards/trellis.json");
+const DASHBOARD: &str = include_str!("../../fixtures/monitoring/grafana/dashboards/trellis.json");
 
 fn etcd_project() -> TrellisCommand {
     let trellis = TrellisCommand::new(env!("CARGO_BIN_EXE_trellis-command"));
-    trellis.write("apps/etcd.toml", include_str!("../fixtures/apps/etcd.toml"));
+    trellis.write(
+        "apps/etcd.toml",
+        include_str!("../../fixtures/apps/etcd.toml"),
+    );
     trellis
 }
 
@@ -28,7 +31,7 @@ fn a_query_fails_if_a_running_node_is_not_scraped() {
         return;
     }
     let trellis = TrellisCommand::new(env!("CARGO_BIN_EXE_trellis-command"));
-    let app = concat!(include_str!("support/sleeper.toml"), "ready = []");
+    let app = concat!(include_str!("../support/sleeper.toml"), "ready = []");
     trellis.write("apps/sleeper.toml", app);
     let feature = r#"Feature: Metrics
         Scenario: The node serves no metrics
@@ -204,7 +207,7 @@ async fn the_standard_variables_of_opentelemetry_apply() {
     let url = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(axum::serve(listener, routes).into_future());
     let trellis = TrellisCommand::new(env!("CARGO_BIN_EXE_trellis-command"));
-    let app = concat!(include_str!("support/sleeper.toml"), "ready = []");
+    let app = concat!(include_str!("../support/sleeper.toml"), "ready = []");
     trellis.write("apps/sleeper.toml", app);
     trellis.write_scenario("Given a cluster of 1 node");
     // The names of the services that were exported, and the messages of the run.

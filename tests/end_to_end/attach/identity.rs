@@ -13,7 +13,7 @@ use trellis_domain::{Credential, MergeError, Ownership};
 use trellis_local::{LocalConfig, LocalDeployer};
 use trellis_runtime::{Cluster, Journal};
 
-use crate::{
+use super::{
     attached, external_only, failure,
     foreign::{ForeignCluster, external, second_address},
     mixed, name, request,

@@ -10,7 +10,7 @@ use trellis_bootstrap::{BootstrapError, PlannedOperation, ValidationError};
 use trellis_domain::{Capability, ExternalNode, NodeState, Operation, Refusal};
 use trellis_runtime::{Cluster, Journal, OperationError};
 
-use crate::{attached, external_only, failure, foreign::ForeignCluster, mixed, name, request};
+use super::{attached, external_only, failure, foreign::ForeignCluster, mixed, name, request};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_borrowed_node_rejects_other_operations_than_query_and_submit() {
@@ -40,7 +40,7 @@ async fn a_borrowed_node_rejects_other_operations_than_query_and_submit() {
     for operation in [Operation::Query, Operation::Submit] {
         assert!(cluster.permit(&one, operation).is_ok(), "{operation}");
     }
-    let joined = cluster.join(&node("OURS", &[]), crate::READY_WITHIN).await;
+    let joined = cluster.join(&node("OURS", &[]), super::READY_WITHIN).await;
     assert!(matches!(joined, Err(BootstrapError::NoFleet { .. })));
     let kept = tempfile::tempdir().unwrap();
     cluster.collect(kept.path()).await;

@@ -196,7 +196,7 @@ async fn the_history_of_a_run_contains_node_states() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_joining_node_gets_its_peers() {
-    let test_folder = TestFolder::new("joins");
+    let test_folder = TestFolder::new("joins-running");
     let app = Sleeper::default();
     let cluster = cluster(&test_folder, &app, &["A"]).await;
     let ready = Duration::from_secs(5);

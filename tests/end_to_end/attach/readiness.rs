@@ -7,7 +7,7 @@ use trellis_bootstrap::BootstrapError;
 use trellis_domain::{NodeState, ReadinessPolicy};
 use trellis_runtime::{Cluster, Journal};
 
-use crate::{READY_WITHIN, external_only, failure, foreign::ForeignCluster, mixed, name, request};
+use super::{READY_WITHIN, external_only, failure, foreign::ForeignCluster, mixed, name, request};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_quorum_ignores_a_dead_foreign_node_until_a_step_waits_for_it() {

@@ -8,7 +8,7 @@ use test_support::{
     trellis_command::{Running, TrellisCommand},
 };
 
-const ETCD: &str = include_str!("../fixtures/apps/etcd.toml");
+const ETCD: &str = include_str!("../../fixtures/apps/etcd.toml");
 
 /// A project that runs etcd in pods.
 fn project() -> Option<TrellisCommand> {

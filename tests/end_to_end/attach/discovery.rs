@@ -4,7 +4,7 @@ use test_support::test_folder::TestFolder;
 use trellis_bootstrap::{BootstrapError, bootstrap};
 use trellis_domain::ReadinessPolicy;
 
-use crate::{attached, failure, foreign::ForeignCluster, request};
+use super::{attached, failure, foreign::ForeignCluster, request};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_attached_cluster_without_nodes_is_an_error() {

@@ -11,7 +11,7 @@ use trellis_bootstrap::BootstrapRequest;
 use trellis_domain::{NodeState, Ownership, UnknownIdentity};
 use trellis_runtime::{Cluster, Journal};
 
-use crate::{
+use super::{
     READY_WITHIN, failure,
     foreign::{ForeignCluster, external},
     mixed, name, request,

@@ -1,21 +1,19 @@
 //! A Compose project that `docker compose up` starts has a copy that works, or is refused with its line. Skipped without Docker, except in CI.
 
-use std::{fs, process::Command, sync::Once};
+use std::fs;
 
 use test_support::{machine::has_docker, trellis_command::TrellisCommand};
+
+use crate::shop_image;
 
 const GIVEN: &str = r#"Given the cluster of the compose file "compose.yaml""#;
 
 /// A folder with the project `compose`, in which `BASE` stands for the image, and a scenario with `steps`.
 fn project(compose: &str, steps: &str) -> Option<TrellisCommand> {
-    static IMAGE: Once = Once::new();
     if !has_docker() {
         return None;
     }
-    IMAGE.call_once(|| {
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../fixtures/shop/base-image");
-        assert!(Command::new(script).status().unwrap().success());
-    });
+    shop_image::build();
     let trellis = TrellisCommand::new(env!("CARGO_BIN_EXE_trellis-command"));
     // No lookup of a name leaves the project.
     let base = "image: trellis-fixture-debian\n    pull_policy: never\n    dns: 127.0.0.1";

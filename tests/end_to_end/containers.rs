@@ -17,6 +17,8 @@ use trellis_domain::{ManagedNode, ScenarioSources};
 use trellis_runtime::{Cluster, Journal};
 use trellis_scenario::{Needs, StepResult, kv::KvSession};
 
+use crate::shop_image;
+
 /// Longer than any wait on a busy machine.
 const SOON: Duration = Duration::from_mins(2);
 
@@ -174,13 +176,7 @@ fn a_compose_project_needs_only_a_feature() {
         return;
     }
     let trellis = shop();
-    // A real project would get this image from a registry.
-    assert!(
-        Command::new(trellis.path("base-image"))
-            .status()
-            .unwrap()
-            .success()
-    );
+    shop_image::build();
     trellis
         .call(&["test"])
         .assert(0, &["1 passed, 0 failed, 0 skipped"]);
@@ -201,8 +197,7 @@ fn services_of_a_compose_project_can_be_cut_off() {
         return;
     }
     let trellis = shop();
-    let built = Command::new(trellis.path("base-image")).status();
-    assert!(built.unwrap().success());
+    shop_image::build();
     // The health check of `web` asks `api`, which asks `db`.
     let steps = r#"Given the cluster of the compose file "compose.yaml"
         When the links of "db" have 20 ms delay
