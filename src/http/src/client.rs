@@ -3,14 +3,15 @@
 use std::{path::Path, time::Duration};
 
 use reqwest::{
-    Client, ClientBuilder, StatusCode,
+    Client, ClientBuilder, StatusCode, Url,
+    header::{HeaderMap, LOCATION},
     redirect::{Action, Attempt, Policy},
 };
 
 use crate::{proxy, tls};
 
 /// The deadline for a connection; a host that drops packets would take minutes.
-const CONNECTED_WITHIN: Duration = Duration::from_secs(5);
+pub(crate) const CONNECTED_WITHIN: Duration = Duration::from_secs(5);
 /// The maximum number of redirects for one request.
 const REDIRECTS_MAX: usize = 5;
 
@@ -54,20 +55,30 @@ pub async fn without_redirects<T>(request: impl Future<Output = T>) -> T {
     SEES_REDIRECTS.scope((), request).await
 }
 
-/// Follows only redirects that keep the method, the body and the host. The caller sees the status of others.
+/// The address to which a response of `from` redirects, if the clients of this crate would follow it.
+pub fn followed_redirect(from: &Url, status: StatusCode, headers: &HeaderMap) -> Option<Url> {
+    let to = from.join(headers.get(LOCATION)?.to_str().ok()?).ok()?;
+    is_followed(status, from, &to).then_some(to)
+}
+
 fn redirect(attempt: Attempt<'_>) -> Action {
-    let keeps_request = matches!(
-        attempt.status(),
-        StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT
-    );
     let previous = attempt.previous();
-    let keeps_origin = previous
+    let is_allowed = previous
         .last()
-        .is_some_and(|from| from.origin() == attempt.url().origin());
+        .is_some_and(|from| is_followed(attempt.status(), from, attempt.url()));
     let is_wanted = SEES_REDIRECTS.try_with(|()| ()).is_err();
-    if is_wanted && keeps_request && keeps_origin && previous.len() <= REDIRECTS_MAX {
+    if is_wanted && is_allowed && previous.len() <= REDIRECTS_MAX {
         attempt.follow()
     } else {
         attempt.stop()
     }
+}
+
+/// Whether a redirect keeps the method, the body and the host. The caller sees the status of others.
+fn is_followed(status: StatusCode, from: &Url, to: &Url) -> bool {
+    let keeps_request = matches!(
+        status,
+        StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT
+    );
+    keeps_request && from.origin() == to.origin()
 }

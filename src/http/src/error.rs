@@ -4,18 +4,31 @@ use std::{error::Error, fmt};
 
 /// A failed request. The address is left out, because it may contain a key; the caller names the node.
 #[derive(Debug)]
-pub struct HttpError(reqwest::Error);
+pub struct HttpError(Cause);
+
+#[derive(Debug)]
+enum Cause {
+    Client(reqwest::Error),
+    Connection(Box<dyn Error + Send + Sync>),
+}
 
 impl HttpError {
-    /// The cause; the outermost error only states that a request failed.
+    pub(crate) fn of_connection(error: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
+        Self(Cause::Connection(error.into()))
+    }
+
     fn inner(&self) -> &(dyn Error + 'static) {
-        self.0.source().unwrap_or(&self.0)
+        match &self.0 {
+            // The outermost error only states that a request failed.
+            Cause::Client(error) => error.source().unwrap_or(error),
+            Cause::Connection(error) => &**error,
+        }
     }
 }
 
 impl From<reqwest::Error> for HttpError {
     fn from(error: reqwest::Error) -> Self {
-        Self(error.without_url())
+        Self(Cause::Client(error.without_url()))
     }
 }
 

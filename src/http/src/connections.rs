@@ -1,0 +1,190 @@
+//! Kept connections for senders of many requests.
+//!
+//! The client passes each request through layers, a shared pool, and a task for its connection.
+//! Here the future of the request drives the connection itself, which takes half the CPU time.
+//! Only plain HTTP to the local network goes this way; TLS, proxies and host names need the client.
+
+#[cfg(test)]
+mod tests;
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    future::poll_fn,
+    io,
+    net::SocketAddr,
+    pin::{Pin, pin},
+    sync::{Mutex, MutexGuard, PoisonError},
+    task::{Context, Waker},
+    time::{Duration, Instant},
+};
+
+use bytes::Bytes;
+use http_body_util::Full;
+use hyper::{
+    Response,
+    client::conn::http1::{self, SendRequest},
+    header::{ACCEPT, ACCEPT_ENCODING, HOST, HeaderValue, RANGE},
+};
+use hyper_util::rt::TokioIo;
+use reqwest::{Request, Url};
+use thiserror::Error;
+use tokio::{net::TcpStream, time::timeout};
+use url::{Host, Position};
+
+use crate::{BodyError, HttpError, body, client::CONNECTED_WITHIN};
+
+/// How long an unused connection is kept, as in the client. A firewall may have forgotten an older one.
+const IDLE_MAX: Duration = Duration::from_secs(90);
+
+/// Open connections without a request, by address, the last used one last.
+#[derive(Default)]
+pub struct Connections(Mutex<BTreeMap<SocketAddr, VecDeque<Box<Connection>>>>);
+
+/// A request without a complete response.
+#[derive(Debug, Error)]
+pub enum SendError {
+    /// No response has begun.
+    #[error(transparent)]
+    Http(#[from] HttpError),
+    /// Its body cannot be read.
+    #[error(transparent)]
+    Body(#[from] BodyError),
+}
+
+struct Connection {
+    sender: SendRequest<Full<Bytes>>,
+    /// Reads and writes the socket; `None` when that is closed.
+    driver: Option<http1::Connection<TokioIo<TcpStream>, Full<Bytes>>>,
+    used: Instant,
+}
+
+#[derive(Debug, Error)]
+#[error("cannot connect")]
+struct ConnectError(#[source] io::Error);
+
+impl Connections {
+    /// The address of `url`, if its requests need neither TLS, a proxy nor a name server.
+    pub fn address_of(url: &Url) -> Option<SocketAddr> {
+        let ip = match url.host()? {
+            Host::Ipv4(ip) if ip.is_loopback() || ip.is_private() => ip.into(),
+            Host::Ipv6(ip) if ip.is_loopback() => ip.into(),
+            _ => return None,
+        };
+        (url.scheme() == "http").then(|| SocketAddr::new(ip, url.port().unwrap_or(80)))
+    }
+
+    /// Sends `request` to `address`, and reads up to `bytes_max` bytes of body. No redirect is followed.
+    ///
+    /// # Cancel safety
+    /// Dropping the future closes the connection, so that no later request gets its response.
+    pub async fn send(
+        &self,
+        address: SocketAddr,
+        request: &Request,
+        bytes_max: usize,
+    ) -> Result<Response<Vec<u8>>, SendError> {
+        loop {
+            let kept = self.take(address);
+            let is_kept = kept.is_some();
+            let mut connection = match kept {
+                Some(connection) => connection,
+                None => Connection::open(address).await?,
+            };
+            let sent = connection.sender.try_send_request(wire_form(request)?);
+            let (head, body) = match connection.drive(sent).await {
+                Ok(response) => response.into_parts(),
+                // The node closed it before a byte was written, so nothing is sent twice.
+                Err(error) if is_kept && error.message().is_some() => continue,
+                Err(error) => return Err(HttpError::of_connection(error.into_error()).into()),
+            };
+            let body = body::incoming(&head.headers, body, bytes_max);
+            let body = connection.drive(body).await?;
+            self.keep(address, connection);
+            return Ok(Response::from_parts(head, body));
+        }
+    }
+
+    fn take(&self, address: SocketAddr) -> Option<Box<Connection>> {
+        loop {
+            let mut connection = self.idle().get_mut(&address)?.pop_back()?;
+            // This notices that the node has closed it.
+            connection.poll(&mut Context::from_waker(Waker::noop()));
+            if connection.sender.is_ready() && connection.used.elapsed() < IDLE_MAX {
+                return Some(connection);
+            }
+        }
+    }
+
+    fn keep(&self, address: SocketAddr, mut connection: Box<Connection>) {
+        let (now, mut idle) = (Instant::now(), self.idle());
+        if !idle.contains_key(&address) {
+            // A node may get a new address at each start.
+            idle.retain(|_, kept| kept.back().is_some_and(|it| now - it.used < IDLE_MAX));
+        }
+        let kept = idle.entry(address).or_default();
+        kept.pop_front_if(|oldest| now - oldest.used >= IDLE_MAX);
+        connection.used = now;
+        kept.push_back(connection);
+    }
+
+    fn idle(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, VecDeque<Box<Connection>>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Connection {
+    async fn open(address: SocketAddr) -> Result<Box<Self>, HttpError> {
+        let connected = async {
+            let stream = timeout(CONNECTED_WITHIN, TcpStream::connect(address)).await??;
+            stream.set_nodelay(true).map(|()| stream)
+        };
+        let stream = connected.await;
+        let stream = stream.map_err(|error| HttpError::of_connection(ConnectError(error)))?;
+        let parts = http1::handshake(TokioIo::new(stream)).await;
+        let (sender, driver) = parts.map_err(HttpError::of_connection)?;
+        Ok(Box::new(Self {
+            sender,
+            driver: Some(driver),
+            used: Instant::now(),
+        }))
+    }
+
+    /// Reads and writes the socket until `work` ends.
+    async fn drive<T>(&mut self, work: impl Future<Output = T>) -> T {
+        let mut work = pin!(work);
+        let driven = poll_fn(|context| {
+            self.poll(context);
+            work.as_mut().poll(context)
+        });
+        driven.await
+    }
+
+    /// An error of the driver reaches the request or its body.
+    fn poll(&mut self, context: &mut Context<'_>) {
+        self.driver
+            .take_if(|driver| Pin::new(driver).poll(context).is_ready());
+    }
+}
+
+/// `request` with the headers that the client would add.
+fn wire_form(request: &Request) -> Result<hyper::Request<Full<Bytes>>, HttpError> {
+    let url = request.url();
+    let body = request.body().and_then(reqwest::Body::as_bytes);
+    let body = Bytes::copy_from_slice(body.unwrap_or_default());
+    let mut wire = hyper::Request::new(Full::new(body));
+    *wire.method_mut() = request.method().clone();
+    let target = url[Position::BeforePath..Position::AfterQuery].parse();
+    *wire.uri_mut() = target.map_err(HttpError::of_connection)?;
+    let host = HeaderValue::from_str(&url[Position::BeforeHost..Position::AfterPort]);
+    let host = host.map_err(HttpError::of_connection)?;
+    let headers = wire.headers_mut();
+    headers.clone_from(request.headers());
+    headers.entry(HOST).or_insert(host);
+    let any = const { HeaderValue::from_static("*/*") };
+    headers.entry(ACCEPT).or_insert(any);
+    if !headers.contains_key(RANGE) {
+        let gzip = const { HeaderValue::from_static("gzip") };
+        headers.entry(ACCEPT_ENCODING).or_insert(gzip);
+    }
+    Ok(wire)
+}
