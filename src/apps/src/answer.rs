@@ -140,6 +140,12 @@ impl Received {
         }
     }
 
+    /// Whether it is a success that `request` would accept, as far as that shows without building its value.
+    pub(crate) fn is_plain_success(&self, request: &Request) -> bool {
+        let is_broken = || self.is_declared_json && is_broken_json(self.body());
+        self.answer.is_success && self.problem.is_none() && request.filter.is_none() && !is_broken()
+    }
+
     /// Parses or filters the text. An error status is an answer even if that fails.
     pub(crate) async fn read(
         self,

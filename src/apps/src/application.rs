@@ -47,6 +47,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 pub struct FileApp {
     file: Opaque<Arc<AppFile>>,
     http: Opaque<Client>,
+    has_custom_http: bool,
     /// The folder with the logs of the nodes, once there is a cluster.
     logs: Option<PathBuf>,
     /// The access to the ports of managed nodes.
@@ -78,6 +79,7 @@ impl FileApp {
             cluster: ClusterState::new(&file, Vec::new()),
             file,
             http: Opaque::new(node_http::client()),
+            has_custom_http: false,
             logs: None,
             access: PortAccess::Proxy,
             values: Variables::new(),
@@ -87,8 +89,11 @@ impl FileApp {
     /// Replaces the HTTP client, for example by one with other certificates.
     #[must_use]
     pub fn with_http(self, http: Client) -> Self {
-        let http = Opaque::new(http);
-        Self { http, ..self }
+        Self {
+            http: Opaque::new(http),
+            has_custom_http: true,
+            ..self
+        }
     }
 
     /// The application file.
@@ -142,7 +147,9 @@ impl FileApp {
     pub fn client(&self, node: &NodeHandle) -> NodeClient {
         let cluster = node.context.get();
         let cluster = cluster.unwrap_or_else(|| Arc::clone(&self.cluster));
-        NodeClient::new(&self.file, cluster, &self.http, node)
+        let mut client = NodeClient::new(&self.file, cluster, &self.http, node);
+        client.has_custom_http = self.has_custom_http;
+        client
     }
 
     /// The file of the kind of a managed node.

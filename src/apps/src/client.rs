@@ -1,36 +1,36 @@
 //! Sends HTTP requests to one node, and runs local commands against it.
 
 mod command;
+mod http;
+mod repeated;
 mod shown;
 #[cfg(test)]
 mod tests;
 
 use std::{
-    sync::{Arc, LazyLock},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use futures::future::BoxFuture;
-use node_http::RateLimit;
+use node_http::{Connections, RateLimit};
 use opaque::Opaque;
-use reqwest::{
-    Client, Method, RequestBuilder,
-    header::{CONTENT_LENGTH, CONTENT_TYPE},
-};
+use reqwest::Client;
 use thiserror::Error;
 use tokio::time::timeout;
-use trellis_domain::{Credential, NodeHandle};
-use url::Url;
+use trellis_domain::NodeHandle;
+
+pub use repeated::{RepeatedRequest, Unread};
 
 use crate::answer::Answer;
 use crate::{
     AppFile, KeyConnection,
-    answer::{BYTES_MAX, Received},
+    answer::Received,
     cluster::ClusterState,
     data,
     escape::{self, Escape},
     file::LEADER,
-    request::{HTTP, METRICS, Request, RequestKind},
+    request::{Request, RequestKind},
     template::{self, Variables},
     tls::TlsSource,
 };
@@ -107,6 +107,13 @@ pub enum RequestError {
     TimedOut(Duration),
 }
 
+/// A request or command whose templates are rendered for one node.
+enum Rendered {
+    Http(Box<reqwest::Request>),
+    /// With its input.
+    Command(String, Option<String>),
+}
+
 /// The client of one node.
 #[derive(Clone)]
 pub struct NodeClient {
@@ -115,6 +122,8 @@ pub struct NodeClient {
     pub(crate) file: Opaque<Arc<AppFile>>,
     cluster: Arc<ClusterState>,
     http: Opaque<Client>,
+    /// Whether the user has given `http`, whose settings must then apply to each request.
+    pub(crate) has_custom_http: bool,
     pub(crate) connection: Option<KeyConnection>,
     /// Notes the pauses that the node asks for.
     pub(crate) rate_limit: Option<Arc<RateLimit>>,
@@ -136,6 +145,7 @@ impl NodeClient {
             node: node.clone(),
             file: Opaque::new(Arc::clone(file.of_kind(node.kind.as_ref()))),
             cluster,
+            has_custom_http: false,
             connection: None,
             rate_limit: None,
         }
@@ -219,98 +229,56 @@ impl NodeClient {
         variables: &Variables,
         within: Duration,
     ) -> Result<Received, RequestError> {
-        let within = request.answer_within.unwrap_or(within);
-        // Boxed, because the future is large: callers would copy it, and the compiler would check it again for each.
-        let answer: BoxFuture<_> = Box::pin(self.send_without_deadline(request, variables));
-        let answer = timeout(within, answer);
-        answer.await.map_err(|_| RequestError::TimedOut(within))?
+        let rendered = self.render(request, variables)?;
+        let connections = self.connection.as_ref().map(|it| &*it.http);
+        self.send_rendered(request, &rendered, connections, within)
+            .await
     }
 
-    async fn send_without_deadline(
-        &self,
-        request: &Request,
-        variables: &Variables,
-    ) -> Result<Received, RequestError> {
-        // Most requests have no template, and a workload sends thousands a second.
-        let all = LazyLock::new(|| self.variables(variables));
+    fn render(&self, request: &Request, variables: &Variables) -> Result<Rendered, RequestError> {
+        // Most requests have no template, and clients send thousands a second.
+        let all = OnceLock::new();
         let render = |text: &str, escape: Escape| {
             let escape = escaping(request, escape);
             if let Some(text) = escape.insert_operands(text, variables) {
                 return Ok(text);
             }
             escape
-                .render(text, &all)
+                .render(text, all.get_or_init(|| self.variables(variables)))
                 .map_err(|error| RequestError::Template {
                     request: request.text().to_owned(),
                     problem: template::explain(&error),
                 })
         };
-        match &request.kind {
-            RequestKind::Command(command) => {
-                let input = request.input.as_ref().map(|it| render(it, Escape::Nothing));
-                let input = input.transpose()?.map(|it| data::fill_text(&it));
-                let command = render(command, Escape::Argument)?;
-                command::run(&command, input, &self.file.folder).await
-            }
-            RequestKind::Http {
-                method,
-                port,
-                path,
-                headers,
-                body,
-            } => {
-                let port = if request.finds_metrics_port {
-                    self.metrics_port()
-                } else {
-                    port
-                };
-                let path = data::fill_path(&render(path, Escape::Url)?);
-                let url = self.url(port, &path.map_err(RequestError::InvalidPath)?)?;
-                let mut builder = self.http.request(method.clone(), url);
-                for (name, value) in headers {
-                    builder =
-                        builder.header(name, data::fill_text(&render(value, Escape::Nothing)?));
-                }
-                builder = match &self.node.credential {
-                    None => builder,
-                    Some(Credential::Basic { user, password }) => {
-                        builder.basic_auth(user, Some(password.expose()))
-                    }
-                    Some(Credential::Bearer(token)) => builder.bearer_auth(token.expose()),
-                };
-                let has = |header: &str| headers.keys().any(|it| it.eq_ignore_ascii_case(header));
-                let body = body
-                    .as_ref()
-                    .map(|it| render(it, Escape::of_body(it, headers)));
-                let body = body.transpose()?.map(|it| data::fill_body(it, headers));
-                // Strict servers refuse these methods without a length (RFC 9110, 8.6).
-                let expects_body = matches!(*method, Method::POST | Method::PUT | Method::PATCH);
-                let is_empty = body.as_ref().is_none_or(String::is_empty);
-                if expects_body && is_empty && !has("content-length") {
-                    builder = builder.header(CONTENT_LENGTH, 0);
-                }
-                if let Some(body) = body {
-                    if !has("content-type") {
-                        builder = builder.header(CONTENT_TYPE, "application/json");
-                    }
-                    builder = builder.body(body);
-                }
-                let rate_limit = self.rate_limit.as_deref();
-                let received = fetch(builder, request.follows_redirects, rate_limit).await?;
-                if request.rpc.is_some() {
-                    received.unwrap_rpc()
-                } else {
-                    Ok(received)
-                }
-            }
-        }
+        let RequestKind::Command(command) = &request.kind else {
+            return Ok(Rendered::Http(self.http_request(request, &render)?.into()));
+        };
+        let input = request.input.as_ref().map(|it| render(it, Escape::Nothing));
+        let input = input.transpose()?.map(|it| data::fill_text(&it));
+        Ok(Rendered::Command(render(command, Escape::Argument)?, input))
     }
 
-    /// An external node may be known by its port `http` alone.
-    fn metrics_port(&self) -> &'static str {
-        match self.node.endpoint(METRICS) {
-            Some(port) if port.url().expose().scheme() != "udp" => METRICS,
-            _ => HTTP,
+    async fn send_rendered(
+        &self,
+        request: &Request,
+        rendered: &Rendered,
+        connections: Option<&Connections>,
+        within: Duration,
+    ) -> Result<Received, RequestError> {
+        let within = request.answer_within.unwrap_or(within);
+        // Boxed, because the futures are large: callers would copy them, and the compiler would check them again for each.
+        let answer: BoxFuture<_> = match rendered {
+            Rendered::Http(http) => Box::pin(self.fetch(request, http, connections)),
+            Rendered::Command(command, input) => {
+                Box::pin(command::run(command, input.clone(), &self.file.folder))
+            }
+        };
+        let answer = timeout(within, answer).await;
+        let received = answer.map_err(|_| RequestError::TimedOut(within))??;
+        if request.rpc.is_some() {
+            received.unwrap_rpc()
+        } else {
+            Ok(received)
         }
     }
 
@@ -323,24 +291,6 @@ impl NodeClient {
         variables.extend(more.clone());
         variables
     }
-
-    fn url(&self, port: &str, path: &str) -> Result<Url, RequestError> {
-        let Some(endpoint) = self.node.endpoint(port) else {
-            let known = self.node.endpoints.iter();
-            let known: Vec<&str> = known.map(|endpoint| endpoint.name().as_str()).collect();
-            return Err(RequestError::UnknownPort {
-                port: port.to_owned(),
-                known: known.join(", "),
-            });
-        };
-        let url = endpoint.url().at(path).expose();
-        if url.scheme().starts_with("http") {
-            return Ok(url);
-        }
-        // A feature may send HTTP to a port that the file does not use for HTTP.
-        let url = Url::parse(&format!("http://{}{path}", endpoint.address()));
-        url.map_err(|_| RequestError::InvalidPath(path.to_owned()))
-    }
 }
 
 fn escaping(request: &Request, escape: Escape) -> Escape {
@@ -349,34 +299,4 @@ fn escaping(request: &Request, escape: Escape) -> Escape {
     } else {
         Escape::Nothing
     }
-}
-
-async fn fetch(
-    builder: RequestBuilder,
-    follows_redirects: bool,
-    rate_limit: Option<&RateLimit>,
-) -> Result<Received, RequestError> {
-    let failed = |error: reqwest::Error| RequestError::Http(error.into());
-    let (client, request) = builder.build_split();
-    let request = request.map_err(failed)?;
-    let url = request.url().clone();
-    let response = if follows_redirects {
-        client.execute(request).await
-    } else {
-        node_http::without_redirects(client.execute(request)).await
-    };
-    let response = response.map_err(failed)?;
-    let (status, was_redirected) = (response.status(), *response.url() != url);
-    if let Some(rate_limit) = rate_limit {
-        rate_limit.record(status, response.headers());
-    }
-    let content_type = response.headers().get(CONTENT_TYPE).cloned();
-    let content_type = content_type.as_ref().and_then(|it| it.to_str().ok());
-    let body = node_http::body(response, BYTES_MAX).await?;
-    Ok(Received::of_response(
-        status,
-        content_type.unwrap_or_default(),
-        &body,
-        was_redirected,
-    ))
 }

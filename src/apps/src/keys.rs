@@ -1,7 +1,8 @@
 //! Writes and reads of keys, by the `[client]` table of an application file.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
+use node_http::Connections;
 use serde_json::{Value, json};
 use thiserror::Error;
 use tokio::time::timeout;
@@ -42,6 +43,7 @@ pub(crate) struct KeyRequests {
 #[derive(Clone, Default)]
 pub struct KeyConnection {
     drivers: Drivers,
+    pub(crate) http: Arc<Connections>,
     is_patient: bool,
 }
 

@@ -41,6 +41,8 @@ pub use application::{FileApp, nodes_variable};
 pub use chain::{ChainBlock, ChainClient, ChainError, ChainTable};
 pub use claim::{Claim, Comparison};
 pub use client::{NodeClient, RequestError};
+#[doc(hidden)]
+pub use client::{RepeatedRequest, Unread};
 pub use condition::Condition;
 pub use file::{AppFile, BindingKey};
 pub use json::{json_text, parse_json, shown};

@@ -4,7 +4,10 @@ use std::path::Path;
 
 use axum::{
     Json, Router,
-    http::{HeaderMap, StatusCode, Uri, header::LOCATION},
+    http::{
+        HeaderMap, StatusCode, Uri,
+        header::{CONTENT_TYPE, LOCATION},
+    },
     routing::any,
 };
 use serde_json::{Value, json};
@@ -106,6 +109,59 @@ async fn a_redirect_is_followed_unless_it_is_expected() {
             .unwrap();
         assert_eq!((sent.0.status, sent.1), (expected, was_redirected));
     }
+}
+
+async fn repeat(node: &NodeClient, request: Request) -> Result<Answer, String> {
+    let request = RepeatedRequest::new(node.clone(), request.into(), Arc::default());
+    drop(request.send(WITHIN).await);
+    let answer = async { request.send(WITHIN).await?.read(WITHIN).await };
+    answer.await.map_err(|error| readable::in_one_line(&error))
+}
+
+#[tokio::test]
+async fn a_repeated_request_is_rendered_and_redirected_like_any_other() {
+    let to = |place| any(async move || (StatusCode::TEMPORARY_REDIRECT, [(LOCATION, place)]));
+    let router = echo().route("/a", to("/b"));
+    let node = node([("http", router.route("/away", to("http://127.0.0.1:1/")))]).await;
+    for (text, expected) in [
+        ("PUT /{{ node.name }}", 200),
+        ("PUT /a", 200),
+        ("PUT /a", 307),
+        ("PUT /away", 200),
+    ] {
+        let request = Request::parse(text).unwrap().with_body("{{ node.name }}");
+        let request = request.expecting(expected);
+        let once = send(&node, &request).await.unwrap();
+        let again = repeat(&node, request).await.unwrap();
+        assert_eq!((again.status, again.text), (once.status, once.text));
+    }
+}
+
+#[tokio::test]
+async fn a_repeated_success_is_parsed_only_for_a_filter_but_must_not_be_broken() {
+    for (body, text, expected) in [
+        ("[1]", "GET /", Ok(json!(null))),
+        ("[1]", "GET / | length", Ok(json!(1))),
+        ("[1", "GET /", Err("not valid JSON")),
+        ("[1]", "rpc height", Err("not an answer of JSON-RPC")),
+    ] {
+        let node = node([("http", answering(200, "application/json", body))]).await;
+        let answer = repeat(&node, Request::parse(text).unwrap()).await;
+        match expected {
+            Ok(value) => assert_eq!(answer.unwrap().value, value),
+            Err(part) => assert!(answer.unwrap_err().contains(part), "{text}"),
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_custom_client_sends_repeated_requests_too() {
+    let note = [("note".parse().unwrap(), "custom".parse().unwrap())];
+    let http = node_http::builder().default_headers(note.into_iter().collect());
+    let app = FileApp::without_file("app".parse().unwrap()).with_http(http.build().unwrap());
+    let node = app.client(node([("http", echo())]).await.node());
+    let answer = repeat(&node, Request::parse("GET /").unwrap()).await;
+    assert!(answer.unwrap().text.contains("custom"));
 }
 
 #[tokio::test]
