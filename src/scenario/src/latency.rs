@@ -1,6 +1,8 @@
 //! The bookkeeping of requests: each is entered when it is due, with its node, and completed when it ends.
 
+mod entry;
 mod expectation;
+mod lag;
 mod summary;
 mod tally;
 #[cfg(test)]
@@ -18,11 +20,14 @@ use tokio::{
 };
 use trellis_domain::NodeName;
 
+pub(crate) use entry::{Entry, Pace};
 pub use expectation::Latency;
+pub(crate) use lag::{REMEDY, missed_rate};
 pub use summary::RequestSummary;
 
 use crate::share::Share;
-use summary::{LATENCY_MAX, Measured};
+use lag::{Lag, Timing};
+use summary::{LATENCY_MAX, Lateness, Measured, Recent};
 use tally::{NodeTally, Outcome, Tally};
 
 /// How often measurements are recorded.
@@ -41,16 +46,39 @@ struct State {
     all: Measured,
     /// Since the last record.
     recent: Measured,
+    recent_lateness: Lateness,
     recorded: Instant,
-    nodes: Vec<(NodeName, Measured)>,
+    nodes: Vec<Node>,
     indices: HashMap<NodeName, NodeIndex>,
     /// The requests that wait for their answers, and the indices of the empty slots.
     slots: Vec<Option<Waiting>>,
     free: Vec<usize>,
     unsent: u64,
+    /// The requests that the harness was too late for.
+    skipped: u64,
+    /// The rate of all senders together.
+    per_second: u64,
+    lag: Lag,
     first_due: Option<Instant>,
     last_error: Option<String>,
     required: Share,
+}
+
+/// The requests of one node, with the bounds of their latencies.
+#[derive(Debug)]
+struct Node {
+    name: NodeName,
+    at_most: Measured,
+    at_least: Measured,
+}
+
+/// How a request has ended.
+#[derive(Debug, Clone, Copy)]
+enum End {
+    Answered(Timing),
+    Failed,
+    /// A stall of the harness has used up its time.
+    Skipped,
 }
 
 #[derive(Debug)]
@@ -65,25 +93,21 @@ struct Waiting {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct NodeIndex(usize);
 
-/// A request that waits for its answer. Dropping it makes it a failed one.
-#[derive(Debug)]
-pub(crate) struct Entry {
-    latencies: Latencies,
-    /// `None` when the request has ended.
-    slot: Option<usize>,
-}
-
 impl Default for State {
     fn default() -> Self {
         Self {
             all: Measured::new(),
             recent: Measured::new(),
+            recent_lateness: Lateness::default(),
             recorded: Instant::now(),
             nodes: Vec::new(),
             indices: HashMap::new(),
             slots: Vec::new(),
             free: Vec::new(),
             unsent: 0,
+            skipped: 0,
+            per_second: 0,
+            lag: Lag::default(),
             first_due: None,
             last_error: None,
             required: Share::HALF,
@@ -120,7 +144,11 @@ impl Latencies {
         let mut state = self.state();
         let State { nodes, indices, .. } = &mut *state;
         *indices.entry(node.clone()).or_insert_with(|| {
-            nodes.push((node.clone(), Measured::new()));
+            nodes.push(Node {
+                name: node.clone(),
+                at_most: Measured::new(),
+                at_least: Measured::new(),
+            });
             NodeIndex(nodes.len() - 1)
         })
     }
@@ -135,10 +163,7 @@ impl Latencies {
         });
         let tallies = Vec::new();
         state.slots[slot] = Some(Waiting { node, due, tallies });
-        Entry {
-            latencies: self.clone(),
-            slot: Some(slot),
-        }
+        Entry::new(self.clone(), slot, due)
     }
 
     /// Enters `count` requests that were due from `due` on, and that cannot be sent.
@@ -151,8 +176,15 @@ impl Latencies {
         state.last_error = Some(reason);
     }
 
+    /// Enters `count` requests that were due from `due` on, and that the harness is too late for.
+    pub(crate) fn enter_skipped(&self, count: u64, due: Instant) {
+        let mut state = self.state();
+        state.first_due.get_or_insert(due);
+        state.skip(count);
+    }
+
     /// The requests since the last call that returned some; none if that is less than a second ago.
-    pub(crate) fn take_recent(&self) -> Option<RequestSummary> {
+    pub(crate) fn take_recent(&self) -> Option<Recent> {
         let mut state = self.state();
         if state.recorded.elapsed() < RECORD_EVERY {
             return None;
@@ -160,7 +192,10 @@ impl Latencies {
         // In whole seconds, so that the windows do not drift.
         let seconds = state.recorded.elapsed().as_secs();
         state.recorded += Duration::from_secs(seconds);
-        Some(std::mem::replace(&mut state.recent, Measured::new()).summary())
+        Some(Recent {
+            summary: std::mem::replace(&mut state.recent, Measured::new()).summary(),
+            lateness: std::mem::take(&mut state.recent_lateness),
+        })
     }
 
     /// The share of its requests that each workload must get answered: half, or the lowest that an expectation has stated.
@@ -178,12 +213,21 @@ impl Latencies {
     /// Later requests are left out: those of a node that hangs would be undecided, and the answers of the others would dilute them.
     async fn tally(&self, share: Share, within: Duration) -> Tally {
         let (mut tally, mut outcomes) = self.begin_tally(within);
-        let deadline = Instant::now() + within.min(LATENCY_MAX);
-        while !tally.decides(share)
-            && let Ok(Some(outcome)) = timeout_at(deadline, outcomes.recv()).await
-        {
-            tally.complete(outcome);
+        let (begun, oldest) = (Instant::now(), tally.oldest_undecided);
+        // A request that still waits then is late, whatever the harness has added.
+        let deadline = || {
+            let excuse = self.state().lag.excuse(oldest, Instant::now());
+            begun + within.min(LATENCY_MAX) + excuse
+        };
+        let mut until = deadline();
+        while !tally.decides(share) {
+            match timeout_at(until, outcomes.recv()).await {
+                Ok(Some(outcome)) => tally.complete(outcome),
+                Err(_) if deadline() > until => until = deadline(),
+                _ => break,
+            }
         }
+        tally.longest_stall = self.state().lag.longest(Instant::now());
         tally
     }
 
@@ -198,63 +242,61 @@ impl Latencies {
 }
 
 impl State {
-    /// The requests that can still be answered in time send their outcomes to `outcomes`.
+    /// The requests that are not proven to be late send their outcomes to `outcomes`.
     fn tally(&mut self, within: Duration, outcomes: Option<&UnboundedSender<Outcome>>) -> Tally {
         let now = Instant::now();
-        let nodes = self.nodes.iter();
-        let nodes = nodes.map(|(name, measured)| NodeTally::new(name, measured, within));
+        let nodes = self.nodes.iter().map(|node| NodeTally::new(node, within));
         let mut tally = Tally {
             within,
             nodes: nodes.collect(),
             unsent: self.unsent,
+            skipped: self.skipped,
             undecided: 0,
+            oldest_undecided: now,
             duration: now - self.first_due.unwrap_or(now),
+            per_second: self.per_second,
+            longest_stall: Duration::ZERO,
         };
         for waiting in self.slots.iter_mut().flatten() {
             tally.nodes[waiting.node.0].waiting += 1;
-            if now - waiting.due <= within {
+            if now - waiting.due <= within.saturating_add(self.lag.excuse(waiting.due, now)) {
                 tally.undecided += 1;
+                tally.oldest_undecided = tally.oldest_undecided.min(waiting.due);
                 waiting.tallies.extend(outcomes.cloned());
             }
         }
         tally
     }
 
-    fn complete(&mut self, slot: usize, result: Result<(), String>) {
+    fn skip(&mut self, count: u64) {
+        self.skipped += count;
+        self.recent_lateness.skipped += count;
+    }
+
+    fn complete(&mut self, slot: usize, end: End) {
         let waiting = self.slots[slot].take();
-        let Waiting { node, due, tallies } = waiting.expect("its entry holds the slot");
+        let Waiting { node, tallies, .. } = waiting.expect("its entry holds the slot");
         self.free.push(slot);
-        let latency = result.is_ok().then(|| due.elapsed());
-        for measured in [&mut self.all, &mut self.recent, &mut self.nodes[node.0].1] {
-            match latency {
-                Some(latency) => measured.answer(latency),
-                None => measured.fail(1),
+        let Node {
+            at_most, at_least, ..
+        } = &mut self.nodes[node.0];
+        match end {
+            End::Answered(timing) => {
+                self.all.answer(timing.latency);
+                self.recent.answer(timing.latency);
+                at_most.answer(timing.at_most);
+                at_least.answer(timing.at_least);
             }
-        }
-        if let Err(error) = result {
-            self.last_error = Some(error);
+            End::Failed => {
+                for measured in [&mut self.all, &mut self.recent, at_most] {
+                    measured.fail(1);
+                }
+            }
+            End::Skipped => self.skip(1),
         }
         for tally in tallies {
             // A tally that is decided listens no more.
-            let _ = tally.send(Outcome { node, latency });
-        }
-    }
-}
-
-impl Entry {
-    /// Completes the request: it was answered with a success now, or has failed.
-    pub(crate) fn complete(mut self, result: Result<(), String>) {
-        if let Some(slot) = self.slot.take() {
-            self.latencies.state().complete(slot, result);
-        }
-    }
-}
-
-impl Drop for Entry {
-    fn drop(&mut self) {
-        if let Some(slot) = self.slot {
-            let error = "the workload ended before the answer".to_owned();
-            self.latencies.state().complete(slot, Err(error));
+            let _ = tally.send(Outcome { node, end });
         }
     }
 }

@@ -10,6 +10,7 @@ mod reads;
 mod requests;
 mod schedule;
 mod sender;
+mod thread;
 mod transfers;
 mod writes;
 

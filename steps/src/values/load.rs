@@ -84,7 +84,7 @@ fn checked_rate(rate: Count) -> Result<u32, String> {
     rate.ok_or_else(|| "expected at least 1 request a second".to_owned())
 }
 
-/// Sends the request to all running nodes in turn until the scenario ends, whether or not earlier ones were answered. The step itself waits for the first success, for 10 seconds at most. The scenario fails in the end if more than half of the requests failed or could not be sent, unless `the slowest of` states a lower share. Failures on any node do not count while one is stopped, paused or starting, or while a link is cut; a delay, loss or rate limit excuses none. For example `I keep sending GET /health 20 times a second`.
+/// Sends the request to all running nodes in turn until the scenario ends, whether or not earlier ones were answered. The step itself waits for the first success, for 10 seconds at most. The scenario fails in the end if more than half of the requests failed or could not be sent, unless `the slowest of` states a lower share, or if Trellis could not keep the rate. Failures on any node do not count while one is stopped, paused or starting, or while a link is cut; a delay, loss or rate limit excuses none. For example `I keep sending GET /health 20 times a second`.
 #[when(expr = "I keep sending {request} {count} times a second")]
 async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Count) -> StepResult {
     let load = world.load()?;
@@ -137,7 +137,7 @@ async fn runs_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
     Ok(())
 }
 
-/// Evaluates all requests of `I keep sending` that are due by now. Latency counts from the time at which a request was due. One that failed, could not be sent or is overdue counts as too slow; one that can still be in time is awaited if the result depends on it. Every running node must have had a request. A failure names the slow nodes. For example `the slowest of 99.9 % of answers took less than 200 ms`.
+/// Evaluates all requests of `I keep sending` that are due by now. One that failed, could not be sent or is overdue counts as too slow; one that can still be in time is awaited if the result depends on it. Every running node must have had a request. A failure names the slow nodes, or Trellis if its own lateness leaves the result unknown. For example `the slowest of 99.9 % of answers took less than 200 ms`.
 #[then(expr = "the slowest of {percent} of answers took less than {duration}")]
 async fn slowest(world: &mut TrellisWorld, percent: Percent, within: Within) -> Verdict {
     let load = world.load()?;

@@ -4,12 +4,14 @@ use std::{
     fmt::Write as _,
     sync::Arc,
     sync::atomic::{AtomicU64, Ordering},
+    thread,
+    time::Duration,
 };
 
 use axum::{Router, extract::Path, http::StatusCode, routing::any};
 use serde_json::Value;
 use test_support::trellis_command::{Printed, TrellisCommand};
-use tokio::{net::TcpListener, runtime::Runtime};
+use tokio::{net::TcpListener, runtime::Runtime, sync::Notify, time};
 
 const APP: &str = r#"
 program = "sleep"
@@ -30,6 +32,8 @@ enum Node {
     Hangs,
     /// Fails 2 of 3.
     Flaky,
+    /// Takes a second for each.
+    Slow,
 }
 
 impl Node {
@@ -39,6 +43,10 @@ impl Node {
             Self::Breaks if number >= 2 => StatusCode::INTERNAL_SERVER_ERROR,
             Self::WarmsUp if number < 10 => StatusCode::SERVICE_UNAVAILABLE,
             Self::Flaky if !number.is_multiple_of(3) => StatusCode::TOO_MANY_REQUESTS,
+            Self::Slow => {
+                time::sleep(Duration::from_secs(1)).await;
+                StatusCode::OK
+            }
             _ => StatusCode::OK,
         }
     }
@@ -48,17 +56,24 @@ impl Node {
 struct Project {
     trellis: TrellisCommand,
     urls: Vec<(String, String)>,
-    _servers: Runtime,
+    servers: Runtime,
+    /// Notified by each request.
+    requested: Arc<Notify>,
 }
 
 impl Project {
     fn of(nodes: &[Node]) -> Self {
         let servers = Runtime::new().unwrap();
+        let requested = Arc::new(Notify::new());
         let serve = |(number, &node): (usize, &Node)| {
             let listener = servers.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
             let url = format!("http://{}", listener.local_addr().unwrap());
             let count = Arc::new(AtomicU64::new(0));
-            let work = any(move || node.answer(count.fetch_add(1, Ordering::Relaxed)));
+            let requested = Arc::clone(&requested);
+            let work = any(move || {
+                requested.notify_one();
+                node.answer(count.fetch_add(1, Ordering::Relaxed))
+            });
             let routes = Router::new()
                 .route("/work", work.clone())
                 .route("/work/{key}", work)
@@ -72,22 +87,27 @@ impl Project {
         Self {
             trellis,
             urls,
-            _servers: servers,
+            servers,
+            requested,
         }
     }
 
-    fn run(&self, tables: &str, options: &[&str]) -> Printed {
+    fn write_file(&self, tables: &str) {
         let mut text = format!("app = 'apps/mock.toml'\nrun_for = '2s'\n{tables}\n");
         for (name, url) in &self.urls {
             writeln!(text, "external.{name}.url = '{url}'").unwrap();
         }
         self.trellis.write("load.toml", &text);
+    }
+
+    fn run(&self, tables: &str, options: &[&str]) -> Printed {
+        self.write_file(tables);
         self.trellis
             .call(&[&["run", "load.toml"], options].concat())
     }
 
-    /// Runs `steps` while requests are sent.
-    fn test(&self, steps: &str) -> Printed {
+    /// Writes a feature that runs `steps` while requests are sent.
+    fn write_feature(&self, steps: &str) {
         let mut text = "Given external nodes:\n| node | url |\n".to_owned();
         for (name, url) in &self.urls {
             writeln!(text, "| {name} | {url} |").unwrap();
@@ -95,7 +115,25 @@ impl Project {
         let load = "When the nodes are ready\nAnd I keep sending GET /work 30 times a second";
         self.trellis
             .write_scenario(&format!("{text}{load}\n{steps}"));
+    }
+
+    fn test(&self, steps: &str) -> Printed {
+        self.write_feature(steps);
         self.trellis.call(&["test", "--app", "mock", "-v"])
+    }
+
+    /// Calls the command, and gives it no CPU for `pause` after its first request. Returns the output of its failure.
+    fn starved(&self, pause: Duration, arguments: &[&str]) -> String {
+        let running = self.trellis.start(arguments);
+        let first =
+            async { time::timeout(Duration::from_mins(1), self.requested.notified()).await };
+        self.servers.block_on(first).unwrap();
+        running.signal("STOP");
+        thread::sleep(pause);
+        running.signal("CONT");
+        let (code, printed) = running.wait();
+        assert_eq!(code, Some(1), "{printed}");
+        printed
     }
 }
 
@@ -137,6 +175,52 @@ fn requests_that_wait_are_too_slow_and_name_their_node() {
     let steps = format!("{RUNS}\nThen the slowest of 90 % of answers took less than 3 seconds");
     let printed = Project::of(&[Node::Healthy, Node::Hangs]).test(&steps);
     printed.assert(1, &["N2: ", "still waiting"]);
+}
+
+#[test]
+fn a_starved_harness_names_itself_and_not_the_fast_node() {
+    let steps = "And the cluster runs for 4 seconds\nThen the slowest of 90 % of answers took less than 500 ms";
+    let (rate, unknown) = ("Trellis could not keep the rate", "Trellis fell behind");
+    let run = ["run", "load.toml", "--for", "4s"];
+    let cases: [(_, &[_], &[_]); 3] = [
+        (REQUESTS.to_owned(), &run, &[rate]),
+        (with_latency(90, "500ms"), &run, &[rate, unknown]),
+        (String::new(), &["test", "--app", "mock"], &[rate, unknown]),
+    ];
+    thread::scope(|scope| {
+        for (tables, arguments, expected) in &cases {
+            scope.spawn(|| {
+                let project = Project::of(&[Node::Healthy]);
+                project.write_file(tables);
+                project.write_feature(steps);
+                let printed = project.starved(Duration::from_secs(2), arguments);
+                for part in expected.iter().chain(&["of 30 requests a second"]) {
+                    assert!(printed.contains(part), "{part}: {printed}");
+                }
+                assert!(!printed.contains("answered late"), "{printed}");
+            });
+        }
+    });
+}
+
+#[test]
+fn a_slow_node_is_named_and_not_the_harness() {
+    let printed = Project::of(&[Node::Slow]).run(&with_latency(90, "100ms"), &["--for", "4s"]);
+    printed.assert(1, &["N1: ", "answered late"]);
+    assert!(!printed.out.contains("no node is proven"), "{printed:?}");
+}
+
+#[test]
+fn a_rate_beyond_the_harness_fails_with_the_rate_that_was_reached() {
+    // Each answer passes through a worker process.
+    let load = REQUESTS
+        .replace("/work", "/work | length")
+        .replace("30", "1000000");
+    let printed = Project::of(&[Node::Healthy]).run(&load, &["--for", "1s"]);
+    printed.assert(
+        1,
+        &["could not keep the rate: it sent", "of 1000000 requests"],
+    );
 }
 
 #[test]

@@ -8,6 +8,7 @@ use trellis_domain::Evidence;
 use crate::{Context, Expectation, Latencies, Plan, StepError, StepResult, share::Share};
 
 /// A share of all [`Requests`](crate::Requests) is answered in time. A request that failed, was not sent or is overdue counts as too slow.
+/// One that the harness has delayed proves nothing; if the result depends on those, the failure names the harness.
 ///
 /// A share below half also lowers the share that each workload must get answered.
 #[derive(Debug, Clone, Copy)]
@@ -17,12 +18,12 @@ pub struct Latency {
 }
 
 impl Latency {
-    /// `percent` of the requests are answered `within` this time, counted from when they were due.
+    /// `percent` of the requests are answered `within` this time.
     pub fn of(percent: f64, within: Duration) -> Self {
         Self { percent, within }
     }
 
-    /// Judges all requests that are due by now. Waits, at most as long as the limit, for the answers that the result depends on.
+    /// Judges all requests that are due by now. Waits, at most as long as the limit and the stalls of the harness, for the answers that the result depends on.
     ///
     /// # Errors
     /// A running node without a request, or too few answers in time. The error names the slow nodes.

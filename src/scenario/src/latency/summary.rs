@@ -8,12 +8,12 @@ use serde::Serialize;
 /// The upper bound of a histogram.
 pub(super) const LATENCY_MAX: Duration = Duration::from_mins(10);
 
-/// A summary of requests. Latencies count from the time at which a request was due, so that waiting for a slow node is not left out.
+/// A summary of requests. Latencies count from the time at which a request left, which never depends on earlier answers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct RequestSummary {
     /// How many were answered with a success.
     pub answered: u64,
-    /// How many had another answer or none, or could not be sent.
+    /// How many had another answer or none, or could not be sent. Those for which the harness was too late are left out.
     pub failed: u64,
     /// The median latency in microseconds.
     pub p50_us: u64,
@@ -33,6 +33,23 @@ impl fmt::Display for RequestSummary {
             "{answered} requests answered, {failed} failed; half within {half:.1} ms, 99 % within {most:.1} ms"
         )
     }
+}
+
+/// The requests of one second, for the record of a run.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+pub(crate) struct Recent {
+    #[serde(flatten)]
+    pub(super) summary: RequestSummary,
+    #[serde(flatten)]
+    pub(super) lateness: Lateness,
+}
+
+/// How well the harness has kept its schedule.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+pub(super) struct Lateness {
+    pub(super) skipped: u64,
+    /// The longest time from when a request was due until it left.
+    pub(super) left_late_us: u64,
 }
 
 #[derive(Debug)]
@@ -75,6 +92,6 @@ impl Measured {
     }
 }
 
-fn micros(duration: Duration) -> u64 {
+pub(super) fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.min(LATENCY_MAX).as_micros()).expect("10 minutes fit")
 }

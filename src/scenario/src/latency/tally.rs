@@ -2,9 +2,10 @@
 
 use std::{cmp::Reverse, time::Duration};
 
+use tokio::time::Instant;
 use trellis_domain::{Evidence, NodeName};
 
-use super::{NodeIndex, summary::Measured};
+use super::{End, Node, NodeIndex, REMEDY, missed_rate};
 use crate::{
     StepError, StepResult,
     share::{Share, percent},
@@ -19,62 +20,84 @@ pub(super) struct Tally {
     /// By [`NodeIndex`].
     pub(super) nodes: Vec<NodeTally>,
     pub(super) unsent: u64,
-    /// The waiting requests that could still be answered in time.
+    /// The requests that the harness was too late for.
+    pub(super) skipped: u64,
+    /// The waiting requests that are not proven to be late, and when the first of them was due.
     pub(super) undecided: u64,
+    pub(super) oldest_undecided: Instant,
     /// The time since the first request was due.
     pub(super) duration: Duration,
+    /// The rate that was asked for.
+    pub(super) per_second: u64,
+    pub(super) longest_stall: Duration,
 }
 
 #[derive(Debug)]
 pub(super) struct NodeTally {
     name: NodeName,
     in_time: u64,
+    /// Answers that may be late only because of the harness.
+    unknown: u64,
     late: u64,
     failed: u64,
     pub(super) waiting: u64,
 }
 
-/// The end of an undecided request. One that failed has no latency.
+/// The end of an undecided request.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Outcome {
     pub(super) node: NodeIndex,
-    pub(super) latency: Option<Duration>,
+    pub(super) end: End,
 }
 
 impl Tally {
     pub(super) fn due(&self) -> u64 {
-        self.unsent + self.nodes.iter().map(NodeTally::due).sum::<u64>()
+        self.unsent + self.skipped + self.nodes.iter().map(NodeTally::due).sum::<u64>()
     }
 
     pub(super) fn in_time(&self) -> u64 {
         self.nodes.iter().map(|node| node.in_time).sum()
     }
 
-    /// Whether the result is the same however the undecided requests end.
+    /// The requests that prove nothing, because the harness was late.
+    fn unknown(&self) -> u64 {
+        self.skipped + self.nodes.iter().map(|node| node.unknown).sum::<u64>()
+    }
+
+    /// Whether the result and its cause are the same however the undecided requests end.
     pub(super) fn decides(&self, share: Share) -> bool {
         let (in_time, due) = (self.in_time(), self.due());
-        share.is_met(in_time, due) == share.is_met(in_time + self.undecided, due)
+        let is_certain =
+            |count| share.is_met(count, due) == share.is_met(count + self.undecided, due);
+        is_certain(in_time) && is_certain(in_time + self.unknown())
     }
 
     pub(super) fn complete(&mut self, outcome: Outcome) {
         let node = &mut self.nodes[outcome.node.0];
         self.undecided -= 1;
         node.waiting -= 1;
-        match outcome.latency {
-            Some(latency) if latency <= self.within => node.in_time += 1,
-            Some(_) => node.late += 1,
-            None => node.failed += 1,
+        match outcome.end {
+            End::Answered(timing) if timing.at_most <= self.within => node.in_time += 1,
+            End::Answered(timing) if timing.at_least <= self.within => node.unknown += 1,
+            End::Answered(_) => node.late += 1,
+            End::Failed => node.failed += 1,
+            End::Skipped => self.skipped += 1,
         }
     }
 
     /// Passes if `share` of the requests has been answered in time. One that still waits has not.
+    ///
+    /// A failure names the nodes only if they miss the share even without the requests that the harness has delayed.
     pub(super) fn judge(&self, share: Share) -> StepResult<Evidence> {
         let (in_time, due) = (self.in_time(), self.due());
         if due == 0 {
             return Err(StepError::new("no request was sent"));
         }
+        if !share.is_met(in_time + self.unknown(), due) {
+            return Err(StepError::new(self.describe_nodes()));
+        }
         if !share.is_met(in_time, due) {
-            return Err(StepError::new(self.describe()));
+            return Err(StepError::new(self.describe_harness()));
         }
         let asked = self.nodes.iter().filter(|node| node.due() > 0);
         let (sources, silent): (Vec<_>, Vec<_>) = asked.partition(|node| node.in_time > 0);
@@ -84,9 +107,21 @@ impl Tally {
         }))
     }
 
-    /// The share, and the nodes that missed the limit most often.
-    fn describe(&self) -> String {
-        let (in_time, due) = (self.in_time(), self.due());
+    fn describe_harness(&self) -> String {
+        let (unknown, due, stall) = (self.unknown(), self.due(), self.longest_stall);
+        let mut lines = vec![format!(
+            "Trellis fell behind by up to {stall:.0?}, so the latency of {unknown} of {due} requests is unknown; no node is proven to be too slow"
+        )];
+        if self.skipped > 0 {
+            lines.push(missed_rate(self.per_second, self.skipped, due));
+        }
+        lines.push(REMEDY.to_owned());
+        lines.join("\n  ")
+    }
+
+    /// The share of the requests with a known latency, and the nodes that missed the limit most often.
+    fn describe_nodes(&self) -> String {
+        let (in_time, due) = (self.in_time(), self.due() - self.unknown());
         let (share, within) = (percent(in_time, due), self.within);
         let mut lines = vec![format!(
             "only {share} were: {in_time} of {due} requests were answered within {within:?}"
@@ -100,24 +135,32 @@ impl Tally {
         if self.unsent > 0 {
             lines.push(format!("{} could not be sent", self.unsent));
         }
+        if self.unknown() > 0 {
+            let unknown = self.unknown();
+            lines.push(format!(
+                "{unknown} more are left out, because Trellis fell behind"
+            ));
+        }
         lines.join("\n  ")
     }
 }
 
 impl NodeTally {
-    pub(super) fn new(name: &NodeName, measured: &Measured, within: Duration) -> Self {
-        let (summary, in_time) = (measured.summary(), measured.answered_within(within));
+    pub(super) fn new(node: &Node, within: Duration) -> Self {
+        let (summary, in_time) = (node.at_most.summary(), node.at_most.answered_within(within));
+        let not_late = node.at_least.answered_within(within);
         Self {
-            name: name.clone(),
+            name: node.name.clone(),
             in_time,
-            late: summary.answered - in_time,
+            unknown: not_late - in_time,
+            late: summary.answered - not_late,
             failed: summary.failed,
             waiting: 0,
         }
     }
 
     fn due(&self) -> u64 {
-        self.in_time + self.missed()
+        self.in_time + self.unknown + self.missed()
     }
 
     fn missed(&self) -> u64 {
@@ -132,6 +175,11 @@ impl NodeTally {
         ];
         let counts = counts.iter().filter(|(count, _)| *count > 0);
         let counts: Vec<_> = counts.map(|(n, state)| format!("{n} {state}")).collect();
-        format!("{}: {}, of {}", self.name, counts.join(", "), self.due())
+        format!(
+            "{}: {}, of {}",
+            self.name,
+            counts.join(", "),
+            self.due() - self.unknown
+        )
     }
 }

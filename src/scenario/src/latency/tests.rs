@@ -93,16 +93,63 @@ async fn evidence_has_the_nodes_that_answered_and_the_time_of_the_load() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn latency_counts_from_the_time_that_was_due() {
+async fn a_late_departure_is_no_latency_and_no_proof() {
+    for (late, share) in [(ms(3), 1.0), (ms(4), 0.0)] {
+        let latencies = Latencies::default();
+        let mut entry = send(&latencies, "A");
+        advance(late).await;
+        entry.note_departure();
+        advance(ms(2)).await;
+        entry.note_answer();
+        advance(ms(1_000)).await;
+        entry.complete(Ok(()));
+        assert_eq!(latencies.summary().p50_us, 2_000);
+        assert_eq!(latencies.share_within(ms(2)), Some(share));
+        let less = Duration::from_micros(1_999);
+        assert_eq!(latencies.share_within(less), Some(0.0));
+        let lateness = latencies.take_recent().unwrap().lateness;
+        assert_eq!(u128::from(lateness.left_late_us), late.as_micros());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_is_named_only_if_a_stall_cannot_explain_its_latency() {
+    let harness = "Trellis fell behind by up to 100ms, so the latency of 10 of 20 requests is unknown; no node is proven to be too slow
+  Trellis could not keep the rate: it sent 150 of 200 requests a second, and skipped 5 of 20";
+    let node = "only 66.66 % were: 10 of 15 requests were answered within 50ms
+  A: 1 answered late, 4 still waiting, of 15
+  5 more are left out, because Trellis fell behind";
+    for (after_stall, expected) in [(ms(0), harness), (ms(400), node)] {
+        let latencies = Latencies::default();
+        answer(&latencies, "A", 10, ms(1)).await;
+        let pace = latencies.pace(200);
+        pace.expect_turn(Instant::now());
+        let entries: Vec<_> = (0..5).map(|_| send(&latencies, "A")).collect();
+        advance(ms(100)).await;
+        latencies.enter_skipped(5, Instant::now());
+        drop(pace);
+        // They still wait when the verdict begins.
+        for entry in entries {
+            end_later(entry, after_stall, Ok(()));
+        }
+        let error = judge(&latencies, 100.0, ms(50)).await.0.unwrap_err();
+        assert!(error.starts_with(expected), "{error}");
+        assert!(judge(&latencies, 50.0, ms(50)).await.0.is_ok());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stall_does_not_excuse_a_node_that_hangs() {
     let latencies = Latencies::default();
-    let due = Instant::now();
-    advance(ms(2)).await;
-    let node = latencies.index_of(&"A".parse().unwrap());
-    latencies.enter(node, due).complete(Ok(()));
-    assert_eq!(latencies.summary().p50_us, 2_000);
-    assert_eq!(latencies.share_within(ms(2)), Some(1.0));
-    let less = Duration::from_micros(1_999);
-    assert_eq!(latencies.share_within(less), Some(0.0));
+    let pace = latencies.pace(1);
+    pace.expect_turn(Instant::now());
+    let hangs = send(&latencies, "A");
+    advance(ms(100)).await;
+    drop(pace);
+    assert!(hangs.is_excused(ms(400)) && !hangs.is_excused(ms(401)));
+    let (verdict, took) = judge(&latencies, 90.0, ms(50)).await;
+    assert!(verdict.unwrap_err().contains("A: 1 still waiting"));
+    assert_eq!(took, ms(450));
 }
 
 #[tokio::test(start_paused = true)]
@@ -207,12 +254,12 @@ async fn recent_requests_are_taken_once_in_whole_seconds() {
     latencies.enter_unsent(3, Instant::now(), "no node".to_owned());
     assert_eq!(latencies.take_recent(), None);
     advance(ms(501)).await;
-    let recent = latencies.take_recent().unwrap();
+    let recent = latencies.take_recent().unwrap().summary;
     assert_eq!((recent.answered, recent.failed), (2, 3));
     advance(ms(499)).await;
     assert_eq!(latencies.take_recent(), None);
     advance(ms(1)).await;
-    assert_eq!(latencies.take_recent(), Some(RequestSummary::default()));
+    assert_eq!(latencies.take_recent(), Some(Recent::default()));
     assert_eq!(latencies.summary(), recent);
 }
 

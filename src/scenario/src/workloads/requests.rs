@@ -1,21 +1,28 @@
 //! Requests at a constant rate.
 
-use std::{collections::BTreeMap, fmt};
+use std::{collections::BTreeMap, convert::Infallible, fmt, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
+use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
-use trellis_apps::{AppFile, Request};
+use trellis_apps::{AppFile, RepeatedRequest, Request};
+use trellis_report::Fact;
 use trellis_settings::Limit;
 
 use super::{
     delivery::Delivery,
-    sender::{Mode, Sender},
+    sender::{Job, Mode, Sender, Targets},
+    thread,
 };
 use crate::{Context, Plan, StepError, StepResult, Workload};
+
+/// How often the measurements are checked for a complete second.
+const RECORD_EVERY: Duration = Duration::from_millis(100);
 
 /// Sends a request to the running nodes round-robin at a constant rate, whether or not earlier ones were answered.
 ///
 /// It fails if more than half of its requests fail or cannot be sent. Failures during a fault do not count, and a [`Latency`](crate::Latency) can state a lower share.
+/// It also fails if the harness is too late for more than 5 % of them.
 #[derive(Debug, Clone)]
 pub struct Requests {
     per_second: u32,
@@ -70,10 +77,38 @@ impl Requests {
     async fn send(&self, context: &Context, mode: Mode) -> StepResult {
         let rate = self.checked_rate().map_err(StepError::new)?;
         let request = self.parsed_request(context.values().file());
-        let request = request.map_err(StepError::new)?;
-        let delivery = Delivery::default();
-        let sender = Sender::new(context, &delivery, request, rate, mode, &self.answered);
-        delivery.during(context, sender.run()).await
+        let request = Arc::new(request.map_err(StepError::new)?);
+        let connections = Arc::default();
+        let find_targets = || {
+            let targets = context.values().running().into_iter().map(|client| {
+                let node = context.latencies().index_of(client.node().name());
+                let (request, connections) = (Arc::clone(&request), Arc::clone(&connections));
+                (
+                    node,
+                    RepeatedRequest::new(client, request, connections).into(),
+                )
+            });
+            targets.collect()
+        };
+        let targets = watch::Sender::new(find_targets());
+        let delivery = Arc::new(Delivery::default());
+        let sent = thread::run(Sender::run(Job {
+            per_second: rate,
+            mode,
+            targets: targets.subscribe(),
+            latencies: context.latencies().clone(),
+            delivery: Arc::clone(&delivery),
+            stop: context.stop.clone(),
+            first_success: self.answered.clone(),
+        }));
+        let note = tokio::select! {
+            never = assist(context, targets, find_targets) => match never {},
+            judged = delivery.during(context, sent) => judged??,
+        };
+        if let Some(note) = note {
+            context.cluster.journal().note(format!("{self}: {note}"));
+        }
+        Ok(())
     }
 
     fn checked_rate(&self) -> Result<u32, String> {
@@ -93,6 +128,28 @@ impl Requests {
             Some(body) => request.with_body(body),
             None => request,
         })
+    }
+}
+
+/// Tells the sender of changes of the nodes, and records the requests of each second for the history of the run.
+async fn assist(
+    context: &Context,
+    targets: watch::Sender<Targets>,
+    find_targets: impl Fn() -> Targets,
+) -> Infallible {
+    let mut inventory = context.cluster.inventory().watch();
+    inventory.mark_changed();
+    let mut records = interval(RECORD_EVERY);
+    loop {
+        tokio::select! {
+            Ok(()) = inventory.changed() => drop(targets.send_replace(find_targets())),
+            _ = records.tick() => {
+                if let Some(recent) = context.latencies().take_recent() {
+                    let journal = context.cluster.journal();
+                    journal.observe(|| vec![Fact::new("requests", None, recent)]);
+                }
+            }
+        }
     }
 }
 

@@ -5,13 +5,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 const NANOS_PER_SECOND: u128 = 1_000_000_000;
+/// See [`Schedule::overdue`].
+const BURST_MAX: u64 = 100;
 
 /// Operations that are due at a constant rate, from now on. Times are computed from the start, so that rounding errors do not add up.
 #[derive(Debug)]
 pub(super) struct Schedule {
     start: Instant,
     per_second: u32,
-    /// The number of operations that were taken.
     taken: u64,
 }
 
@@ -39,6 +40,20 @@ impl Schedule {
         due.saturating_sub(self.taken)
     }
 
+    /// The part of the backlog at `now` that is too old to catch up on, because the burst would overload a node.
+    ///
+    /// That is after the time of 100 operations, but no less than 0.1 and no more than 1 second.
+    pub(super) fn overdue(&self, now: Instant) -> u64 {
+        let rate = u64::from(self.per_second);
+        let burst_max = BURST_MAX.clamp(rate / 10, rate);
+        self.backlog(now).saturating_sub(burst_max)
+    }
+
+    /// The number of operations that were taken.
+    pub(super) fn taken(&self) -> u64 {
+        self.taken
+    }
+
     /// Takes `count` operations, and returns when the first of them was due.
     pub(super) fn take(&mut self, count: u64) -> Instant {
         let due = self.next_due();
@@ -62,6 +77,16 @@ mod tests {
                 assert_eq!(schedule.backlog(due), 1, "{rate}");
                 assert_eq!(schedule.take(1), due);
             }
+        }
+    }
+
+    #[test]
+    fn a_burst_is_limited_by_its_size_and_its_age() {
+        for (rate, burst) in [(1, 1), (30, 30), (500, 100), (20_000, 2_000)] {
+            let schedule = Schedule::new(rate);
+            assert_eq!(schedule.overdue(schedule.start), 0);
+            let later = schedule.start + Duration::from_secs(5);
+            assert_eq!(schedule.backlog(later) - schedule.overdue(later), burst);
         }
     }
 

@@ -1,26 +1,33 @@
 //! The sender of one workload of requests: enters each request when it is due, and sends it if it can.
 
-use std::{cmp::Reverse, collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::Duration};
 
 use tokio::{
-    task::JoinSet,
-    time::{Instant, interval, sleep_until},
+    sync::watch,
+    task::{JoinSet, yield_now},
+    time::{Instant, sleep_until},
 };
-use tokio_util::sync::CancellationToken;
-use trellis_apps::{NodeClient, Request, Variables};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use trellis_apps::{RepeatedRequest, RequestError};
 use trellis_domain::NodeName;
-use trellis_report::Fact;
 
 use super::{ANSWER_WITHIN, delivery::Delivery, schedule::Schedule};
 use crate::{
-    Context, StepError, StepResult,
-    latency::{Entry, NodeIndex},
+    Latencies, StepError, StepResult,
+    latency::{Entry, NodeIndex, Pace, REMEDY, missed_rate},
+    share::Share,
 };
 
 /// How many requests may wait for their answers; others are not sent.
 const IN_FLIGHT_MAX: usize = 10_000;
-/// How often the measurements are checked for a complete second.
-const RECORD_EVERY: Duration = Duration::from_millis(100);
+/// How many requests are sent before answers are read again.
+const BATCH_MAX: u64 = 64;
+/// How many answers may wait for their filter; then the harness is too slow to send more.
+const UNREAD_MAX: usize = 100;
+/// How often the sender runs while requests are in flight, so that it notices a stall.
+const TURN_EVERY: Duration = Duration::from_millis(1);
+/// The share of the requests that the harness must not skip.
+const KEPT_PERCENT_MIN: f64 = 95.0;
 /// The number of nodes that a failure names.
 const SHOWN_NODES_MAX: usize = 5;
 
@@ -33,158 +40,200 @@ pub(super) enum Mode {
     Background,
 }
 
-pub(super) struct Sender<'a> {
-    context: &'a Context,
-    delivery: &'a Delivery,
-    request: Arc<Request>,
-    mode: Mode,
+/// The request for each running node.
+pub(super) type Targets = Vec<(NodeIndex, Arc<RepeatedRequest>)>;
+
+/// What a sender shares with its workload.
+pub(super) struct Job {
+    pub(super) per_second: u32,
+    pub(super) mode: Mode,
+    pub(super) targets: watch::Receiver<Targets>,
+    pub(super) latencies: Latencies,
+    pub(super) delivery: Arc<Delivery>,
+    pub(super) stop: CancellationToken,
     /// Cancelled at the first success.
-    first_success: &'a CancellationToken,
+    pub(super) first_success: CancellationToken,
+}
+
+pub(super) struct Sender {
+    job: Job,
     schedule: Schedule,
-    /// The running nodes, and the position of the last one that got a request.
-    targets: Vec<(NodeIndex, NodeClient)>,
+    pace: Pace,
+    /// The position of the last target that got a request.
     turn: usize,
     in_flight: JoinSet<Result<(), Failed>>,
+    /// Has a token for each answer that is being read.
+    unread: TaskTracker,
     answered: u64,
     failed: BTreeMap<NodeName, u64>,
+    /// The requests that no node could take.
     unsent: u64,
+    /// The requests that the harness was too late for.
+    skipped: u64,
     last_error: Option<String>,
 }
 
-struct Failed {
-    node: NodeName,
-    due: Instant,
-    error: String,
+enum Failed {
+    Node {
+        node: NodeName,
+        due: Instant,
+        error: String,
+    },
+    /// The time for the answer ran out while the harness stalled.
+    Harness,
 }
 
-impl<'a> Sender<'a> {
-    pub(super) fn new(
-        context: &'a Context,
-        delivery: &'a Delivery,
-        request: Request,
-        per_second: u32,
-        mode: Mode,
-        first_success: &'a CancellationToken,
-    ) -> Self {
-        Self {
-            context,
-            delivery,
-            request: Arc::new(request),
-            mode,
-            first_success,
-            schedule: Schedule::new(per_second),
-            targets: Vec::new(),
+impl Sender {
+    /// Sends until the job is stopped, and judges the requests. Returns a note if some were skipped.
+    pub(super) async fn run(job: Job) -> StepResult<Option<String>> {
+        let mut sender = Self {
+            schedule: Schedule::new(job.per_second),
+            pace: job.latencies.pace(job.per_second),
+            job,
             turn: 0,
             in_flight: JoinSet::new(),
+            unread: TaskTracker::new(),
             answered: 0,
             failed: BTreeMap::new(),
             unsent: 0,
+            skipped: 0,
             last_error: None,
+        };
+        while !sender.job.stop.is_cancelled() {
+            sender.send_due(Instant::now());
+            sender.wait(Some(sender.schedule.next_due())).await?;
         }
+        let end = Instant::now();
+        while sender.schedule.backlog(end) > 0 {
+            sender.send_due(end);
+            sender.wait(Some(sender.schedule.next_due())).await?;
+        }
+        while !sender.in_flight.is_empty() && !sender.can_end() {
+            sender.wait(None).await?;
+        }
+        sender.judge()
     }
 
-    /// Sends until the context is stopped, and judges the requests.
-    pub(super) async fn run(mut self) -> StepResult {
-        let context = self.context;
-        let mut inventory = context.cluster.inventory().watch();
-        self.find_targets();
-        let mut stopped = pin!(context.stop.cancelled());
-        let mut due = pin!(sleep_until(self.schedule.next_due()));
-        let mut records = interval(RECORD_EVERY);
-        loop {
-            tokio::select! {
-                biased;
-                () = &mut stopped => break,
-                Ok(()) = inventory.changed() => self.find_targets(),
-                _ = records.tick() => record(context),
-                () = &mut due => {
-                    self.send_due()?;
-                    due.as_mut().reset(self.schedule.next_due());
-                }
-                Some(ended) = self.in_flight.join_next() => self.count(ended?),
-            }
+    /// Waits for the next turn, at most until the next request is `due`, and counts the requests that have ended.
+    async fn wait(&mut self, due: Option<Instant>) -> StepResult {
+        let now = Instant::now();
+        let soon = now + TURN_EVERY;
+        let next = match due {
+            Some(due) if self.in_flight.is_empty() || due < soon => due,
+            _ => soon,
+        };
+        self.pace.expect_turn(next);
+        if self.unread.len() >= UNREAD_MAX {
+            sleep_until(soon).await;
+        } else if next <= now {
+            yield_now().await;
+        } else if next <= soon {
+            sleep_until(next).await;
+        } else {
+            self.job.stop.run_until_cancelled(sleep_until(next)).await;
         }
-        self.send_due()?;
-        while !self.can_end()
-            && let Some(ended) = self.in_flight.join_next().await
-        {
-            self.count(ended?);
-        }
-        self.judge()
-    }
-
-    fn find_targets(&mut self) {
-        let latencies = self.context.latencies();
-        let running = self.context.values().running().into_iter();
-        let targets = running.map(|client| (latencies.index_of(client.node().name()), client));
-        self.targets = targets.collect();
-    }
-
-    /// Enters all requests that are due. Those that cannot be sent are entered together, so that no rate leaves a backlog that is counted nowhere.
-    fn send_due(&mut self) -> StepResult {
         while let Some(ended) = self.in_flight.try_join_next() {
             self.count(ended?);
-        }
-        let latencies = self.context.latencies();
-        let mut backlog = self.schedule.backlog(Instant::now());
-        while backlog > 0 && !self.targets.is_empty() && self.in_flight.len() < IN_FLIGHT_MAX {
-            backlog -= 1;
-            self.turn = (self.turn + 1) % self.targets.len();
-            let (node, client) = &self.targets[self.turn];
-            let (request, due) = (Arc::clone(&self.request), self.schedule.take(1));
-            let entry = latencies.enter(*node, due);
-            self.in_flight
-                .spawn(send(client.clone(), request, due, entry));
-        }
-        if backlog > 0 {
-            let reason = if self.targets.is_empty() {
-                "no node is running".to_owned()
-            } else {
-                format!("{IN_FLIGHT_MAX} requests are not answered yet")
-            };
-            let due = self.schedule.take(backlog);
-            latencies.enter_unsent(backlog, due, reason.clone());
-            self.delivery.fail(backlog, due);
-            self.unsent += backlog;
-            self.last_error = Some(reason);
         }
         Ok(())
     }
 
-    fn count(&mut self, result: Result<(), Failed>) {
-        let Err(Failed { node, due, error }) = result else {
-            if self.answered == 0 {
-                self.first_success.cancel();
-            }
-            self.answered += 1;
-            return self.delivery.succeed(1);
-        };
-        if self.mode == Mode::Workload || self.answered > 0 {
-            self.delivery.fail(1, due);
+    /// Sends a batch of the requests that are due by `end`. Those that cannot be sent are entered together, so that no rate leaves a backlog that is counted nowhere.
+    fn send_due(&mut self, end: Instant) {
+        let targets = self.job.targets.borrow();
+        if targets.is_empty() || self.in_flight.len() >= IN_FLIGHT_MAX {
+            let has_targets = !targets.is_empty();
+            drop(targets);
+            return self.enter_unsent(end, has_targets);
         }
-        *self.failed.entry(node).or_default() += 1;
-        self.last_error = Some(error);
+        let overdue = self.schedule.overdue(Instant::now());
+        let overdue = overdue.min(self.schedule.backlog(end));
+        if overdue > 0 {
+            let due = self.schedule.take(overdue);
+            self.job.latencies.enter_skipped(overdue, due);
+            self.skipped += overdue;
+        }
+        for _ in 0..self.schedule.backlog(end).min(BATCH_MAX) {
+            if self.in_flight.len() >= IN_FLIGHT_MAX || self.unread.len() >= UNREAD_MAX {
+                break;
+            }
+            self.turn = (self.turn + 1) % targets.len();
+            let (node, request) = &targets[self.turn];
+            let entry = self.job.latencies.enter(*node, self.schedule.take(1));
+            self.in_flight
+                .spawn(send(Arc::clone(request), entry, self.unread.clone()));
+        }
+    }
+
+    fn enter_unsent(&mut self, end: Instant, has_targets: bool) {
+        let backlog = self.schedule.backlog(end);
+        if backlog == 0 {
+            return;
+        }
+        let reason = if has_targets {
+            format!("{IN_FLIGHT_MAX} requests are not answered yet")
+        } else {
+            "no node is running".to_owned()
+        };
+        let due = self.schedule.take(backlog);
+        (self.job.latencies).enter_unsent(backlog, due, reason.clone());
+        self.job.delivery.fail(backlog, due);
+        self.unsent += backlog;
+        self.last_error = Some(reason);
+    }
+
+    fn count(&mut self, result: Result<(), Failed>) {
+        match result {
+            Ok(()) => {
+                if self.answered == 0 {
+                    self.job.first_success.cancel();
+                }
+                self.answered += 1;
+                self.job.delivery.succeed(1);
+            }
+            Err(Failed::Node { node, due, error }) => {
+                if self.job.mode == Mode::Workload || self.answered > 0 {
+                    self.job.delivery.fail(1, due);
+                }
+                *self.failed.entry(node).or_default() += 1;
+                self.last_error = Some(error);
+            }
+            Err(Failed::Harness) => self.skipped += 1,
+        }
     }
 
     /// Whether the requests in flight need not be awaited.
     fn can_end(&self) -> bool {
-        let required = self.context.latencies().required();
+        let required = self.job.latencies.required();
         let waiting = self.in_flight.len() as u64;
-        self.mode == Mode::Background
+        self.job.mode == Mode::Background
             && self.answered > 0
-            && self.delivery.is_certain(required, waiting)
+            && self.job.delivery.is_certain(required, waiting)
     }
 
-    fn judge(&self) -> StepResult {
-        let (required, answered) = (self.context.latencies().required(), self.answered);
-        if answered > 0 && self.delivery.is_met(required) {
-            return Ok(());
+    fn judge(&self) -> StepResult<Option<String>> {
+        let (due, skipped) = (self.schedule.taken(), self.skipped);
+        let mut lines = Vec::new();
+        if !Share::from_percent(KEPT_PERCENT_MIN).is_met(due - skipped, due) {
+            lines.push(missed_rate(self.job.per_second.into(), skipped, due));
+            lines.push(REMEDY.to_owned());
         }
+        let required = self.job.latencies.required();
+        if self.answered == 0 || !self.job.delivery.is_met(required) {
+            lines.extend(self.describe_failures(required));
+        }
+        if !lines.is_empty() {
+            return Err(StepError::new(lines.join("\n  ")));
+        }
+        Ok((skipped > 0).then(|| format!("Trellis was too late for {skipped} of {due} requests")))
+    }
+
+    fn describe_failures(&self, required: Share) -> Vec<String> {
+        let answered = self.answered;
         let mut lines = vec![if answered == 0 {
             "no request was answered with a success".to_owned()
         } else {
-            let failed: u64 = self.failed.values().sum();
-            let due = answered + failed + self.unsent + self.in_flight.len() as u64;
+            let due = self.schedule.taken() - self.skipped;
             format!(
                 "only {answered} of {due} requests were answered with a success; at least {required} must be, apart from those that fail during a fault"
             )
@@ -202,29 +251,30 @@ impl<'a> Sender<'a> {
             lines
                 .push("lower the rate, or state a lower share in a latency expectation".to_owned());
         }
-        Err(StepError::new(lines.join("\n  ")))
-    }
-}
-
-/// Records the requests of the last second, for the history of the run.
-fn record(context: &Context) {
-    if let Some(recent) = context.latencies().take_recent() {
-        let journal = context.cluster.journal();
-        journal.observe(|| vec![Fact::new("requests", None, recent)]);
+        lines
     }
 }
 
 async fn send(
-    client: NodeClient,
-    request: Arc<Request>,
-    due: Instant,
-    entry: Entry,
+    request: Arc<RepeatedRequest>,
+    mut entry: Entry,
+    unread: TaskTracker,
 ) -> Result<(), Failed> {
-    let node = client.node();
-    let error = match client
-        .send(&request, &Variables::new(), ANSWER_WITHIN)
-        .await
-    {
+    entry.note_departure();
+    let answer = match request.send(ANSWER_WITHIN).await {
+        Ok(answer) => {
+            entry.note_answer();
+            let _reading = unread.token();
+            answer.read(ANSWER_WITHIN).await
+        }
+        Err(RequestError::TimedOut(within)) if entry.is_excused(within) => {
+            entry.skip();
+            return Err(Failed::Harness);
+        }
+        Err(error) => Err(error),
+    };
+    let node = request.client().node();
+    let error = match answer {
         Ok(answer) if answer.is_success => {
             entry.complete(Ok(()));
             return Ok(());
@@ -232,7 +282,7 @@ async fn send(
         Ok(answer) => format!("{node} answered {answer}"),
         Err(error) => format!("{node}: {}", readable::in_one_line(&error)),
     };
+    let (node, due) = (node.name().clone(), entry.due());
     entry.complete(Err(error.clone()));
-    let node = node.name().clone();
-    Err(Failed { node, due, error })
+    Err(Failed::Node { node, due, error })
 }

@@ -1,0 +1,122 @@
+//! What a sender holds: an entry for each request that waits, and its own pace.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::{End, Latencies, lag::Timing, summary::micros};
+
+/// A request that waits for its answer. Dropping it makes it a failed one.
+#[derive(Debug)]
+pub(crate) struct Entry {
+    latencies: Latencies,
+    /// `None` when the request has ended.
+    slot: Option<usize>,
+    due: Instant,
+    left: Instant,
+    answered: Option<Instant>,
+}
+
+/// Records the stalls of one sender, until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Pace {
+    latencies: Latencies,
+    sender: usize,
+}
+
+impl Entry {
+    pub(super) fn new(latencies: Latencies, slot: usize, due: Instant) -> Self {
+        Self {
+            latencies,
+            slot: Some(slot),
+            due,
+            left: due,
+            answered: None,
+        }
+    }
+
+    pub(crate) fn due(&self) -> Instant {
+        self.due
+    }
+
+    /// The request leaves now.
+    pub(crate) fn note_departure(&mut self) {
+        self.left = Instant::now();
+    }
+
+    /// Its answer has arrived now, and is not read yet.
+    pub(crate) fn note_answer(&mut self) {
+        self.answered = Some(Instant::now());
+    }
+
+    /// Whether stalls of the harness can explain that there was no answer `within` this time.
+    pub(crate) fn is_excused(&self, within: Duration) -> bool {
+        self.latencies.state().lag.excuse(self.due, Instant::now()) >= within
+    }
+
+    /// Completes the request: it was answered with a success, or has failed.
+    pub(crate) fn complete(mut self, result: Result<(), String>) {
+        self.end(result);
+    }
+
+    /// Completes the request as one that says nothing about its node.
+    pub(crate) fn skip(mut self) {
+        if let Some(slot) = self.slot.take() {
+            self.latencies.state().complete(slot, End::Skipped);
+        }
+    }
+
+    fn end(&mut self, result: Result<(), String>) {
+        let Some(slot) = self.slot.take() else { return };
+        let answered = self.answered.unwrap_or_else(Instant::now);
+        let mut state = self.latencies.state();
+        let left_late_us = &mut state.recent_lateness.left_late_us;
+        *left_late_us = micros(self.left - self.due).max(*left_late_us);
+        let end = match result {
+            Ok(()) => End::Answered(Timing::new(&state.lag, self.due, self.left, answered)),
+            Err(error) => {
+                state.last_error = Some(error);
+                End::Failed
+            }
+        };
+        state.complete(slot, end);
+    }
+}
+
+impl Drop for Entry {
+    fn drop(&mut self) {
+        if self.slot.is_some() {
+            self.end(Err("the workload ended before the answer".to_owned()));
+        }
+    }
+}
+
+impl Latencies {
+    /// Adds a sender of `per_second` requests.
+    pub(crate) fn pace(&self, per_second: u32) -> Pace {
+        let mut state = self.state();
+        state.per_second += u64::from(per_second);
+        Pace {
+            latencies: self.clone(),
+            sender: state.lag.add_sender(),
+        }
+    }
+}
+
+impl Pace {
+    /// The sender runs now, and should run again at `next`. If that has passed, it is behind.
+    pub(crate) fn expect_turn(&self, next: Instant) {
+        self.turn(Some(next));
+    }
+
+    fn turn(&self, next: Option<Instant>) {
+        let mut state = self.latencies.state();
+        state.lag.turn(self.sender, Instant::now(), next);
+    }
+}
+
+impl Drop for Pace {
+    fn drop(&mut self) {
+        self.turn(None);
+    }
+}
