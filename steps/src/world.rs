@@ -3,6 +3,7 @@
 //! It has the draft of the cluster, and then the running cluster and its sessions. The `after` hook releases all of it, whatever the outcome; dropping it kills the nodes.
 
 mod boot;
+mod registration;
 mod release;
 
 use std::{
@@ -12,7 +13,6 @@ use std::{
     time::Duration,
 };
 
-use cucumber::World;
 use tokio::{
     sync::{OwnedSemaphorePermit, watch},
     task::JoinHandle,
@@ -34,8 +34,6 @@ use crate::{
 pub(crate) use boot::describe_nodes;
 
 /// One scenario's state.
-#[derive(World)]
-#[world(init = Self::open)]
 pub struct TrellisWorld {
     pub(crate) suite: Arc<Suite>,
     /// The name of the scenario in paths, reports and messages.

@@ -2,9 +2,13 @@
 //!
 //! A step attribute hides its expression in a function that compiles it once.
 //! While [`step_pattern`] calls that function, the compiler hands the expression over and returns a regular expression that matches nothing.
-//! Cucumber's own collection for that World therefore finds no step afterwards; the caller does the matching.
+//! The function keeps returning that one, so a World must build its collection with [`step_regex`].
 
-use std::{cell::RefCell, collections::HashMap, sync::LazyLock};
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, HashMap},
+    sync::{LazyLock, Mutex, PoisonError},
+};
 
 use cucumber::codegen::{LazyRegex, Regex, Spanned};
 
@@ -15,8 +19,11 @@ thread_local! {
     static WANTED: RefCell<Option<Vec<Deferred>>> = const { RefCell::new(None) };
 }
 
+/// The expressions that were handed over, by the addresses of their functions.
+static HANDED_OVER: Mutex<BTreeMap<usize, Deferred>> = Mutex::new(BTreeMap::new());
+
 /// An expression that is not compiled yet.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Deferred {
     expression: String,
     /// The regular expressions of its custom parameter types, by name.
@@ -48,15 +55,25 @@ pub struct StepPattern {
     pub compiled: Option<Regex>,
 }
 
-/// The pattern that `regex` compiles. Call it only once for each step.
+/// The pattern that `regex` compiles.
 pub fn step_pattern(regex: LazyRegex) -> StepPattern {
+    let mut handed_over = HANDED_OVER.lock().unwrap_or_else(PoisonError::into_inner);
     WANTED.set(Some(Vec::new()));
     let compiled = regex();
-    let deferred = WANTED.take().unwrap_or_default().pop();
+    let first_time = WANTED.take().unwrap_or_default().pop();
+    handed_over.extend(first_time.map(|it| (regex as usize, it)));
+    let deferred = handed_over.get(&(regex as usize)).cloned();
     StepPattern {
         compiled: deferred.is_none().then_some(compiled),
         deferred,
     }
+}
+
+/// The regular expression of a step, whether or not [`step_pattern`] was called for it.
+pub fn step_regex(regex: LazyRegex) -> Regex {
+    let StepPattern { deferred, compiled } = step_pattern(regex);
+    let compiled = compiled.or_else(|| deferred?.compile());
+    compiled.expect("the step attribute has checked the expression")
 }
 
 /// Hands `expression` to [`step_pattern`], if that is the caller.

@@ -12,7 +12,7 @@ pub mod codegen {
     pub use cucumber::codegen::*;
 
     #[doc(hidden)]
-    pub use crate::deferred::{Deferred, StepPattern, step_pattern};
+    pub use crate::deferred::{Deferred, StepPattern, step_pattern, step_regex};
 
     /// Takes the place of the expression compiler.
     #[derive(Debug)]
