@@ -17,6 +17,7 @@ mod node;
 mod output;
 mod page;
 mod phrases;
+mod platforms;
 mod provisioning;
 mod requests;
 mod schemas;
