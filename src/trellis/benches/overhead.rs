@@ -3,16 +3,19 @@
 //! `cargo bench -p trellis --all-features --bench overhead`. The time includes that of the node; the baseline is `trellis --version`.
 //! The commands run in turns, so that load on the machine affects all of them.
 
+mod cpu;
+
 use std::{
     fs,
     path::Path,
     process::{Command, Stdio},
 };
 
+use cpu::{TICK_MS, ticks_of_children};
+
 const ROUNDS: u32 = 10;
-/// The kernel counts in ticks of 10 ms, so each measurement is of several runs.
+/// The kernel counts in ticks, so each measurement is of several runs.
 const RUNS: u32 = 10;
-const TICK_MS: u32 = 10;
 
 const CASES: [(&str, &[&str]); 4] = [
     ("--version", &["--version"]),
@@ -59,12 +62,4 @@ fn run(folder: &Path, arguments: &[&str]) {
     command.env("TRELLIS_STATE", folder.join("state"));
     let status = command.stdout(Stdio::null()).status();
     assert!(status.is_ok_and(|it| it.success()), "{arguments:?} failed");
-}
-
-/// The user and system time of all ended descendants: the fields 16 and 17 of `stat`.
-fn ticks_of_children() -> u32 {
-    let stat = fs::read_to_string("/proc/self/stat").expect("Linux has this file");
-    let (_, fields) = stat.rsplit_once(") ").expect("the name is in parentheses");
-    let times = fields.split(' ').skip(13).take(2);
-    times.flat_map(str::parse::<u32>).sum()
 }
