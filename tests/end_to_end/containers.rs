@@ -22,11 +22,8 @@ use crate::shop_image;
 /// Longer than any wait on a busy machine.
 const SOON: Duration = Duration::from_mins(2);
 
-/// The Compose file of openraft-kv, whose nodes fetch their files from cfgsync, after its image was made. None without Docker.
-static PROJECT: LazyLock<Option<PathBuf>> = LazyLock::new(|| {
-    if !has_docker() {
-        return None;
-    }
+/// The Compose file of openraft-kv, whose nodes fetch their files from cfgsync, after its image was made.
+static PROJECT: LazyLock<PathBuf> = LazyLock::new(|| {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fixtures");
     let programs = [
         ("openraft-kv-node", env!("CARGO_BIN_EXE_openraft-kv-node")),
@@ -48,7 +45,7 @@ static PROJECT: LazyLock<Option<PathBuf>> = LazyLock::new(|| {
         image.arg(copy);
     }
     assert!(image.status().unwrap().success());
-    Some(fixtures.join("openraft-kv/compose.yaml"))
+    fixtures.join("openraft-kv/compose.yaml")
 });
 
 /// Whether `docker` succeeded, and its output.
@@ -63,7 +60,7 @@ fn docker(args: &[&str]) -> (bool, String) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_that_fetch_their_files_elect_another_leader() -> StepResult {
-    let Some(file) = &*PROJECT else {
+    let Some(file) = has_docker().then(|| &*PROJECT) else {
         return Ok(());
     };
     let described = ComposeFiles::default().read(std::slice::from_ref(file))?;
@@ -116,7 +113,7 @@ impl Drop for Running<'_> {
 
 #[test]
 fn trellis_up_attaches_to_a_running_project() {
-    let Some(file) = &*PROJECT else {
+    let Some(file) = has_docker().then(|| &*PROJECT) else {
         return;
     };
     let name = format!("theirs-{}", std::process::id());

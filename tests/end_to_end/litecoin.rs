@@ -151,8 +151,9 @@ async fn a_stale_branch_is_left_and_its_blocks_can_still_be_read() {
     tokio::join!(one.release(), two.release());
 }
 
-/// Asks once: Debian's start script creates `~/.litecoin`, and fails if another one does so at the same time.
+/// Asks in turn: Debian's start script creates `~/.litecoin`, and fails if another one does so at the same time.
 fn has_litecoind() -> bool {
-    static HAS: std::sync::OnceLock<bool> = std::sync::OnceLock::new();
-    *HAS.get_or_init(|| machine::has(&["litecoind", "-version"], "apt-get install litecoind"))
+    static TURN: std::sync::Mutex<()> = std::sync::Mutex::new(());
+    let _turn = TURN.lock();
+    machine::has(&["litecoind", "-version"], "apt-get install litecoind")
 }

@@ -9,6 +9,7 @@ pub mod machine;
 pub mod port_conflict;
 pub mod prometheus;
 pub mod signals;
+mod skip;
 pub mod sleeper;
 pub mod steps;
 pub mod test_folder;

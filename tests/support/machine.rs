@@ -1,12 +1,10 @@
 //! Programs and services that tests need. A test is skipped without them, and fails in CI.
 
-use std::{
-    env,
-    io::{self, Write as _},
-    process::Command,
-};
+use std::{env, process::Command};
 
 use trellis::network::{LocalNetwork, Namespaces};
+
+use crate::skip::skip;
 
 /// Whether the command line `probe` succeeds.
 ///
@@ -50,7 +48,7 @@ pub fn has_namespaces() -> bool {
     created.is_ok()
 }
 
-fn skip(reason: &str) {
-    assert!(env::var_os("CI").is_none(), "{reason}");
-    let _ = io::stderr().write_all(format!("skipped: {reason}\n").as_bytes());
+/// Lists a test of a program with its own `main` as skipped, by the argument that selects it.
+pub fn list_as_skipped(test: &str) {
+    crate::skip::list_as_skipped(test);
 }

@@ -23,7 +23,7 @@ use projection_cluster::{
     steps::{ProjectionPort, SERVER_VARIABLE, server},
 };
 use test_support::{
-    machine::has,
+    machine::{has, list_as_skipped},
     prometheus::Prometheus,
     signals::Signals,
     steps::foreign,
@@ -112,9 +112,10 @@ fn this_program() -> PathBuf {
 
 fn test(arguments: &[&str]) -> ExitCode {
     let twins = Twin::all();
+    let is_monitored = has(&["prometheus", "--version"], "apt-get install prometheus");
     // Separate runs, so that Prometheus scrapes only the nodes of its own twins.
     let (mut outcomes, monitored) = thread::scope(|scope| {
-        let monitored = scope.spawn(|| run_monitored(arguments));
+        let monitored = scope.spawn(|| is_monitored.then(|| run_monitored(arguments)));
         let folder = TrellisCommand::new(this_program());
         let outcomes = run(
             "plain",
@@ -123,27 +124,29 @@ fn test(arguments: &[&str]) -> ExitCode {
         );
         (outcomes, monitored.join().expect("the run does not panic"))
     });
-    let is_monitored = monitored.is_some();
     outcomes.extend(monitored.unwrap_or_default());
 
     let mut problems = coverage::problems(&twins);
-    let (mut red, mut skipped) = (0, 0);
+    let (mut red, mut skipped) = (0, Vec::new());
     for twin in &twins {
         match outcomes.get(&twin.id) {
-            Some(outcome) if outcome.is_skipped() => skipped += 1,
+            Some(outcome) if outcome.is_skipped() => skipped.push(&twin.id),
             Some(outcome) => match outcome.check(twin) {
                 Ok(()) => red += 1,
                 Err(problem) => problems.push(format!("{twin}: {problem}")),
             },
             None if !arguments.is_empty() => {}
-            None if twin.has_tag("@prometheus") && !is_monitored => skipped += 1,
+            None if twin.has_tag("@prometheus") && !is_monitored => skipped.push(&twin.id),
             None => problems.push(format!("{twin}: it did not run")),
         }
     }
     for problem in &problems {
         println!("{problem}");
     }
-    let wrong = problems.len();
+    for id in &skipped {
+        list_as_skipped(&format!("tests/{id}"));
+    }
+    let (skipped, wrong) = (skipped.len(), problems.len());
     if wrong > 0 {
         println!("the events and logs are in {}", runs().display());
     }
@@ -151,19 +154,17 @@ fn test(arguments: &[&str]) -> ExitCode {
     ExitCode::from(u8::from(wrong > 0))
 }
 
-/// Runs the twins that need Prometheus; `None` if it is not installed.
-fn run_monitored(arguments: &[&str]) -> Option<Outcomes> {
-    has(&["prometheus", "--version"], "apt-get install prometheus").then(|| {
-        let folder = TrellisCommand::new(this_program());
-        let (_server, url) = Prometheus::start(&folder);
-        let targets = folder.path("targets").display().to_string();
-        let options = ["--metrics-query-url", &url, "--scrape-targets", &targets];
-        run(
-            "monitored",
-            &folder,
-            &[arguments, &options, &["-t", "@prometheus"]].concat(),
-        )
-    })
+/// Runs the twins that need Prometheus.
+fn run_monitored(arguments: &[&str]) -> Outcomes {
+    let folder = TrellisCommand::new(this_program());
+    let (_server, url) = Prometheus::start(&folder);
+    let targets = folder.path("targets").display().to_string();
+    let options = ["--metrics-query-url", &url, "--scrape-targets", &targets];
+    run(
+        "monitored",
+        &folder,
+        &[arguments, &options, &["-t", "@prometheus"]].concat(),
+    )
 }
 
 /// Runs the harness as a child process, because its output is all failures. Only the last run of each `name` is kept.

@@ -1,5 +1,8 @@
 //! Real packets between network namespaces, through the router.
 
+#[path = "../../../tests/support/skip.rs"]
+mod skip;
+
 use std::{
     fs,
     io::{self, Read as _, Write as _},
@@ -42,9 +45,7 @@ fn fixture() -> Option<Fixture> {
         })
     });
     if let Err(error) = &created {
-        assert!(std::env::var_os("CI").is_none(), "{error:?}");
-        let skipped = format!("skipped: {error}; {}\n", Namespaces::REMEDY);
-        io::stderr().write_all(skipped.as_bytes()).unwrap();
+        skip::skip(&format!("{error}; {}", Namespaces::REMEDY));
     }
     created.ok()
 }

@@ -7,6 +7,9 @@
     reason = "other programs include this file and use a part of it"
 )]
 
+#[path = "../../../../tests/support/skip.rs"]
+mod skip;
+
 use std::{
     env, fs,
     io::{self, Write as _},
@@ -59,9 +62,7 @@ pub(crate) fn servers() -> Vec<PathBuf> {
 
 /// Reports that a test cannot run, or fails in CI.
 pub(crate) fn skip(reason: &str) {
-    assert!(env::var_os("CI").is_none(), "{reason}");
-    // The test runner would capture `eprintln!`, and print between the pieces of `writeln!`.
-    let _ = io::stderr().write_all(format!("skipped: {reason}\n").as_bytes());
+    skip::skip(reason);
 }
 
 /// Reports that a test cannot use an external server or a container. Not an error in CI, which may choose such a server.

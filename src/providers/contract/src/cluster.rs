@@ -1,7 +1,6 @@
 //! A cluster for tests, with permits for all operations.
 
 use std::{
-    io::Write as _,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -57,9 +56,7 @@ impl Backend {
 /// # Panics
 /// In CI, where all tests must run.
 pub fn skip(reason: &str) {
-    assert!(std::env::var_os("CI").is_none(), "{reason}");
-    // The test runner would capture `eprintln!`, and print between the pieces of `writeln!`.
-    let _ = std::io::stderr().write_all(format!("skipped: {reason}\n").as_bytes());
+    crate::skip::skip(reason);
 }
 
 /// A cluster.

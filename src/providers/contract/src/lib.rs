@@ -10,6 +10,8 @@ mod copy_program;
 mod launches;
 mod network;
 mod program;
+#[path = "../../../../tests/support/skip.rs"]
+mod skip;
 
 pub use cluster::{
     Backend, SOON, TestCluster, TestNode, ask, ask_until_answered, command, http, node, owned,

@@ -1,8 +1,10 @@
 //! Compose projects on a real engine. Skipped without an engine, except in CI.
 
+#[path = "../../../../tests/support/skip.rs"]
+mod skip;
+
 use std::{
-    env, fs,
-    io::{self, Write as _},
+    fs,
     path::Path,
     process::Command,
     sync::Arc,
@@ -99,9 +101,7 @@ fn is_available() -> bool {
     let info = Command::new("docker").arg("info").output();
     let answers = info.is_ok_and(|info| info.status.success());
     if !answers {
-        let reason = "`docker info` fails; try: apt-get install docker.io";
-        assert!(env::var_os("CI").is_none(), "{reason}");
-        let _ = io::stderr().write_all(format!("skipped: {reason}\n").as_bytes());
+        skip::skip("`docker info` fails; try: apt-get install docker.io");
     }
     answers
 }
