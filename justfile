@@ -1,4 +1,4 @@
-# Development tasks. CI runs `.ci/run`, which includes `just verify`.
+# Development tasks. CI runs `.ci/run`, which covers `just verify`.
 
 # Everything that must hold before a change lands; writes nothing.
 verify: lint doc test
@@ -15,6 +15,10 @@ doc:
 # All tests, the feature suite among them.
 test:
     cargo test --workspace --all-features
+
+# One test program, or `lib` for the unit tests; CONTRIBUTING.md lists them by area.
+quick PROGRAM *ARGS:
+    cargo test --workspace --all-features {{ if PROGRAM == "lib" { "--lib" } else { "--test " + PROGRAM } }} -- {{ARGS}}
 
 # The main job: the feature suite.
 features *ARGS:
