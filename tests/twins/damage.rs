@@ -20,6 +20,8 @@ async fn damage(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let path = open.find(|path| path.ends_with("mdbx.dat"));
     let path = path.ok_or_else(|| StepError::new(format!("{name} has no open store")))?;
     let file = fs::File::options().write(true).open(&path)?;
+    // A running node may reuse a page between the search and the write.
+    world.cluster()?.pause(&name).await?;
     let mut damaged = 0;
     for (bytes, offset) in fs::read(&path)?.windows(RIGHT.len()).zip(0..) {
         if bytes == RIGHT {
@@ -27,6 +29,7 @@ async fn damage(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
             damaged += 1;
         }
     }
+    world.cluster()?.resume(&name).await?;
     if damaged == 0 {
         return Err(StepError::new(format!("{name} has stored no view")));
     }
