@@ -34,6 +34,7 @@ fn main() -> ExitCode {
     let tests = tests![
         a_selection_that_matches_nothing_is_refused,
         evidence_follows_its_step_although_scenarios_run_concurrently,
+        a_scenario_begins_while_another_removes_its_folder,
         passed_assertions_leave_room_for_other_events_in_a_failure,
         one_failed_repetition_fails_the_scenario_in_every_report,
         an_interrupted_repetition_is_not_a_pass,
@@ -110,6 +111,14 @@ fn evidence_follows_its_step_although_scenarios_run_concurrently() {
     ];
     run.run(&["-v", "-c", "2"]).assert(0, &expected);
     run.run(&["-c", "2"]).assert(0, &["seen \"B\"\n     ✔"]);
+}
+
+fn a_scenario_begins_while_another_removes_its_folder() {
+    let scenarios = "Scenario: S\nGiven it passes\n".repeat(20);
+    let run = Run::of(&format!("Feature: F\n{scenarios}"));
+    run.run(&["-c", "2", "--repeat", "50"])
+        .assert(0, &["20 passed, 0 failed"]);
+    assert!(!run.path("out/latest/scenarios").exists());
 }
 
 fn passed_assertions_leave_room_for_other_events_in_a_failure() {

@@ -2,7 +2,8 @@
 
 use std::{
     collections::HashMap,
-    path::PathBuf,
+    io,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex, PoisonError},
 };
 
@@ -50,6 +51,8 @@ pub(crate) struct Context {
     pub(crate) repeat: Option<usize>,
     begun: Mutex<HashMap<ScenarioKey, usize>>,
     evidence: Mutex<HashMap<AttemptKey, Evidence>>,
+    /// Held while the folder of an attempt is created, or its parents are removed, which other attempts share.
+    parents: tokio::sync::Mutex<()>,
 }
 
 /// The state of a failed attempt's cluster before its release.
@@ -73,6 +76,7 @@ impl Context {
             repeat: None,
             begun: Mutex::default(),
             evidence: Mutex::default(),
+            parents: tokio::sync::Mutex::default(),
         }
     }
 
@@ -143,7 +147,7 @@ impl Context {
         world.progress = Arc::new(transcript.clone());
         world.add_extension(transcript);
         world.expect_secrets(target.steps().map(|(_, step)| step));
-        if let Err(error) = tokio::fs::create_dir_all(&folder).await {
+        if let Err(error) = self.create_folder(&folder).await {
             panic!("cannot create {}: {error}", folder.display());
         }
         if let Err(error) = world
@@ -216,11 +220,7 @@ impl Context {
         };
         let released = world.release().await;
         if passed && !keep && released.is_ok() {
-            remove(
-                world.folder.clone(),
-                self.suite.run.folder().path().to_owned(),
-            )
-            .await;
+            self.remove_folder(&world.folder).await;
             return;
         }
         let key = AttemptKey { scenario, attempt };
@@ -238,6 +238,25 @@ impl Context {
             transcript.result(false, "the checks at the end of the scenario");
         }
         assert!(errors.is_empty(), "{}", errors.join("\n"));
+    }
+
+    async fn create_folder(&self, folder: &Path) -> io::Result<()> {
+        let _parents = self.parents.lock().await;
+        tokio::fs::create_dir_all(folder).await
+    }
+
+    /// Removes the folder of a scenario that passed, and its empty parents.
+    async fn remove_folder(&self, folder: &Path) {
+        if let Err(error) = tokio::fs::remove_dir_all(folder).await {
+            tracing::warn!(%error, folder = %folder.display(), "cannot remove a folder");
+        }
+        let root = self.suite.run.folder().path();
+        let _parents = self.parents.lock().await;
+        for parent in folder.ancestors().skip(1).take_while(|it| *it != root) {
+            if tokio::fs::remove_dir(parent).await.is_err() {
+                break;
+            }
+        }
     }
 
     /// Records the missing nodes of an attached cluster, even if the scenario passed.
@@ -283,22 +302,4 @@ fn log_lines(world: &TrellisWorld) -> Vec<LogLine> {
         })
     });
     lines.collect()
-}
-
-/// Removes the folder of a scenario that passed, and its empty parents.
-async fn remove(folder: PathBuf, root: PathBuf) {
-    let work = tokio::task::spawn_blocking(move || {
-        if let Err(error) = std::fs::remove_dir_all(&folder) {
-            tracing::warn!(%error, folder = %folder.display(), "cannot remove a folder");
-        }
-        let above = folder
-            .ancestors()
-            .skip(1)
-            .take_while(|above| *above != root);
-        // Stops at the first folder that is not empty.
-        above.map(std::fs::remove_dir).find(Result::is_err);
-    });
-    if let Err(error) = work.await {
-        tracing::warn!(%error, "cannot remove a folder");
-    }
 }
