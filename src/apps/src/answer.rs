@@ -202,6 +202,12 @@ impl Received {
 }
 
 impl Answer {
+    /// Whether the text is an error of JSON-RPC, whatever the status.
+    #[doc(hidden)]
+    pub fn is_rpc_error(&self) -> bool {
+        rpc::is_error(&self.text)
+    }
+
     fn unread(status: i32, is_success: bool, text: String) -> Self {
         tls::conceal_keys(&text);
         Self {

@@ -8,6 +8,8 @@ mod shown;
 mod tests;
 
 use std::{
+    error::Error as _,
+    iter,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -16,6 +18,7 @@ use futures::future::BoxFuture;
 use node_http::{Connections, RateLimit};
 use opaque::Opaque;
 use reqwest::Client;
+use rustix::io::Errno;
 use thiserror::Error;
 use tokio::time::timeout;
 use trellis_domain::NodeHandle;
@@ -105,6 +108,29 @@ pub enum RequestError {
     /// The deadline passed.
     #[error("no answer within {0:?}")]
     TimedOut(Duration),
+    /// Answers to load have arrived faster than their filter reads them.
+    #[doc(hidden)]
+    #[error("the filter was busy with other answers for {0:?}")]
+    FilterBusy(Duration),
+}
+
+impl RequestError {
+    /// Whether this machine has lacked a resource, so that the error says nothing about the node.
+    #[doc(hidden)]
+    pub fn is_local(&self) -> bool {
+        const LACKS: [Errno; 6] = [
+            Errno::MFILE,
+            Errno::NFILE,
+            Errno::NOMEM,
+            Errno::NOBUFS,
+            // No port, and no process.
+            Errno::ADDRNOTAVAIL,
+            Errno::AGAIN,
+        ];
+        let causes = iter::successors(self.source(), |error| (*error).source());
+        let mut numbers = causes.filter_map(|it| Errno::from_io_error(it.downcast_ref()?));
+        matches!(self, Self::FilterBusy(_)) || numbers.any(|it| LACKS.contains(&it))
+    }
 }
 
 /// A request or command whose templates are rendered for one node.

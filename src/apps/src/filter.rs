@@ -33,6 +33,8 @@ pub(crate) struct Filter {
     /// The same filter, if it only selects values.
     pub(crate) selection: Option<Selection>,
     workers: Arc<Semaphore>,
+    /// The queue of the answers to load, so that their wait for a worker is not part of the time of the filter.
+    pub(crate) turns: Semaphore,
 }
 
 impl Filter {
@@ -55,6 +57,7 @@ impl Filter {
             selection,
             code: code.to_owned(),
             workers: Arc::new(Semaphore::new(WORKERS_MAX)),
+            turns: Semaphore::new(WORKERS_MAX),
         })
     }
 

@@ -1,5 +1,7 @@
 //! JSON-RPC: the syntax `rpc [/path] METHOD [PARAMS]`, and the envelopes of calls and answers.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value, value::RawValue};
 
@@ -94,6 +96,20 @@ pub(crate) fn reply(text: &str) -> Option<Reply<'_>> {
     };
     let code = error["code"].as_i64().and_then(|it| it.try_into().ok());
     Some(Reply::Error(code.unwrap_or(UNKNOWN_CODE)))
+}
+
+/// Whether `text`, which need not be JSON-RPC, is an error of its version 1 or 2.
+pub(crate) fn is_error(text: &str) -> bool {
+    // Load sends thousands of requests a second, and most answers are not parsed.
+    if !text.contains("\"error\"") {
+        return false;
+    }
+    let keys: BTreeMap<String, &RawValue> = serde_json::from_str(text).unwrap_or_default();
+    let has = |key| keys.contains_key(key);
+    let has_error = keys
+        .get("error")
+        .is_some_and(|it| it.get().starts_with('{'));
+    has_error && (has("jsonrpc") || (has("result") && has("id")))
 }
 
 fn even_null<'de, D: Deserializer<'de>>(value: D) -> Result<Option<&'de RawValue>, D::Error> {

@@ -9,8 +9,9 @@ mod tests;
 
 use std::{
     collections::{BTreeMap, VecDeque},
+    error::Error as _,
     future::poll_fn,
-    io,
+    io::{self, ErrorKind},
     net::SocketAddr,
     pin::{Pin, pin},
     sync::{Mutex, MutexGuard, PoisonError},
@@ -28,13 +29,15 @@ use hyper::{
 use hyper_util::rt::TokioIo;
 use reqwest::{Request, Url};
 use thiserror::Error;
-use tokio::{net::TcpStream, time::timeout};
+use tokio::{net::TcpStream, task::yield_now, time::timeout};
 use url::{Host, Position};
 
 use crate::{BodyError, HttpError, body, client::CONNECTED_WITHIN};
 
 /// How long an unused connection is kept, as in the client. A firewall may have forgotten an older one.
 const IDLE_MAX: Duration = Duration::from_secs(90);
+/// No node closes a connection that has been idle for less.
+const FRESH_FOR: Duration = Duration::from_millis(5);
 
 /// Open connections without a request, by address, the last used one last.
 #[derive(Default)]
@@ -55,6 +58,8 @@ struct Connection {
     sender: SendRequest<Full<Bytes>>,
     /// Reads and writes the socket; `None` when that is closed.
     driver: Option<http1::Connection<TokioIo<TcpStream>, Full<Bytes>>>,
+    /// Whether the node had closed the socket when the last bytes arrived.
+    was_reset: bool,
     used: Instant,
 }
 
@@ -84,8 +89,9 @@ impl Connections {
         bytes_max: usize,
     ) -> Result<Response<Vec<u8>>, SendError> {
         loop {
-            let kept = self.take(address);
+            let kept = self.take(address).await;
             let is_kept = kept.is_some();
+            let was_idle = kept.as_ref().is_some_and(|it| it.is_idle());
             let mut connection = match kept {
                 Some(connection) => connection,
                 None => Connection::open(address).await?,
@@ -95,7 +101,11 @@ impl Connections {
                 Ok(response) => response.into_parts(),
                 // The node closed it before a byte was written, so nothing is sent twice.
                 Err(error) if is_kept && error.message().is_some() => continue,
-                Err(error) => return Err(HttpError::of_connection(error.into_error()).into()),
+                Err(error) => {
+                    let error = error.into_error();
+                    let is_race = was_idle && (connection.was_reset || is_reset(&error));
+                    return Err(HttpError::of_exchange(error, is_race).into());
+                }
             };
             let body = body::incoming(&head.headers, body, bytes_max);
             let body = connection.drive(body).await?;
@@ -104,9 +114,13 @@ impl Connections {
         }
     }
 
-    fn take(&self, address: SocketAddr) -> Option<Box<Connection>> {
+    async fn take(&self, address: SocketAddr) -> Option<Box<Connection>> {
         loop {
             let mut connection = self.idle().get_mut(&address)?.pop_back()?;
+            if connection.is_idle() {
+                // The runtime reads the state of its sockets meanwhile, which is old after a stall.
+                yield_now().await;
+            }
             // This notices that the node has closed it.
             connection.poll(&mut Context::from_waker(Waker::noop()));
             if connection.sender.is_ready() && connection.used.elapsed() < IDLE_MAX {
@@ -145,8 +159,13 @@ impl Connection {
         Ok(Box::new(Self {
             sender,
             driver: Some(driver),
+            was_reset: false,
             used: Instant::now(),
         }))
+    }
+
+    fn is_idle(&self) -> bool {
+        self.used.elapsed() > FRESH_FOR
     }
 
     /// Reads and writes the socket until `work` ends.
@@ -161,9 +180,23 @@ impl Connection {
 
     /// An error of the driver reaches the request or its body.
     fn poll(&mut self, context: &mut Context<'_>) {
-        self.driver
-            .take_if(|driver| Pin::new(driver).poll(context).is_ready());
+        let ended = (self.driver).take_if(|driver| Pin::new(driver).poll(context).is_ready());
+        if let Some(driver) = ended {
+            let error = driver.into_parts().io.inner().take_error();
+            self.was_reset = matches!(error, Ok(Some(_)));
+        }
     }
+}
+
+/// A kernel resets a connection that is closed with unread bytes.
+fn is_reset(error: &hyper::Error) -> bool {
+    let cause = error.source().and_then(|it| it.downcast_ref::<io::Error>());
+    cause.is_some_and(|it| {
+        matches!(
+            it.kind(),
+            ErrorKind::ConnectionReset | ErrorKind::BrokenPipe
+        )
+    })
 }
 
 /// `request` with the headers that the client would add.

@@ -10,6 +10,7 @@ pub struct HttpError(Cause);
 enum Cause {
     Client(reqwest::Error),
     Connection(Box<dyn Error + Send + Sync>),
+    IdleReset(hyper::Error),
 }
 
 impl HttpError {
@@ -17,11 +18,26 @@ impl HttpError {
         Self(Cause::Connection(error.into()))
     }
 
+    pub(crate) fn of_exchange(error: hyper::Error, is_idle_reset: bool) -> Self {
+        if is_idle_reset {
+            Self(Cause::IdleReset(error))
+        } else {
+            Self::of_connection(error)
+        }
+    }
+
+    /// Whether the node closed an idle connection just as the request arrived. It has most likely not read it.
+    #[doc(hidden)]
+    pub fn is_idle_reset(&self) -> bool {
+        matches!(self.0, Cause::IdleReset(_))
+    }
+
     fn inner(&self) -> &(dyn Error + 'static) {
         match &self.0 {
             // The outermost error only states that a request failed.
             Cause::Client(error) => error.source().unwrap_or(error),
             Cause::Connection(error) => &**error,
+            Cause::IdleReset(error) => error,
         }
     }
 }

@@ -2,7 +2,6 @@
 
 use std::sync::OnceLock;
 
-use serde_json::Value;
 use trellis_apps::Answer;
 use trellis_domain::NodeName;
 
@@ -37,12 +36,7 @@ impl TrellisWorld {
     /// If the last answer, which is `seen`, is an error of JSON-RPC with a successful status, a later step must read it.
     pub(super) fn require_reading_of_rpc_error(&mut self, seen: &str) {
         let last = self.extension_mut::<LastAnswer>();
-        let text = last.answer.as_ref().map_or("", |(_, answer)| &answer.text);
-        let body: Value = serde_json::from_str(text).unwrap_or_default();
-        let is_rpc = body
-            .get("jsonrpc")
-            .or(body.get("result").and(body.get("id")));
-        if is_rpc.is_some() && body["error"].is_object() {
+        if (last.answer.as_ref()).is_some_and(|(_, answer)| answer.is_rpc_error()) {
             last.failure = Some(format!(
                 "{seen}\nit is an error of JSON-RPC, and no step read it; send the call as `rpc METHOD`, or check the error with `the answer has`"
             ));

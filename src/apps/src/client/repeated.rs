@@ -6,6 +6,7 @@ use std::{
 };
 
 use node_http::Connections;
+use tokio::time::timeout;
 
 use super::{NodeClient, Rendered, RequestError};
 use crate::{Answer, Request, Variables, answer::Received};
@@ -53,21 +54,35 @@ impl RepeatedRequest {
             let rendered = client.render(request, &Variables::new())?;
             self.rendered.get_or_init(|| rendered)
         };
-        let sent = client.send_rendered(request, rendered, Some(&self.connections), within);
-        let received = sent.await?;
-        Ok(Unread { request, received })
+        loop {
+            let sent = client.send_rendered(request, rendered, Some(&self.connections), within);
+            match sent.await {
+                // Each such error uses up a kept connection. Unlike in a history, a second copy does no harm.
+                Err(RequestError::Http(error)) if error.is_idle_reset() => {}
+                received => return received.map(|received| Unread { request, received }),
+            }
+        }
     }
 }
 
 impl Unread<'_> {
-    /// The answer. A success has a value only if the request has a filter.
+    /// The answer. A success has a value only if the request has a filter. An error of JSON-RPC is no success.
     ///
     /// # Errors
-    /// A success with broken JSON, or on which the filter fails `within` this time.
+    /// A success with broken JSON, or on which the filter does not begin or fails `within` this time.
     pub async fn read(self, within: Duration) -> Result<Answer, RequestError> {
-        if self.received.is_plain_success(self.request) {
-            return Ok(self.received.answer);
+        let mut received = self.received;
+        received.answer.is_success &= self.request.rpc.is_some() || !received.answer.is_rpc_error();
+        if received.is_plain_success(self.request) {
+            return Ok(received.answer);
         }
-        Box::pin(self.received.read(self.request, within)).await
+        let _turn = match &self.request.filter {
+            Some(filter) => {
+                let turn = timeout(within, filter.turns.acquire()).await;
+                turn.map_err(|_| RequestError::FilterBusy(within))?.ok()
+            }
+            None => None,
+        };
+        Box::pin(received.read(self.request, within)).await
     }
 }

@@ -1,6 +1,6 @@
 //! Requests to a real server, and real commands.
 
-use std::path::Path;
+use std::{net::SocketAddr, path::Path};
 
 use axum::{
     Json, Router,
@@ -11,7 +11,10 @@ use axum::{
     routing::any,
 };
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    net::TcpListener,
+};
 use trellis_domain::{Endpoint, NodeInventory, NodeSighting, Origin};
 
 use super::*;
@@ -22,12 +25,20 @@ const FILE: &str = "image = 'i'\nports = { http = 80, metrics = 81 }";
 
 /// The client of a node with a server on each of these ports.
 async fn node(ports: impl IntoIterator<Item = (&str, Router)>) -> NodeClient {
-    let listed_in = "test".to_owned();
-    let mut sighting = NodeSighting::new("A".parse().unwrap(), Origin::External { listed_in });
+    let mut addresses = Vec::new();
     for (port, router) in ports {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let url = format!("http://{}", listener.local_addr().unwrap());
+        addresses.push((port, listener.local_addr().unwrap()));
         tokio::spawn(async move { axum::serve(listener, router).await });
+    }
+    node_at(&addresses)
+}
+
+fn node_at(addresses: &[(&str, SocketAddr)]) -> NodeClient {
+    let listed_in = "test".to_owned();
+    let mut sighting = NodeSighting::new("A".parse().unwrap(), Origin::External { listed_in });
+    for (port, address) in addresses {
+        let url = format!("http://{address}");
         sighting
             .endpoints
             .insert(Endpoint::new(port.parse().unwrap(), &url).unwrap());
@@ -152,6 +163,57 @@ async fn a_repeated_success_is_parsed_only_for_a_filter_but_must_not_be_broken()
             Err(part) => assert!(answer.unwrap_err().contains(part), "{text}"),
         }
     }
+}
+
+#[tokio::test]
+async fn a_repeated_request_survives_the_close_of_an_idle_connection() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let node = node_at(&[("http", listener.local_addr().unwrap())]);
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            assert!(stream.read(&mut [0; 1024]).await.unwrap() > 0);
+            stream.write_all(b"HTTP/1.1 204 \r\n\r\n").await.unwrap();
+            // It closes when the next request has arrived.
+            stream.peek(&mut [0]).await.unwrap();
+        }
+    });
+    let request = Request::parse("POST /").unwrap();
+    let request = RepeatedRequest::new(node, request.into(), Arc::default());
+    for _ in 0..2 {
+        request.send(WITHIN).await.unwrap();
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+#[tokio::test]
+async fn a_repeated_error_of_json_rpc_is_no_success() {
+    for (body, is_success) in [
+        (r#"{"jsonrpc":"2.0","id":1,"error": {"code":1}}"#, false),
+        (r#"{"result":null,"id":1,"error":{"code":1}}"#, false),
+        (r#"{"result":1,"id":1,"error":null}"#, true),
+        (r#"{"error":{"count":0}}"#, true),
+    ] {
+        let node = node([("http", answering(200, "application/json", body))]).await;
+        for text in ["POST /", "POST / | .result"] {
+            let answer = repeat(&node, Request::parse(text).unwrap()).await;
+            assert_eq!(answer.unwrap().is_success, is_success, "{text}: {body}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_wait_for_a_busy_filter_is_an_error_of_this_machine() {
+    let node = node([("http", echo())]).await;
+    let request = Request::parse("GET / | last(repeat(1))").unwrap();
+    let request = RepeatedRequest::new(node, request.into(), Arc::default());
+    let mut reads = Vec::new();
+    for millis in [500, 500, 500, 500, 50] {
+        let answer = request.send(WITHIN).await.unwrap();
+        reads.push(answer.read(Duration::from_millis(millis)));
+    }
+    let errors = futures::future::join_all(reads).await.into_iter();
+    let are_local: Vec<_> = errors.map(|it| it.unwrap_err().is_local()).collect();
+    assert_eq!(are_local, [false, false, false, false, true]);
 }
 
 #[tokio::test]

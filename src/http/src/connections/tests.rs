@@ -119,7 +119,7 @@ async fn a_closed_connection_is_replaced_and_a_broken_answer_is_an_error() {
         let (Ok(seen) | Err(seen)) = seen;
         assert!(seen.starts_with(expected), "{seen}");
         // The runtime reads the state of its sockets meanwhile.
-        tokio::task::yield_now().await;
+        yield_now().await;
     }
     drop(listener);
     let error = get(&kept, &format!("{node}/MY-KEY")).await.unwrap_err();
@@ -127,6 +127,42 @@ async fn a_closed_connection_is_replaced_and_a_broken_answer_is_an_error() {
         error.starts_with("cannot connect: Connection refused"),
         "{error}"
     );
+}
+
+#[tokio::test]
+async fn a_close_of_an_idle_connection_differs_from_a_dropped_request() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let node = format!("http://{address}");
+    let (kept, request) = (Connections::default(), client().get(&node).build().unwrap());
+    for closed in ["before the request", "with the request", "after reading"] {
+        let served = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            assert!(stream.read(&mut [0; 1024]).await.unwrap() > 0);
+            stream.write_all(b"HTTP/1.1 204 \r\n\r\n").await.unwrap();
+            stream
+        };
+        let (first, mut stream) = tokio::join!(get(&kept, &node), served);
+        first.unwrap();
+        tokio::time::sleep(FRESH_FOR * 2).await;
+        let mut sent = pin!(kept.send(address, &request, 100));
+        let mut poll = || _ = sent.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        // The first poll takes the connection, and the second one writes.
+        poll();
+        if closed != "before the request" {
+            poll();
+            let arrived = timeout(CONNECTED_WITHIN, stream.peek(&mut [0])).await;
+            assert!(arrived.unwrap().unwrap() > 0);
+        }
+        if closed == "after reading" {
+            assert!(stream.read(&mut [0; 1024]).await.unwrap() > 0);
+        }
+        drop(stream);
+        let Err(SendError::Http(error)) = sent.await else {
+            panic!("{closed}")
+        };
+        assert_eq!(error.is_idle_reset(), closed != "after reading", "{closed}");
+    }
 }
 
 #[tokio::test]
