@@ -26,7 +26,7 @@ pub(crate) use lag::{REMEDY, missed_rate};
 pub use summary::RequestSummary;
 
 use crate::share::Share;
-use lag::{Lag, Timing};
+use lag::{Lag, Mark, Timing};
 use summary::{LATENCY_MAX, Lateness, Measured, Recent};
 use tally::{NodeTally, Outcome, Tally};
 
@@ -77,14 +77,14 @@ struct Node {
 enum End {
     Answered(Timing),
     Failed,
-    /// A stall of the harness has used up its time.
+    /// The harness has lacked the time or the resources for it.
     Skipped,
 }
 
 #[derive(Debug)]
 struct Waiting {
     node: NodeIndex,
-    due: Instant,
+    mark: Mark,
     /// The tallies that wait for its outcome.
     tallies: Vec<UnboundedSender<Outcome>>,
 }
@@ -161,9 +161,13 @@ impl Latencies {
             state.slots.push(None);
             state.slots.len() - 1
         });
-        let tallies = Vec::new();
-        state.slots[slot] = Some(Waiting { node, due, tallies });
-        Entry::new(self.clone(), slot, due)
+        let (mark, tallies) = (state.lag.mark(due, Instant::now()), Vec::new());
+        state.slots[slot] = Some(Waiting {
+            node,
+            mark,
+            tallies,
+        });
+        Entry::new(self.clone(), slot, mark)
     }
 
     /// Enters `count` requests that were due from `due` on, and that cannot be sent.
@@ -252,16 +256,16 @@ impl State {
             unsent: self.unsent,
             skipped: self.skipped,
             undecided: 0,
-            oldest_undecided: now,
+            oldest_undecided: self.lag.mark(now, now),
             duration: now - self.first_due.unwrap_or(now),
             per_second: self.per_second,
             longest_stall: Duration::ZERO,
         };
         for waiting in self.slots.iter_mut().flatten() {
             tally.nodes[waiting.node.0].waiting += 1;
-            if now - waiting.due <= within.saturating_add(self.lag.excuse(waiting.due, now)) {
+            if now - waiting.mark.due <= within.saturating_add(self.lag.excuse(waiting.mark, now)) {
                 tally.undecided += 1;
-                tally.oldest_undecided = tally.oldest_undecided.min(waiting.due);
+                tally.oldest_undecided = tally.oldest_undecided.min(waiting.mark);
                 waiting.tallies.extend(outcomes.cloned());
             }
         }

@@ -2,6 +2,7 @@
 
 use std::{
     fmt::Write as _,
+    process::Command,
     sync::Arc,
     sync::atomic::{AtomicU64, Ordering},
     thread,
@@ -208,6 +209,25 @@ fn a_slow_node_is_named_and_not_the_harness() {
     let printed = Project::of(&[Node::Slow]).run(&with_latency(90, "100ms"), &["--for", "4s"]);
     printed.assert(1, &["N1: ", "answered late"]);
     assert!(!printed.out.contains("no node is proven"), "{printed:?}");
+}
+
+#[test]
+fn a_harness_without_file_descriptors_names_itself() {
+    let project = Project::of(&[Node::Slow]);
+    project.write_file(&with_latency(99, "9s").replace("30", "300"));
+    let mut limited = Command::new("sh");
+    limited
+        .args(["-c", r#"ulimit -n 100; exec "$0" run load.toml"#])
+        .arg(project.trellis.command(&[]).get_program())
+        .current_dir(project.trellis.path(""))
+        .env("TRELLIS_STATE", project.trellis.state());
+    let printed = Printed::from(limited.output().unwrap());
+    let parts = [
+        "Trellis itself failed",
+        "Too many open",
+        "no node is proven",
+    ];
+    printed.assert(1, &parts);
 }
 
 #[test]

@@ -4,7 +4,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{End, Latencies, lag::Timing, summary::micros};
+use super::{
+    End, Latencies,
+    lag::{Mark, Timing},
+    summary::micros,
+};
 
 /// A request that waits for its answer. Dropping it makes it a failed one.
 #[derive(Debug)]
@@ -12,7 +16,7 @@ pub(crate) struct Entry {
     latencies: Latencies,
     /// `None` when the request has ended.
     slot: Option<usize>,
-    due: Instant,
+    mark: Mark,
     left: Instant,
     answered: Option<Instant>,
 }
@@ -25,18 +29,18 @@ pub(crate) struct Pace {
 }
 
 impl Entry {
-    pub(super) fn new(latencies: Latencies, slot: usize, due: Instant) -> Self {
+    pub(super) fn new(latencies: Latencies, slot: usize, mark: Mark) -> Self {
         Self {
             latencies,
             slot: Some(slot),
-            due,
-            left: due,
+            mark,
+            left: mark.due,
             answered: None,
         }
     }
 
     pub(crate) fn due(&self) -> Instant {
-        self.due
+        self.mark.due
     }
 
     /// The request leaves now.
@@ -51,7 +55,7 @@ impl Entry {
 
     /// Whether stalls of the harness can explain that there was no answer `within` this time.
     pub(crate) fn is_excused(&self, within: Duration) -> bool {
-        self.latencies.state().lag.excuse(self.due, Instant::now()) >= within
+        self.latencies.state().lag.excuse(self.mark, Instant::now()) >= within
     }
 
     /// Completes the request: it was answered with a success, or has failed.
@@ -59,10 +63,12 @@ impl Entry {
         self.end(result);
     }
 
-    /// Completes the request as one that says nothing about its node.
-    pub(crate) fn skip(mut self) {
+    /// Completes the request as one that says nothing about its node, because of this `error` of the harness.
+    pub(crate) fn skip(mut self, error: String) {
         if let Some(slot) = self.slot.take() {
-            self.latencies.state().complete(slot, End::Skipped);
+            let mut state = self.latencies.state();
+            state.last_error = Some(error);
+            state.complete(slot, End::Skipped);
         }
     }
 
@@ -71,9 +77,9 @@ impl Entry {
         let answered = self.answered.unwrap_or_else(Instant::now);
         let mut state = self.latencies.state();
         let left_late_us = &mut state.recent_lateness.left_late_us;
-        *left_late_us = micros(self.left - self.due).max(*left_late_us);
+        *left_late_us = micros(self.left - self.mark.due).max(*left_late_us);
         let end = match result {
-            Ok(()) => End::Answered(Timing::new(&state.lag, self.due, self.left, answered)),
+            Ok(()) => End::Answered(Timing::new(&state.lag, self.mark, self.left, answered)),
             Err(error) => {
                 state.last_error = Some(error);
                 End::Failed

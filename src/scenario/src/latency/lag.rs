@@ -8,9 +8,7 @@ use tokio::time::Instant;
 
 /// The lateness of a timer on an idle machine. It counts against neither the harness nor a node.
 const TIMER_PRECISION: Duration = Duration::from_millis(3);
-/// How many stalls can delay one request: three for its connection, its sending and its answer, and one for the burst of overdue requests ahead of it.
-const STALLS_PER_REQUEST: u32 = 4;
-/// How long after a stall a node may still work off that burst.
+/// How long after a stall a node may still work off the burst of overdue requests.
 const BURST_LASTS: Duration = Duration::from_secs(1);
 
 /// The stalls of all senders of a scenario.
@@ -20,6 +18,15 @@ pub(super) struct Lag {
     stalls: Vec<(Instant, Duration)>,
     /// For each sender, when it should run next; `None` when it has ended.
     turns: Vec<Option<Instant>>,
+    /// The time in which any sender has stalled, up to the end of the last stall.
+    stalled: Duration,
+}
+
+/// When a request was due, and how long the senders had stalled when it was entered.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Mark {
+    pub(super) due: Instant,
+    stalled: Duration,
 }
 
 impl Lag {
@@ -31,11 +38,17 @@ impl Lag {
 
     /// A sender runs `now`, and should run again at `next`.
     pub(super) fn turn(&mut self, sender: usize, now: Instant, next: Option<Instant>) {
-        let expected = std::mem::replace(&mut self.turns[sender], next);
-        if let Some(stall) = expected.and_then(|expected| stall(expected, now)) {
+        if let Some(stall) = self.turns[sender].and_then(|expected| stall(expected, now)) {
+            self.stalled = self.stalled_by(now);
             while self.stalls.pop_if(|(_, it)| *it <= stall).is_some() {}
             self.stalls.push((now, stall));
         }
+        self.turns[sender] = next;
+    }
+
+    pub(super) fn mark(&self, due: Instant, now: Instant) -> Mark {
+        let stalled = self.stalled_by(now);
+        Mark { due, stalled }
     }
 
     /// The longest stall of all.
@@ -43,17 +56,27 @@ impl Lag {
         self.longest_from(0, now)
     }
 
-    /// The most that stalls until `now` can have added to the latency of a request that was due at `due`.
-    pub(super) fn excuse(&self, due: Instant, now: Instant) -> Duration {
-        let first = (self.stalls).partition_point(|(end, _)| *end + BURST_LASTS < due);
-        self.longest_from(first, now) * STALLS_PER_REQUEST
+    /// The most that stalls until `now` can have added to the latency of a request: all since its `mark`, and the longest once more for the burst after it.
+    pub(super) fn excuse(&self, mark: Mark, now: Instant) -> Duration {
+        let first = (self.stalls).partition_point(|(end, _)| *end + BURST_LASTS < mark.due);
+        self.stalled_by(now).saturating_sub(mark.stalled) + self.longest_from(first, now)
+    }
+
+    fn longest_from(&self, first: usize, now: Instant) -> Duration {
+        let ended = self.stalls.get(first).map(|(_, stall)| *stall);
+        self.lasting(now).max(ended.unwrap_or_default())
+    }
+
+    /// Stalls overlap if there are several senders, or one that stays behind.
+    fn stalled_by(&self, now: Instant) -> Duration {
+        let uncounted = self.stalls.last().map(|(end, _)| now - *end);
+        self.stalled + self.lasting(now).min(uncounted.unwrap_or(Duration::MAX))
     }
 
     /// After a stall, answers may be read before the sender has had its turn.
-    fn longest_from(&self, first: usize, now: Instant) -> Duration {
-        let ended = self.stalls.get(first).map(|(_, stall)| *stall);
-        let lasting = self.turns.iter().filter_map(|it| stall((*it)?, now));
-        lasting.chain(ended).max().unwrap_or_default()
+    fn lasting(&self, now: Instant) -> Duration {
+        let stalls = self.turns.iter().filter_map(|it| stall((*it)?, now));
+        stalls.max().unwrap_or_default()
     }
 }
 
@@ -69,12 +92,12 @@ pub(super) struct Timing {
 }
 
 impl Timing {
-    pub(super) fn new(lag: &Lag, due: Instant, left: Instant, answered: Instant) -> Self {
+    pub(super) fn new(lag: &Lag, mark: Mark, left: Instant, answered: Instant) -> Self {
         let latency = answered - left;
         Self {
             latency,
-            at_most: latency + (left - due).saturating_sub(TIMER_PRECISION),
-            at_least: latency.saturating_sub(lag.excuse(due, answered)),
+            at_most: latency + (left - mark.due).saturating_sub(TIMER_PRECISION),
+            at_least: latency.saturating_sub(lag.excuse(mark, answered)),
         }
     }
 }
@@ -100,22 +123,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_longest_stall_around_a_request_excuses_it() {
+    fn a_request_is_excused_by_its_stalls_and_the_burst_after_the_longest() {
         let (mut lag, start) = (Lag::default(), Instant::now());
         let at = |millis| start + Duration::from_millis(millis);
-        let sender = lag.add_sender();
+        let (sender, first) = (lag.add_sender(), lag.mark(start, start));
         for (expected, ran) in [(0, 10), (100, 150), (2_000, 2_020), (5_000, 5_003)] {
             lag.turn(sender, at(expected), Some(at(expected)));
             lag.turn(sender, at(ran), None);
         }
-        let excuse = |lag: &Lag, due, now| lag.excuse(at(due), at(now)).as_millis();
-        assert_eq!(excuse(&lag, 0, 6_000), 4 * 50);
-        assert_eq!(excuse(&lag, 1_150, 6_000), 4 * 50);
-        assert_eq!(excuse(&lag, 1_151, 6_000), 4 * 20);
-        assert_eq!(excuse(&lag, 3_021, 6_000), 0);
+        let excuse = |lag: &Lag, mark, now| lag.excuse(mark, at(now)).as_millis();
+        assert_eq!(excuse(&lag, first, 6_000), 10 + 50 + 20 + 50);
+        for (due, burst) in [(1_150, 50), (1_151, 20), (3_021, 0)] {
+            assert_eq!(excuse(&lag, lag.mark(at(due), at(6_000)), 6_000), burst);
+        }
         lag.turn(sender, at(6_000), Some(at(6_001)));
-        assert_eq!(excuse(&lag, 6_000, 6_004), 0);
-        assert_eq!(excuse(&lag, 6_000, 6_101), 4 * 100);
+        let last = lag.mark(at(6_000), at(6_000));
+        assert_eq!(excuse(&lag, last, 6_004), 0);
+        assert_eq!(excuse(&lag, last, 6_101), 100 + 100);
         assert_eq!(lag.stalls.len(), 2);
+    }
+
+    #[test]
+    fn stalls_that_overlap_count_once() {
+        let (mut lag, start) = (Lag::default(), Instant::now());
+        let senders = [lag.add_sender(), lag.add_sender()];
+        for now in [0, 10, 20].map(|millis| start + Duration::from_millis(millis)) {
+            for sender in senders {
+                lag.turn(sender, now, Some(start));
+            }
+            assert_eq!(lag.stalled_by(now), now - start);
+        }
     }
 }

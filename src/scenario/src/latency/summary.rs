@@ -28,10 +28,11 @@ impl fmt::Display for RequestSummary {
             answered, failed, ..
         } = self;
         let (half, most) = (ms(self.p50_us), ms(self.p99_us));
-        write!(
-            f,
-            "{answered} requests answered, {failed} failed; half within {half:.1} ms, 99 % within {most:.1} ms"
-        )
+        write!(f, "{answered} requests answered, {failed} failed")?;
+        if *answered > 0 {
+            write!(f, "; half within {half:.1} ms, 99 % within {most:.1} ms")?;
+        }
+        Ok(())
     }
 }
 

@@ -2,10 +2,9 @@
 
 use std::{cmp::Reverse, time::Duration};
 
-use tokio::time::Instant;
 use trellis_domain::{Evidence, NodeName};
 
-use super::{End, Node, NodeIndex, REMEDY, missed_rate};
+use super::{End, Mark, Node, NodeIndex, REMEDY, missed_rate};
 use crate::{
     StepError, StepResult,
     share::{Share, percent},
@@ -22,9 +21,9 @@ pub(super) struct Tally {
     pub(super) unsent: u64,
     /// The requests that the harness was too late for.
     pub(super) skipped: u64,
-    /// The waiting requests that are not proven to be late, and when the first of them was due.
+    /// The waiting requests that are not proven to be late, and the first of them.
     pub(super) undecided: u64,
-    pub(super) oldest_undecided: Instant,
+    pub(super) oldest_undecided: Mark,
     /// The time since the first request was due.
     pub(super) duration: Duration,
     /// The rate that was asked for.
@@ -109,10 +108,14 @@ impl Tally {
 
     fn describe_harness(&self) -> String {
         let (unknown, due, stall) = (self.unknown(), self.due(), self.longest_stall);
+        let cause = match stall {
+            Duration::ZERO => "skipped requests".to_owned(),
+            _ => format!("fell behind by up to {stall:.0?}"),
+        };
         let mut lines = vec![format!(
-            "Trellis fell behind by up to {stall:.0?}, so the latency of {unknown} of {due} requests is unknown; no node is proven to be too slow"
+            "Trellis {cause}, so the latency of {unknown} of {due} requests is unknown; no node is proven to be too slow"
         )];
-        if self.skipped > 0 {
+        if self.skipped * 2 >= unknown {
             lines.push(missed_rate(self.per_second, self.skipped, due));
         }
         lines.push(REMEDY.to_owned());

@@ -119,7 +119,7 @@ async fn a_node_is_named_only_if_a_stall_cannot_explain_its_latency() {
     let node = "only 66.66 % were: 10 of 15 requests were answered within 50ms
   A: 1 answered late, 4 still waiting, of 15
   5 more are left out, because Trellis fell behind";
-    for (after_stall, expected) in [(ms(0), harness), (ms(400), node)] {
+    for (after_stall, expected) in [(ms(0), harness), (ms(200), node)] {
         let latencies = Latencies::default();
         answer(&latencies, "A", 10, ms(1)).await;
         let pace = latencies.pace(200);
@@ -139,6 +139,23 @@ async fn a_node_is_named_only_if_a_stall_cannot_explain_its_latency() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn many_short_stalls_explain_as_much_as_they_last() {
+    // A large answer that Trellis reads in 20 turns; a slow node, while Trellis stalls twice.
+    for (turns, idle, expected) in [(20, 0, "Trellis fell behind"), (2, 90, "only 0.00 %")] {
+        let latencies = Latencies::default();
+        let (pace, entry) = (latencies.pace(1), send(&latencies, "A"));
+        for _ in 0..turns {
+            pace.expect_turn(Instant::now() + ms(idle));
+            advance(ms(idle + 60)).await;
+        }
+        drop(pace);
+        entry.complete(Ok(()));
+        let error = judge(&latencies, 90.0, ms(100)).await.0.unwrap_err();
+        assert!(error.starts_with(expected), "{error}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stall_does_not_excuse_a_node_that_hangs() {
     let latencies = Latencies::default();
     let pace = latencies.pace(1);
@@ -146,10 +163,10 @@ async fn a_stall_does_not_excuse_a_node_that_hangs() {
     let hangs = send(&latencies, "A");
     advance(ms(100)).await;
     drop(pace);
-    assert!(hangs.is_excused(ms(400)) && !hangs.is_excused(ms(401)));
+    assert!(hangs.is_excused(ms(200)) && !hangs.is_excused(ms(201)));
     let (verdict, took) = judge(&latencies, 90.0, ms(50)).await;
     assert!(verdict.unwrap_err().contains("A: 1 still waiting"));
-    assert_eq!(took, ms(450));
+    assert_eq!(took, ms(250));
 }
 
 #[tokio::test(start_paused = true)]

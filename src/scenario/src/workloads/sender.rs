@@ -68,8 +68,9 @@ pub(super) struct Sender {
     failed: BTreeMap<NodeName, u64>,
     /// The requests that no node could take.
     unsent: u64,
-    /// The requests that the harness was too late for.
+    /// The requests that the harness was too late for, or has failed at.
     skipped: u64,
+    last_own_error: Option<String>,
     last_error: Option<String>,
 }
 
@@ -79,8 +80,8 @@ enum Failed {
         due: Instant,
         error: String,
     },
-    /// The time for the answer ran out while the harness stalled.
-    Harness,
+    /// The harness has stalled until the time for the answer ran out, or has lacked a resource.
+    Harness { error: String },
 }
 
 impl Sender {
@@ -97,6 +98,7 @@ impl Sender {
             failed: BTreeMap::new(),
             unsent: 0,
             skipped: 0,
+            last_own_error: None,
             last_error: None,
         };
         while !sender.job.stop.is_cancelled() {
@@ -171,7 +173,7 @@ impl Sender {
             return;
         }
         let reason = if has_targets {
-            format!("{IN_FLIGHT_MAX} requests are not answered yet")
+            format!("{IN_FLIGHT_MAX} requests are not answered yet, which is the limit of Trellis")
         } else {
             "no node is running".to_owned()
         };
@@ -198,7 +200,10 @@ impl Sender {
                 *self.failed.entry(node).or_default() += 1;
                 self.last_error = Some(error);
             }
-            Err(Failed::Harness) => self.skipped += 1,
+            Err(Failed::Harness { error }) => {
+                self.skipped += 1;
+                self.last_own_error = Some(error);
+            }
         }
     }
 
@@ -216,6 +221,7 @@ impl Sender {
         let mut lines = Vec::new();
         if !Share::from_percent(KEPT_PERCENT_MIN).is_met(due - skipped, due) {
             lines.push(missed_rate(self.job.per_second.into(), skipped, due));
+            lines.extend(self.last_own_error.clone());
             lines.push(REMEDY.to_owned());
         }
         let required = self.job.latencies.required();
@@ -225,7 +231,7 @@ impl Sender {
         if !lines.is_empty() {
             return Err(StepError::new(lines.join("\n  ")));
         }
-        Ok((skipped > 0).then(|| format!("Trellis was too late for {skipped} of {due} requests")))
+        Ok((skipped > 0).then(|| format!("Trellis skipped {skipped} of {due} requests")))
     }
 
     fn describe_failures(&self, required: Share) -> Vec<String> {
@@ -244,6 +250,9 @@ impl Sender {
         lines.extend(nodes.map(|(node, count)| format!("{node}: {count} failed")));
         if self.unsent > 0 {
             lines.push(format!("{} could not be sent", self.unsent));
+        }
+        if !self.in_flight.is_empty() {
+            lines.push(format!("{} still waiting", self.in_flight.len()));
         }
         let error = self.last_error.as_ref();
         lines.extend(error.map(|error| format!("the last error: {error}")));
@@ -267,10 +276,6 @@ async fn send(
             let _reading = unread.token();
             answer.read(ANSWER_WITHIN).await
         }
-        Err(RequestError::TimedOut(within)) if entry.is_excused(within) => {
-            entry.skip();
-            return Err(Failed::Harness);
-        }
         Err(error) => Err(error),
     };
     let node = request.client().node();
@@ -280,9 +285,19 @@ async fn send(
             return Ok(());
         }
         Ok(answer) => format!("{node} answered {answer}"),
+        Err(RequestError::TimedOut(within)) if entry.is_excused(within) => {
+            return Err(skip(entry, "it stalled until a request timed out"));
+        }
+        Err(error) if error.is_local() => return Err(skip(entry, &readable::in_one_line(&error))),
         Err(error) => format!("{node}: {}", readable::in_one_line(&error)),
     };
     let (node, due) = (node.name().clone(), entry.due());
     entry.complete(Err(error.clone()));
     Err(Failed::Node { node, due, error })
+}
+
+fn skip(entry: Entry, cause: &str) -> Failed {
+    let error = format!("Trellis itself failed: {cause}");
+    entry.skip(error.clone());
+    Failed::Harness { error }
 }
