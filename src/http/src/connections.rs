@@ -9,7 +9,6 @@ mod tests;
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    error::Error as _,
     future::poll_fn,
     io::{self, ErrorKind},
     net::SocketAddr,
@@ -58,8 +57,8 @@ struct Connection {
     sender: SendRequest<Full<Bytes>>,
     /// Reads and writes the socket; `None` when that is closed.
     driver: Option<http1::Connection<TokioIo<TcpStream>, Full<Bytes>>>,
-    /// Whether the node had closed the socket when the last bytes arrived.
-    was_reset: bool,
+    /// Whether the node had closed the socket before the last bytes arrived. A reset alone may be how it sheds load.
+    was_closed_first: bool,
     used: Instant,
 }
 
@@ -91,7 +90,6 @@ impl Connections {
         loop {
             let kept = self.take(address).await;
             let is_kept = kept.is_some();
-            let was_idle = kept.as_ref().is_some_and(|it| it.is_idle());
             let mut connection = match kept {
                 Some(connection) => connection,
                 None => Connection::open(address).await?,
@@ -103,7 +101,7 @@ impl Connections {
                 Err(error) if is_kept && error.message().is_some() => continue,
                 Err(error) => {
                     let error = error.into_error();
-                    let is_race = was_idle && (connection.was_reset || is_reset(&error));
+                    let is_race = is_kept && connection.was_closed_first;
                     return Err(HttpError::of_exchange(error, is_race).into());
                 }
             };
@@ -117,7 +115,7 @@ impl Connections {
     async fn take(&self, address: SocketAddr) -> Option<Box<Connection>> {
         loop {
             let mut connection = self.idle().get_mut(&address)?.pop_back()?;
-            if connection.is_idle() {
+            if connection.used.elapsed() > FRESH_FOR {
                 // The runtime reads the state of its sockets meanwhile, which is old after a stall.
                 yield_now().await;
             }
@@ -159,13 +157,9 @@ impl Connection {
         Ok(Box::new(Self {
             sender,
             driver: Some(driver),
-            was_reset: false,
+            was_closed_first: false,
             used: Instant::now(),
         }))
-    }
-
-    fn is_idle(&self) -> bool {
-        self.used.elapsed() > FRESH_FOR
     }
 
     /// Reads and writes the socket until `work` ends.
@@ -183,20 +177,11 @@ impl Connection {
         let ended = (self.driver).take_if(|driver| Pin::new(driver).poll(context).is_ready());
         if let Some(driver) = ended {
             let error = driver.into_parts().io.inner().take_error();
-            self.was_reset = matches!(error, Ok(Some(_)));
+            // Linux reports a reset that follows a close as a broken pipe.
+            self.was_closed_first =
+                matches!(error, Ok(Some(it)) if it.kind() == ErrorKind::BrokenPipe);
         }
     }
-}
-
-/// A kernel resets a connection that is closed with unread bytes.
-fn is_reset(error: &hyper::Error) -> bool {
-    let cause = error.source().and_then(|it| it.downcast_ref::<io::Error>());
-    cause.is_some_and(|it| {
-        matches!(
-            it.kind(),
-            ErrorKind::ConnectionReset | ErrorKind::BrokenPipe
-        )
-    })
 }
 
 /// `request` with the headers that the client would add.

@@ -26,7 +26,7 @@ impl HttpError {
         }
     }
 
-    /// Whether the node closed an idle connection just as the request arrived. It has most likely not read it.
+    /// Whether the node had closed a kept connection before the request arrived.
     #[doc(hidden)]
     pub fn is_idle_reset(&self) -> bool {
         matches!(self.0, Cause::IdleReset(_))

@@ -166,22 +166,29 @@ async fn a_repeated_success_is_parsed_only_for_a_filter_but_must_not_be_broken()
 }
 
 #[tokio::test]
-async fn a_repeated_request_survives_the_close_of_an_idle_connection() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let node = node_at(&[("http", listener.local_addr().unwrap())]);
-    tokio::spawn(async move {
-        while let Ok((mut stream, _)) = listener.accept().await {
+async fn a_repeated_request_is_sent_again_only_if_it_met_a_closed_connection() {
+    for has_arrived in [false, true] {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let node = node_at(&[("http", listener.local_addr().unwrap())]);
+        let request = Request::parse("POST /").unwrap();
+        let request = RepeatedRequest::new(node, request.into(), Arc::default());
+        let served = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
             assert!(stream.read(&mut [0; 1024]).await.unwrap() > 0);
             stream.write_all(b"HTTP/1.1 204 \r\n\r\n").await.unwrap();
-            // It closes when the next request has arrived.
-            stream.peek(&mut [0]).await.unwrap();
-        }
-    });
-    let request = Request::parse("POST /").unwrap();
-    let request = RepeatedRequest::new(node, request.into(), Arc::default());
-    for _ in 0..2 {
-        request.send(WITHIN).await.unwrap();
+            stream
+        };
+        let (first, stream) = tokio::join!(request.send(WITHIN), served);
+        first.unwrap();
+        tokio::spawn(async move { axum::serve(listener, echo()).await });
+        // The connection becomes idle. Then the first poll takes it, and the second one writes.
         tokio::time::sleep(Duration::from_millis(20)).await;
+        let mut sent = Box::pin(request.send(WITHIN));
+        for _ in 0..=u8::from(has_arrived) {
+            assert!(futures::FutureExt::now_or_never(&mut sent).is_none());
+        }
+        drop(stream);
+        assert_eq!(sent.await.is_err(), has_arrived);
     }
 }
 

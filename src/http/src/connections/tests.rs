@@ -161,7 +161,11 @@ async fn a_close_of_an_idle_connection_differs_from_a_dropped_request() {
         let Err(SendError::Http(error)) = sent.await else {
             panic!("{closed}")
         };
-        assert_eq!(error.is_idle_reset(), closed != "after reading", "{closed}");
+        assert_eq!(
+            error.is_idle_reset(),
+            closed == "before the request",
+            "{closed}"
+        );
     }
 }
 
