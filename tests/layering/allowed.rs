@@ -258,6 +258,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
         &["node-http", "opaque", "readable", "trellis-domain"],
     ),
     ("devchain", &["fixture-node", "node-http"]),
+    ("rough-proxy", &["fixture-node", "node-http"]),
     ("bitcoin-node", &["trellis-systems"]),
     ("logos-node", &["trellis-systems"]),
     (
