@@ -8,20 +8,25 @@
 //!
 //! A node that fails, hangs or reports a false height delays the others at most once: nodes that
 //! did not serve their blocks are tried last in the next cycle.
+//! All deadlines are those for a near node; `pace` extends them for a distant one.
 
 mod config;
 mod event;
 mod fetch;
 mod finality;
+mod pace;
 mod pruned;
 mod reported;
 mod state;
 
-use std::{sync::Arc, time::Duration};
+use std::{slice, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use tokio::time::timeout;
-use trellis_observation::{DynError, ObservedSource, Observer, PollFailure, poll_sources};
+use futures::future::join_all;
+use tokio::time::{Instant, timeout};
+use trellis_observation::{
+    DynError, ObservedSource, Observer, PollFailure, SourcePollError, poll_sources,
+};
 
 pub(crate) use self::reported::Reports;
 pub use self::{
@@ -31,16 +36,17 @@ pub use self::{
     reported::ReportedWallets,
     state::ChainState,
 };
-use crate::{source::ChainSource, view::ChainView};
+use self::{fetch::Source, pace::Paces};
+use crate::{id::TxId, model::Head, source::ChainSource, view::ChainView};
 
 /// The deadline for the head of a node.
 const HEAD_WITHIN: Duration = Duration::from_millis(1_500);
 /// Shorter, so that a hanging mempool does not make the node fail.
 const MEMPOOL_WITHIN: Duration = Duration::from_secs(1);
-/// The deadline for fetching blocks in one cycle. The next cycle continues.
-const FETCH_WITHIN: Duration = Duration::from_secs(3);
 
 /// Watches a chain. The names of its sources are the names of the nodes.
+///
+/// A cycle can take up to 20 seconds if nodes are distant; choose the poll timeout accordingly.
 #[derive(Clone, Debug, Default)]
 pub struct ChainObserver {
     config: ChainObserverConfig,
@@ -57,21 +63,44 @@ impl ChainObserver {
         sources: &[ObservedSource<Arc<dyn ChainSource>>],
         state: &mut ChainState,
     ) {
-        let with_mempool = self.config.mempools;
-        let ask = async |source: Arc<dyn ChainSource>| {
-            let mempool = async {
-                let ids = with_mempool.then(|| timeout(MEMPOOL_WITHIN, source.mempool()));
-                ids?.await.ok()?.ok()
-            };
-            let (head, mempool) = futures::join!(source.head(), mempool);
-            head.map(|head| (head, mempool))
-        };
-        for poll in poll_sources(sources, usize::MAX, HEAD_WITHIN, ask).await {
-            match poll.result {
-                Ok((head, mempool)) => state.answered(&poll.name, head, mempool),
-                Err(error) => state.failed(&poll.name, readable::in_one_line(&error).into()),
+        state.paces.collect();
+        let polls = sources
+            .iter()
+            .map(|node| self.poll_head(node, &state.paces));
+        for (node, poll) in sources.iter().zip(join_all(polls).await) {
+            match poll {
+                Ok((head, took, mempool)) => {
+                    state.paces.answered(&node.name, took);
+                    state.answered(&node.name, head, mempool);
+                }
+                Err(error) => {
+                    if matches!(error, SourcePollError::TimedOut { .. }) {
+                        state.paces.missed(node, HEAD_WITHIN);
+                    }
+                    state.failed(&node.name, readable::in_one_line(&error).into());
+                }
             }
         }
+    }
+
+    /// The head of a node, the time that it took, and the mempool.
+    async fn poll_head(
+        &self,
+        node: &Source,
+        paces: &Paces,
+    ) -> Result<(Head, Duration, Option<Vec<TxId>>), SourcePollError> {
+        let mempool_within = paces.extend(MEMPOOL_WITHIN, &node.name);
+        let mempool_within = self.config.mempools.then_some(mempool_within);
+        let ask = async |source: Arc<dyn ChainSource>| {
+            let begun = Instant::now();
+            let head = async { source.head().await.map(|head| (head, begun.elapsed())) };
+            let mempool = async { timeout(mempool_within?, source.mempool()).await.ok()?.ok() };
+            let (head, mempool) = futures::join!(head, mempool);
+            head.map(|(head, took)| (head, took, mempool))
+        };
+        let within = paces.extend(HEAD_WITHIN, &node.name);
+        let mut polls = poll_sources(slice::from_ref(node), 1, within, ask).await;
+        polls.pop().expect("each source has a result").result
     }
 }
 
@@ -93,10 +122,7 @@ impl Observer for ChainObserver {
     ) -> Result<Vec<ChainEvent>, PollFailure<ChainEvent>> {
         state.observe_only(sources.iter().map(|source| source.name.as_str()));
         self.poll_heads(sources, state).await;
-        let fetched = fetch::new_blocks(self.config.start, sources, state);
-        if timeout(FETCH_WITHIN, fetched).await.is_err() {
-            tracing::debug!("the next cycle continues to fetch blocks");
-        }
+        fetch::new_blocks(self.config.start, sources, state).await;
         let reorgs = state.update_nodes().into_iter().map(ChainEvent::Reorg);
         finality::check(&self.config, sources, state).await;
         state.prune();

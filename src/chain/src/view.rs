@@ -27,6 +27,7 @@ pub struct ChainView {
     pub nodes: Arc<BTreeMap<Arc<str>, NodeView>>,
     /// The highest block that is final for all running nodes.
     pub common_final: Option<BlockRef>,
+    pub(crate) fetch_failures: Arc<BTreeMap<Arc<str>, Arc<str>>>,
     pub(crate) replaced_finals: Arc<Vec<ReplacedFinal>>,
     pub(crate) has_promises: bool,
     pub(crate) is_finality_open: bool,
@@ -137,6 +138,12 @@ impl ChainView {
     /// The nodes that are observed and answered in the last cycle.
     pub fn running(&self) -> impl Iterator<Item = &NodeView> {
         self.nodes.values().filter(|node| node.is_running())
+    }
+
+    /// Why the head of the node with this name is not in the graph, if the node failed to serve its blocks.
+    #[doc(hidden)]
+    pub fn fetch_failure(&self, name: &str) -> Option<&str> {
+        self.fetch_failures.get(name).map(AsRef::as_ref)
     }
 
     /// The highest head of a running node.

@@ -19,12 +19,16 @@ use crate::{
     view::NodeView,
 };
 
+/// The deadline for fetching blocks in one cycle. The next cycle continues.
+const FETCH_WITHIN: Duration = Duration::from_secs(3);
 /// The deadline for one answer; then the next node is tried.
 const SERVE_WITHIN: Duration = Duration::from_secs(1);
 /// The number of concurrent block requests to a node.
 const CONCURRENT_BLOCKS_MAX: usize = 16;
 
 pub(super) type Source = ObservedSource<Arc<dyn ChainSource>>;
+/// The error says why the node did not serve its blocks.
+type Served<T> = Result<T, Arc<str>>;
 
 /// Fetches the heads of all running nodes and their ancestors, as far as the deadline allows.
 pub(super) async fn new_blocks(start: StartAt, sources: &[Source], state: &mut ChainState) {
@@ -32,130 +36,197 @@ pub(super) async fn new_blocks(start: StartAt, sources: &[Source], state: &mut C
         let view = state.nodes.get(node.name.as_str());
         view.is_some_and(NodeView::is_running)
     };
-    let mut nodes: Vec<&Source> = sources.iter().filter(running).collect();
-    if state.graph.is_empty() && !nodes.is_empty() {
-        let Some(graph) = first_block(start, &nodes, state).await else {
-            return;
-        };
-        state.begin(graph);
+    let nodes: Vec<&Source> = sources.iter().filter(running).collect();
+    let deadlines = nodes.iter();
+    let deadlines = deadlines.map(|node| state.paces.extend(FETCH_WITHIN, &node.name));
+    let Some(within) = deadlines.max() else {
+        return;
+    };
+    if timeout(within, chains(start, nodes, state)).await.is_err() {
+        tracing::debug!("the next cycle continues to fetch blocks");
+    }
+}
+
+async fn chains(start: StartAt, mut nodes: Vec<&Source>, state: &mut ChainState) {
+    if state.graph.is_empty() {
+        match first_block(start, &nodes, state).await {
+            Ok(Some(graph)) => state.begin(graph),
+            Ok(None) => return,
+            Err(error) => {
+                let why: Arc<str> = readable::in_one_line(&error).into();
+                for node in nodes {
+                    state.not_served(&node.name, Arc::clone(&why));
+                }
+                return;
+            }
+        }
     }
     nodes.sort_by_key(|node| state.slow.contains(node.name.as_str()));
     for node in nodes {
+        let name = node.name.as_str();
         // Usually another node's chain already contained the head.
-        let Some(tip) = state.missing_tip(&node.name) else {
+        let Some(tip) = state.missing_tip(name) else {
             continue;
         };
-        if chain_up_to(tip, node, state).await.is_some() {
-            state.slow.remove(node.name.as_str());
-        } else {
-            state.slow.insert(node.name.as_str().into());
+        let server = Server {
+            node,
+            within: state.paces.extend(SERVE_WITHIN, name),
+        };
+        match server.chain_up_to(tip, state).await {
+            Ok(()) => state.served(name),
+            Err(why) => {
+                state.slow.insert(name.into());
+                state.not_served(name, why);
+            }
         }
     }
 }
 
 /// A graph with the first block of the observation.
-async fn first_block(start: StartAt, nodes: &[&Source], state: &ChainState) -> Option<Graph> {
+async fn first_block(
+    start: StartAt,
+    nodes: &[&Source],
+    state: &ChainState,
+) -> Result<Option<Graph>, SourceError> {
     if start == StartAt::Genesis {
         // All nodes of a cluster have the same genesis block, which is checked when it starts.
         let identities = nodes.iter().map(|node| node.source.identity());
-        let (identity, _) = select_ok(identities).await.ok()?;
+        let (identity, _) = select_ok(identities).await?;
         if let Some(genesis) = identity.genesis {
-            return Some(Graph::beginning_with(Block::header(genesis, None), 0));
+            return Ok(Some(Graph::beginning_with(Block::header(genesis, None), 0)));
         }
     }
     // The node with the median height: of three nodes, one with a false height is not chosen.
-    let height = |node: &&&Source| state.nodes.get(node.name.as_str())?.height();
-    let mut nodes: Vec<_> = nodes.iter().collect();
-    nodes.sort_by_key(height);
-    let node = nodes.get(nodes.len() / 2)?;
-    let head = state.nodes.get(node.name.as_str())?.reported.as_ref()?;
-    let lowest = node.source.lowest_block(head).await;
-    let lowest = lowest.inspect_err(|error| tracing::debug!(%error, "cannot fetch blocks"));
-    let Entry { block, height } = lowest.ok()??;
-    Some(Graph::beginning_with(block, height))
-}
-
-/// Fetches the chain of a node up to its `tip`. `None` if the node fails or is too slow.
-async fn chain_up_to(tip: BlockId, node: &Source, state: &mut ChainState) -> Option<()> {
-    let last = state
-        .nodes
-        .get(node.name.as_str())?
-        .head
-        .map(|head| head.id);
-    if branch(tip, last, node, state).await? {
-        return Some(());
-    }
-    final_blocks(node, state).await?;
-    if !state.graph.contains(&tip) && !branch(tip, last, node, state).await? && last.is_none() {
-        // A node without batches lists more ancestors if it knows where they end.
-        let lowest = state.graph.lowest()?.block.id;
-        branch(tip, Some(lowest), node, state).await?;
-    }
-    Some(())
-}
-
-/// Fetches the blocks between `tip` and the graph, one by one. `false` if there are more than the
-/// node lists. `last` is a block of the graph that is probably among them.
-async fn branch(
-    tip: BlockId,
-    last: Option<BlockId>,
-    node: &Source,
-    state: &mut ChainState,
-) -> Option<bool> {
-    let ids = served(node.source.ancestors(tip, last)).await?;
-    let Some(known) = ids.iter().position(|id| state.graph.contains(id)) else {
-        return Some(false);
+    let view = |node: &Source| state.nodes.get(node.name.as_str());
+    let mut nodes = nodes.to_vec();
+    nodes.sort_by_key(|node| view(node)?.height());
+    let node = nodes[nodes.len() / 2];
+    let Some(head) = view(node).and_then(|view| view.reported.as_ref()) else {
+        return Ok(None);
     };
-    // Oldest first, so that the parent of each block is already in the graph.
-    let new = ids[..=known]
-        .windows(2)
-        .rev()
-        .map(|pair| (pair[0], pair[1]));
-    let blocks = new.map(|(id, parent)| async move {
-        let block = served(node.source.block(id)).await?;
-        let block = block.unwrap_or_else(|| Block::header(id, Some(parent)));
-        (block.parent == Some(parent)).then_some(block)
-    });
-    let mut blocks = stream::iter(blocks.collect::<Vec<_>>()).buffered(CONCURRENT_BLOCKS_MAX);
-    while let Some(block) = blocks.next().await {
-        state.insert(block?);
-    }
-    Some(true)
+    let lowest = node.source.lowest_block(head).await?;
+    Ok(lowest.map(|Entry { block, height }| Graph::beginning_with(block, height)))
 }
 
-/// Fetches blocks in batches, for a node that is far ahead of the graph.
-async fn final_blocks(node: &Source, state: &mut ChainState) -> Option<()> {
-    for start in state.resume_points(&node.name) {
-        let mut last = Arc::clone(&start);
-        loop {
-            let blocks = served(node.source.blocks_after(&last)).await?;
-            let newest = blocks.last().map(|block| block.id);
-            for block in blocks {
-                state.insert(block);
-            }
-            // Blocks of another branch have no parent in the graph.
-            let entry = newest.and_then(|newest| state.graph.entry(&newest));
-            let Some(entry) = entry.filter(|entry| entry.height > last.height) else {
+/// As [`ChainSource::ancestors`], for an `until` that may be on another branch. A Logos node answers that with an error.
+pub(super) async fn ancestors(
+    source: &dyn ChainSource,
+    from: BlockId,
+    until: Option<BlockId>,
+) -> Result<Vec<BlockId>, SourceError> {
+    match source.ancestors(from, until).await {
+        Err(error) if until.is_some() && error.is_answer() => source.ancestors(from, None).await,
+        listed => listed,
+    }
+}
+
+/// A node that is asked for its blocks.
+struct Server<'a> {
+    node: &'a Source,
+    /// The deadline for one answer.
+    within: Duration,
+}
+
+impl Server<'_> {
+    /// Fetches the chain of the node up to its `tip`.
+    async fn chain_up_to(&self, tip: BlockId, state: &mut ChainState) -> Served<()> {
+        let view = state.nodes.get(self.node.name.as_str());
+        let head = view.and_then(|view| Some(view.head?.id));
+        let finalised = view.and_then(|view| Some(view.reported.as_ref()?.finalised));
+        let mut last = head.or(finalised.filter(|id| state.graph.contains(id)));
+        while !state.graph.contains(&tip) && !self.branch(tip, last, state).await? {
+            // A growing chain always has another batch for a distant node, so batches need an end.
+            let goal = finalised.filter(|id| !state.graph.contains(id));
+            let Some(newest) = self.batches([tip, goal.unwrap_or(tip)], state).await? else {
+                if head.is_none() {
+                    // A node without batches lists more ancestors if it knows where they end.
+                    let lowest = state.graph.lowest().map(|entry| entry.block.id);
+                    self.branch(tip, lowest, state).await?;
+                }
                 break;
             };
-            last = Arc::clone(entry);
-            state.last_batch = newest;
+            if last.replace(newest) == Some(newest) {
+                break;
+            }
         }
-        if last.height > start.height {
-            break;
-        }
+        Ok(())
     }
-    Some(())
-}
 
-/// The answer of a node; `None` if it fails or is too slow.
-async fn served<T>(call: impl Future<Output = Result<T, SourceError>>) -> Option<T> {
-    match timeout(SERVE_WITHIN, call).await {
-        Ok(Ok(answer)) => Some(answer),
-        Ok(Err(error)) => {
-            tracing::debug!(%error, "cannot fetch blocks");
-            None
+    /// Fetches the blocks between `tip` and the graph, one by one. `false` if there are more than the
+    /// node lists. `last` is a block of the graph that is probably among them.
+    async fn branch(
+        &self,
+        tip: BlockId,
+        last: Option<BlockId>,
+        state: &mut ChainState,
+    ) -> Served<bool> {
+        let source = &*self.node.source;
+        let listed = ancestors(source, tip, last);
+        let ids = self.ask("the ids of its blocks", listed).await?;
+        let Some(known) = ids.iter().position(|id| state.graph.contains(id)) else {
+            return Ok(false);
+        };
+        // Oldest first, so that the parent of each block is already in the graph.
+        let new = ids[..=known]
+            .windows(2)
+            .rev()
+            .map(|pair| (pair[0], pair[1]));
+        let blocks = new.map(|(id, parent)| async move {
+            let block = self.ask("a block", source.block(id)).await?;
+            let block = block.unwrap_or_else(|| Block::header(id, Some(parent)));
+            if block.parent == Some(parent) {
+                return Served::Ok(block);
+            }
+            let (id, parent) = (id.short(), parent.short());
+            Err(format!("it lists {parent} below block {id}, which has another parent").into())
+        });
+        let mut blocks = stream::iter(blocks.collect::<Vec<_>>()).buffered(CONCURRENT_BLOCKS_MAX);
+        while let Some(block) = blocks.next().await {
+            state.insert(block?);
         }
-        Err(_elapsed) => None,
+        Ok(true)
+    }
+
+    /// Fetches blocks in batches, for a node that is far ahead of the graph, until the graph has one of `goals`. Returns the newest block.
+    async fn batches(
+        &self,
+        goals: [BlockId; 2],
+        state: &mut ChainState,
+    ) -> Served<Option<BlockId>> {
+        for start in state.resume_points(&self.node.name) {
+            let mut last = Arc::clone(&start);
+            while !goals.iter().any(|id| state.graph.contains(id)) {
+                let batch = self.node.source.blocks_after(&last);
+                let blocks = self.ask("a batch of blocks", batch).await?;
+                let newest = blocks.last().map(|block| block.id);
+                for block in blocks {
+                    state.insert(block);
+                }
+                // Blocks of another branch have no parent in the graph.
+                let entry = newest.and_then(|newest| state.graph.entry(&newest));
+                let Some(entry) = entry.filter(|entry| entry.height > last.height) else {
+                    break;
+                };
+                last = Arc::clone(entry);
+                state.last_batch = newest;
+            }
+            if last.height > start.height {
+                return Ok(Some(last.block.id));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The answer to `call`, which asks for `what`.
+    async fn ask<T>(
+        &self,
+        what: &str,
+        call: impl Future<Output = Result<T, SourceError>>,
+    ) -> Served<T> {
+        let within = self.within;
+        match timeout(within, call).await {
+            Ok(answer) => answer.map_err(|error| readable::in_one_line(&error).into()),
+            Err(_elapsed) => Err(format!("it did not send {what} within {within:.1?}").into()),
+        }
     }
 }

@@ -12,7 +12,12 @@ use std::{
 use futures::future::join_all;
 use tokio::time::timeout;
 
-use super::{config::ChainObserverConfig, fetch::Source, pruned::PrunedChain, state::ChainState};
+use super::{
+    config::ChainObserverConfig,
+    fetch::{Source, ancestors},
+    pruned::PrunedChain,
+    state::ChainState,
+};
 use crate::{
     graph::{BlockRef, Entry, Graph},
     id::BlockId,
@@ -124,7 +129,8 @@ pub(super) async fn check(
         if promise.judged != Some((head.tip, head.finalised)) {
             // A node that did not serve its blocks would delay each cycle once more.
             let source = Some(&**source).filter(|_| !state.slow.contains(name));
-            checks.push(promise.judge(name, head, &state.graph, &state.pruned, source));
+            let within = state.paces.extend(ASK_WITHIN, name);
+            checks.push(promise.judge(name, head, &state.graph, &state.pruned, source, within));
         }
     }
     for found in join_all(checks).await.into_iter().flatten() {
@@ -168,6 +174,7 @@ impl Promise {
         graph: &Graph,
         pruned: &PrunedChain,
         source: Option<&dyn ChainSource>,
+        within: Duration,
     ) -> Option<ReplacedFinal> {
         let mut found = None;
         self.is_open = true;
@@ -201,7 +208,7 @@ impl Promise {
             Some(())
         };
         // The next cycle continues.
-        let _ = timeout(ASK_WITHIN, work).await;
+        let _ = timeout(within, work).await;
         found
     }
 }
@@ -264,7 +271,7 @@ fn position_in(
 /// The position of `head`, which is at least as high as `block`, by the answers of its node.
 async fn position_on(source: &dyn ChainSource, block: &Entry, head: &Head) -> Option<Position> {
     let id = block.block.id;
-    let ids = source.ancestors(head.tip, Some(id)).await;
+    let ids = ancestors(source, head.tip, Some(id)).await;
     let ids = ids.unwrap_or_default();
     if ids.contains(&id) {
         return Some(Position::Above);

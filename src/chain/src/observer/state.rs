@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use super::{event::Reorg, finality::Finality, pruned::PrunedChain};
+use super::{event::Reorg, finality::Finality, pace::Paces, pruned::PrunedChain};
 use crate::{
     agreement::agreed,
     graph::{BlockRef, Entry, Graph},
@@ -29,6 +29,9 @@ pub struct ChainState {
     pub(super) nodes: BTreeMap<Arc<str>, NodeView>,
     /// Nodes that did not serve their blocks in the last cycle.
     pub(super) slow: BTreeSet<Arc<str>>,
+    /// Why the heads of nodes could not be fetched.
+    fetch_failures: BTreeMap<Arc<str>, Arc<str>>,
+    pub(super) paces: Paces,
     /// The newest block that was fetched in a batch.
     pub(super) last_batch: Option<BlockId>,
     /// New blocks that no event has reported yet.
@@ -41,7 +44,7 @@ pub struct ChainState {
     pub(super) reports: Option<Arc<super::Reports>>,
 }
 
-// The sources in `finality` are only compared by address. The released state is unwind safe.
+// The sources in `finality` are only compared by address, and probes only measure time. The released state is unwind safe.
 impl UnwindSafe for ChainState {}
 impl RefUnwindSafe for ChainState {}
 
@@ -51,6 +54,8 @@ impl ChainState {
             graph: Graph::default(),
             nodes: BTreeMap::new(),
             slow: BTreeSet::new(),
+            fetch_failures: BTreeMap::new(),
+            paces: Paces::default(),
             last_batch: None,
             discovered: Vec::new(),
             finality: Finality::default(),
@@ -67,6 +72,7 @@ impl ChainState {
             graph: self.graph.clone(),
             nodes: Arc::new(self.nodes.clone()),
             common_final: self.common_final,
+            fetch_failures: Arc::new(self.fetch_failures.clone()),
             replaced_finals: Arc::clone(&self.finality.replaced),
             has_promises: self.finality.has_promises(),
             is_finality_open: self.finality.is_open(),
@@ -101,6 +107,16 @@ impl ChainState {
         if let Some(node) = self.nodes.get_mut(name) {
             node.failing = Some(error);
         }
+    }
+
+    pub(super) fn served(&mut self, name: &str) {
+        self.slow.remove(name);
+        self.fetch_failures.remove(name);
+    }
+
+    pub(super) fn not_served(&mut self, name: &str, why: Arc<str>) {
+        tracing::debug!(node = %name, %why, "cannot fetch blocks");
+        self.fetch_failures.insert(name.into(), why);
     }
 
     /// The head of a node, if the graph lacks it and can reach it.
@@ -155,6 +171,9 @@ impl ChainState {
             let finalised = self.graph.block_ref(&reported.finalised);
             if let Some((from, to)) = node.head.zip(head) {
                 reorgs.extend(reorg(&self.graph, &node.name, from, to));
+            }
+            if head.is_some() {
+                self.fetch_failures.remove(&node.name);
             }
             node.head = head.or(node.head);
             node.finalised = finalised.or(node.finalised);

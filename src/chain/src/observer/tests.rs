@@ -25,14 +25,20 @@ struct Observation {
 
 impl Observation {
     fn start(config: ChainObserverConfig, nodes: &[&Arc<MemoryNode>]) -> Self {
-        let sources = nodes.iter().map(|node| {
-            let source: Arc<dyn ChainSource> = Arc::clone(node) as _;
-            ObservedSource::new(node.name(), source)
-        });
+        Self::of(
+            config,
+            nodes.iter().map(|node| Arc::clone(node) as _).collect(),
+        )
+    }
+
+    fn of(config: ChainObserverConfig, nodes: Vec<Arc<dyn ChainSource>>) -> Self {
+        let sources = nodes
+            .into_iter()
+            .map(|node| ObservedSource::new(node.name().to_owned(), node));
         // Cycles run only when a test requests them.
         let never = ObservationConfig::default()
             .with_interval(Duration::MAX)
-            .with_poll_timeout(Duration::from_secs(10));
+            .with_poll_timeout(Duration::from_secs(20));
         let observer = ChainObserver::new(config);
         let runtime = ObservationRuntime::start(observer, StaticSources::new(sources), never);
         let handle = runtime.handle();
@@ -354,4 +360,5 @@ async fn each_new_block_is_in_one_event() {
 }
 
 mod finality;
+mod rough;
 mod silence;

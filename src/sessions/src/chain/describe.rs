@@ -14,13 +14,13 @@ pub fn describe_chain(view: &ChainView) -> String {
         write!(text, ", final for all {common}").expect("a String takes any text");
     }
     for node in view.nodes.values() {
-        write!(text, "\n  {}: {}", node.name, describe_node(node))
+        write!(text, "\n  {}: {}", node.name, describe_node(view, node))
             .expect("a String takes any text");
     }
     text
 }
 
-fn describe_node(node: &NodeView) -> String {
+fn describe_node(view: &ChainView, node: &NodeView) -> String {
     if !node.observed {
         return "not running".to_owned();
     }
@@ -35,9 +35,10 @@ fn describe_node(node: &NodeView) -> String {
         None => "nothing final".to_owned(),
     };
     let (mode, tip, height) = (&head.mode, head.tip.short(), head.height);
-    let missing = match node.current_tip() {
-        Some(_) => "",
-        None => "; the head is not fetched yet",
+    let missing = match (node.current_tip(), view.fetch_failure(&node.name)) {
+        (Some(_), _) => String::new(),
+        (None, Some(why)) => format!("; cannot fetch its blocks: {why}"),
+        (None, None) => "; the head is not fetched yet".to_owned(),
     };
     format!("{mode}, head {tip} (height {height}), {last}{missing}")
 }

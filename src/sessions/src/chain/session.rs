@@ -25,8 +25,8 @@ use crate::{StepError, StepResult, Waiter};
 
 /// The interval between two polls.
 const POLL_EVERY: Duration = Duration::from_millis(150);
-/// How long a poll may take.
-const POLL_WITHIN: Duration = Duration::from_secs(6);
+/// How long a poll may take: the sum of the observer's deadlines for a distant node.
+const POLL_WITHIN: Duration = Duration::from_secs(20);
 
 /// One client for each node, shared by all observers.
 type ChainSources = NodeSources<Arc<dyn ChainSource>, MakeSource>;
