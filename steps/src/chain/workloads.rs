@@ -61,10 +61,38 @@ async fn continuous_within(
     cycles: usize,
     seconds: u64,
 ) -> StepResult {
+    continuous_within_with_headroom(
+        world,
+        outputs,
+        output_value,
+        transactions,
+        value,
+        cycles,
+        seconds,
+        0,
+    )
+    .await
+}
+
+/// With both a timeout and headroom for fees.
+#[when(
+    expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles and timeout of {int} seconds with {int} epochs headroom"
+)]
+#[expect(clippy::too_many_arguments, reason = "the phrase has them")]
+async fn continuous_within_with_headroom(
+    world: &mut TrellisWorld,
+    outputs: usize,
+    output_value: u64,
+    transactions: usize,
+    value: u64,
+    cycles: usize,
+    seconds: u64,
+    headroom_epochs: u8,
+) -> StepResult {
     let cycle = Cycle {
         split: Some((outputs, output_value)),
         payments: (transactions, value),
-        headroom_epochs: 0,
+        headroom_epochs,
     };
     let within = Duration::from_secs(seconds);
     perform(world, Wallets::User, cycle, cycles, within).await

@@ -130,6 +130,7 @@ const WORKLOADS: &[&str] = &[
     "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles",
     "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet",
     "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles with {int} epochs headroom",
+    "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles and timeout of {int} seconds with {int} epochs headroom",
     "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet with {int} epochs headroom",
     "I perform manual control of transactions for all wallets for {int} seconds",
     "I perform manual control of transactions for all wallets no time-out",

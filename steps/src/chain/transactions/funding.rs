@@ -230,13 +230,13 @@ async fn fund_concurrently(world: &mut TrellisWorld, step: &Step) -> StepResult 
     Ok(())
 }
 
-/// Submits transactions that move all outputs of the first wallet to the second, less their fees. Waits up to 60 seconds for its pending transactions first. Fails if it is empty.
+/// Submits transactions that move all outputs of the first wallet to the second, less their fees. Waits up to 60 seconds for its pending transactions first. An empty wallet is left as it is, with a note.
 #[when(expr = "I drain wallet {string} into {string}")]
 async fn drain(world: &mut TrellisWorld, from: String, to: String) -> StepResult {
     drain_all(world, vec![wallet(world, &from).await?], &to).await
 }
 
-/// The same for all wallets of the node, including its funding wallet. Fails if all are empty.
+/// The same for all wallets of the node, including its funding wallet.
 #[when(expr = "I drain all {node} wallets into {string}")]
 async fn drain_node(world: &mut TrellisWorld, node: NodeRef, to: String) -> StepResult {
     let node = world.resolve(&node).await?;
@@ -255,7 +255,7 @@ async fn drain_all(world: &TrellisWorld, mut wallets: Vec<WalletView>, to: &str)
     }
     if moved == 0 {
         let seen = chain.describe_wallets(&wallets);
-        return Err(StepError::new(format!("there is nothing to drain; {seen}")));
+        world.no_effect("draining", &format!("there are no outputs; {seen}"));
     }
     Ok(())
 }
