@@ -51,3 +51,8 @@ Feature: Nodes fund payments, and fees are exact
     When I drain all node "NODE_1" wallets into "CAROL"
     Then wallet "CAROL" has exactly 2 outputs and 1040000 or more LGO in 30 seconds
     And wallet "NODE_1_WALLET" has exactly 0 outputs in 30 seconds
+
+  Scenario: A wallet that never had outputs is empty, and draining it changes nothing
+    Then wallet "CAROL" has exactly 0 outputs in 30 seconds
+    When I drain wallet "CAROL" into "BOB"
+    Then wallet "BOB" has exactly 1 outputs and 10000 LGO in 30 seconds

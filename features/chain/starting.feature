@@ -8,6 +8,14 @@ Feature: Nodes join a chain
     Background:
       Given the cluster uses cryptarchia security parameter 60
 
+    Scenario: Without a step that asks for it, a late node does not wait for its peer
+      Given I have a cluster with capacity of 2 nodes
+      When I start node "NODE_1"
+      And I start peer node "NODE_2" connected to node "NODE_1"
+      And I kill NODE_1
+      And I restart NODE_2
+      Then node "NODE_2" is online in 20 seconds
+
     Scenario: Founding nodes download the chain from all their peers
       Given we use IBD peers
       And I start nodes with wallet resources:

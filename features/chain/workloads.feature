@@ -21,8 +21,8 @@ Feature: Transactions under load settle
     Given the application is "devchain"
     And deployer is "local"
     And topology has 2 validators and 1 executors
-    And wallets total funds is 1000000 split across 10 users
-    And transactions rate is 3 per block using 10 users
+    And wallets total funds is 1000000 split across 50 users
+    And transactions rate is 3 per block using 50 users
     And run duration is 5 seconds
     And expect consensus liveness
     And consensus liveness lag allowance is 2

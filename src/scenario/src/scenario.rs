@@ -244,6 +244,9 @@ impl ScenarioBuilder {
         let mut plan = Plan::new(names, self.chain.clone(), has_kv, has_chain);
         plan.mistakes.clone_from(&self.mistakes);
         plan.chain.nodes.extend(plan.nodes.iter().cloned());
+        if let Some(chain) = app.and_then(|app| app.chain.as_ref()) {
+            plan.genesis_outputs_max = chain.genesis_outputs_max(plan.chain.nodes.len());
+        }
         if let Some(file) = app.and_then(|app| app.file.as_ref()) {
             plan.file = Arc::clone(file.file());
         }

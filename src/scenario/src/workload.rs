@@ -86,6 +86,9 @@ pub struct Plan {
     pub(crate) dependencies: Vec<NodeName>,
     /// The options of the chain, for applications that have one.
     pub chain: ChainOptions,
+    /// How many outputs of wallets and the sponsor fit into its genesis block.
+    #[doc(hidden)]
+    pub genesis_outputs_max: u64,
     /// The application file.
     pub(crate) file: Arc<AppFile>,
     /// How long the workloads run.
@@ -109,6 +112,7 @@ impl Plan {
             features: Vec::new(),
             dependencies: Vec::new(),
             chain,
+            genesis_outputs_max: u64::MAX,
             file: Arc::clone(without_file().file()),
             run_for: Duration::ZERO,
             queries_metrics: false,

@@ -6,7 +6,8 @@ use cucumber::{codegen::submit, given, then, when};
 use trellis_domain::{Evidence, NodeName};
 use trellis_report::ClusterEvent;
 use trellis_scenario::{
-    Context, Convergence, Liveness, Load, Plan, Transfers, chain::ChainOptions,
+    Context, Convergence, Liveness, Load, Plan, Transfers,
+    chain::{ChainApp, ChainOptions},
 };
 
 use crate::{
@@ -123,7 +124,7 @@ fn run_duration(world: &mut TrellisWorld, seconds: u64) {
     world.extension_mut::<Declared>().run_for = Duration::from_secs(seconds);
 }
 
-/// Sets the wallets of a declared scenario and their total funds in the genesis block.
+/// Sets the wallets of a declared scenario and their total funds in the genesis block. Each wallet has 10 outputs, or fewer if that block has a limit.
 #[given(expr = "wallets total funds is {int} split across {int} users")]
 fn total_funds(world: &mut TrellisWorld, funds: u64, users: u64) -> StepResult {
     let declared = world.extension_mut::<Declared>();
@@ -171,8 +172,7 @@ async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
     };
     let load = declared.load();
     let options = world.draft()?.chain.clone();
-    let mut plan = Plan::new(names.clone(), options, false, true);
-    load.plan(&mut plan);
+    let plan = declared.planned(options, world.app()?.chain());
     if !plan.mistakes.is_empty() {
         return Err(StepError::new(plan.mistakes.join("\n")));
     }
@@ -243,15 +243,28 @@ impl Declared {
         expression: &str,
         step: &StepArguments,
         options: &mut ChainOptions,
+        app: Option<&dyn ChainApp>,
     ) {
-        if expression.starts_with(FUNDS) || expression.starts_with(RATE) {
+        if expression.starts_with(TOPOLOGY) {
+            let counts = [0, 1].map(|position| step.get(position).unwrap_or(0));
+            self.nodes = counts.into_iter().fold(0, usize::saturating_add);
+        } else if expression.starts_with(FUNDS) || expression.starts_with(RATE) {
             self.users = step.get(1).ok().or(self.users);
             self.per_block = 1;
         } else if expression == RUN {
-            let mut plan = Plan::new(Vec::new(), options.clone(), false, true);
-            self.load().plan(&mut plan);
-            *options = plan.chain;
+            *options = self.planned(options.clone(), app).chain;
         }
+    }
+
+    /// The plan of its load on a chain of `app`.
+    fn planned(&self, options: ChainOptions, app: Option<&dyn ChainApp>) -> Plan {
+        let nodes = Draft::checked_names(self.nodes).unwrap_or_default();
+        let mut plan = Plan::new(nodes, options, false, true);
+        if let Some(app) = app {
+            plan.genesis_outputs_max = app.genesis_outputs_max(self.nodes);
+        }
+        self.load().plan(&mut plan);
+        plan
     }
 
     fn load(&self) -> Load {

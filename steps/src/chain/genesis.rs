@@ -138,7 +138,7 @@ fn begins(world: &mut TrellisWorld, seconds: u64) -> StepResult {
     Ok(())
 }
 
-/// Makes every node download the chain before it takes part (initial block download), including the first nodes of the cluster, which otherwise do not. They download from the nodes of `I have IBD peers:`, or from all their peers without that phrase. Must come before the first node.
+/// Makes every node download the chain before it takes part (initial block download); otherwise no node has IBD peers, even if it starts late. They download from the nodes of `I have IBD peers:`, or from all their peers without that phrase. Must come before the first node.
 #[given(expr = "we use IBD peers")]
 fn use_ibd_peers(world: &mut TrellisWorld) -> StepResult {
     world.draft()?.chain.uses_ibd = true;

@@ -54,7 +54,8 @@ pub(super) struct PlannedChain {
     options: ChainOptions,
     /// The options after each step that changed them.
     changes: Vec<(ChainOptions, Step)>,
-    has_public_chain: bool,
+    /// The size of the local public chain, if there is one.
+    public_nodes: Option<usize>,
 }
 
 impl Planner<'_> {
@@ -64,18 +65,23 @@ impl Planner<'_> {
             return;
         }
         let expression = &definition.expression;
-        let app = self.app_facts().and_then(|app| app.registered.as_ref());
-        if let Some(message) = app.and_then(|app| lacking(definition, app)) {
+        let app = self.app_facts().and_then(|app| app.registered.clone());
+        if let Some(message) = app.as_ref().and_then(|app| lacking(definition, app)) {
             self.problem(step, message, None);
         }
         if expression.contains("with prefix") {
             self.recall_prefix(&step.values[0], step);
         }
         let planned = &mut self.chain;
-        planned.has_public_chain |= expression.starts_with("a local public chain");
+        if expression.starts_with("a local public chain") {
+            // The phrase itself refuses a larger number.
+            let count = step.get::<u8>(0).unwrap_or(u8::MAX);
+            planned.public_nodes = Some(count.into());
+        }
         let mut options = planned.options.clone();
         chain::plan_genesis(expression, step, &mut options);
-        planned.declared.plan(expression, step, &mut options);
+        let chain = app.as_ref().and_then(SuiteApp::chain);
+        planned.declared.plan(expression, step, &mut options, chain);
         if options != planned.options {
             planned.changes.push((options.clone(), step.step.clone()));
             planned.options = options;
@@ -94,7 +100,7 @@ impl Planner<'_> {
         let mut refusal = |options: &ChainOptions| {
             let options = ChainOptions {
                 nodes: nodes.clone(),
-                joins_existing: options.joins_existing && !planned.has_public_chain,
+                joins_existing: options.joins_existing && planned.public_nodes.is_none(),
                 ..options.clone()
             };
             let known = known.entry(format!("{} {options:?}", app.name()));

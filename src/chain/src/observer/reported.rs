@@ -1,8 +1,8 @@
 //! Wallets as nodes report them, for chains whose blocks do not name their outputs.
 
 use std::{
-    collections::{BTreeSet, HashMap},
-    sync::{Arc, Mutex, PoisonError},
+    collections::{BTreeMap, BTreeSet, HashMap},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
@@ -12,6 +12,7 @@ use trellis_observation::ObservedSource;
 
 use super::state::ChainState;
 use crate::{
+    error::SourceError,
     id::{BlockId, Owner},
     ledger::Outputs,
     source::ChainSource,
@@ -23,28 +24,44 @@ const CONCURRENT_MAX: usize = 16;
 
 type Source = ObservedSource<Arc<dyn ChainSource>>;
 type Report = Result<Outputs, Arc<str>>;
+/// Whether an error is the answer for an owner without outputs.
+type MeansEmpty = fn(&SourceError) -> bool;
 
 /// The outputs of owners after blocks, or why no node has reported them.
 pub(crate) type Reports = HashMap<(BlockId, Owner), Report>;
 
 /// The owners whose outputs an observer requests from the nodes. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct ReportedWallets(Arc<Mutex<BTreeSet<Owner>>>);
+pub struct ReportedWallets(Arc<Mutex<Watched>>);
+
+#[derive(Clone, Debug, Default)]
+struct Watched {
+    owners: BTreeSet<Owner>,
+    /// The nodes that have the keys of all owners.
+    keepers: BTreeMap<String, MeansEmpty>,
+}
 
 impl ReportedWallets {
     /// Adds an owner, from the next cycle on.
     pub fn watch(&self, owner: Owner) {
-        let mut owners = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        owners.insert(owner);
+        self.watched().owners.insert(owner);
+    }
+
+    /// Declares that `node` has the keys of all owners, so that its errors for which `means_empty` holds are reports of no outputs.
+    ///
+    /// Other nodes may give the same error for a key that they do not know.
+    #[doc(hidden)]
+    pub fn add_keeper(&self, node: &str, means_empty: fn(&SourceError) -> bool) {
+        self.watched().keepers.insert(node.to_owned(), means_empty);
+    }
+
+    fn watched(&self) -> MutexGuard<'_, Watched> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Replaces the reports of `state` by those for its present heads.
     pub(super) async fn refresh(&self, sources: &[Source], state: &mut ChainState) {
-        let owners = self
-            .0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
+        let Watched { owners, keepers } = self.watched().clone();
         let earlier = state.reports.clone().unwrap_or_default();
         let (mut reports, mut requests) = (Reports::new(), Vec::new());
         for (block, holders) in shared_blocks(sources, state) {
@@ -52,7 +69,7 @@ impl ReportedWallets {
                 if let Some(Ok(outputs)) = earlier.get(&key) {
                     reports.insert(key, Ok(outputs.clone()));
                 } else {
-                    requests.push(request(holders.clone(), key));
+                    requests.push(request(holders.clone(), &keepers, key));
                 }
             }
         }
@@ -91,12 +108,17 @@ fn shared_blocks(
 /// Asks the nodes in turn, since not all of them may have the key.
 async fn request(
     nodes: Vec<Arc<dyn ChainSource>>,
+    keepers: &BTreeMap<String, MeansEmpty>,
     key: (BlockId, Owner),
 ) -> ((BlockId, Owner), Report) {
     let mut failure = "no node has the block".into();
     for node in nodes {
+        let means_empty = keepers.get(node.name());
         match node.outputs(&key.1, key.0).await {
             Ok(outputs) => return (key, Ok(outputs.into_iter().collect())),
+            Err(error) if means_empty.is_some_and(|it| it(&error)) => {
+                return (key, Ok(Outputs::default()));
+            }
             Err(error) => failure = readable::in_one_line(&error).into(),
         }
     }

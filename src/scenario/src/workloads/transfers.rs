@@ -16,7 +16,7 @@ use crate::{
 
 /// How long a payment may wait for pending coins.
 const PAID_WITHIN: Duration = Duration::from_mins(1);
-/// The number of outputs of each wallet in the genesis block, so that it can pay again before its change is in a block.
+/// The number of outputs of each wallet in the genesis block, if that has room, so that it can pay again before its change is in a block.
 const OUTPUTS: u64 = 10;
 /// The value of each payment.
 const VALUE: u64 = 1;
@@ -112,10 +112,14 @@ impl Workload for Transfers {
         if let Some(funded) = plan.wallets.filter(|funded| *funded < self.wallets) {
             plan.refuse(format!("{self}: the scenario funds only {funded} wallets"));
         }
+        let taken = plan.chain.resources.iter().map(|it| it.token_count);
+        let taken = taken.chain(plan.chain.sponsor.map(|it| it.tokens));
+        let room = taken.fold(plan.genesis_outputs_max, u64::saturating_sub);
+        let outputs = (room / self.wallets.max(1)).clamp(1, OUTPUTS);
         let resources = (1..=self.wallets).map(|account_index| WalletResource {
             account_index,
-            token_count: OUTPUTS,
-            token_amount: self.funds / OUTPUTS,
+            token_count: outputs,
+            token_amount: self.funds / outputs,
         });
         plan.chain.resources.extend(resources);
     }

@@ -5,7 +5,10 @@ use std::{
     time::Duration,
 };
 
-use trellis_domain::NodeName;
+use trellis_domain::{ExternalNode, NodeName};
+
+use super::ChainApp;
+use crate::StepResult;
 
 /// The options of a chain. Unset options have the application's default.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -20,7 +23,7 @@ pub struct ChainOptions {
     pub security_parameter: Option<u32>,
     /// How long a node waits after its initial download before it takes part.
     pub prolonged_bootstrap: Option<Duration>,
-    /// Whether founding nodes download the chain, too, before they take part.
+    /// Whether nodes download the chain before they take part.
     pub uses_ibd: bool,
     /// The peers for that download; all known peers if it is empty.
     pub ibd_peers: BTreeSet<NodeName>,
@@ -36,6 +39,19 @@ pub struct ChainOptions {
     pub blend_providers: Option<usize>,
     /// The managed nodes of the scenario, including those that start later.
     pub nodes: BTreeSet<NodeName>,
+}
+
+impl ChainOptions {
+    /// Makes the nodes join the chain of `nodes`, with its deployment settings if nodes of `app` serve them.
+    ///
+    /// # Errors
+    /// No node that serves them answers.
+    #[doc(hidden)]
+    pub async fn join(&mut self, app: &dyn ChainApp, nodes: &[ExternalNode]) -> StepResult {
+        self.joins_existing = true;
+        self.existing_deployment = app.existing_deployment(nodes).await?;
+        Ok(())
+    }
 }
 
 /// Outputs of one account in the genesis block.

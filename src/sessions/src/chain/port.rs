@@ -59,6 +59,13 @@ pub trait ChainApp: Send + Sync + 'static {
         None
     }
 
+    /// How many outputs of wallets and the sponsor fit into the genesis block of a chain with this many managed nodes.
+    #[doc(hidden)]
+    fn genesis_outputs_max(&self, nodes: usize) -> u64 {
+        let _ = nodes;
+        u64::MAX
+    }
+
     /// Whether its nodes have a Blend service, whose providers a scenario can declare.
     fn has_blend(&self) -> bool {
         false

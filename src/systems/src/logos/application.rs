@@ -29,6 +29,7 @@ use trellis_domain::{
     NodeHandle, NodeName, PeerId,
 };
 
+use self::peers::Ibd;
 use super::generated::Generated;
 use crate::legacy::logos_file::Untranslated;
 
@@ -63,7 +64,7 @@ pub enum LogosError {
 pub struct LogosApp {
     file: FileApp,
     initial_peers: Vec<String>,
-    ibd_peers: Option<BTreeSet<NodeName>>,
+    ibd: Ibd,
     existing_deployment: Option<String>,
     deployment_overrides: BTreeMap<String, String>,
     /// Set if the templates ask for keys.
@@ -82,7 +83,7 @@ impl LogosApp {
         let app = Self {
             file,
             initial_peers: Vec::new(),
-            ibd_peers: None,
+            ibd: Ibd::OfLateNodes,
             existing_deployment: None,
             deployment_overrides: BTreeMap::new(),
             generated: None,
@@ -134,11 +135,19 @@ impl LogosApp {
         }
     }
 
-    /// Makes founding nodes download the chain first, from these peers, or from all if the set is empty. Other nodes always download it from all peers.
+    /// Makes all nodes download the chain first, from these peers, or from all if the set is empty.
     #[must_use]
     pub fn with_ibd_peers(self, peers: BTreeSet<NodeName>) -> Self {
         Self {
-            ibd_peers: Some(peers),
+            ibd: Ibd::From(peers),
+            ..self
+        }
+    }
+
+    /// Gives no node peers for an initial download.
+    pub(super) fn without_ibd_peers(self) -> Self {
+        Self {
+            ibd: Ibd::Off,
             ..self
         }
     }

@@ -22,6 +22,11 @@ pub(super) struct Genesis {
     pub(super) unix_seconds: u32,
 }
 
+/// How many outputs remain for wallets, after the stake and the funds of each node.
+pub(super) fn outputs_left(nodes: usize) -> u64 {
+    OUTPUTS_MAX.saturating_sub(nodes.saturating_mul(2)) as u64
+}
+
 /// The holder and the value of each note of the genesis block.
 pub(super) fn funds(options: &ChainOptions) -> StepResult<Vec<(Holder, u64)>> {
     let users = options.resources.iter();

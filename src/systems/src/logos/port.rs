@@ -22,7 +22,7 @@ use super::{
     generated::{self, Generated},
     genesis,
     keys::{KEYS, KeySupply},
-    wallets::LogosWallets,
+    wallets::{LogosWallets, has_no_notes},
 };
 use crate::devchain::{
     faucet::FaucetClient,
@@ -113,9 +113,11 @@ impl ChainApp for LogosPort {
             }
             app = app.with_value(name, value);
         }
-        if options.uses_ibd {
-            app = app.with_ibd_peers(options.ibd_peers.clone());
-        }
+        app = if options.uses_ibd {
+            app.with_ibd_peers(options.ibd_peers.clone())
+        } else {
+            app.without_ibd_peers()
+        };
         if let Some(existing) = &options.existing_deployment {
             app = app.with_deployment(generated::split(existing).0.to_owned());
         }
@@ -188,6 +190,14 @@ impl ChainApp for LogosPort {
         Ok(Arc::new(LogosSource::new(config)?))
     }
 
+    fn genesis_outputs_max(&self, nodes: usize) -> u64 {
+        if self.makes_genesis() {
+            genesis::outputs_left(nodes)
+        } else {
+            u64::MAX
+        }
+    }
+
     fn has_blend(&self) -> bool {
         !self.is_devchain
     }
@@ -225,6 +235,10 @@ impl ChainDeployment for Logos {
     }
 
     fn source(&self, node: &NodeHandle) -> StepResult<Arc<dyn ChainSource>> {
+        // A borrowed node has other keys.
+        if node.is_managed() {
+            self.reported.add_keeper(node.name().as_str(), has_no_notes);
+        }
         Ok(Arc::new(self.app.source(node)?))
     }
 

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use trellis_chain::{Output, OutputId, Owner, ReportedWallets, Transaction, TxId};
+use trellis_chain::{
+    Output, OutputId, Owner, ReportedWallets, SourceError, SourceErrorKind, Transaction, TxId,
+};
 use trellis_domain::NodeHandle;
 use trellis_sessions::{
     StepError, StepResult,
@@ -41,6 +43,12 @@ struct Unsigned {
 #[derive(Deserialize)]
 struct Signed {
     sig: Value,
+}
+
+/// Whether `error` is the answer to a request for the balance of a key without notes. An unknown key gets the same.
+pub(super) fn has_no_notes(error: &SourceError) -> bool {
+    matches!(&error.kind, SourceErrorKind::Node { code: 404, message }
+        if message.contains("could not be found in the wallet"))
 }
 
 impl Unsigned {

@@ -40,7 +40,7 @@ fn the_wallet_features_of_devchain_pass_or_are_refused_with_the_reason() {
         trellis.write(&format!("features/{name}.feature"), &text);
     }
     let passing = trellis.call(&["test", "--tags", "@wallets and not @large-genesis"]);
-    passing.assert(0, &["15 passed"]);
+    passing.assert(0, &["16 passed"]);
     let refused = trellis.call(&["test", "--tags", "@large-genesis"]);
     refused.assert(2, &["at most 255 outputs; this one needs 420"]);
 }
@@ -66,8 +66,8 @@ fn steps_that_can_only_fail_are_refused_by_the_check() {
             "cannot refuse peers",
         ),
         (
-            "And topology has 1 validators\nAnd transactions rate is 1 per block using 26 users\nAnd run duration is 1 seconds\nWhen run scenario",
-            "this one needs 262",
+            "And topology has 1 validators\nAnd transactions rate is 1 per block using 254 users\nAnd run duration is 1 seconds\nWhen run scenario",
+            "this one needs 256",
         ),
         (
             "And a cluster of 1 node\nThen all transactions with prefix \"T\" are finalized on NODE_1 in 1 s",
@@ -148,8 +148,11 @@ fn headroom_pays_for_storage_at_a_higher_price() {
     let steps = format!(
         "{REHEARSAL}\nAnd the cluster uses cryptarchia security parameter 1\n{ALICE}
         When I perform 1 stress continuous cycles with 1 transactions of 1 LGO to the next user wallet with 2 epochs headroom
+        Then wallet \"ALICE\" has exactly {} LGO in 30 seconds
+        When I perform continuous transactions on user wallets with 1 coin split outputs of 1 LGO, 0 transactions of 1 LGO each for 1 cycles and timeout of 60 seconds with 2 epochs headroom
         Then wallet \"ALICE\" has exactly {} LGO in 30 seconds",
-        5000 - 590 - 3 * 244
+        5000 - (590 + 3 * 244),
+        5000 - 2 * (590 + 3 * 244)
     );
     assert_steps(&trellis(), &steps, 0, &[]);
 }

@@ -8,6 +8,17 @@ use trellis_domain::{NodeHandle, NodeName};
 use super::{LogosApp, LogosError, P2P};
 use crate::logos::{generated::Generated, keys::is_peer_id};
 
+/// The peers from which a node downloads the chain before it goes online.
+#[derive(Clone)]
+pub(super) enum Ibd {
+    /// None. A late node gets old blocks as the parents of new ones.
+    Off,
+    /// All, for nodes that start late. Only an application without a port keeps this default.
+    OfLateNodes,
+    /// These, or all if the set is empty.
+    From(BTreeSet<NodeName>),
+}
+
 impl LogosApp {
     /// The multiaddress of `node` for its peers.
     ///
@@ -55,13 +66,17 @@ impl LogosApp {
         node: &NodePlan,
         peers: &[PeerPlan],
     ) -> Vec<String> {
+        let listed = match &self.ibd {
+            Ibd::From(listed) => Some(listed),
+            Ibd::Off | Ibd::OfLateNodes => None,
+        };
+        let takes_all = listed.is_some_and(BTreeSet::is_empty);
+        let listed = listed.into_iter().flatten().map(NodeName::as_str);
         let managed = peers
             .iter()
             .filter(|it| it.index.is_some() && it.name != node.name);
         let managed = managed.filter(|peer| self.downloads_from(node, &peer.name));
         let managed = managed.map(|peer| generated.node_key(&peer.name).peer_id());
-        let listed = self.ibd_peers.iter().flatten().map(NodeName::as_str);
-        let takes_all = self.ibd_peers.as_ref().is_some_and(BTreeSet::is_empty);
         let outside = self.initial_peers.iter().filter(|_| takes_all);
         let outside = outside.filter_map(|address| Some(address.rsplit_once("/p2p/")?.1));
         let others = listed.chain(outside).filter(|id| is_peer_id(id));
@@ -70,9 +85,10 @@ impl LogosApp {
 
     /// Whether `node` downloads the chain from `peer` before it goes online.
     pub(super) fn downloads_from(&self, node: &NodePlan, peer: &NodeName) -> bool {
-        match &self.ibd_peers {
-            None => !node.founding,
-            Some(peers) => peers.is_empty() || peers.contains(peer),
+        match &self.ibd {
+            Ibd::Off => false,
+            Ibd::OfLateNodes => !node.founding,
+            Ibd::From(peers) => peers.is_empty() || peers.contains(peer),
         }
     }
 }
