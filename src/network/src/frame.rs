@@ -19,6 +19,13 @@ pub(crate) fn packet(frame: &[u8]) -> &[u8] {
     &frame[PACKET_AT..]
 }
 
+/// Whether the frame is a batch of UDP datagrams.
+#[cfg(test)]
+pub(crate) fn is_udp_batch(frame: &[u8]) -> bool {
+    const GSO_UDP_L4: u8 = 5;
+    frame[1] == GSO_UDP_L4
+}
+
 /// Computes the TCP or UDP checksum, if the kernel left that to the device.
 pub(crate) fn complete_checksum(frame: &mut [u8]) {
     const NEEDS_CHECKSUM: u8 = 1;

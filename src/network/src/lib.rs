@@ -4,6 +4,7 @@
 //!
 //! Linux only. All `unsafe` code is in `sys`.
 
+mod batches;
 mod control;
 mod counters;
 mod disk;
@@ -30,3 +31,5 @@ pub use local::{Host, LocalNetwork};
 pub use namespaces::Namespaces;
 pub use relay::connect_past_relay;
 pub use rule::{Loss, Rate, Rule};
+#[doc(hidden)]
+pub use sys::batch_datagrams;

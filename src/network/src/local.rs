@@ -21,7 +21,7 @@ use tokio::task::spawn_blocking;
 use trellis_domain::NodeName;
 
 use crate::{
-    Counters, Namespaces, NetworkControl, NetworkError, NetworkState,
+    Counters, Namespaces, NetworkControl, NetworkError, NetworkState, batches,
     control::During as _,
     keeper::Request,
     netlink::{self, LOOPBACK, Netlink},
@@ -37,6 +37,8 @@ pub struct LocalNetwork(Arc<Inner>);
 struct Inner {
     namespaces: Arc<Namespaces>,
     router: Router,
+    /// Otherwise nodes always send single packets.
+    passes_batches: bool,
     /// X and Y of its addresses.
     subnet: [u8; 2],
     /// Keeps other networks from taking the same subnet.
@@ -75,15 +77,37 @@ impl LocalNetwork {
     /// A network without nodes.
     ///
     /// # Errors
-    /// A lack of threads or descriptors.
+    /// A lack of threads or descriptors, or a system that refuses a part of it; see [`Namespaces::REMEDY`].
     pub fn create(namespaces: &Arc<Namespaces>) -> Result<Self, NetworkError> {
+        Self::probed(namespaces, Router::start)
+    }
+
+    /// The probe has a network of its own, so that it leaves no counters and takes no address.
+    pub(crate) fn probed(
+        namespaces: &Arc<Namespaces>,
+        start_router: fn() -> io::Result<Router>,
+    ) -> Result<Self, NetworkError> {
+        let router = || start_router().during("start the router");
+        let passes_batches = batches::probe(Self::new(namespaces, router()?, true)?)?;
+        Self::new(namespaces, router()?, passes_batches)
+    }
+
+    fn new(
+        namespaces: &Arc<Namespaces>,
+        router: Router,
+        passes_batches: bool,
+    ) -> Result<Self, NetworkError> {
         let (subnet, reservation) = reserve_subnet().during("reserve addresses for a network")?;
         Ok(Self(Arc::new(Inner {
             namespaces: Arc::clone(namespaces),
-            router: Router::start().during("start the router")?,
+            router,
+            passes_batches,
             subnet,
             _reservation: reservation,
-            members: Mutex::default(),
+            members: Mutex::new(Members {
+                has_single_packets: !passes_batches,
+                ..Members::default()
+            }),
         })))
     }
 
@@ -142,7 +166,7 @@ impl NetworkControl for LocalNetwork {
     async fn apply(&self, state: &NetworkState) -> Result<(), NetworkError> {
         let state = state.clone();
         self.change(move |network, members, hosts| {
-            let is_single = state.needs_single_packets();
+            let is_single = state.needs_single_packets() || !network.passes_batches;
             if std::mem::replace(&mut members.has_single_packets, is_single) != is_single {
                 for host in hosts {
                     host.set_single_packets(is_single)?;

@@ -1,6 +1,6 @@
 //! The router: a thread that reads the frames of nodes, applies the rule of their link, and passes them on.
 //!
-//! The kernel passes TCP in batches of up to 64 KiB. During a loss or a rate limit, the devices send single packets instead, which is several times slower.
+//! The kernel passes TCP in batches of up to 64 KiB. During a loss or a rate limit, and on a kernel that drops batches of UDP, the devices send single packets instead, which is several times slower.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -71,6 +71,8 @@ struct Tables {
     random: fastrand::Rng,
     /// Why the thread has ended, or must end.
     end: Option<String>,
+    #[cfg(test)]
+    drops_udp_batches: bool,
 }
 
 impl Router {
@@ -90,6 +92,12 @@ impl Router {
             shared.tables().end = Some(end);
         })?;
         Ok(router)
+    }
+
+    /// A router that gets no batch of UDP datagrams from the kernel.
+    #[cfg(test)]
+    pub(crate) fn start_as_on_linux_6_1() -> io::Result<Self> {
+        Self::start().inspect(|router| router.change(|tables| tables.drops_udp_batches = true))
     }
 
     /// Reads the frames that `node` sends from `wire`.
@@ -239,6 +247,8 @@ impl Tables {
     fn receive(&mut self, sender: usize, wire: &OwnedFd, buffer: &mut [u8]) -> io::Result<()> {
         for _ in 0..BATCH_MAX {
             match recv(wire, &mut *buffer, RecvFlags::DONTWAIT) {
+                #[cfg(test)]
+                Ok(_) if self.drops_udp_batches && frame::is_udp_batch(buffer) => {}
                 Ok((length, _)) => self.route(sender, &mut buffer[..length]),
                 Err(Errno::AGAIN | Errno::INTR) => break,
                 // A batch of a kind that the header cannot describe.

@@ -68,12 +68,8 @@ pub(crate) fn enter_before_exec(
 /// Makes the packet socket `socket` exchange the IPv4 frames of the device `index`, each with the header that describes its offloads.
 pub(crate) fn bind_wire(socket: impl AsFd, index: u32) -> io::Result<()> {
     const PACKET_VNET_HDR: c_int = 15;
-    let (socket, on): (_, c_int) = (socket.as_fd().as_raw_fd(), 1);
-    // SAFETY: the pointer and the length describe `on`, which outlives the call.
-    check(unsafe {
-        let value = (&raw const on).cast();
-        libc::setsockopt(socket, libc::SOL_PACKET, PACKET_VNET_HDR, value, size(&on))
-    })?;
+    set_option(&socket, libc::SOL_PACKET, PACKET_VNET_HDR, 1)?;
+    let socket = socket.as_fd().as_raw_fd();
     let address = libc::sockaddr_ll {
         sll_family: libc::AF_PACKET.try_into().map_err(io::Error::other)?,
         sll_protocol: 0x0800_u16.to_be(),
@@ -87,6 +83,12 @@ pub(crate) fn bind_wire(socket: impl AsFd, index: u32) -> io::Result<()> {
     check(unsafe { libc::bind(socket, (&raw const address).cast(), size(&address)) })
 }
 
+/// Makes a UDP socket send each write as a batch of datagrams of this size, as QUIC does.
+pub fn batch_datagrams(socket: impl AsFd, bytes: u16) -> io::Result<()> {
+    const UDP_SEGMENT: c_int = 103;
+    set_option(socket, libc::SOL_UDP, UDP_SEGMENT, bytes.into())
+}
+
 /// The number of frames that the kernel dropped since the last call, because the buffer of the packet socket was full.
 pub(crate) fn take_drops(socket: impl AsFd) -> u64 {
     const PACKET_STATISTICS: c_int = 6;
@@ -98,6 +100,12 @@ pub(crate) fn take_drops(socket: impl AsFd) -> u64 {
         libc::getsockopt(socket, libc::SOL_PACKET, PACKET_STATISTICS, value, length);
     }
     received_and_dropped[1].into()
+}
+
+fn set_option(socket: impl AsFd, level: c_int, name: c_int, value: c_int) -> io::Result<()> {
+    let (socket, pointer) = (socket.as_fd().as_raw_fd(), (&raw const value).cast());
+    // SAFETY: the pointer and the length describe `value`, which outlives the call.
+    check(unsafe { libc::setsockopt(socket, level, name, pointer, size(&value)) })
 }
 
 fn size<T>(value: &T) -> libc::socklen_t {

@@ -170,6 +170,8 @@ async fn tcp_stays_intact_under_every_impairment() {
     let listener = listen(&net.b, 0);
     let loss = impair(Impairment::Loss("2 %".parse().unwrap()));
     let rate = impair(Impairment::Rate("80 Mbit/s".parse().unwrap()));
+    // Not before Linux 6.2.
+    let mut has_batches = false;
     for fault in [
         None,
         Some(delay(Duration::from_millis(2))),
@@ -183,10 +185,14 @@ async fn tcp_stays_intact_under_every_impairment() {
         let before = net.counters_after(0).await;
         transfer(client, server, 2 << 20);
         let during = net.counters_after(0).await.since(&before);
-        let Some(fault) = fault else { continue };
-        assert!(fault.touched(&during) > 0, "{fault}: {during}");
         let is_batched = during.sent < (2 << 20) / 1_500;
-        assert_eq!(is_batched, during.delayed > 0, "{fault}: {during}");
+        let Some(fault) = fault else {
+            has_batches = is_batched;
+            continue;
+        };
+        assert!(fault.touched(&during) > 0, "{fault}: {during}");
+        let keeps_batches = has_batches && during.delayed > 0;
+        assert_eq!(is_batched, keeps_batches, "{fault}: {during}");
     }
 }
 
