@@ -16,6 +16,7 @@ mod fetch;
 mod finality;
 mod pace;
 mod pruned;
+mod reorgs;
 mod reported;
 mod state;
 

@@ -24,6 +24,8 @@ impl ChainEvent {
 }
 
 /// A switch of a node to another branch.
+///
+/// A node that removes its blocks in several steps has one for each step that was seen, all with the same `from`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reorg {
     /// The node.

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use super::{event::Reorg, finality::Finality, pace::Paces, pruned::PrunedChain};
+use super::{event::Reorg, finality::Finality, pace::Paces, pruned::PrunedChain, reorgs::Retreats};
 use crate::{
     agreement::agreed,
     graph::{BlockRef, Entry, Graph},
@@ -38,6 +38,7 @@ pub struct ChainState {
     pub(super) discovered: Vec<BlockRef>,
     pub(super) finality: Finality,
     pub(super) pruned: PrunedChain,
+    retreats: Retreats,
     common_final: Option<BlockRef>,
     ledger: Option<Ledger>,
     inclusions: Inclusions,
@@ -60,6 +61,7 @@ impl ChainState {
             discovered: Vec::new(),
             finality: Finality::default(),
             pruned: PrunedChain::default(),
+            retreats: Retreats::default(),
             common_final: None,
             ledger: ledger.map(Ledger::new),
             inclusions: Inclusions::default(),
@@ -170,7 +172,7 @@ impl ChainState {
             let head = self.graph.block_ref(&reported.tip);
             let finalised = self.graph.block_ref(&reported.finalised);
             if let Some((from, to)) = node.head.zip(head) {
-                reorgs.extend(reorg(&self.graph, &node.name, from, to));
+                reorgs.extend(self.retreats.moved(&self.graph, &node.name, from, to));
             }
             if head.is_some() {
                 self.fetch_failures.remove(&node.name);
@@ -231,16 +233,4 @@ impl ChainState {
         let median = heads.get(heads.len() / 2).copied();
         median.or_else(|| self.graph.block_ref(&self.last_batch?))
     }
-}
-
-/// The blocks that a node removed when its head moved; `None` if it removed none.
-fn reorg(graph: &Graph, node: &Arc<str>, from: BlockRef, to: BlockRef) -> Option<Reorg> {
-    let common_ancestor = graph.common_ancestor(&from.id, &to.id)?;
-    (common_ancestor != from).then(|| Reorg {
-        node: Arc::clone(node),
-        from,
-        to,
-        common_ancestor,
-        blocks_out: graph.path(&common_ancestor, &from.id),
-    })
 }

@@ -12,7 +12,7 @@ use crate::{
     id::{BlockId, TxId},
     inclusion::Inclusion,
     ledger::LedgerConfig,
-    model::{Mode, Transaction},
+    model::{Block, Mode, Transaction},
     testing::{Fault, MemoryNode, child_of},
     wallet::Submitted,
 };
@@ -141,6 +141,36 @@ async fn a_reorg_event_has_both_heads_and_the_removed_blocks() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_reorg_is_measured_from_the_head_before_a_stepwise_retreat() {
+    let [one, ..] = three();
+    let mut blocks = Vec::new();
+    for _ in 0..4 {
+        blocks.push(child_of(one.tip(), 1, Vec::new()));
+        one.grow(1, 1);
+    }
+    let mut observation = Observation::start(from_genesis(), &[&one]);
+    observation.poll().await;
+    let mut move_to = async |block: &Block| {
+        one.take(block.clone());
+        observation.poll().await;
+        let reorg = observation.reorgs().pop()?;
+        Some((reorg.from.id, reorg.depth(), reorg.blocks_out.len()))
+    };
+    let old = blocks[3].id;
+    assert_eq!(move_to(&blocks[2]).await, Some((old, 1, 1)));
+    assert_eq!(move_to(&blocks[2]).await, None);
+    assert_eq!(move_to(&blocks[1]).await, Some((old, 2, 2)));
+    let other = child_of(blocks[0].id, 2, Vec::new());
+    assert_eq!(move_to(&other).await, Some((old, 3, 3)));
+
+    // The retreat has ended, and so does one after which the node gets its blocks back.
+    assert_eq!(move_to(&blocks[3]).await, Some((other.id, 1, 1)));
+    assert_eq!(move_to(&blocks[0]).await, Some((old, 3, 3)));
+    assert_eq!(move_to(&blocks[1]).await, None);
+    assert_eq!(move_to(&other).await, Some((blocks[1].id, 1, 1)));
+}
+
+#[tokio::test(start_paused = true)]
 async fn random_moves_update_the_heads_and_report_each_reorg() {
     for seed in 1..30_u64 {
         let nodes = three();
@@ -152,7 +182,8 @@ async fn random_moves_update_the_heads_and_report_each_reorg() {
             random ^= random << 17;
             usize::try_from(random % sides).unwrap()
         };
-        let mut heads: HashMap<Arc<str>, BlockId> = HashMap::new();
+        // The head of each node, and its head before it began to retreat.
+        let mut heads: HashMap<Arc<str>, (BlockId, BlockId)> = HashMap::new();
         for _ in 0..30 {
             for node in &nodes {
                 match dice(6) {
@@ -168,11 +199,14 @@ async fn random_moves_update_the_heads_and_report_each_reorg() {
             let mut expected = Vec::new();
             for node in view.running() {
                 let tip = node.current_tip().unwrap();
-                if let Some(from) = heads.insert(Arc::clone(&node.name), tip)
-                    && view.graph.is_on_chain_of(&from, &tip) == Some(false)
-                {
-                    expected.push((from, tip));
+                let (last, from) = heads.entry(Arc::clone(&node.name)).or_insert((tip, tip));
+                if view.graph.is_on_chain_of(last, &tip) == Some(false) {
+                    expected.push((*from, tip));
                 }
+                if view.graph.is_on_chain_of(&tip, last) == Some(false) {
+                    *from = tip;
+                }
+                *last = tip;
             }
             let reorgs = observation.reorgs().into_iter();
             let moves: Vec<_> = reorgs.map(|reorg| (reorg.from.id, reorg.to.id)).collect();
