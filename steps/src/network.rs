@@ -1,7 +1,6 @@
 //! Network faults: phrases that cut, delay and limit the links between managed nodes. Only the nodes of a scenario with such a phrase get [a network of their own](../how-to/network-faults.md). The harness still reaches every node, and nodes still reach external ones. Faults add up, and last until they are healed, also across restarts. A fault that has touched no packet when it ends fails the scenario.
 
 mod groups;
-mod peers;
 
 use std::time::Duration;
 
@@ -10,7 +9,7 @@ use trellis_domain::{NodeName, Operation};
 use trellis_network::{Impairment, Loss, NetworkFault, Rate};
 use trellis_runtime::Fault as _;
 
-pub(crate) use self::{groups::Groups, peers::host_and_port};
+pub(crate) use self::groups::Groups;
 use crate::{
     Effect, Extension, NodeRef, StepArguments, StepError, StepResult, TrellisWorld, Within,
     check::{Companions, Position},

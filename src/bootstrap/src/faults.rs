@@ -1,5 +1,7 @@
 //! Faults that a backend must prepare for before the nodes start.
 
+mod peers;
+
 use std::collections::BTreeMap;
 
 use trellis_domain::{NodeName, Operation};
@@ -19,6 +21,19 @@ pub struct FaultSupport {
 }
 
 impl FaultSupport {
+    /// Lets nodes whose links can be disturbed reach these `peers`: multiaddrs, URLs or `HOST:PORT`.
+    ///
+    /// # Errors
+    /// A peer without a host and a port.
+    #[doc(hidden)]
+    pub fn set_outside_peers(&mut self, peers: &[String]) -> Result<(), String> {
+        if self.network {
+            let peers = peers.iter().map(|peer| peers::host_and_port(peer));
+            self.outside = peers.collect::<Result<_, _>>()?;
+        }
+        Ok(())
+    }
+
     /// Adds what `operation` needs.
     pub fn add(&mut self, operation: Operation) {
         self.network |= operation == Operation::DisturbNetwork;

@@ -8,8 +8,7 @@ use trellis_runtime::{Cluster, ClusterPlan};
 use trellis_scenario::Monitoring;
 
 use crate::{
-    StepError, StepResult, TrellisWorld, cluster::ALREADY_RUNNING, disks::DiskSizes,
-    network::host_and_port, roles::Holders,
+    StepError, StepResult, TrellisWorld, cluster::ALREADY_RUNNING, disks::DiskSizes, roles::Holders,
 };
 
 impl TrellisWorld {
@@ -87,11 +86,8 @@ impl TrellisWorld {
         let mut faults = self.plan.faults.clone();
         faults.disk_bytes = std::mem::take(&mut self.extension_mut::<DiskSizes>().0);
         faults.disks |= !faults.disk_bytes.is_empty();
-        if faults.network {
-            let peers = self.draft.chain.initial_peers.iter();
-            let peers = peers.map(|peer| host_and_port(peer).map_err(StepError::new));
-            faults.outside = peers.collect::<StepResult<_>>()?;
-        }
+        let peers = &self.draft.chain.initial_peers;
+        faults.set_outside_peers(peers).map_err(StepError::new)?;
         Ok(faults)
     }
 

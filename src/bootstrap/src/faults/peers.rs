@@ -1,7 +1,7 @@
 //! The addresses of public peers, which nodes with a network of their own must still reach.
 
 /// The host and port of a multiaddr, a URL, or `[ID@]HOST:PORT`.
-pub(crate) fn host_and_port(peer: &str) -> Result<(String, u16), String> {
+pub(super) fn host_and_port(peer: &str) -> Result<(String, u16), String> {
     let found = if peer.starts_with('/') {
         match peer.split('/').collect::<Vec<_>>()[..] {
             [_, _, host, "tcp" | "udp", port, ..] => port.parse().ok().map(|port| (host, port)),
