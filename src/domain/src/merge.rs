@@ -1,6 +1,7 @@
 //! Merges sightings into nodes, independently of their order.
 //!
 //! Sightings with a common peer id or address are one node, and each field of a node combines those of its sightings. Contradicting fields are an error.
+//! So are two managed nodes that would become one: they are known to be different processes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +10,7 @@ use thiserror::Error;
 use crate::{
     CapabilitySet, ClusterContext, Credential, Endpoint, HostPort, NetworkIdentity,
     NetworkMismatch, NodeIdentity, NodeName, NodeSighting, NodeState, Origin, Ownership, PeerId,
-    node::NodeFacts,
+    name, node::NodeFacts,
 };
 
 /// Contradicting sightings.
@@ -76,6 +77,28 @@ pub enum MergeError {
         /// The field and both values.
         #[source]
         source: NetworkMismatch,
+    },
+    /// Managed nodes that report one peer id.
+    #[error(
+        "{} are different nodes, but report the same id {id}; give each node its own key, or correct `identity.node` in the application file",
+        name::join(nodes, ", ")
+    )]
+    #[non_exhaustive]
+    SharedPeerId {
+        /// The nodes.
+        nodes: Vec<NodeName>,
+        /// Their id.
+        id: PeerId,
+    },
+    /// Managed nodes that are reached at one address.
+    #[error(
+        "{} are different nodes, but have the same address; give each node its own ports",
+        name::join(nodes, ", ")
+    )]
+    #[non_exhaustive]
+    SharedAddress {
+        /// The nodes.
+        nodes: Vec<NodeName>,
     },
 }
 
@@ -175,6 +198,7 @@ fn join(group: &[&NodeSighting], adopted: &BTreeSet<NodeName>) -> Result<NodeFac
         .filter(|(_, alias)| *alias != name)
         .map(|(_, alias)| alias.clone())
         .collect();
+    check_one_managed(group)?;
     let identity = identity(name, group)?;
     let mut network = NetworkIdentity::default();
     for sighting in group {
@@ -208,6 +232,27 @@ fn join(group: &[&NodeSighting], adopted: &BTreeSet<NodeName>) -> Result<NodeFac
         state: NodeState::default(),
         incarnation: 0,
         instance: None,
+    })
+}
+
+/// Rejects a group with several managed nodes.
+fn check_one_managed(group: &[&NodeSighting]) -> Result<(), MergeError> {
+    let managed = group.iter();
+    let managed = managed.filter(|it| matches!(it.origin, Origin::Managed { .. }));
+    let several_with = |id: Option<&PeerId>| {
+        let with_id = managed.clone();
+        let with_id = with_id.filter(|it| id.is_none() || it.peer_id.as_ref() == id);
+        let names: BTreeSet<&NodeName> = with_id.map(|it| &it.name).collect();
+        (names.len() > 1).then(|| names.into_iter().cloned().collect())
+    };
+    let Some(nodes) = several_with(None) else {
+        return Ok(());
+    };
+    let mut ids = managed.clone().filter_map(|it| it.peer_id.as_ref());
+    let shared = ids.find_map(|id| Some((several_with(Some(id))?, id.clone())));
+    Err(match shared {
+        Some((nodes, id)) => MergeError::SharedPeerId { nodes, id },
+        None => MergeError::SharedAddress { nodes },
     })
 }
 

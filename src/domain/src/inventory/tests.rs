@@ -95,6 +95,29 @@ fn sightings_with_one_peer_id_are_one_node() {
 }
 
 #[test]
+fn managed_nodes_are_never_merged() {
+    let mut inventory = NodeInventory::default();
+    let nodes = [managed("A", 1), managed("B", 2), managed("C", 3)];
+    inventory.merge(nodes).unwrap();
+    let (id, network) = (PeerId::new("key"), NetworkIdentity::default());
+    inventory.identify(&name("A"), Some(&id), &network).unwrap();
+
+    let same_id = inventory.identify(&name("C"), Some(&id), &network);
+    let same_address = inventory.publish(&name("B"), &[http(3)].into());
+
+    let [same_id, same_address] = [same_id, same_address].map(|it| it.unwrap_err().to_string());
+    assert!(
+        same_id.starts_with("A, C are different nodes, but report the same id key;"),
+        "{same_id}"
+    );
+    assert!(
+        same_address.starts_with("B, C are different nodes, but have the same address;"),
+        "{same_address}"
+    );
+    assert_eq!(inventory.len(), 3);
+}
+
+#[test]
 fn a_node_that_is_owned_and_borrowed_is_an_error() {
     let mut inventory = NodeInventory::default();
     inventory.merge([managed("NODE_1", 1)]).unwrap();
