@@ -12,6 +12,8 @@ use crate::{proxy, tls};
 
 /// The deadline for a connection; a host that drops packets would take minutes.
 pub(crate) const CONNECTED_WITHIN: Duration = Duration::from_secs(5);
+/// Firewalls of RPC providers refuse requests without it.
+pub(crate) const AGENT: &str = concat!("trellis/", env!("CARGO_PKG_VERSION"));
 /// The maximum number of redirects for one request.
 const REDIRECTS_MAX: usize = 5;
 
@@ -41,6 +43,7 @@ pub fn unix_client(socket: &Path, user_agent: &str) -> Client {
 pub fn builder() -> ClientBuilder {
     let builder = Client::builder()
         .tls_backend_preconfigured(tls::system_config())
+        .user_agent(AGENT)
         .connect_timeout(CONNECTED_WITHIN)
         .redirect(Policy::custom(redirect))
         // `reqwest` has no exception for the loopback, so the proxies are set below.

@@ -23,7 +23,7 @@ use http_body_util::Full;
 use hyper::{
     Response,
     client::conn::http1::{self, SendRequest},
-    header::{ACCEPT, ACCEPT_ENCODING, HOST, HeaderValue, RANGE},
+    header::{ACCEPT, ACCEPT_ENCODING, HOST, HeaderValue, RANGE, USER_AGENT},
 };
 use hyper_util::rt::TokioIo;
 use reqwest::{Request, Url};
@@ -200,6 +200,8 @@ fn wire_form(request: &Request) -> Result<hyper::Request<Full<Bytes>>, HttpError
     headers.entry(HOST).or_insert(host);
     let any = const { HeaderValue::from_static("*/*") };
     headers.entry(ACCEPT).or_insert(any);
+    let agent = const { HeaderValue::from_static(crate::client::AGENT) };
+    headers.entry(USER_AGENT).or_insert(agent);
     if !headers.contains_key(RANGE) {
         let gzip = const { HeaderValue::from_static("gzip") };
         headers.entry(ACCEPT_ENCODING).or_insert(gzip);

@@ -6,7 +6,7 @@
 //! - Responses may be compressed with gzip; other compression is an error ([`body`]).
 //! - A redirect is followed only if it keeps the method, the body and the host, and not within [`without_redirects`].
 //! - The system's certificates are read at the first `https` request.
-//! - [`RateLimit`] respects `Retry-After`; [`HttpError`] shows no address.
+//! - [`RateLimit`] respects `Retry-After`, and slows requests down after a 429; [`HttpError`] shows no address.
 //!
 //! Senders of thousands of requests a second also keep `Connections`, with the same behaviour at half the CPU time.
 //!

@@ -1,22 +1,66 @@
-//! Rate limits of peers (`Retry-After`).
+//! Rate limits of peers: their pauses (`Retry-After`), and a pace that stays below them.
 
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, SystemTime},
 };
 
 use reqwest::{
     StatusCode,
     header::{HeaderMap, RETRY_AFTER},
 };
+use tokio::time::{Instant, sleep_until};
 
-/// The pause after a 429 status without `Retry-After`.
-const DEFAULT_PAUSE: Duration = Duration::from_secs(10);
+/// The time between requests after a first 429 status. Each further one doubles it.
+const SPACING_FIRST: Duration = Duration::from_millis(250);
+const SPACING_MAX: Duration = Duration::from_secs(16);
+/// A shorter time between requests becomes none.
+const SPACING_MIN: Duration = Duration::from_millis(20);
+/// After this many answers in a row, the time between requests shrinks by a quarter.
+const ANSWERS_TO_SPEED_UP: u32 = 20;
+/// The shortest pause after a 429 status without `Retry-After`.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+/// The longest pause; the clock could not hold any.
+const PAUSE_MAX: Duration = Duration::from_hours(24);
 
-/// The time before which a peer rejects requests. Peers may block clients that ignore it.
+/// When a peer accepts requests. Peers may block clients that ignore it.
 #[derive(Debug, Default)]
-pub struct RateLimit(Mutex<Option<Instant>>);
+pub struct RateLimit(Mutex<Pace>);
+
+#[derive(Debug, Default)]
+struct Pace {
+    /// The end of the pause.
+    until: Option<Instant>,
+    /// The time between two requests.
+    spacing: Duration,
+    last_request: Option<Instant>,
+    /// The number of answers since `spacing` changed.
+    answers: u32,
+}
+
+impl Pace {
+    fn remaining(&self) -> Option<Duration> {
+        let left = self.until?.saturating_duration_since(Instant::now());
+        (!left.is_zero()).then_some(left)
+    }
+
+    fn slow_down(&mut self) {
+        // Requests that were sent together are refused together.
+        if self.remaining().is_none() {
+            self.spacing = (2 * self.spacing).clamp(SPACING_FIRST, SPACING_MAX);
+        }
+        self.answers = 0;
+    }
+
+    fn speed_up(&mut self) {
+        self.answers = (self.answers + 1) % ANSWERS_TO_SPEED_UP;
+        if self.answers == 0 {
+            let spacing = Some(self.spacing * 3 / 4).filter(|it| *it >= SPACING_MIN);
+            self.spacing = spacing.unwrap_or_default();
+        }
+    }
+}
 
 /// The rate limit of each peer, by address.
 static BY_ADDRESS: Mutex<BTreeMap<String, Arc<RateLimit>>> = Mutex::new(BTreeMap::new());
@@ -33,30 +77,52 @@ impl RateLimit {
 
     /// The remaining pause, if any.
     pub fn remaining(&self) -> Option<Duration> {
-        let until = (*self.until())?;
-        let left = until.saturating_duration_since(Instant::now());
-        (!left.is_zero()).then_some(left)
+        self.pace().remaining()
     }
 
-    /// Records a response and returns the pause that the peer requests: `Retry-After` of statuses 429 and 503, or ten seconds after a 429 without it.
+    /// Waits until the pace allows a request. During a pause it does not wait, and returns what is left of that.
+    #[doc(hidden)]
+    pub async fn turn(&self) -> Result<(), Duration> {
+        loop {
+            let next = {
+                let (mut pace, now) = (self.pace(), Instant::now());
+                pace.remaining().map_or(Ok(()), Err)?;
+                // No turn is reserved, since a caller may not wait for it.
+                let next = pace.last_request.map(|last| last + pace.spacing);
+                let Some(next) = next.filter(|next| *next > now) else {
+                    pace.last_request = Some(now);
+                    return Ok(());
+                };
+                next
+            };
+            sleep_until(next).await;
+        }
+    }
+
+    /// Records a response and returns the pause that the peer requests: `Retry-After` of statuses 429 and 503.
+    /// After a 429 without it, the pause is a second, and grows if more follow.
     pub fn record(&self, status: StatusCode, headers: &HeaderMap) -> Option<Duration> {
         let retry_after = headers.get(RETRY_AFTER).and_then(|value| {
             let value = value.to_str().ok()?;
             parse(value, SystemTime::now())
         });
+        let mut pace = self.pace();
         let pause = match status {
-            StatusCode::TOO_MANY_REQUESTS => retry_after.unwrap_or(DEFAULT_PAUSE),
+            StatusCode::TOO_MANY_REQUESTS => {
+                pace.slow_down();
+                retry_after.unwrap_or(PAUSE_MIN.max(2 * pace.spacing))
+            }
             StatusCode::SERVICE_UNAVAILABLE => retry_after?,
-            _ => return None,
+            _ => {
+                pace.speed_up();
+                return None;
+            }
         };
-        // A pause too long for the clock is limited to one day.
-        let until = Instant::now().checked_add(pause);
-        let until = until.or_else(|| Instant::now().checked_add(Duration::from_hours(24)));
-        *self.until() = until;
-        self.remaining()
+        pace.until = Some(Instant::now() + pause.min(PAUSE_MAX));
+        pace.remaining()
     }
 
-    fn until(&self) -> MutexGuard<'_, Option<Instant>> {
+    fn pace(&self) -> MutexGuard<'_, Pace> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -100,6 +166,29 @@ mod tests {
         assert!(RateLimit::of("http://peer-2").remaining().is_none());
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn requests_slow_down_after_each_429_and_speed_up_again() {
+        let rate_limit = RateLimit::default();
+        let spacing = async || {
+            rate_limit.turn().await.unwrap();
+            let began = Instant::now();
+            rate_limit.turn().await.unwrap();
+            began.elapsed().as_millis()
+        };
+        assert_eq!(spacing().await, 0);
+        for expected in [250, 500] {
+            for _ in 0..16 {
+                rate_limit.record(StatusCode::TOO_MANY_REQUESTS, &headers("2"));
+            }
+            tokio::time::sleep(rate_limit.turn().await.unwrap_err()).await;
+            assert_eq!(spacing().await, expected);
+        }
+        for _ in 0..300 {
+            rate_limit.record(StatusCode::OK, &HeaderMap::new());
+        }
+        assert_eq!(spacing().await, 0);
+    }
+
     #[test]
     fn the_pause_is_as_long_as_the_peer_requests() {
         let rate_limit = RateLimit::default();
@@ -112,7 +201,7 @@ mod tests {
             assert_eq!(rate_limit.remaining(), None);
         }
         for (status, headers, seconds) in [
-            (StatusCode::TOO_MANY_REQUESTS, HeaderMap::new(), 10),
+            (StatusCode::TOO_MANY_REQUESTS, HeaderMap::new(), 1),
             (StatusCode::SERVICE_UNAVAILABLE, headers("60"), 60),
             (StatusCode::TOO_MANY_REQUESTS, headers("600"), 600),
             (
