@@ -20,7 +20,7 @@ use crate::{
     json,
 };
 
-/// The time limit of a request, unless the file sets one.
+/// The default time limit of a request.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// More time for each mined block.
 const MINE_EACH: Duration = Duration::from_millis(50);
@@ -40,6 +40,7 @@ pub struct ChainTable {
     pub(crate) block: Request,
     pub(crate) finalized: Option<Finalized>,
     pub(crate) at_height: Option<Request>,
+    pub(crate) chain_id: Option<Request>,
     pub(crate) syncing: Option<Request>,
     pub(crate) peers: Option<Request>,
     pub(crate) mine: Option<Request>,
@@ -94,7 +95,13 @@ impl ChainTable {
 
     /// The names of the ports that its requests use.
     pub fn ports(&self) -> impl Iterator<Item = &str> {
-        let optional = [&self.at_height, &self.syncing, &self.peers, &self.mine];
+        let optional = [
+            &self.at_height,
+            &self.chain_id,
+            &self.syncing,
+            &self.peers,
+            &self.mine,
+        ];
         let requests = [&self.head, &self.block].into_iter();
         let requests = requests.chain(optional.into_iter().flatten());
         requests
@@ -139,6 +146,8 @@ type Asked<T> = Result<T, ChainError>;
 pub struct ChainClient {
     client: NodeClient,
     table: Arc<ChainTable>,
+    /// The time limit of a request, unless the file sets one.
+    within: Duration,
 }
 
 impl NodeClient {
@@ -150,11 +159,19 @@ impl NodeClient {
         Some(ChainClient {
             client: self,
             table,
+            within: ANSWER_WITHIN,
         })
     }
 }
 
 impl ChainClient {
+    /// The same client with another time limit for requests to which the file gives none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn answering_within(self, within: Duration) -> Self {
+        Self { within, ..self }
+    }
+
     /// The table.
     pub fn table(&self) -> &ChainTable {
         &self.table
@@ -192,6 +209,19 @@ impl ChainClient {
     pub async fn block(&self, id: &[u8]) -> Asked<Option<ChainBlock>> {
         let operands = [("id", hex::encode(id).into())];
         ChainBlock::read(self.ask(&self.table.block, &operands).await?)
+    }
+
+    /// The name or number of its chain; `None` if it gives none, or there is no request for it.
+    #[doc(hidden)]
+    pub async fn chain_id(&self) -> Asked<Option<String>> {
+        let Some(request) = &self.table.chain_id else {
+            return Ok(None);
+        };
+        Ok(match self.ask(request, &[]).await? {
+            Value::Null => None,
+            Value::String(text) => Some(text),
+            other => Some(other.to_string()),
+        })
     }
 
     /// Whether the node downloads the chain; `false` without a request for it.
@@ -244,7 +274,9 @@ impl ChainClient {
         operands: &[(&str, minijinja::Value)],
         longer: Duration,
     ) -> Asked<Received> {
-        self.check_rate_limit()?;
+        if let Some(rate_limit) = &self.client.rate_limit {
+            rate_limit.turn().await.map_err(ChainError::RateLimited)?;
+        }
         // Operands are digits, which need no escaping. Without other tags, nothing is left to render.
         let operand = |found: &Captures<'_>| {
             let operand = operands.iter().find(|(name, _)| *name == &found[1]);
@@ -258,9 +290,9 @@ impl ChainClient {
         let variables = operands.iter();
         let variables = variables.map(|(name, value)| ((*name).to_owned(), value.clone()));
         let variables: Variables = variables.collect();
-        let sent = self
-            .client
-            .send_unfiltered(&request, &variables, ANSWER_WITHIN + longer);
+        let sent =
+            self.client
+                .send_unfiltered(&request, &variables, self.within.saturating_add(longer));
         let received = sent.await?;
         if !received.answer.is_success {
             self.check_rate_limit()?;

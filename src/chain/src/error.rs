@@ -29,6 +29,21 @@ impl SourceError {
     }
 }
 
+/// The answer of a call that gateways may refuse; `None` if it is refused. Errors that pass, such as limits, stay errors.
+pub fn optional<T>(answer: Result<T, SourceError>) -> Result<Option<T>, SourceError> {
+    /// Statuses of busy gateways, and the codes of JSON-RPC for a limit and for a starting node.
+    const PASSING: [i64; 7] = [408, 429, 502, 503, 504, -32005, -28];
+    match answer {
+        Ok(answer) => Ok(Some(answer)),
+        Err(error) => match error.kind {
+            SourceErrorKind::Node { code, .. } if PASSING.contains(&code) => Err(error),
+            SourceErrorKind::Unsupported | SourceErrorKind::Redirected { .. } => Ok(None),
+            _ if error.is_answer() => Ok(None),
+            _ => Err(error),
+        },
+    }
+}
+
 impl fmt::Display for SourceError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, call, kind } = self;

@@ -43,6 +43,7 @@ mod inclusion;
 mod ledger;
 mod model;
 mod observer;
+mod position;
 mod source;
 mod view;
 mod wallet;
@@ -55,6 +56,11 @@ pub mod sync;
 #[cfg(test)]
 mod testing;
 
+#[doc(hidden)]
+pub use crate::{
+    error::optional,
+    position::{BlockPosition, NetworkIdentity},
+};
 pub use crate::{
     error::{SourceError, SourceErrorKind},
     graph::{BlockRef, Entry, Graph},

@@ -7,6 +7,7 @@ use crate::{
     graph::Entry,
     id::{BlockId, OutputId, Owner, TxId},
     model::{Block, ChainIdentity, Head, Peers},
+    position::{BlockPosition, LISTS_MAX, NetworkIdentity, listed_id},
 };
 
 /// A client for one node.
@@ -96,6 +97,50 @@ pub trait ChainSource: Send + Sync + 'static {
     ) -> Result<Option<String>, SourceError> {
         let _ = (id, parent);
         Ok(None)
+    }
+
+    /// The tip of the node, in fewer requests than its [`head`](ChainSource::head) where that is possible.
+    #[doc(hidden)]
+    async fn tip_position(&self) -> Result<BlockPosition, SourceError> {
+        let head = self.head().await?;
+        let ids = self.ancestors(head.tip, None).await?;
+        Ok(BlockPosition {
+            parent: ids.get(1).copied(),
+            ..BlockPosition::new(head.tip, head.height)
+        })
+    }
+
+    /// What the node reveals of its network. A refused call is no error.
+    #[doc(hidden)]
+    async fn network_identity(&self) -> Result<NetworkIdentity, SourceError> {
+        let identity = self.identity().await?;
+        Ok(NetworkIdentity {
+            chain_id: identity.chain_id,
+            genesis_time_unix_ms: None,
+            genesis: identity.genesis,
+            peer_id: identity.peer_id,
+        })
+    }
+
+    /// The id at `height` on the chain of the node, whose tip was `tip`; `None` if it does not tell.
+    #[doc(hidden)]
+    async fn id_at_height(
+        &self,
+        tip: &BlockPosition,
+        height: u64,
+    ) -> Result<Option<BlockId>, SourceError> {
+        listed_id(self, tip, height, LISTS_MAX).await
+    }
+
+    /// Whether `block` is on that chain; `None` if the node does not tell.
+    #[doc(hidden)]
+    async fn has_block(
+        &self,
+        tip: &BlockPosition,
+        block: &BlockPosition,
+    ) -> Result<Option<bool>, SourceError> {
+        let id = self.id_at_height(tip, block.height).await?;
+        Ok(id.map(|id| id == block.id))
     }
 }
 

@@ -1,26 +1,30 @@
 //! Checks whether local nodes follow the chain of a majority of public peers.
 //!
-//! Each round requests the chain of every node. The target is the highest block that a majority of
-//! the configured peers has. So neither unreachable peers nor a minority with false data can make a
-//! node count as synced.
+//! Each peer is asked at its own pace, and compared with each local node by block ids. A node is synced when a majority
+//! of all listed peers each confirms it. So a missing answer can only delay a verdict, and a minority cannot force one.
 
+mod compare;
+mod facts;
 mod judge;
-mod node;
+mod local;
+mod peer;
 mod verdict;
 
 use std::{sync::Arc, time::Duration};
 
-use futures::future::join_all;
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout_at};
+use futures::future::{join, join_all};
+use tokio::time::{Instant, sleep_until};
 
 pub use self::verdict::{
     LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncProgress, SyncVerdict, Verdict,
 };
-use self::{judge::judge, node::Node};
+use self::{facts::SharedFacts, judge::Judge, local::Local, peer::Peer};
 use crate::source::ChainSource;
 
-/// The deadline for a node's answer in one round.
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+/// The first report waits this long for the first answers.
+const FIRST_REPORT_WITHIN: Duration = Duration::from_secs(3);
+/// A longer time would overflow the clock.
+const WAIT_MAX: Duration = Duration::from_hours(10 * 365 * 24);
 
 /// A check of local nodes against public peers.
 pub struct SyncCheck {
@@ -32,7 +36,7 @@ pub struct SyncCheck {
     pub lag_max: u64,
     /// How long a majority of the peers may have no new block; `None` for chains with rare blocks.
     pub stall_after: Option<Duration>,
-    /// The time between two rounds.
+    /// The time between two reports, and between two requests for the head of a node.
     pub interval: Duration,
     /// The time limit.
     pub within: Duration,
@@ -41,14 +45,14 @@ pub struct SyncCheck {
 /// The result of a check.
 #[derive(Clone, Debug)]
 pub struct SyncReport {
-    /// The last round.
+    /// The last report.
     pub progress: SyncProgress,
     /// Whether the time limit was reached.
     pub timed_out: bool,
 }
 
 impl SyncCheck {
-    /// A check with one round per second, a lag of two blocks, and a limit of a minute without blocks.
+    /// A check with one report per second, a lag of two blocks, and a limit of a minute without blocks.
     pub fn new(
         local: Vec<Arc<dyn ChainSource>>,
         public: Vec<Arc<dyn ChainSource>>,
@@ -64,39 +68,76 @@ impl SyncCheck {
         }
     }
 
-    /// Repeats the check until the verdict is final or the time limit is reached, and passes each
-    /// result to `report`.
-    pub async fn run(self, mut report: impl FnMut(&SyncProgress)) -> SyncReport {
+    /// Asks the nodes until the verdict is final or the time limit is reached, and passes the state to `report`
+    /// at each interval and at the end.
+    pub async fn run(self, report: impl FnMut(&SyncProgress)) -> SyncReport {
+        self.run_explained(report).await.0
+    }
+
+    /// The same, with the difference between the networks for [`Verdict::OtherNetwork`].
+    #[doc(hidden)]
+    pub async fn run_explained(
+        mut self,
+        report: impl FnMut(&SyncProgress),
+    ) -> (SyncReport, Option<String>) {
+        (self.within, self.interval) = (self.within.min(WAIT_MAX), self.interval.min(WAIT_MAX));
+        let facts = SharedFacts::new(&self.local, &self.public);
+        let locals = (0..self.local.len()).map(|index| Local::new(&self, &facts, index));
+        let locals: Vec<Local> = locals.collect();
+        let peers = (0..self.public.len()).map(|index| Peer::new(&self, &facts, &locals, index));
+        let asking = join(
+            join_all(locals.iter().map(Local::watch)),
+            join_all(peers.map(Peer::watch)),
+        );
+        let asking = async {
+            asking.await;
+            std::future::pending().await
+        };
+        let report = tokio::select! {
+            biased;
+            never = asking => never,
+            report = self.judge(&facts, report) => report,
+        };
+        let difference = Judge::new(&self, &facts.lock()).network_difference();
+        (report, difference)
+    }
+
+    async fn judge(
+        &self,
+        facts: &SharedFacts,
+        mut report: impl FnMut(&SyncProgress),
+    ) -> SyncReport {
         let began = Instant::now();
         let deadline = began + self.within;
-        let sources = self.local.iter().chain(&self.public).cloned();
-        let mut nodes: Vec<Node> = sources.map(Node::new).collect();
-        let mut ticks = interval(self.interval);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        ticks.tick().await;
+        let (mut due, mut is_first) = (began + FIRST_REPORT_WITHIN, true);
         loop {
-            let answers = nodes.iter_mut().map(|node| node.poll(ANSWER_WITHIN));
-            let seen = join_all(answers).await;
-            let (locals, peers) = seen.split_at(self.local.len());
-            let progress = SyncProgress {
-                elapsed: began.elapsed(),
-                verdict: judge(locals, peers, self.lag_max, self.stall_after),
-            };
-            report(&progress);
-            let is_final = progress.verdict.is_final();
-            // A round that begins at the deadline would be too late.
-            let timed_out = !is_final
-                && (timeout_at(deadline, ticks.tick()).await.is_err()
-                    || Instant::now() >= deadline);
-            if is_final || timed_out {
-                return SyncReport {
-                    progress,
-                    timed_out,
-                };
+            let now = Instant::now();
+            let verdict = Judge::new(self, &facts.lock()).verdict();
+            let is_final = verdict.is_final();
+            let is_last = is_final || now >= deadline;
+            if is_last || now >= due || is_first && facts.lock().is_each_node_asked() {
+                let elapsed = now - began;
+                let progress = SyncProgress { elapsed, verdict };
+                report(&progress);
+                if is_last {
+                    let timed_out = !is_final;
+                    return SyncReport {
+                        progress,
+                        timed_out,
+                    };
+                }
+                (due, is_first) = (now + self.interval, false);
+            }
+            tokio::select! {
+                biased;
+                () = facts.decisive_news() => {}
+                () = sleep_until(due.min(deadline)) => {}
             }
         }
     }
 }
 
+#[cfg(test)]
+mod simulation;
 #[cfg(test)]
 mod tests;

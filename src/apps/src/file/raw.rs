@@ -280,6 +280,8 @@ pub(super) struct RawChain {
     pub(super) finalized: Option<Spanned<RawFinalized>>,
     /// Gives the id of the block at `height` or `height_hex`.
     pub(super) at_height: Option<Spanned<RawRequest>>,
+    /// Gives the name or number of the chain, which tells networks apart.
+    pub(super) chain_id: Option<Spanned<RawRequest>>,
     /// Gives whether the node downloads the chain.
     pub(super) syncing: Option<Spanned<RawRequest>>,
     /// Gives the number of peers.
@@ -300,7 +302,13 @@ pub(super) enum RawFinalized {
 
 impl RawChain {
     pub(super) fn requests(&self) -> impl Iterator<Item = (&RawRequest, Range<usize>)> {
-        let optional = [&self.at_height, &self.syncing, &self.peers, &self.mine];
+        let optional = [
+            &self.at_height,
+            &self.chain_id,
+            &self.syncing,
+            &self.peers,
+            &self.mine,
+        ];
         let requests = optional.into_iter().flatten();
         let requests = requests.chain([&self.head, &self.block]);
         let finalized = self.finalized.iter().filter_map(|it| match it.get_ref() {

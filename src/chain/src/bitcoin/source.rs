@@ -1,7 +1,7 @@
 //! [`ChainSource`] for nodes of the Bitcoin family.
 
 use std::sync::{
-    Arc,
+    Arc, Mutex, PoisonError,
     atomic::{AtomicBool, Ordering},
 };
 
@@ -15,11 +15,12 @@ use super::{
     shapes::{BlockHeader, NetworkInfo, RawBlock},
 };
 use crate::{
-    error::{SourceError, SourceErrorKind},
+    error::{SourceError, SourceErrorKind, optional},
     graph::Entry,
     http::{HttpConfig, HttpConfigError},
     id::{BlockId, TxId},
     model::{Block, ChainIdentity, Head, Mode, Peers},
+    position::{BlockPosition, NetworkIdentity},
     source::ChainSource,
 };
 
@@ -42,6 +43,7 @@ pub struct BitcoinSource {
     local_id: Option<String>,
     large: LargeBlocks,
     has_batch_failed: Arc<AtomicBool>,
+    last_tip: Arc<Mutex<Option<BlockPosition>>>,
 }
 
 impl BitcoinSource {
@@ -51,6 +53,7 @@ impl BitcoinSource {
             local_id: config.loopback_id(),
             large: LargeBlocks::default(),
             has_batch_failed: Arc::default(),
+            last_tip: Arc::default(),
             rpc: BitcoinRpc::new(config)?,
             finality_depth: FINALITY_DEPTH,
         })
@@ -95,12 +98,12 @@ impl ChainSource for BitcoinSource {
 
     async fn identity(&self) -> Result<ChainIdentity, SourceError> {
         let info = self.rpc.blockchain_info().await?;
-        let network: NetworkInfo = self.rpc.call("getnetworkinfo", json!([])).await?;
-        let protocol = format!("{} {}", network.protocolversion, network.subversion);
+        let network = self.rpc.call::<NetworkInfo>("getnetworkinfo", json!([]));
+        let network = optional(network.await)?;
         Ok(ChainIdentity {
             chain_id: Some(info.chain),
             genesis: Some(self.rpc.call("getblockhash", json!([0])).await?),
-            protocol: Some(protocol),
+            protocol: network.map(|it| format!("{} {}", it.protocolversion, it.subversion)),
             peer_id: self.local_id.clone(),
         })
     }
@@ -216,8 +219,35 @@ impl ChainSource for BitcoinSource {
         let raw = self
             .rpc
             .call::<String>("getblockheader", json!([id.to_string(), false]));
-        let raw = unless(code::NOT_FOUND, raw.await)?;
-        Ok(raw.and_then(|raw| header::forged(id, parent, &raw)))
+        Ok(optional(raw.await)?.and_then(|raw| header::forged(id, parent, &raw)))
+    }
+
+    async fn tip_position(&self) -> Result<BlockPosition, SourceError> {
+        let last_tip = || self.last_tip.lock().unwrap_or_else(PoisonError::into_inner);
+        let info = self.rpc.blockchain_info().await?;
+        let mut tip = BlockPosition::new(info.bestblockhash, info.blocks);
+        let last = *last_tip();
+        tip.parent = match last.filter(|last| last.id == tip.id) {
+            Some(last) => last.parent,
+            None => optional(self.header(tip.id).await)?.and_then(|it| it?.previousblockhash),
+        };
+        Ok(*last_tip().insert(tip))
+    }
+
+    async fn network_identity(&self) -> Result<NetworkIdentity, SourceError> {
+        Ok(NetworkIdentity {
+            genesis: optional(self.rpc.call("getblockhash", json!([0])).await)?,
+            peer_id: self.local_id.clone(),
+            ..NetworkIdentity::default()
+        })
+    }
+
+    async fn id_at_height(
+        &self,
+        _: &BlockPosition,
+        height: u64,
+    ) -> Result<Option<BlockId>, SourceError> {
+        optional(self.rpc.call("getblockhash", json!([height])).await)
     }
 }
 

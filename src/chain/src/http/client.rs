@@ -94,6 +94,8 @@ impl HttpClient {
         json: Option<String>,
         within: Duration,
     ) -> Result<HttpAnswer, SourceErrorKind> {
+        let turn = self.0.rate_limit.turn().await;
+        turn.map_err(|retry_after| SourceErrorKind::RateLimited { retry_after })?;
         // Boxed, because the future is large: callers would copy it, and the compiler would check it again for each.
         let answer: BoxFuture<_> = Box::pin(async {
             let response = self.response(path, json).await?;
@@ -111,10 +113,6 @@ impl HttpClient {
         path: &str,
         json: Option<String>,
     ) -> Result<Response, SourceErrorKind> {
-        let rate_limited = |retry_after| SourceErrorKind::RateLimited { retry_after };
-        if let Some(left) = self.0.rate_limit.remaining() {
-            return Err(rate_limited(left));
-        }
         let url = self.0.config.url.at(path).expose();
         let client = &self.0.client;
         let request = match json {
@@ -133,8 +131,8 @@ impl HttpClient {
         let response =
             response.map_err(|error| SourceErrorKind::Connection(Arc::new(error.into())))?;
         let status = response.status();
-        if let Some(pause) = self.0.rate_limit.record(status, response.headers()) {
-            return Err(rate_limited(pause));
+        if let Some(retry_after) = self.0.rate_limit.record(status, response.headers()) {
+            return Err(SourceErrorKind::RateLimited { retry_after });
         }
         match status.as_u16() {
             status @ (401 | 403) => Err(SourceErrorKind::Unauthorised { status }),

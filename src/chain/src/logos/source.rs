@@ -1,5 +1,7 @@
 //! [`ChainSource`] for Logos nodes.
 
+mod comparing;
+
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
@@ -13,6 +15,7 @@ use crate::{
     http::{HttpAnswer, HttpClient, HttpConfig, HttpConfigError, decode},
     id::{BlockId, OutputId, Owner, TxId},
     model::{Block, ChainIdentity, Head, Peers},
+    position::{BlockPosition, NetworkIdentity},
     source::ChainSource,
 };
 
@@ -132,16 +135,12 @@ impl ChainSource for LogosSource {
     }
 
     async fn identity(&self) -> Result<ChainIdentity, SourceError> {
-        #[derive(Deserialize)]
-        struct ChainId {
-            chain_id: String,
-        }
         let genesis = self.genesis().await?;
         // Gateways hide some of these calls.
-        let chain: Option<ChainId> = self.get("/chain/id").await.ok();
+        let chain_id = self.chain_id().await.ok();
         let network: Option<NetworkInfo> = self.get("/network/info").await.ok();
         Ok(ChainIdentity {
-            chain_id: chain.map(|chain| chain.chain_id),
+            chain_id,
             genesis,
             protocol: None,
             peer_id: network.and_then(|network| network.peer_id),
@@ -269,5 +268,33 @@ impl ChainSource for LogosSource {
     async fn connect(&self, address: &str) -> Result<(), SourceError> {
         let body = json!({ "addr": address }).to_string();
         self.send("/network/dial_peer", Some(body)).await.map(drop)
+    }
+
+    async fn tip_position(&self) -> Result<BlockPosition, SourceError> {
+        let info = self.info().await?;
+        Ok(BlockPosition {
+            slot: Some(info.slot),
+            ..BlockPosition::new(info.tip, info.height)
+        })
+    }
+
+    async fn network_identity(&self) -> Result<NetworkIdentity, SourceError> {
+        self.network().await
+    }
+
+    async fn id_at_height(
+        &self,
+        tip: &BlockPosition,
+        height: u64,
+    ) -> Result<Option<BlockId>, SourceError> {
+        self.recent_id(tip, height).await
+    }
+
+    async fn has_block(
+        &self,
+        tip: &BlockPosition,
+        block: &BlockPosition,
+    ) -> Result<Option<bool>, SourceError> {
+        self.has(tip, block).await
     }
 }

@@ -1,343 +1,376 @@
-//! Computes the verdict of one round, as a pure function.
+//! Computes the verdict from the facts. It sends no request.
 
-use std::{
-    collections::{BTreeMap, HashMap},
-    sync::Arc,
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use super::{
-    node::{Answer, NodeResult},
+    SyncCheck,
+    compare::Relation,
+    facts::{Facts, NodeFacts, PeerFacts, VALID_FOR, Vote},
     verdict::{LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncVerdict, Verdict},
 };
-use crate::{agreement::majority_of, graph::BlockRef, id::BlockId};
+use crate::{agreement::majority_of, graph::BlockRef, id::BlockId, position::NetworkIdentity};
 
-/// Computes the verdict from the answers of local nodes and peers.
-pub(super) fn judge(
-    locals: &[NodeResult],
-    peers: &[NodeResult],
-    lag_max: u64,
-    stall_after: Option<Duration>,
-) -> SyncVerdict {
-    let quorum = majority_of(peers.len());
-    let network = network(peers, quorum);
-    let invalid = invalid_peers(locals, peers, network, quorum);
-    let trusted = answers(peers).filter(|(name, _)| !invalid.contains_key(*name));
-    let trusted: Vec<&Answer> = trusted.map(|(_, answer)| answer).collect();
-    let target = find_target(&trusted, peers.len(), lag_max);
-    let chain = target
-        .as_ref()
-        .ok()
-        .map(|block| Target::new(*block, &trusted, quorum));
-    let peers = peers.iter().map(|peer| PeerStatus {
-        name: Arc::clone(&peer.name),
-        height: peer.answer.as_ref().ok().map(|answer| answer.height),
-        state: match (&peer.answer, invalid.get(&peer.name), &chain) {
-            (Err(why), ..) => PeerState::Unreachable { why: why.clone() },
-            (_, Some(why), _) => PeerState::Lying { why: why.clone() },
-            (Ok(_), None, None) => PeerState::Undecided,
-            (Ok(answer), None, Some(chain)) => chain.peer_state(answer, stall_after),
-        },
-    });
-    let pace = trusted
-        .iter()
-        .map(|peer| peer.blocks_per_second)
-        .fold(0.0, f64::max);
-    let statuses = locals
-        .iter()
-        .map(|local| status(local, chain.as_ref(), lag_max, pace));
-    let statuses: Vec<LocalStatus> = statuses.collect();
-    let stalled = stalled_for(locals, &trusted, quorum, stall_after);
-    let verdict = other_network(locals, network).unwrap_or_else(|| match &target {
-        Err(why) => Verdict::NoTarget(why.clone()),
-        Ok(at) => conclude(*at, stalled, &statuses),
-    });
-    SyncVerdict {
-        verdict,
-        target: target.ok(),
-        peers: peers.collect(),
-        locals: statuses,
-    }
-}
+/// Stands for a genesis block that is not known.
+pub(super) const UNKNOWN_GENESIS: BlockId = BlockId::from_bytes([0; 32]);
 
-fn conclude(at: BlockRef, stalled: Option<Duration>, locals: &[LocalStatus]) -> Verdict {
-    let forked = |local: &LocalStatus| matches!(local.state, LocalState::Forked { .. });
-    if !locals.is_empty() && locals.iter().all(|local| local.state.is_synced()) {
-        Verdict::Synced
-    } else if let Some(since) = stalled {
-        Verdict::NoTarget(NoTarget::Stalled { at, since })
-    } else if locals.iter().any(forked) {
-        Verdict::Forked
-    } else {
-        Verdict::NotYet
-    }
-}
-
-fn answers(nodes: &[NodeResult]) -> impl Iterator<Item = (&Arc<str>, &Answer)> {
-    nodes
-        .iter()
-        .filter_map(|node| Some((&node.name, node.answer.as_ref().ok()?)))
-}
-
-/// The genesis block that a majority of the configured peers has.
-fn network(peers: &[NodeResult], quorum: usize) -> Option<BlockId> {
-    let mut votes: BTreeMap<BlockId, usize> = BTreeMap::new();
-    for genesis in answers(peers).filter_map(|(_, peer)| peer.identity.genesis) {
-        *votes.entry(genesis).or_default() += 1;
-    }
-    let enough = votes.into_iter().find(|(_, count)| *count >= quorum);
-    enough.map(|(genesis, _)| genesis)
-}
-
-/// The peers with false answers, and the reason.
-fn invalid_peers(
-    locals: &[NodeResult],
-    peers: &[NodeResult],
-    network: Option<BlockId>,
+pub(super) struct Judge<'a> {
+    check: &'a SyncCheck,
+    facts: &'a Facts,
+    /// A majority of all listed peers.
     quorum: usize,
-) -> BTreeMap<Arc<str>, Arc<str>> {
-    let mut invalid: BTreeMap<Arc<str>, Arc<str>> = BTreeMap::new();
-    let peer_id = |answer: &Answer| answer.identity.peer_id.clone();
-    let known = answers(locals).filter_map(|(name, local)| Some((peer_id(local)?, name)));
-    let mut known: BTreeMap<String, &Arc<str>> = known.collect();
-    for (name, peer) in answers(peers) {
-        // A peer that is listed twice, or is a local node, would count twice.
-        let same = peer_id(peer).and_then(|id| known.insert(id, name));
-        let other = peer.identity.genesis.zip(network);
-        let why = if let Some(same) = same {
-            format!("it is the same node as {same}")
-        } else if let Some((its, theirs)) = other.filter(|(its, theirs)| its != theirs) {
-            let (its, theirs) = (its.short(), theirs.short());
-            format!("its genesis block is {its}, that of the network is {theirs}")
-        } else if let Some(why) = &peer.forged {
-            why.to_string()
-        } else if let Some(height) = genesis_height(peer).filter(|height| *height > 0) {
-            format!("it puts its genesis block at height {height}")
-        } else {
-            continue;
-        };
-        invalid.insert(Arc::clone(name), why.into());
-    }
-    let others = answers(peers).filter(|(name, _)| !invalid.contains_key(*name));
-    let others: Vec<(&Arc<str>, &Answer)> = others.collect();
-    let votes = votes(others.iter().map(|(_, peer)| *peer));
-    for (name, peer) in others {
-        // One false answer must not discredit other peers, so the first block with a majority decides.
-        let agreed = peer.blocks().find_map(|(id, height)| {
-            let mut heights = votes[&id].iter();
-            let (most, _) = heights.find(|(_, count)| **count >= quorum)?;
-            Some((id, height, *most))
+    /// For each peer, why its answers do not count.
+    objections: Vec<Option<Arc<str>>>,
+    /// The peers that answer and count, lowest first.
+    voters: Vec<Voter<'a>>,
+}
+
+#[derive(Clone, Copy)]
+struct Voter<'a> {
+    index: usize,
+    head: BlockRef,
+    facts: &'a PeerFacts,
+}
+
+impl<'a> Judge<'a> {
+    pub(super) fn new(check: &'a SyncCheck, facts: &'a Facts) -> Self {
+        let quorum = majority_of(facts.peers.len());
+        let objections = (0..facts.peers.len()).map(|index| objection(facts, index, quorum));
+        let objections: Vec<_> = objections.collect();
+        let voters = facts.peers.iter().enumerate().filter_map(|(index, facts)| {
+            let head = facts.node.head?.block_ref();
+            let voter = Voter { index, head, facts };
+            objections[index].is_none().then_some(voter)
         });
-        let is_shared = |(id, _): &(BlockId, u64)| votes[id].values().sum::<usize>() >= quorum;
-        let why = match (agreed, peer.blocks().find(is_shared)) {
-            (Some((id, height, most)), _) if height != most => {
-                let id = id.short();
-                format!("it puts block {id} at height {height}, most peers put it at {most}")
-            }
-            (None, Some((id, _))) => {
-                format!(
-                    "the peers do not agree on the height of block {}",
-                    id.short()
-                )
-            }
-            _ => continue,
-        };
-        invalid.insert(Arc::clone(name), why.into());
-    }
-    invalid
-}
-
-/// The height of the genesis block, if the peer listed its chain that far.
-fn genesis_height(peer: &Answer) -> Option<u64> {
-    let genesis = peer.identity.genesis?;
-    let mut blocks = peer.blocks();
-    blocks.find_map(|(id, height)| (id == genesis).then_some(height))
-}
-
-/// The number of peers that have each block at each height.
-fn votes<'a>(peers: impl Iterator<Item = &'a Answer>) -> HashMap<BlockId, BTreeMap<u64, usize>> {
-    let mut votes: HashMap<BlockId, BTreeMap<u64, usize>> = HashMap::new();
-    for (id, height) in peers.flat_map(Answer::blocks) {
-        *votes.entry(id).or_default().entry(height).or_default() += 1;
-    }
-    votes
-}
-
-/// The blocks that at least `quorum` of these peers have at one height.
-fn shared<'a>(
-    peers: impl Iterator<Item = &'a Answer>,
-    quorum: usize,
-) -> impl Iterator<Item = BlockRef> {
-    let votes = votes(peers).into_iter();
-    votes.filter_map(move |(id, heights)| {
-        let agreed = heights.into_iter().find(|(_, count)| *count >= quorum);
-        agreed.map(|(height, _)| BlockRef { height, id })
-    })
-}
-
-fn find_target(trusted: &[&Answer], peers: usize, lag_max: u64) -> Result<BlockRef, NoTarget> {
-    let (usable, needed) = (trusted.len(), majority_of(peers));
-    if peers == 0 {
-        return Err(NoTarget::NoPeers);
-    }
-    if usable < needed {
-        return Err(NoTarget::TooFew { usable, needed });
-    }
-    let common = shared(trusted.iter().copied(), needed).max();
-    // Heads often differ by a block or two. The peers are split if two branches grow.
-    let is_apart = |peer: &&Answer| match &common {
-        None => true,
-        Some(common) => peer.above(&common.id) > Some(lag_max.max(1)),
-    };
-    let branches = branches(trusted.iter().copied().filter(is_apart));
-    match common {
-        Some(common) if branches.len() < 2 => Ok(common),
-        // The chains may be one, but too little of them is known.
-        None if branches.len() < 2 => {
-            let votes = votes(trusted.iter().copied()).into_values();
-            let usable = votes.flat_map(BTreeMap::into_values).max().unwrap_or(0);
-            Err(NoTarget::TooFew { usable, needed })
-        }
-        common => Err(NoTarget::Split { branches, common }),
-    }
-}
-
-/// The head of each branch, and the number of peers that are not known to have left it.
-fn branches<'a>(peers: impl Iterator<Item = &'a Answer>) -> Vec<(BlockRef, usize)> {
-    let mut peers: Vec<&Answer> = peers.filter(|peer| !peer.chain.is_empty()).collect();
-    peers.sort_by_key(|peer| std::cmp::Reverse(peer.height));
-    let mut branches: Vec<(&Answer, usize)> = Vec::new();
-    for peer in peers {
-        let may_have_tip = |(top, _): &&mut (&Answer, usize)| !top.conflicts_with(peer);
-        match branches.iter_mut().find(may_have_tip) {
-            Some((_, count)) => *count += 1,
-            None => branches.push((peer, 1)),
-        }
-    }
-    let block = |(top, count): (&Answer, usize)| {
-        let (height, id) = (top.height, top.chain[0]);
-        (BlockRef { height, id }, count)
-    };
-    branches.into_iter().map(block).collect()
-}
-
-/// How long a majority of the peers has had no new block, if that exceeds the limit and the local
-/// nodes have no new block either.
-fn stalled_for(
-    locals: &[NodeResult],
-    trusted: &[&Answer],
-    quorum: usize,
-    stall_after: Option<Duration>,
-) -> Option<Duration> {
-    let after = stall_after?;
-    let is_moving = answers(locals).any(|(_, local)| local.unchanged_for < after);
-    let mut still: Vec<Duration> = trusted.iter().map(|peer| peer.unchanged_for).collect();
-    still.sort_unstable_by(|one, other| other.cmp(one));
-    let still = still.get(quorum - 1).copied();
-    still.filter(|still| !is_moving && *still >= after)
-}
-
-fn other_network(locals: &[NodeResult], network: Option<BlockId>) -> Option<Verdict> {
-    let theirs = network?;
-    answers(locals).find_map(|(name, local)| {
-        let its = local.identity.genesis.filter(|its| *its != theirs)?;
-        let node = Arc::clone(name);
-        Some(Verdict::OtherNetwork { node, its, theirs })
-    })
-}
-
-/// The target, and the chain below it.
-struct Target {
-    block: BlockRef,
-    /// The blocks below the target that a majority of the peers has, and their heights.
-    chain: HashMap<BlockId, u64>,
-}
-
-impl Target {
-    fn new(block: BlockRef, trusted: &[&Answer], quorum: usize) -> Self {
-        let with_target = trusted.iter().copied();
-        let with_target = with_target.filter(|peer| peer.above(&block.id).is_some());
-        let chain = shared(with_target, quorum).map(|block| (block.id, block.height));
+        let mut voters: Vec<Voter> = voters.collect();
+        voters.sort_by_key(|voter| voter.head.height);
         Self {
-            block,
-            chain: chain.collect(),
+            check,
+            facts,
+            quorum,
+            objections,
+            voters,
         }
     }
 
-    fn peer_state(&self, peer: &Answer, stall_after: Option<Duration>) -> PeerState {
-        if peer.above(&self.block.id).is_some() {
-            return PeerState::Agrees;
-        }
-        let since = peer.unchanged_for;
-        match peer.chain.first().and_then(|tip| self.chain.get(tip)) {
-            None if self.conflicts_with(peer) => PeerState::Elsewhere,
-            None => PeerState::Undecided,
-            Some(_) if stall_after.is_some_and(|after| since >= after) => {
-                PeerState::Stalled { since }
+    pub(super) fn verdict(&self) -> SyncVerdict {
+        let branches = self.branches();
+        let main = branches.iter().find(|it| it.len() >= self.quorum);
+        // A peer that does not answer may be higher than all others, so it cannot lower the target.
+        let target = main.map(|main| main[self.quorum - 1]);
+        let locals = (0..self.facts.locals.len()).map(|index| self.local(index, target));
+        let locals: Vec<LocalStatus> = locals.collect();
+        let is_forked = |local: &LocalStatus| matches!(local.state, LocalState::Forked { .. });
+        let verdict = if let Some((local, peer)) = self.other_network() {
+            let genesis = |node: &NodeFacts| node.network.as_ref()?.genesis;
+            let ids = genesis(local).zip(genesis(peer));
+            let ids = ids.filter(|(its, theirs)| its != theirs);
+            let (its, theirs) = ids.unwrap_or((UNKNOWN_GENESIS, UNKNOWN_GENESIS));
+            let node = Arc::clone(&local.name);
+            Verdict::OtherNetwork { node, its, theirs }
+        } else if let Some(Voter { head: at, .. }) = target {
+            if !locals.is_empty() && locals.iter().all(|local| local.state.is_synced()) {
+                Verdict::Synced
+            } else if let Some(since) = self.stalled_for() {
+                Verdict::NoTarget(NoTarget::Stalled { at, since })
+            } else if locals.iter().any(is_forked) {
+                Verdict::Forked
+            } else {
+                Verdict::NotYet
             }
-            Some(height) => PeerState::Behind {
-                blocks: self.block.height - height,
+        } else {
+            Verdict::NoTarget(self.no_target(&branches))
+        };
+        let peers = (0..self.facts.peers.len()).map(|index| self.peer(index, target));
+        SyncVerdict {
+            verdict,
+            target: target.map(|target| target.head),
+            peers: peers.collect(),
+            locals,
+        }
+    }
+
+    /// How the network of a node differs from that of the peers.
+    pub(super) fn network_difference(&self) -> Option<String> {
+        let (local, peer) = self.other_network()?;
+        let (what, its, theirs) = local.network.as_ref()?.difference(peer.network.as_ref()?)?;
+        Some(format!(
+            "its {what} is {its}, that of the peers is {theirs}"
+        ))
+    }
+
+    /// A node, and one of a majority of peers that are all on one other network.
+    fn other_network(&self) -> Option<(&NodeFacts, &NodeFacts)> {
+        let mut locals = self.facts.locals.iter().enumerate();
+        locals.find_map(|(index, local)| {
+            let network = local.network.as_ref()?;
+            // The oldest block of a pruned node can be mistaken for its first one.
+            let others = self.voters.iter().filter(|voter| {
+                let relation = voter.facts.votes[index].comparison.map(|it| it.relation);
+                relation.is_some_and(|it| !matches!(it, Relation::Same { .. }))
+                    && differs(&voter.facts.node, network)
+            });
+            let others: Vec<&NodeFacts> = others.map(|voter| &voter.facts.node).collect();
+            let peer = others.iter().find(|peer| {
+                let network = peer.network.as_ref();
+                let alike = others
+                    .iter()
+                    .filter(|it| network.is_some_and(|own| !differs(it, own)));
+                alike.count() >= self.quorum
+            })?;
+            Some((local, *peer))
+        })
+    }
+
+    /// The voters in groups that are not known to be apart, each lowest first.
+    fn branches(&self) -> Vec<Vec<Voter<'a>>> {
+        let mut branches: Vec<Vec<Voter>> = Vec::new();
+        for voter in self.voters.iter().rev() {
+            let mut is_placed = false;
+            // One that is below a fork is on both of its branches.
+            for branch in &mut branches {
+                if !branch.iter().any(|other| are_apart(voter, other)) {
+                    branch.insert(0, *voter);
+                    is_placed = true;
+                }
+            }
+            if !is_placed {
+                let higher = self
+                    .voters
+                    .iter()
+                    .rev()
+                    .take_while(|it| it.index != voter.index);
+                let mut branch = vec![*voter];
+                for other in higher.collect::<Vec<_>>().into_iter().rev() {
+                    if !branch.iter().any(|it| are_apart(it, other)) {
+                        branch.push(*other);
+                    }
+                }
+                branches.push(branch);
+            }
+        }
+        branches.sort_by_key(|branch| std::cmp::Reverse(branch.len()));
+        branches
+    }
+
+    fn no_target(&self, branches: &[Vec<Voter<'_>>]) -> NoTarget {
+        let (usable, needed) = (self.voters.len(), self.quorum);
+        if self.facts.peers.is_empty() {
+            return NoTarget::NoPeers;
+        }
+        if usable < needed {
+            return NoTarget::TooFew { usable, needed };
+        }
+        let heads = branches
+            .iter()
+            .filter_map(|it| Some((it.last()?.head, it.len())));
+        let votes = self.voters.iter().flat_map(|voter| &voter.facts.votes);
+        NoTarget::Split {
+            branches: heads.collect(),
+            common: votes.filter_map(|vote| vote.common).min(),
+        }
+    }
+
+    /// How long a majority of the peers has had no new block, if that exceeds the limit and the local
+    /// nodes have no new block either.
+    fn stalled_for(&self) -> Option<Duration> {
+        let after = self.check.stall_after?;
+        let mut locals = self.facts.locals.iter();
+        let is_moving = locals.any(|it| it.head.is_some() && it.unchanged_for() < after);
+        let still = self.voters.iter().map(|it| it.facts.node.unchanged_for());
+        let mut still: Vec<Duration> = still.collect();
+        still.sort_unstable_by(|one, other| other.cmp(one));
+        let still = still.get(self.quorum - 1).copied();
+        still.filter(|still| !is_moving && *still >= after)
+    }
+
+    fn peer(&self, index: usize, target: Option<Voter<'_>>) -> PeerStatus {
+        let node = &self.facts.peers[index].node;
+        let voter = self.voters.iter().find(|voter| voter.index == index);
+        let since = node.unchanged_for();
+        let state = match (voter, target) {
+            _ if node.head.is_none() => PeerState::Unreachable {
+                why: Arc::clone(&node.problem),
             },
+            (None, _) => PeerState::Lying {
+                why: self.objections[index].clone().unwrap_or_default(),
+            },
+            (Some(voter), Some(target)) if are_apart(voter, &target) => PeerState::Elsewhere,
+            (Some(voter), Some(target)) if are_together(voter, &target) => {
+                match target.head.height.saturating_sub(voter.head.height) {
+                    0 => PeerState::Agrees,
+                    _ if self.check.stall_after.is_some_and(|after| since >= after) => {
+                        PeerState::Stalled { since }
+                    }
+                    blocks => PeerState::Behind { blocks },
+                }
+            }
+            (Some(_), _) => PeerState::Undecided,
+        };
+        PeerStatus {
+            name: Arc::clone(&node.name),
+            height: node.head.map(|head| head.height),
+            state,
         }
     }
 
-    /// Whether `peer` has another block at a height that is known here.
-    fn conflicts_with(&self, peer: &Answer) -> bool {
-        let lowest = self.chain.values().copied().min();
-        let known = lowest.unwrap_or(self.block.height)..=self.block.height;
-        let mut blocks = peer.blocks();
-        blocks.any(|(id, height)| known.contains(&height) && !self.chain.contains_key(&id))
+    fn local(&self, index: usize, target: Option<Voter<'_>>) -> LocalStatus {
+        let node = &self.facts.locals[index];
+        let name = Arc::clone(&node.name);
+        let Some(head) = node.head else {
+            let why = Arc::clone(&node.problem);
+            return LocalStatus::new(name, LocalState::Unreachable { why });
+        };
+        let mut behind = target.map(|target| target.head.height.saturating_sub(head.height));
+        let state = match behind {
+            None => LocalState::NoTarget,
+            Some(blocks) => (self.confirmed(index))
+                .or_else(|| self.forked(index, head.height))
+                .or((blocks > self.check.lag_max).then_some(LocalState::Behind { blocks }))
+                .unwrap_or(LocalState::Undecided),
+        };
+        match state {
+            LocalState::Synced { behind: blocks } => behind = Some(blocks),
+            LocalState::Ahead { .. } => behind = Some(0),
+            _ => {}
+        }
+        let blocks_per_second = node.blocks_per_second();
+        let pace = target.map_or(0.0, |target| target.facts.node.blocks_per_second());
+        let is_closing = blocks_per_second > pace && !matches!(state, LocalState::Forked { .. });
+        let blocks = behind.map(|blocks| f64::from(u32::try_from(blocks).unwrap_or(u32::MAX)));
+        let seconds = blocks.filter(|_| is_closing);
+        let seconds = seconds.map(|blocks| blocks / (blocks_per_second - pace));
+        LocalStatus {
+            height: Some(head.height),
+            behind,
+            blocks_per_second,
+            time_to_go: seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok()),
+            ..LocalStatus::new(name, state)
+        }
     }
 
-    fn local_state(&self, local: &Answer, lag_max: u64) -> LocalState {
-        match local.above(&self.block.id) {
-            Some(0) => return LocalState::Synced { behind: 0 },
-            Some(blocks) => return LocalState::Ahead { blocks },
-            None => {}
-        }
-        let common = (0..).zip(&local.chain).find_map(|(depth, id)| {
-            let height = *self.chain.get(id)?;
-            Some((depth, BlockRef { height, id: *id }))
+    /// The votes on a node. A peer votes once it is known not to be another listed node.
+    fn votes(&self, index: usize) -> impl Iterator<Item = &Vote> {
+        let mut locals = self.facts.locals.iter();
+        let are_known = locals.all(|it| it.network.is_some() || it.is_asked && it.head.is_none());
+        let voters = self.voters.iter().map(|voter| voter.facts);
+        let voters = voters.filter(move |peer| are_known && peer.node.network.is_some());
+        voters.map(move |peer| &peer.votes[index])
+    }
+
+    fn confirmed(&self, index: usize) -> Option<LocalState> {
+        let confirmations = self.votes(index).filter_map(|vote| vote.confirmation);
+        let valid = confirmations.filter(|it| it.at.elapsed() < VALID_FOR);
+        let mut leads: Vec<i128> = valid.map(|it| it.lead).collect();
+        leads.sort_unstable();
+        let lead = *leads.get(self.quorum - 1)?;
+        let blocks = u64::try_from(lead.unsigned_abs()).ok()?;
+        Some(match lead {
+            ..0 => LocalState::Ahead { blocks },
+            0.. => LocalState::Synced { behind: blocks },
+        })
+    }
+
+    fn forked(&self, index: usize, height: u64) -> Option<LocalState> {
+        let differing = self.votes(index).filter(|vote| {
+            let relation = vote.comparison.map(|it| it.relation);
+            matches!(relation, Some(Relation::Different { .. }))
         });
-        let behind = |height| self.block.height.saturating_sub(height);
-        match common {
-            Some((0, tip)) if behind(tip.height) <= lag_max => LocalState::Synced {
-                behind: behind(tip.height),
-            },
-            Some((0, tip)) => LocalState::Behind {
-                blocks: behind(tip.height),
-            },
-            Some((depth, common)) => LocalState::Forked { common, depth },
-            None if behind(local.height) > 0 => LocalState::Behind {
-                blocks: behind(local.height),
-            },
-            None => LocalState::Undecided,
+        let commons: Vec<Option<BlockRef>> = differing.map(|vote| vote.common).collect();
+        if commons.len() < self.quorum {
+            return None;
         }
+        let network = self.facts.locals[index].network.as_ref();
+        let id = network.and_then(|it| it.genesis).unwrap_or(UNKNOWN_GENESIS);
+        let common = commons.into_iter().flatten().max();
+        let common = common.unwrap_or(BlockRef { height: 0, id });
+        let depth = height.saturating_sub(common.height);
+        Some(LocalState::Forked { common, depth })
     }
 }
 
-/// `pace` is the number of blocks per second at the peers.
-fn status(local: &NodeResult, target: Option<&Target>, lag_max: u64, pace: f64) -> LocalStatus {
-    let name = Arc::clone(&local.name);
-    let answer = match &local.answer {
-        Ok(answer) => answer,
-        Err(why) => {
-            let state = LocalState::Unreachable { why: why.clone() };
-            return LocalStatus::new(name, state);
-        }
+/// Why the answers of a peer do not count.
+fn objection(facts: &Facts, index: usize, quorum: usize) -> Option<Arc<str>> {
+    let peer = &facts.peers[index];
+    if peer.forged.is_some() {
+        return peer.forged.clone();
+    }
+    let nodes = || facts.peers.iter().map(|peer| &peer.node);
+    let head = peer.node.head?;
+    let same_block = nodes().filter_map(|it| it.head.filter(|it| it.id == head.id));
+    let heights: Vec<u64> = same_block.map(|it| it.height).collect();
+    let has_majority = |one: &&u64| heights.iter().filter(|it| it == one).count() >= quorum;
+    if let Some(most) = heights
+        .iter()
+        .find(has_majority)
+        .filter(|it| **it != head.height)
+    {
+        let (id, height) = (head.id.short(), head.height);
+        let why = format!("it puts block {id} at height {height}, most peers put it at {most}");
+        return Some(why.into());
+    }
+    let network = peer.node.network.as_ref()?;
+    // A peer that is listed twice, or is a local node, would count twice.
+    let has_its_id = |node: &&NodeFacts| {
+        let id = node.network.as_ref().and_then(|it| it.peer_id.as_ref());
+        id.is_some() && id == network.peer_id.as_ref()
     };
-    let state = target.map_or(LocalState::NoTarget, |it| it.local_state(answer, lag_max));
-    let behind = target.map(|target| target.block.height.saturating_sub(answer.height));
-    let blocks = behind.map(|blocks| f64::from(u32::try_from(blocks).unwrap_or(u32::MAX)));
-    let closing_rate = answer.blocks_per_second - pace;
-    let seconds = blocks
-        .filter(|_| closing_rate > 0.0)
-        .map(|blocks| blocks / closing_rate);
-    LocalStatus {
-        height: Some(answer.height),
-        behind,
-        blocks_per_second: answer.blocks_per_second,
-        time_to_go: seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok()),
-        ..LocalStatus::new(name, state)
+    if let Some(same) = facts
+        .locals
+        .iter()
+        .chain(nodes().take(index))
+        .find(has_its_id)
+    {
+        return Some(format!("it is the same node as {}", same.name).into());
+    }
+    let others = nodes().filter_map(|it| it.network.as_ref());
+    let others: Vec<_> = others.filter_map(|it| network.difference(it)).collect();
+    let has_majority = |one: &&_| others.iter().filter(|it| it == one).count() >= quorum;
+    let (what, its, theirs) = others.iter().find(has_majority)?;
+    Some(format!("its {what} is {its}, that of the network is {theirs}").into())
+}
+
+fn differs(node: &NodeFacts, network: &NetworkIdentity) -> bool {
+    let own = node.network.as_ref();
+    own.is_some_and(|own| own.difference(network).is_some())
+}
+
+/// Whether two peers have had different blocks at one height for a while: by their own comparison, or by those with a node.
+fn are_apart(one: &Voter<'_>, other: &Voter<'_>) -> bool {
+    let by_node = |one: &Voter<'_>, other: &Voter<'_>| {
+        let mut votes = one.facts.votes.iter().zip(&other.facts.votes);
+        votes.any(|(one, other)| {
+            let differs_at = other.comparison.and_then(|it| it.lasting_difference());
+            differs_at.is_some() && shared_height(one) >= differs_at
+        })
+    };
+    let is_apart = direct(one, other).is_some_and(|it| it.lasting_difference().is_some());
+    one.head.id != other.head.id && (is_apart || by_node(one, other) || by_node(other, one))
+}
+
+/// Whether one peer is known to have had the tip of the other, or both are on the chain of a node.
+fn are_together(one: &Voter<'_>, other: &Voter<'_>) -> bool {
+    let mut votes = one.facts.votes.iter().zip(&other.facts.votes);
+    one.head == other.head
+        || direct(one, other).is_some_and(|it| matches!(it.relation, Relation::Same { .. }))
+        || votes.any(|(one, other)| shared_height(one).and(shared_height(other)).is_some())
+}
+
+/// The latest comparison of two peers with each other.
+fn direct(one: &Voter<'_>, other: &Voter<'_>) -> Option<super::facts::Comparison> {
+    let both = [
+        one.facts.with_peers[other.index],
+        other.facts.with_peers[one.index],
+    ];
+    let recent = both
+        .into_iter()
+        .flatten()
+        .filter(|it| it.at.elapsed() < VALID_FOR);
+    recent.max_by_key(|it| it.at)
+}
+
+fn shared_height(vote: &Vote) -> Option<u64> {
+    match vote.comparison?.relation {
+        Relation::Same { height } => Some(height),
+        _ => None,
     }
 }

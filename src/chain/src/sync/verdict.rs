@@ -2,9 +2,13 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
+use super::judge::UNKNOWN_GENESIS;
 use crate::{graph::BlockRef, id::BlockId};
 
-/// The result of one round, with its time.
+/// A peer with this many blocks above the target is mentioned, since the others may be stale.
+const FAR_ABOVE: u64 = 10;
+
+/// The state of a check, with its time.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SyncProgress {
     /// The time since the check began.
@@ -13,12 +17,12 @@ pub struct SyncProgress {
     pub verdict: SyncVerdict,
 }
 
-/// The result of one round.
+/// The state of a check.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SyncVerdict {
     /// The conclusion.
     pub verdict: Verdict,
-    /// The highest block that a majority of the peers has.
+    /// The head that the nodes must reach: a majority of all peers is on its chain, and no higher.
     pub target: Option<BlockRef>,
     /// Each peer.
     pub peers: Vec<PeerStatus>,
@@ -26,24 +30,24 @@ pub struct SyncVerdict {
     pub locals: Vec<LocalStatus>,
 }
 
-/// The conclusion of a round.
+/// The conclusion of a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// All local nodes are on the chain of the target and within the lag.
+    /// For each local node, a majority of the peers confirms that it is on their chain and within the lag.
     Synced,
-    /// A local node is further behind.
+    /// A local node is further behind, or not confirmed yet.
     NotYet,
     /// A local node is on another branch.
     Forked,
     /// There is no target.
     NoTarget(NoTarget),
-    /// A local node has another genesis block than the peers. Waiting cannot help.
+    /// A local node has another genesis block or chain id than the peers. Waiting cannot help.
     OtherNetwork {
         /// The node.
         node: Arc<str>,
-        /// Its genesis block.
+        /// Its genesis block; zero if the networks were told apart in another way.
         its: BlockId,
-        /// The genesis block of the peers.
+        /// The genesis block of the peers, or zero.
         theirs: BlockId,
     },
 }
@@ -64,12 +68,12 @@ pub enum NoTarget {
     Split {
         /// The head of each branch, and the number of peers on it.
         branches: Vec<(BlockRef, usize)>,
-        /// The last block that a majority has.
+        /// The last common block, if it was found.
         common: Option<BlockRef>,
     },
     /// A majority of the peers has had no new block for a long time.
     Stalled {
-        /// The highest block that a majority has.
+        /// The target.
         at: BlockRef,
         /// The time without a new block.
         since: Duration,
@@ -155,12 +159,12 @@ pub enum LocalState {
     },
     /// On another branch.
     Forked {
-        /// The last common block.
+        /// The last common block. Until that is found, and if the nodes do not list it, block 0; its id may be zero.
         common: BlockRef,
         /// The number of blocks that the node has above it.
         depth: u64,
     },
-    /// As high as the target, without a common block in the listed part of the chains.
+    /// Within the lag of the target, but not confirmed by a majority.
     Undecided,
     /// It does not answer.
     Unreachable {
@@ -208,9 +212,10 @@ impl LocalState {
 impl fmt::Display for SyncProgress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:.0?}: ", self.elapsed)?;
-        match self.verdict.target {
-            Some(target) => write!(f, "target {target}")?,
-            None => write!(f, "no target: {}", self.verdict)?,
+        match (&self.verdict.verdict, self.verdict.target) {
+            (Verdict::NoTarget(why), _) => write!(f, "no target: {why}")?,
+            (_, Some(target)) => write!(f, "target {target}")?,
+            (_, None) => f.write_str("no target")?,
         }
         for local in &self.verdict.locals {
             let Some(height) = local.height else {
@@ -218,6 +223,10 @@ impl fmt::Display for SyncProgress {
                 continue;
             };
             write!(f, "; {} at {height}", local.name)?;
+            if let LocalState::Forked { .. } = local.state {
+                write!(f, ", {}", local.state)?;
+                continue;
+            }
             if let Some(behind) = local.behind.filter(|behind| *behind > 0) {
                 let pace = local.blocks_per_second;
                 write!(f, ", {behind} to go at {pace:.1} blocks/s")?;
@@ -243,6 +252,10 @@ impl fmt::Display for SyncVerdict {
                 write!(f, "a node is on a branch that leaves the chain of {target}")?;
             }
             Verdict::NoTarget(why) => write!(f, "{why}")?,
+            Verdict::OtherNetwork { node, its, .. } if *its == UNKNOWN_GENESIS => write!(
+                f,
+                "{node} is on another network: its chain id or genesis time is not that of the peers"
+            )?,
             Verdict::OtherNetwork { node, its, theirs } => write!(
                 f,
                 "{node} is on another network: its genesis block is {}, that of the peers is {}",
@@ -250,12 +263,22 @@ impl fmt::Display for SyncVerdict {
                 theirs.short()
             )?,
         }
+        if let Verdict::OtherNetwork { .. } = self.verdict {
+            // Heights on different networks cannot be compared.
+            return Ok(());
+        }
         for local in self.locals.iter().filter(|local| !local.state.is_synced()) {
             write!(f, "; {} is {}", local.name, local.state)?;
         }
-        let others = self.peers.iter();
-        for peer in others.filter(|peer| peer.state != PeerState::Agrees) {
-            write!(f, "; {} {}", peer.name, peer.state)?;
+        for peer in &self.peers {
+            let heights = peer.height.zip(self.target);
+            let above = heights.map_or(0, |(its, target)| its.saturating_sub(target.height));
+            if above >= FAR_ABOVE && matches!(peer.state, PeerState::Agrees | PeerState::Undecided)
+            {
+                write!(f, "; {} is {above} blocks above the target", peer.name)?;
+            } else if peer.state != PeerState::Agrees {
+                write!(f, "; {} {}", peer.name, peer.state)?;
+            }
         }
         Ok(())
     }
@@ -271,13 +294,11 @@ impl fmt::Display for NoTarget {
             ),
             Self::Split { branches, common } => {
                 f.write_str("the peers are split: ")?;
-                for (head, count) in branches {
-                    write!(f, "{count} at {head}, ")?;
-                }
-                match common {
-                    Some(common) => write!(f, "after {common}"),
-                    None => f.write_str("without a common block"),
-                }
+                let parts = branches
+                    .iter()
+                    .map(|(head, count)| format!("{count} at {head}"));
+                let parts = parts.chain(common.map(|common| format!("after {common}")));
+                f.write_str(&parts.collect::<Vec<_>>().join(", "))
             }
             Self::Stalled { at, since } => write!(f, "the peers stall at {at}, for {since:.0?}"),
         }
@@ -304,8 +325,11 @@ impl fmt::Display for LocalState {
             Self::Synced { behind } => write!(f, "synced, {behind} behind"),
             Self::Ahead { blocks } => write!(f, "{blocks} blocks ahead"),
             Self::Behind { blocks } => write!(f, "{blocks} blocks behind"),
-            Self::Forked { common, depth } => write!(f, "{depth} blocks above {common}"),
-            Self::Undecided => f.write_str("on a chain with no recent block in common"),
+            Self::Forked { common, .. } if common.height == 0 => {
+                f.write_str("forked, with no common block found above block 0")
+            }
+            Self::Forked { common, depth } => write!(f, "forked, {depth} blocks above {common}"),
+            Self::Undecided => f.write_str("not confirmed by a majority of the peers yet"),
             Self::Unreachable { why } => write!(f, "unreachable: {why}"),
             Self::NoTarget => f.write_str("without a target"),
         }

@@ -32,6 +32,8 @@ pub struct FileChain {
     /// The depth of final blocks, if no request gives them.
     depth: Option<u32>,
     heights: CountedHeights,
+    /// The time limit of a request, unless the file sets one.
+    answer_within: Option<Duration>,
 }
 
 impl FileChain {
@@ -43,6 +45,7 @@ impl FileChain {
             depth: table.final_depth(),
             table,
             heights: CountedHeights::default(),
+            answer_within: None,
         })
     }
 
@@ -140,9 +143,9 @@ impl ChainApp for FileChain {
         }
         Ok(Arc::new(Self {
             app,
-            table: Arc::clone(&self.table),
             depth: options.security_parameter.or(self.depth),
             heights: CountedHeights::default(),
+            ..self.clone()
         }))
     }
 
@@ -152,7 +155,11 @@ impl ChainApp for FileChain {
 
     fn source_at(&self, config: HttpConfig) -> StepResult<Arc<dyn ChainSource>> {
         let name = Arc::clone(&config.name);
-        self.outside(&node_at(config)?, &name)
+        let limited = Self {
+            answer_within: Some(config.within),
+            ..self.clone()
+        };
+        limited.outside(&node_at(config)?, &name)
     }
 
     fn stalls_after(&self) -> Option<Duration> {

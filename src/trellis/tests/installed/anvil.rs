@@ -246,7 +246,7 @@ fn sync_check_tells_synced_behind_and_forked_nodes_apart() {
     forked.mine(5, 2);
 
     check_until(&trellis, &local, &peers, r#""10 blocks behind""#);
-    check_until(&trellis, &forked, &peers, r#""5 blocks above "#);
+    check_until(&trellis, &forked, &peers, r#""forked, 5 blocks above "#);
     local.mine(9, 1);
     let (local, public) = (local.url(), peers.each_ref().map(Anvil::url).join(" "));
     let check = |options: &str| {

@@ -92,15 +92,19 @@ impl Chain {
                         "latest_block_height": self.top.to_string()}}});
                 }
                 ("/net_info", _) => return json!({"result": {"n_peers": "3"}}),
-                ("/block?height", height) => height.parse().ok(),
-                ("/block_by_hash?hash", id) => self.height(id),
+                ("/commit?height", height) => height.parse().ok(),
+                ("/header_by_hash?hash", id) => self.height(id),
                 _ => return Value::Null,
             };
             let Some(height) = height.filter(|it| (1..=self.top).contains(it)) else {
-                return json!({"result": {"block_id": {"hash": ""}, "block": null}});
+                return json!({"result": {"header": null}});
             };
-            json!({"result": {"block_id": {"hash": id(height)}, "block": {"header": {
-                "height": height.to_string(), "last_block_id": {"hash": id(height - 1)}}}}})
+            if path.starts_with("/commit") {
+                let commit = json!({"block_id": {"hash": id(height)}});
+                return json!({"result": {"signed_header": {"commit": commit}}});
+            }
+            json!({"result": {"header": {
+                "height": height.to_string(), "last_block_id": {"hash": id(height - 1)}}}})
         })
     }
 

@@ -51,6 +51,7 @@ impl Checker<'_> {
             block: request(&raw.block, &["id"])?,
             finalized: finalized.transpose()?,
             at_height: optional(&raw.at_height, &["height", "height_hex"])?,
+            chain_id: optional(&raw.chain_id, &[])?,
             syncing: optional(&raw.syncing, &[])?,
             peers: optional(&raw.peers, &[])?,
             mines_many: mine.as_ref().is_some_and(|it| uses(it, &["count"])),

@@ -122,6 +122,11 @@ impl Headers {
             }
             let parent = match self.get(id).await {
                 Ok(Some(parent)) => parent,
+                // The next call continues the list.
+                Err(SourceError {
+                    kind: SourceErrorKind::RateLimited { .. },
+                    ..
+                }) if deadline.is_some() => break,
                 // Some nodes answer with an error for a block that they have pruned.
                 Err(error) if !matches!(error.kind, SourceErrorKind::Node { .. }) => {
                     return Err(error);

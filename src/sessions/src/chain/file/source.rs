@@ -1,5 +1,7 @@
 //! [`ChainSource`] for a node that a `[chain]` table describes.
 
+mod comparing;
+
 use std::{
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
@@ -12,8 +14,8 @@ use async_trait::async_trait;
 use futures::future::{join_all, try_join};
 use trellis_bootstrap::Application as _;
 use trellis_chain::{
-    Block, BlockId, ChainIdentity, ChainSource, Entry, Head, Mode, Peers, SourceError,
-    SourceErrorKind, TxId,
+    Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Head, Mode, NetworkIdentity,
+    Peers, SourceError, SourceErrorKind, TxId, optional,
 };
 use trellis_domain::NodeHandle;
 
@@ -38,13 +40,15 @@ const RUN_LENGTH_MAX: u64 = 64;
 const BATCH_WITHIN: Duration = Duration::from_millis(200);
 /// A reorg may replace the head before its block is requested.
 const HEAD_ATTEMPTS: usize = 3;
+/// The codes with which Ethereum clients answer while no block is final: geth, and Besu and Erigon.
+const NOTHING_FINAL: [i64; 2] = [-32000, -39001];
 
 pub(super) struct FileSource {
     chain: FileChain,
     node: NodeHandle,
     headers: Headers,
-    /// The last answer.
-    head: Mutex<Option<Head>>,
+    /// The height of the last head.
+    height: Mutex<Option<u64>>,
     run_length: AtomicU64,
 }
 
@@ -52,11 +56,15 @@ impl FileSource {
     pub(super) fn new(chain: &FileChain, node: &NodeHandle, name: &str) -> Self {
         let client = chain.app.client(node).chain();
         let client = client.expect("all kinds have the [chain] table of the file");
+        let client = match chain.answer_within {
+            Some(within) => client.answering_within(within),
+            None => client,
+        };
         Self {
             chain: chain.clone(),
             node: node.clone(),
             headers: Headers::new(name, client, chain.depth.unwrap_or(0) as usize),
-            head: Mutex::default(),
+            height: Mutex::default(),
             run_length: AtomicU64::new(1),
         }
     }
@@ -73,14 +81,70 @@ impl FileSource {
             let asked = headers.client.head().await;
             text = asked.map_err(|error| headers.error("head", error))?;
             if let Some(tip) = headers.get(headers.parse("head", &text)?).await? {
-                // This compares its number with that of its parent.
-                headers
-                    .walk(Arc::clone(&tip), None, |_, length| length > 1)
-                    .await?;
-                return headers.misnumbered.get().cloned().map_or(Ok(tip), Err);
+                return self.check_numbers(&tip).await.map(|()| tip);
             }
         }
-        Err(headers.invalid("block", format!("it gives nothing for the head {text}")))
+        Err(self.no_block_for(&text))
+    }
+
+    fn no_block_for(&self, head: &str) -> SourceError {
+        let problem = format!("it gives nothing for the head {head}");
+        self.headers.invalid("block", problem)
+    }
+
+    /// Compares the number of `tip` with that of its parent.
+    async fn check_numbers(&self, tip: &Arc<Header>) -> Asked<()> {
+        let headers = &self.headers;
+        headers
+            .walk(Arc::clone(tip), None, |_, length| length > 1)
+            .await?;
+        headers.misnumbered.get().cloned().map_or(Ok(()), Err)
+    }
+
+    async fn finalized(&self) -> Asked<Option<BlockId>> {
+        let headers = &self.headers;
+        let answer = headers.client.finalized().await;
+        match answer.map_err(|error| headers.error("finalized", error)) {
+            Err(SourceError {
+                kind: SourceErrorKind::Node { code, .. },
+                ..
+            }) if NOTHING_FINAL.contains(&code) => Ok(None),
+            answer => answer?
+                .map(|id| headers.parse("finalized", &id))
+                .transpose(),
+        }
+    }
+
+    async fn mode(&self) -> Asked<Mode> {
+        let answer = self.headers.client.is_syncing().await;
+        let is_syncing = match answer.map_err(|error| self.headers.error("syncing", error)) {
+            // That is a mistake in the file.
+            Err(error) if matches!(error.kind, SourceErrorKind::Described { .. }) => {
+                return Err(error);
+            }
+            answer => optional(answer)?,
+        };
+        Ok(match is_syncing {
+            Some(true) => Mode::Bootstrapping,
+            Some(false) => Mode::Online,
+            None => Mode::Other("in an unknown mode (it refuses chain.syncing)".to_owned()),
+        })
+    }
+
+    async fn genesis(&self) -> Asked<Option<BlockId>> {
+        let first = match unless_refused(self.at_height(0).await)? {
+            Some(id) => unless_refused(self.headers.fetch(id).await)?,
+            None => None,
+        };
+        // A chain without block 0 may take that height for the newest.
+        Ok(first.filter(|it| it.number == 0).map(|it| it.block.id))
+    }
+
+    async fn peer_id(&self) -> Option<String> {
+        // Gateways hide some requests.
+        let described = self.chain.app.identify(&self.node).await.ok();
+        let peer_id = described.and_then(|it| Some(it.peer_id?.to_string()));
+        peer_id.or_else(|| self.chain.loopback_id(&self.node))
     }
 
     async fn at_height(&self, height: u64) -> Asked<Option<BlockId>> {
@@ -94,7 +158,7 @@ impl FileSource {
         if tip.block.slot.is_none() {
             return Ok(tip.number);
         }
-        let before = self.last_head().as_ref().map(|head| head.height);
+        let before = *self.last_height();
         let length_max = before.map_or(RECENT, |_| SHORT_WALK_MAX);
         let heights = &self.chain.heights;
         let is_last = |it: &Header, length| length >= length_max || heights.contains(&it.block.id);
@@ -161,8 +225,8 @@ impl FileSource {
         })
     }
 
-    fn last_head(&self) -> MutexGuard<'_, Option<Head>> {
-        self.head.lock().unwrap_or_else(PoisonError::into_inner)
+    fn last_height(&self) -> MutexGuard<'_, Option<u64>> {
+        self.height.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -173,35 +237,17 @@ impl ChainSource for FileSource {
     }
 
     async fn identity(&self) -> Asked<ChainIdentity> {
-        let first = match unless_refused(self.at_height(0).await)? {
-            Some(id) => unless_refused(self.headers.fetch(id).await)?,
-            None => None,
-        };
-        // Gateways hide some requests.
-        let described = self.chain.app.identify(&self.node).await.ok();
-        let peer_id = described.and_then(|it| Some(it.peer_id?.to_string()));
         Ok(ChainIdentity {
-            // A chain without block 0 may take that height for the newest.
-            genesis: first.filter(|it| it.number == 0).map(|it| it.block.id),
-            peer_id: peer_id.or_else(|| self.chain.loopback_id(&self.node)),
+            genesis: self.genesis().await?,
+            peer_id: self.peer_id().await,
             ..ChainIdentity::default()
         })
     }
 
     async fn head(&self) -> Asked<Head> {
-        let headers = &self.headers;
-        let blocks = async {
-            // Before the head, so that it is not above that.
-            let last = headers.client.finalized().await;
-            let last = last.map_err(|error| headers.error("finalized", error))?;
-            let last = last.map(|id| headers.parse::<BlockId>("finalized", &id));
-            Ok((last.transpose()?, self.tip().await?))
-        };
-        let is_syncing = async {
-            let is_syncing = headers.client.is_syncing().await;
-            is_syncing.map_err(|error| headers.error("syncing", error))
-        };
-        let ((last, tip), is_syncing) = try_join(blocks, is_syncing).await?;
+        // The final block comes first, so that it is not above the head.
+        let blocks = async { Ok((self.finalized().await?, self.tip().await?)) };
+        let ((last, tip), mode) = try_join(blocks, self.mode()).await?;
         let last = match self.chain.depth {
             Some(depth) => self.at_depth(&tip, depth).await?,
             None => last,
@@ -210,14 +256,11 @@ impl ChainSource for FileSource {
             tip: tip.block.id,
             height: self.height_of(&tip).await?,
             finalised: last.unwrap_or(Head::NOTHING_FINAL),
-            mode: if is_syncing {
-                Mode::Bootstrapping
-            } else {
-                Mode::Online
-            },
+            mode,
         };
-        headers.trim(&tip);
-        Ok(self.last_head().insert(head).clone())
+        self.headers.trim(&tip);
+        *self.last_height() = Some(head.height);
+        Ok(head)
     }
 
     async fn ancestors(&self, from: BlockId, until: Option<BlockId>) -> Asked<Vec<BlockId>> {
@@ -260,7 +303,7 @@ impl ChainSource for FileSource {
         if !self.chain.table.has_at_height() {
             return Ok(Vec::new());
         }
-        let known = self.last_head().as_ref().map(|head| head.height);
+        let known = *self.last_height();
         let top = match known {
             Some(top) => top,
             None => self.head().await?.height,
@@ -328,12 +371,34 @@ impl ChainSource for FileSource {
     async fn connect(&self, _: &str) -> Asked<()> {
         self.unsupported("connecting to a peer")
     }
+
+    async fn tip_position(&self) -> Asked<BlockPosition> {
+        self.position().await
+    }
+
+    async fn network_identity(&self) -> Asked<NetworkIdentity> {
+        self.network().await
+    }
+
+    async fn id_at_height(&self, tip: &BlockPosition, height: u64) -> Asked<Option<BlockId>> {
+        self.id_at(tip, height).await
+    }
+
+    async fn has_block(&self, tip: &BlockPosition, block: &BlockPosition) -> Asked<Option<bool>> {
+        match block.slot {
+            Some(slot) => self.has_in_slot(tip, block.id, slot).await,
+            None => Ok(self
+                .id_at(tip, block.height)
+                .await?
+                .map(|id| id == block.id)),
+        }
+    }
 }
 
 /// `None` if the node answers with an error, as some do for a block that they do not have.
 fn unless_refused<T>(answer: Asked<Option<T>>) -> Asked<Option<T>> {
     match answer {
-        Err(error) if matches!(error.kind, SourceErrorKind::Node { .. }) => Ok(None),
+        Err(error) if matches!(error.kind, SourceErrorKind::Node { .. }) => optional(Err(error)),
         answer => answer,
     }
 }

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::Duration,
 };
 
 use clap::{Args, ValueEnum};
@@ -28,7 +29,7 @@ pub(super) struct NodeArguments {
     /// Local nodes, which must follow the chain; env(NAME) inserts a variable, and PROVIDER:CLUSTER, such as up:demo, all nodes of a running cluster
     #[arg(long, value_name = "URL", num_args = 1.., required = true)]
     local: Vec<String>,
-    /// Public peers; at least three, so that no single peer decides
+    /// Public peers, in the same forms; at least three, so that no single peer decides
     #[arg(long, value_name = "URL", num_args = 1.., required = true)]
     public: Vec<String>,
     /// Interface of the nodes [default: logos, unless they answer as Bitcoin nodes]
@@ -37,6 +38,9 @@ pub(super) struct NodeArguments {
     /// Application of the nodes, by its name or file, instead of --wire
     #[arg(long, value_name = "APP", conflicts_with = "wire")]
     app: Option<String>,
+    /// Time limit of one request, unless the application file sets one
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = time_limit)]
+    answer_within: Duration,
     /// Variable with the user for the local nodes
     #[arg(long, value_name = "NAME", requires = "local_password_env")]
     local_user_env: Option<String>,
@@ -111,17 +115,8 @@ impl NodeArguments {
         })
     }
 
-    /// The addresses of the local nodes, with those of all nodes of a named cluster.
-    fn local(&self, state: &StateArguments) -> Result<Vec<String>, Failure> {
-        let mut urls = Vec::new();
-        for local in &self.local {
-            urls.extend(cluster_urls(local, state)?.unwrap_or_else(|| vec![local.clone()]));
-        }
-        Ok(urls)
-    }
-
     pub(super) fn addresses(&self, state: &StateArguments) -> Result<Addresses, Failure> {
-        let local_urls = self.local(state)?;
+        let (local_urls, public_urls) = (urls(&self.local, state)?, urls(&self.public, state)?);
         let local = auth(
             self.local_user_env.as_ref(),
             self.local_password_env.as_ref(),
@@ -131,7 +126,7 @@ impl NodeArguments {
             self.public_password_env.as_ref(),
         )?;
         let nodes = local_urls.iter().map(|url| (url, &local));
-        let nodes = nodes.chain(self.public.iter().map(|url| (url, &public)));
+        let nodes = nodes.chain(public_urls.iter().map(|url| (url, &public)));
         let mut addresses = BTreeSet::new();
         let mut names: BTreeMap<String, usize> = BTreeMap::new();
         let mut configs = Vec::new();
@@ -151,7 +146,10 @@ impl NodeArguments {
                 1 => name.into(),
                 count => format!("{name} ({count})").into(),
             };
-            configs.push(HttpConfig::new(name, url, auth.clone()));
+            configs.push(HttpConfig {
+                within: self.answer_within,
+                ..HttpConfig::new(name, url, auth.clone())
+            });
         }
         let locals = local_urls.len();
         Ok(Addresses { configs, locals })
@@ -188,9 +186,26 @@ impl Addresses {
     }
 }
 
-/// The addresses of all nodes of `PROVIDER:CLUSTER`; `None` if `local` does not name a provider.
-fn cluster_urls(local: &str, state: &StateArguments) -> Result<Option<Vec<String>>, Failure> {
-    let Some((name, cluster)) = local.split_once(':').filter(|_| !local.contains("://")) else {
+fn time_limit(text: &str) -> Result<Duration, String> {
+    let limit = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    let is_valid = !limit.is_zero() && limit <= Duration::from_hours(1);
+    is_valid
+        .then_some(limit)
+        .ok_or_else(|| "expected more than 0s and at most 1h".to_owned())
+}
+
+/// The addresses of an option, with those of all nodes of a named cluster.
+fn urls(given: &[String], state: &StateArguments) -> Result<Vec<String>, Failure> {
+    let mut urls = Vec::new();
+    for text in given {
+        urls.extend(cluster_urls(text, state)?.unwrap_or_else(|| vec![text.clone()]));
+    }
+    Ok(urls)
+}
+
+/// The addresses of all nodes of `PROVIDER:CLUSTER`; `None` if `given` does not name a provider.
+fn cluster_urls(given: &str, state: &StateArguments) -> Result<Option<Vec<String>>, Failure> {
+    let Some((name, cluster)) = given.split_once(':').filter(|_| !given.contains("://")) else {
         return Ok(None);
     };
     let providers = crate::backends::attach_providers(&state.settings()?);
@@ -203,16 +218,16 @@ fn cluster_urls(local: &str, state: &StateArguments) -> Result<Option<Vec<String
     }
     let found = block_on(provider.discover(cluster))??;
     if let Some(missing) = found.missing.first() {
-        return Err(Failure::new(FAILED, format!("{local} lacks {missing}")));
+        return Err(Failure::new(FAILED, format!("{given} lacks {missing}")));
     }
     if found.nodes.is_empty() {
-        return Err(Failure::new(FAILED, format!("{local} has no nodes")));
+        return Err(Failure::new(FAILED, format!("{given} has no nodes")));
     }
     let mut urls = Vec::new();
     for node in &found.nodes {
         let mut endpoints = node.endpoints.iter();
         let Some(http) = endpoints.find(|it| it.name().as_str() == "http") else {
-            let text = format!("{} of {local} has no endpoint http", node.name);
+            let text = format!("{} of {given} has no endpoint http", node.name);
             return Err(Failure::usage(text));
         };
         urls.push(http.url().expose().to_string());

@@ -1,8 +1,8 @@
-//! One check as JSON, with stable names for scripts.
+//! One report as JSON, with stable names for scripts.
 
 use serde_json::{Value, json};
 use trellis_chain::{
-    BlockRef,
+    BlockId, BlockRef,
     sync::{LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncProgress, Verdict},
 };
 
@@ -26,7 +26,8 @@ pub(super) fn to_json(progress: &SyncProgress) -> Value {
     match &verdict.verdict {
         Verdict::NoTarget(why) => line["no_target"] = no_target(why),
         Verdict::OtherNetwork { node, its, theirs } => {
-            let (its, theirs) = (its.to_string(), theirs.to_string());
+            let shown = |id: &BlockId| (its != theirs).then(|| id.to_string());
+            let (its, theirs) = (shown(its), shown(theirs));
             line["other_network"] = json!({"node": &**node, "its": its, "theirs": theirs});
         }
         _ => {}

@@ -1,0 +1,105 @@
+//! The requests with which a Logos node is compared with others.
+//!
+//! It has no request by height. It lists the ids above its last final block, and serves final blocks by their slots.
+
+use serde::Deserialize;
+
+use super::{LogosSource, NetworkInfo};
+use crate::{
+    error::{SourceError, optional},
+    id::BlockId,
+    position::{BlockPosition, LISTS_MAX, NetworkIdentity, listed_id},
+    source::ChainSource as _,
+};
+
+/// The number of ids in one list.
+const LISTED_MAX: u64 = 512;
+/// The numbers of slots in which a final block is searched. Short ones come first, because answers have whole blocks.
+const RANGES: [u64; 3] = [64, 512, 4_096];
+/// The first block is expected within this many mean intervals between blocks.
+const FIRST_BLOCK_WITHIN: u64 = 8;
+
+impl LogosSource {
+    pub(super) async fn chain_id(&self) -> Result<String, SourceError> {
+        #[derive(Deserialize)]
+        struct ChainId {
+            chain_id: String,
+        }
+        let answer = self.get::<ChainId>("/chain/id").await?;
+        Ok(answer.chain_id)
+    }
+
+    pub(super) async fn network(&self) -> Result<NetworkIdentity, SourceError> {
+        let info = self.info().await?;
+        let chain_id = optional(self.chain_id().await)?;
+        let genesis_time_unix_ms = optional(self.genesis_time_unix_ms().await)?.flatten();
+        let peers = optional(self.get::<NetworkInfo>("/network/info").await)?;
+        let genesis = if info.lib_slot == Some(0) || info.height == 0 {
+            Some(info.lib)
+        } else if genesis_time_unix_ms.is_none() {
+            // No block has a height, so the oldest one of a pruned node could pass for the first.
+            let last = (info.slot / info.height).saturating_mul(FIRST_BLOCK_WITHIN);
+            let early = optional(self.final_blocks(0, last).await)?.unwrap_or_default();
+            early.first().map(|first| first.header.parent_block)
+        } else {
+            None
+        };
+        Ok(NetworkIdentity {
+            chain_id,
+            genesis_time_unix_ms,
+            genesis,
+            peer_id: peers.and_then(|peers| peers.peer_id),
+        })
+    }
+
+    /// The id at `height`, if the list that begins with `tip` reaches it.
+    pub(super) async fn recent_id(
+        &self,
+        tip: &BlockPosition,
+        height: u64,
+    ) -> Result<Option<BlockId>, SourceError> {
+        if tip.height.saturating_sub(height) >= LISTED_MAX {
+            return Ok(None);
+        }
+        Ok(optional(listed_id(self, tip, height, 1).await)?.flatten())
+    }
+
+    pub(super) async fn has(
+        &self,
+        tip: &BlockPosition,
+        block: &BlockPosition,
+    ) -> Result<Option<bool>, SourceError> {
+        if let Some(id) = self.recent_id(tip, block.height).await? {
+            return Ok(Some(id == block.id));
+        }
+        let Some(slot) = block.slot else {
+            return Ok(None);
+        };
+        let found = optional(self.has_final(block.id, slot).await)?.flatten();
+        if found.is_some() || tip.height.saturating_sub(block.height) < LISTED_MAX {
+            return Ok(found);
+        }
+        // More blocks than one list holds can wait to become final.
+        let id = optional(listed_id(self, tip, block.height, LISTS_MAX).await)?.flatten();
+        Ok(id.map(|id| id == block.id))
+    }
+
+    /// Whether the block `id` of `slot` is on the final chain; `None` if that does not reach the slot, or is pruned there.
+    async fn has_final(&self, id: BlockId, slot: u64) -> Result<Option<bool>, SourceError> {
+        for range in RANGES {
+            // The block after it names it, also on old nodes, whose blocks have no ids.
+            let (from, to) = (slot.saturating_add(1), slot.saturating_add(range));
+            let Some(next) = self.final_blocks(from, to).await?.into_iter().next() else {
+                continue;
+            };
+            let parent = next.header.parent_block;
+            if parent == id {
+                return Ok(Some(true));
+            }
+            // Unless the parent is served, the blocks between may have been pruned.
+            let parent_slot = self.block(parent).await?.and_then(|it| it.slot);
+            return Ok(parent_slot.filter(|it| *it <= slot).map(|_| false));
+        }
+        Ok(None)
+    }
+}

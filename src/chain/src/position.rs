@@ -1,0 +1,100 @@
+//! What a comparison of two nodes needs to know of their blocks and networks.
+
+use crate::{error::SourceError, graph::BlockRef, id::BlockId, source::ChainSource};
+
+/// The number of lists of ancestors that are requested for one block.
+pub(crate) const LISTS_MAX: usize = 8;
+/// A block that is further below a tip is not searched in lists of ancestors.
+const DEPTH_MAX: u64 = 4_096;
+
+/// A block, and its place on the chain of the node that reported it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BlockPosition {
+    /// The block.
+    pub id: BlockId,
+    /// Its height.
+    pub height: u64,
+    /// Its slot, on chains whose blocks are found by slots.
+    pub slot: Option<u64>,
+    /// Its parent, if that is known.
+    pub parent: Option<BlockId>,
+}
+
+impl BlockPosition {
+    /// A block without a known slot or parent.
+    pub fn new(id: BlockId, height: u64) -> Self {
+        Self {
+            id,
+            height,
+            slot: None,
+            parent: None,
+        }
+    }
+
+    pub(crate) fn block_ref(&self) -> BlockRef {
+        let Self { id, height, .. } = *self;
+        BlockRef { height, id }
+    }
+
+    /// The id at `height` on its chain, if that is the block itself or its parent.
+    pub(crate) fn id_at(&self, height: u64) -> Option<BlockId> {
+        match self.height.checked_sub(height)? {
+            0 => Some(self.id),
+            1 => self.parent,
+            _ => None,
+        }
+    }
+}
+
+/// What tells the network of a node from others, and the node from its peers. What it does not reveal is empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NetworkIdentity {
+    /// The name or number of the chain.
+    pub chain_id: Option<String>,
+    /// When the chain began, in milliseconds since 1970.
+    pub genesis_time_unix_ms: Option<u64>,
+    /// The first block.
+    pub genesis: Option<BlockId>,
+    /// The id of the node among its peers.
+    pub peer_id: Option<String>,
+}
+
+impl NetworkIdentity {
+    /// The first property in which the networks are known to differ, with its value in each.
+    pub(crate) fn difference(&self, other: &Self) -> Option<(&'static str, String, String)> {
+        fn differing<T: PartialEq>(one: Option<T>, other: Option<T>) -> Option<(T, T)> {
+            one.zip(other).filter(|(one, other)| one != other)
+        }
+        if let Some((its, theirs)) = differing(self.genesis, other.genesis) {
+            return Some(("genesis block", its.short(), theirs.short()));
+        }
+        if let Some((its, theirs)) = differing(self.chain_id.as_ref(), other.chain_id.as_ref()) {
+            return Some(("chain id", format!("{its:?}"), format!("{theirs:?}")));
+        }
+        let (its, theirs) = differing(self.genesis_time_unix_ms, other.genesis_time_unix_ms)?;
+        Some(("genesis time", format!("{its} ms"), format!("{theirs} ms")))
+    }
+}
+
+/// The id at `height` on the chain of `tip`, from at most `lists_max` lists of ancestors.
+pub(crate) async fn listed_id(
+    source: &(impl ChainSource + ?Sized),
+    tip: &BlockPosition,
+    height: u64,
+    lists_max: usize,
+) -> Result<Option<BlockId>, SourceError> {
+    let depth = tip.height.checked_sub(height).filter(|it| *it <= DEPTH_MAX);
+    let Some(mut depth) = depth.and_then(|depth| usize::try_from(depth).ok()) else {
+        return Ok(None);
+    };
+    let mut from = tip.id;
+    for _ in 0..lists_max {
+        let ids = source.ancestors(from, None).await?;
+        match (ids.get(depth), &ids[..]) {
+            (Some(id), _) => return Ok(Some(*id)),
+            (None, [_, .., last]) => (from, depth) = (*last, depth + 1 - ids.len()),
+            (None, _) => break,
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,186 @@
+//! What a check has learnt about its nodes.
+
+use std::{
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use tokio::{sync::Notify, time::Instant};
+
+use super::compare::Relation;
+use crate::{
+    error::SourceError,
+    graph::BlockRef,
+    position::{BlockPosition, NetworkIdentity},
+    source::ChainSource,
+};
+
+/// How long the answer of a peer counts if no other follows. The answers of slow or limited peers rarely coincide.
+pub(super) const VALID_FOR: Duration = Duration::from_secs(15);
+
+/// The facts, shared by the tasks that ask and the judge.
+pub(super) struct SharedFacts {
+    facts: Mutex<Facts>,
+    news: Notify,
+}
+
+pub(super) struct Facts {
+    pub(super) locals: Vec<NodeFacts>,
+    pub(super) peers: Vec<PeerFacts>,
+}
+
+pub(super) struct NodeFacts {
+    pub(super) name: Arc<str>,
+    /// `None` until it answers, and while it fails.
+    pub(super) head: Option<BlockPosition>,
+    /// Why there is no head.
+    pub(super) problem: Arc<str>,
+    pub(super) network: Option<NetworkIdentity>,
+    /// Whether its first requests have ended, with any result.
+    pub(super) is_asked: bool,
+    answered: Instant,
+    /// When its tip last changed.
+    moved: Instant,
+    /// The time and the height of its first answer.
+    first: Option<(Instant, u64)>,
+}
+
+pub(super) struct PeerFacts {
+    pub(super) node: NodeFacts,
+    /// Why one of its headers is invalid.
+    pub(super) forged: Option<Arc<str>>,
+    /// Its vote on each local node.
+    pub(super) votes: Vec<Vote>,
+    /// Its comparison with each peer, made while that was not higher.
+    pub(super) with_peers: Vec<Option<Comparison>>,
+}
+
+/// What a peer says about a local node.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Vote {
+    pub(super) comparison: Option<Comparison>,
+    pub(super) confirmation: Option<Confirmation>,
+    /// The last block that both have, if they are on different branches and it was found.
+    pub(super) common: Option<BlockRef>,
+}
+
+/// Proof that a node is on the chain of a peer, and within the lag.
+#[derive(Clone, Copy)]
+pub(super) struct Confirmation {
+    /// The number of blocks that the peer has more.
+    pub(super) lead: i128,
+    pub(super) at: Instant,
+}
+
+/// The latest comparison of two nodes.
+#[derive(Clone, Copy)]
+pub(super) struct Comparison {
+    pub(super) relation: Relation,
+    /// Whether the one before had the same result. Heads differ for a moment on any chain.
+    pub(super) is_repeated: bool,
+    pub(super) at: Instant,
+}
+
+impl SharedFacts {
+    pub(super) fn new(locals: &[Arc<dyn ChainSource>], peers: &[Arc<dyn ChainSource>]) -> Self {
+        let peer = |source| PeerFacts {
+            node: NodeFacts::new(source),
+            forged: None,
+            votes: vec![Vote::default(); locals.len()],
+            with_peers: vec![None; peers.len()],
+        };
+        Self {
+            facts: Mutex::new(Facts {
+                locals: locals.iter().map(NodeFacts::new).collect(),
+                peers: peers.iter().map(peer).collect(),
+            }),
+            news: Notify::new(),
+        }
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, Facts> {
+        self.facts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Wakes the judge, because the check may be decided before its next report.
+    pub(super) fn announce(&self) {
+        self.news.notify_one();
+    }
+
+    pub(super) async fn decisive_news(&self) {
+        self.news.notified().await;
+    }
+}
+
+impl Facts {
+    pub(super) fn is_each_node_asked(&self) -> bool {
+        let peers = self.peers.iter().map(|peer| &peer.node);
+        peers.chain(&self.locals).all(|node| node.is_asked)
+    }
+}
+
+impl NodeFacts {
+    fn new(source: &Arc<dyn ChainSource>) -> Self {
+        Self {
+            name: source.name().into(),
+            head: None,
+            problem: "no answer yet".into(),
+            network: None,
+            is_asked: false,
+            answered: Instant::now(),
+            moved: Instant::now(),
+            first: None,
+        }
+    }
+
+    pub(super) fn answered(&mut self, head: BlockPosition) {
+        let now = Instant::now();
+        if self.head.is_none_or(|old| old.id != head.id) {
+            self.moved = now;
+        }
+        self.first.get_or_insert((now, head.height));
+        (self.head, self.answered) = (Some(head), now);
+    }
+
+    /// Notes an error. The head is kept if it is younger than `grace`.
+    pub(super) fn failed(&mut self, error: &SourceError, grace: Duration) {
+        self.problem = readable::in_one_line(error).into();
+        self.head = self.head.filter(|_| self.answered.elapsed() < grace);
+    }
+
+    pub(super) fn unchanged_for(&self) -> Duration {
+        self.moved.elapsed()
+    }
+
+    pub(super) fn blocks_per_second(&self) -> f64 {
+        let Some(((began, height), head)) = self.first.zip(self.head) else {
+            return 0.0;
+        };
+        let blocks = u32::try_from(head.height.saturating_sub(height)).unwrap_or(u32::MAX);
+        f64::from(blocks) / (self.answered - began).as_secs_f64().max(1.0)
+    }
+}
+
+impl Comparison {
+    /// The comparison that follows `last`. What was learnt outlasts an unknown result for a while.
+    pub(super) fn after(last: Option<Self>, relation: Relation) -> Self {
+        match (last, relation) {
+            (Some(last), Relation::Unknown) if last.at.elapsed() < VALID_FOR => last,
+            _ => Self {
+                relation,
+                is_repeated: last.is_some_and(|last| {
+                    std::mem::discriminant(&last.relation) == std::mem::discriminant(&relation)
+                }),
+                at: Instant::now(),
+            },
+        }
+    }
+
+    /// The height at which the nodes differ, if that was seen twice.
+    pub(super) fn lasting_difference(&self) -> Option<u64> {
+        match self.relation {
+            Relation::Different { height } if self.is_repeated => Some(height),
+            _ => None,
+        }
+    }
+}

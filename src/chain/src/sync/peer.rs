@@ -1,0 +1,361 @@
+//! Asks one peer at its own pace, and records its votes.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::time::{Instant, sleep_until};
+
+use super::{
+    SyncCheck,
+    compare::{Chain, ForkSearch, Relation},
+    facts::{Comparison, Confirmation, PeerFacts, SharedFacts, VALID_FOR, Vote},
+    local::{IdentityRequest, Local},
+};
+use crate::{
+    error::{SourceError, SourceErrorKind},
+    position::BlockPosition,
+    source::ChainSource,
+};
+
+/// A peer confirms a node after this many heads in a row within the lag. One could be that of a stale node behind
+/// its address. The second number is for a peer whose head has gone back, which shows that it has such nodes.
+const HEADS_IN_A_ROW: (usize, usize) = (8, 16);
+/// The time between those heads.
+const QUICK_INTERVAL: Duration = Duration::from_millis(200);
+/// A head that is lower than an earlier one is ignored, unless this many follow each other.
+const LOWER_HEADS_MAX: usize = 60;
+/// The number of requests for a block to a peer whose head has gone back.
+const UNEVEN_ATTEMPTS: usize = 4;
+/// The time between comparisons that cannot confirm a node.
+const COMPARE_EVERY: Duration = Duration::from_secs(5);
+/// The number of steps of a fork search between two heads.
+const SEARCH_STEPS: usize = 8;
+/// The longest pause after errors, unless the peer or the interval asks for more.
+const BACKOFF_MAX: Duration = Duration::from_secs(4);
+
+pub(super) struct Peer<'a> {
+    check: &'a SyncCheck,
+    facts: &'a SharedFacts,
+    locals: &'a [Local<'a>],
+    index: usize,
+    identity: IdentityRequest,
+    /// Its highest head, and the number of lower ones since.
+    highest: Option<(BlockPosition, usize)>,
+    /// Whether its head has ever gone back.
+    is_uneven: bool,
+    /// The last tip whose header was checked.
+    checked: Option<BlockPosition>,
+    pairs: Vec<Pair>,
+}
+
+/// The state of the comparison with one local node.
+#[derive(Default)]
+struct Pair {
+    /// The number of heads in a row that were within the lag.
+    streak: usize,
+    /// The time of the last comparison, and the tips of the node and the peer.
+    last: Option<(Instant, BlockPosition, BlockPosition, Relation)>,
+    search: Option<ForkSearch>,
+}
+
+impl<'a> Peer<'a> {
+    pub(super) fn new(
+        check: &'a SyncCheck,
+        facts: &'a SharedFacts,
+        locals: &'a [Local<'a>],
+        index: usize,
+    ) -> Self {
+        Self {
+            check,
+            facts,
+            locals,
+            index,
+            identity: IdentityRequest::default(),
+            highest: None,
+            is_uneven: false,
+            checked: None,
+            pairs: locals.iter().map(|_| Pair::default()).collect(),
+        }
+    }
+
+    /// Never returns.
+    pub(super) async fn watch(mut self) {
+        let interval = self.check.interval;
+        let mut backoff = QUICK_INTERVAL.min(interval);
+        loop {
+            let began = Instant::now();
+            let next = match self.look().await {
+                Ok(()) => {
+                    backoff = QUICK_INTERVAL.min(interval);
+                    let counting = 1..self.heads_in_a_row();
+                    let is_counting = self.pairs.iter().any(|it| counting.contains(&it.streak));
+                    began + if is_counting { backoff } else { interval }
+                }
+                Err(error) => {
+                    self.write(|peer| peer.node.failed(&error, VALID_FOR));
+                    backoff = (2 * backoff).min(BACKOFF_MAX.max(interval));
+                    match error.kind {
+                        SourceErrorKind::RateLimited { retry_after } => {
+                            Instant::now() + retry_after.min(super::WAIT_MAX)
+                        }
+                        _ => began + backoff,
+                    }
+                }
+            };
+            if !self.write(|peer| std::mem::replace(&mut peer.node.is_asked, true)) {
+                self.facts.announce();
+            }
+            sleep_until(next).await;
+        }
+    }
+
+    async fn look(&mut self) -> Result<(), SourceError> {
+        let Some(peer) = self.highest_chain().await? else {
+            return Ok(());
+        };
+        // After the peer, so that the time of its answer does not count as lag.
+        let answered = Instant::now();
+        let locals = self.locals.iter().map(|local| local.chain_after(answered));
+        let locals = join_all(locals).await;
+        // All heights come first, because they can withdraw a confirmation, and later requests can fail.
+        for (index, local) in locals.iter().enumerate() {
+            self.count(index, local.as_ref(), &peer);
+        }
+        let locals = locals.into_iter().enumerate();
+        let locals: Vec<_> = locals.filter_map(|(at, it)| Some((at, it?))).collect();
+        self.check_header(&peer).await?;
+        let mut voted = Ok(());
+        for (index, local) in &locals {
+            voted = voted.and(self.vote(*index, *local, peer, answered).await);
+        }
+        // A peer of another network may answer every comparison with an error.
+        if let Some(network) = self.identity.send(peer.source).await? {
+            self.write(|peer| peer.node.network = Some(network));
+            self.facts.announce();
+        }
+        voted?;
+        for (index, local) in locals {
+            self.search(index, local, peer).await?;
+        }
+        if self
+            .pairs
+            .iter()
+            .any(|pair| pair.streak == 0 || pair.search.is_some())
+        {
+            self.compare_with_a_peer(peer).await?;
+        }
+        Ok(())
+    }
+
+    /// Requests its head; `None` if that is lower than before, as from a stale node behind its address.
+    async fn highest_chain(&mut self) -> Result<Option<Chain<'a>>, SourceError> {
+        let source: &'a dyn ChainSource = &*self.check.public[self.index];
+        let tip = source.tip_position().await?;
+        if let Some((highest, lower)) = &mut self.highest
+            && tip.height < highest.height
+            && *lower < LOWER_HEADS_MAX
+        {
+            *lower += 1;
+            self.is_uneven = true;
+            let begun = self.pairs.iter_mut().filter(|pair| pair.streak > 0);
+            begun.for_each(|pair| pair.streak += 1);
+            return Ok(None);
+        }
+        self.highest = Some((tip, 0));
+        self.write(|peer| peer.node.answered(tip));
+        Ok(Some(Chain {
+            source,
+            tip,
+            attempts: if self.is_uneven { UNEVEN_ATTEMPTS } else { 1 },
+        }))
+    }
+
+    fn heads_in_a_row(&self) -> usize {
+        let (even, uneven) = HEADS_IN_A_ROW;
+        if self.is_uneven { uneven } else { even }
+    }
+
+    /// Counts the heads that are within the lag of a node.
+    fn count(&mut self, index: usize, local: Option<&Chain<'_>>, peer: &Chain<'_>) {
+        let Some(local) = local else { return };
+        if lead(peer, local) <= self.check.lag_max.into() {
+            self.pairs[index].streak += 1;
+        } else {
+            self.pairs[index].streak = 0;
+            self.write(|peer| peer.votes[index].confirmation = None);
+        }
+    }
+
+    async fn check_header(&mut self, peer: &Chain<'_>) -> Result<(), SourceError> {
+        if let Some(parent) = peer.tip.parent.filter(|_| self.checked != Some(peer.tip)) {
+            if let Some(why) = peer.source.forged_header(peer.tip.id, parent).await? {
+                self.write(|peer| peer.forged = Some(why.into()));
+            }
+            self.checked = Some(peer.tip);
+        }
+        Ok(())
+    }
+
+    /// Compares the peer with a node by ids, if that can confirm the node or is due.
+    async fn vote(
+        &mut self,
+        index: usize,
+        local: Chain<'_>,
+        peer: Chain<'_>,
+        at: Instant,
+    ) -> Result<(), SourceError> {
+        let can_confirm = self.pairs[index].streak >= self.heads_in_a_row();
+        let before = self.write(|peer| peer.votes[index].comparison);
+        let is_unsettled = before
+            .is_some_and(|it| matches!(it.relation, Relation::Different { .. }) && !it.is_repeated);
+        let relation = match self.pairs[index].last {
+            Some((_, its, ours, known @ (Relation::Same { .. } | Relation::Different { .. })))
+                if (its.id, ours.id) == (local.tip.id, peer.tip.id) =>
+            {
+                Ok(known)
+            }
+            Some((at, ..)) if at.elapsed() < COMPARE_EVERY && !can_confirm && !is_unsettled => {
+                return Ok(());
+            }
+            _ => self.compare(index, local, peer).await,
+        };
+        let known = *relation.as_ref().unwrap_or(&Relation::Unknown);
+        let pair = &mut self.pairs[index];
+        if relation.is_ok() {
+            pair.last = Some((Instant::now(), local.tip, peer.tip, known));
+        }
+        let mut vote = self.facts.lock().peers[self.index].votes[index];
+        vote.comparison = Some(Comparison::after(before, known));
+        match known {
+            Relation::Same { .. } => {
+                let lead = lead(&peer, &local);
+                vote.confirmation = can_confirm.then_some(Confirmation { lead, at });
+                (vote.common, pair.search) = (None, None);
+            }
+            Relation::Different { height } => {
+                vote.confirmation = None;
+                pair.search.get_or_insert_with(|| ForkSearch::below(height));
+            }
+            Relation::Unknown => {}
+        }
+        self.write(|peer| peer.votes[index] = vote);
+        if vote.confirmation.is_some() {
+            self.facts.announce();
+        }
+        relation.map(drop)
+    }
+
+    async fn compare(
+        &self,
+        index: usize,
+        local: Chain<'_>,
+        peer: Chain<'_>,
+    ) -> Result<Relation, SourceError> {
+        // A new difference must be seen again, because all nodes may have changed their branch between two answers.
+        let is_new = |is_shared| is_shared == Some(false) && self.pairs[index].search.is_none();
+        if local.tip.height > peer.tip.height {
+            let is_shared = local.has(&peer.tip).await.ok().flatten();
+            if is_new(is_shared) {
+                let tip = peer.source.tip_position().await?;
+                if (Chain { tip, ..peer }).has(&peer.tip).await? != Some(true) {
+                    return Ok(Relation::Unknown);
+                }
+            }
+            return Ok(Relation::of(&peer.tip, is_shared));
+        }
+        let is_shared = peer.has(&local.tip).await?;
+        if is_new(is_shared) {
+            let tip = peer.source.tip_position().await?;
+            let differs = (Chain { tip, ..peer }).has(&local.tip).await? == Some(false);
+            if !differs || self.has_still(index, &local.tip).await != Some(true) {
+                return Ok(Relation::Unknown);
+            }
+        }
+        Ok(Relation::of(&local.tip, is_shared))
+    }
+
+    /// Whether a node has `block` now.
+    async fn has_still(&self, index: usize, block: &BlockPosition) -> Option<bool> {
+        let local = self.locals[index].chain_after(Instant::now()).await?;
+        local.has(block).await.ok()?
+    }
+
+    /// Continues to search for the block after which a node has left the chain of the peer.
+    async fn search(
+        &mut self,
+        index: usize,
+        local: Chain<'_>,
+        peer: Chain<'_>,
+    ) -> Result<(), SourceError> {
+        let Some(mut search) = self.pairs[index].search.take() else {
+            return Ok(());
+        };
+        if let Some(own) = &search.own
+            && matches!(local.has(own).await, Ok(Some(false)))
+        {
+            // The node has changed its branch.
+            self.write(|peer| peer.votes[index].common = None);
+            return Ok(());
+        }
+        let mut goes_on = Ok(true);
+        for _ in 0..SEARCH_STEPS {
+            if matches!(goes_on, Ok(true)) {
+                goes_on = search.step(local, peer).await;
+            }
+        }
+        self.write(|peer| {
+            let Vote {
+                comparison, common, ..
+            } = &mut peer.votes[index];
+            *common = search.common();
+            if let Some(Relation::Different { height }) =
+                comparison.as_mut().map(|it| &mut it.relation)
+            {
+                *height = search.differs_at.min(*height);
+            }
+        });
+        self.pairs[index].search = Some(search);
+        goes_on.map(drop)
+    }
+
+    /// Compares the peer with one that is not higher, which tells a split from a node that is behind or forked.
+    async fn compare_with_a_peer(&self, peer: Chain<'_>) -> Result<(), SourceError> {
+        let other = {
+            let peers = &self.facts.lock().peers;
+            let compared = &peers[self.index].with_peers;
+            let is_due = |it: Comparison| {
+                let is_new = matches!(it.relation, Relation::Different { .. }) && !it.is_repeated;
+                is_new || it.at.elapsed() >= COMPARE_EVERY
+            };
+            let heads = peers.iter().enumerate();
+            let heads = heads.filter_map(|(index, it)| Some((index, it.node.head?)));
+            heads
+                .filter(|(index, head)| *index != self.index && head.height <= peer.tip.height)
+                .filter(|(index, _)| compared[*index].is_none_or(is_due))
+                .min_by_key(|(index, _)| compared[*index].map(|it| it.at))
+        };
+        let Some((index, head)) = other else {
+            return Ok(());
+        };
+        let relation = Relation::of(&head, peer.has(&head).await?);
+        self.write(|peer| {
+            let compared = &mut peer.with_peers[index];
+            let at = Instant::now();
+            let last = compared.filter(|_| relation != Relation::Unknown);
+            *compared = Some(Comparison {
+                at,
+                ..Comparison::after(last, relation)
+            });
+        });
+        Ok(())
+    }
+
+    fn write<T>(&self, change: impl FnOnce(&mut PeerFacts) -> T) -> T {
+        change(&mut self.facts.lock().peers[self.index])
+    }
+}
+
+/// The number of blocks that `peer` has more than `local`.
+fn lead(peer: &Chain<'_>, local: &Chain<'_>) -> i128 {
+    i128::from(peer.tip.height) - i128::from(local.tip.height)
+}

@@ -1,0 +1,288 @@
+//! A simulated node: chains that are functions of time, behind distance, limits, outages and a balancer.
+
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use node_http::RateLimit;
+use reqwest::{
+    StatusCode,
+    header::{HeaderMap, RETRY_AFTER},
+};
+use tokio::time::{Instant, sleep};
+
+use crate::{
+    Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Head, NetworkIdentity, Peers,
+    SourceError, SourceErrorKind, TxId,
+};
+
+/// The time limit of a request.
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+
+/// The public chain.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Network {
+    /// Its height at the beginning.
+    pub(super) height: u64,
+    pub(super) block_time: Duration,
+    /// When all nodes that follow it replace its last blocks, and how many.
+    pub(super) reorg: Option<(Duration, u64)>,
+}
+
+/// One process with a chain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Backend {
+    pub(super) progress: Progress,
+    /// The last height on the public chain, and the branch above it.
+    pub(super) fork: Option<(u64, u8)>,
+    pub(super) network: u8,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Progress {
+    Follows { behind: u64 },
+    Stuck { behind: u64 },
+    CatchesUp { behind: u64, after: Duration },
+}
+
+/// The chain of a backend at one moment.
+pub(super) struct Chain {
+    pub(super) height: u64,
+    network: u8,
+    /// The heights above which it is on another branch.
+    forks: [Option<(u64, u8)>; 2],
+}
+
+/// The way to a node.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Access {
+    pub(super) latency: Duration,
+    pub(super) per_second: Option<usize>,
+    pub(super) retry_after: Option<u64>,
+    /// Its beginning and its end.
+    pub(super) outage: Option<(Duration, Duration)>,
+    /// Whether requests hang in the outage.
+    pub(super) hangs: bool,
+    /// The number of blocks that are not pruned.
+    pub(super) keeps: Option<u64>,
+    pub(super) hides_identity: bool,
+}
+
+pub(super) struct SimulatedNode {
+    /// The same for two addresses of one node.
+    pub(super) id: u8,
+    /// They get requests in turn.
+    pub(super) backends: Vec<Backend>,
+    pub(super) access: Access,
+    name: String,
+    network: Network,
+    began: Instant,
+    rate_limit: RateLimit,
+    /// The number of requests, and the times of those in the last second.
+    requests: Mutex<(usize, VecDeque<Instant>)>,
+}
+
+impl Network {
+    fn height_at(&self, at: Duration) -> u64 {
+        self.height + u64::try_from(at.as_millis() / self.block_time.as_millis()).unwrap()
+    }
+}
+
+impl Backend {
+    pub(super) const HEALTHY: Self = Self {
+        progress: Progress::Follows { behind: 0 },
+        fork: None,
+        network: 0,
+    };
+
+    pub(super) fn at(&self, network: &Network, at: Duration) -> Chain {
+        let (at, behind) = match self.progress {
+            Progress::CatchesUp { after, .. } if at >= after => (at, 0),
+            Progress::Follows { behind } | Progress::CatchesUp { behind, .. } => (at, behind),
+            Progress::Stuck { behind } => (Duration::ZERO, behind),
+        };
+        let reorg = network.reorg.filter(|(moment, _)| *moment < at);
+        let reorg =
+            reorg.map(|(moment, depth)| (network.height_at(moment).saturating_sub(depth), 1));
+        Chain {
+            height: network.height_at(at).saturating_sub(behind),
+            network: self.network,
+            forks: [self.fork, reorg],
+        }
+    }
+}
+
+impl Chain {
+    fn id(&self, height: u64) -> BlockId {
+        let mut branches = self.forks.into_iter().flatten();
+        let branch = branches.find(|(last, _)| height > *last);
+        let (last, branch) = branch.unwrap_or_default();
+        let mut bytes = [1; 32];
+        bytes[..2].copy_from_slice(&[self.network, branch]);
+        bytes[2..10].copy_from_slice(&height.to_le_bytes());
+        bytes[10..18].copy_from_slice(&last.to_le_bytes());
+        BlockId::from_bytes(bytes)
+    }
+
+    /// Whether the tip of one is on the other.
+    pub(super) fn is_with(&self, other: &Self) -> bool {
+        let height = self.height.min(other.height);
+        self.id(height) == other.id(height)
+    }
+}
+
+impl SimulatedNode {
+    pub(super) fn new(
+        id: u8,
+        network: Network,
+        backends: Vec<Backend>,
+        access: Access,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            id,
+            backends,
+            access,
+            name: format!("node {id}"),
+            network,
+            began: Instant::now(),
+            rate_limit: RateLimit::default(),
+            requests: Mutex::default(),
+        })
+    }
+
+    /// The chain of its highest backend.
+    pub(super) fn best(&self, at: Duration) -> Chain {
+        let chains = self.backends.iter().map(|it| it.at(&self.network, at));
+        chains.max_by_key(|chain| chain.height).unwrap()
+    }
+
+    /// One request, which gives the chain of a backend as it was halfway.
+    async fn request(&self) -> Result<Chain, SourceError> {
+        self.exchange().await.map_err(|kind| SourceError {
+            node: self.name.as_str().into(),
+            call: "a request".to_owned(),
+            kind,
+        })
+    }
+
+    async fn exchange(&self) -> Result<Chain, SourceErrorKind> {
+        let limited = |retry_after| SourceErrorKind::RateLimited { retry_after };
+        let access = &self.access;
+        self.rate_limit.turn().await.map_err(limited)?;
+        let (now, at) = (Instant::now(), self.began.elapsed() + access.latency / 2);
+        let is_down = access
+            .outage
+            .is_some_and(|(from, to)| (from..to).contains(&at));
+        if is_down && access.hangs {
+            sleep(ANSWER_WITHIN).await;
+            return Err(SourceErrorKind::TimedOut {
+                within: ANSWER_WITHIN,
+            });
+        }
+        let backend = {
+            let (count, recent) = &mut *self.requests.lock().unwrap();
+            recent.retain(|it| now - *it < Duration::from_secs(1));
+            recent.push_back(now);
+            let is_allowed = access.per_second.is_none_or(|limit| recent.len() <= limit);
+            *count += usize::from(is_allowed && !is_down);
+            is_allowed.then(|| self.backends[*count % self.backends.len()])
+        };
+        sleep(access.latency).await;
+        if is_down {
+            let message = "bad gateway".to_owned();
+            return Err(SourceErrorKind::Node { code: 502, message });
+        }
+        let Some(backend) = backend else {
+            let headers = access.retry_after.map(|it| (RETRY_AFTER, it.into()));
+            let headers = HeaderMap::from_iter(headers);
+            let pause = self
+                .rate_limit
+                .record(StatusCode::TOO_MANY_REQUESTS, &headers);
+            return Err(limited(pause.unwrap()));
+        };
+        self.rate_limit.record(StatusCode::OK, &HeaderMap::new());
+        Ok(backend.at(&self.network, at))
+    }
+
+    fn id_unless_pruned(&self, chain: &Chain, height: u64) -> Option<BlockId> {
+        let depth = chain.height.checked_sub(height)?;
+        let is_kept = self.access.keeps.is_none_or(|keeps| depth < keeps);
+        is_kept.then(|| chain.id(height))
+    }
+}
+
+#[async_trait]
+impl ChainSource for SimulatedNode {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    async fn tip_position(&self) -> Result<BlockPosition, SourceError> {
+        let chain = self.request().await?;
+        Ok(BlockPosition::new(chain.id(chain.height), chain.height))
+    }
+
+    async fn network_identity(&self) -> Result<NetworkIdentity, SourceError> {
+        let (chain, _, _) = (
+            self.request().await?,
+            self.request().await?,
+            self.request().await?,
+        );
+        let identity = NetworkIdentity {
+            chain_id: Some(chain.network.to_string()),
+            genesis_time_unix_ms: None,
+            genesis: self.id_unless_pruned(&chain, 0),
+            peer_id: Some(self.name.clone()),
+        };
+        Ok(Some(identity)
+            .filter(|_| !self.access.hides_identity)
+            .unwrap_or_default())
+    }
+
+    async fn id_at_height(
+        &self,
+        _: &BlockPosition,
+        height: u64,
+    ) -> Result<Option<BlockId>, SourceError> {
+        Ok(self.id_unless_pruned(&self.request().await?, height))
+    }
+
+    async fn identity(&self) -> Result<ChainIdentity, SourceError> {
+        unreachable!("not a call of a sync check")
+    }
+
+    async fn head(&self) -> Result<Head, SourceError> {
+        unreachable!("not a call of a sync check")
+    }
+
+    async fn ancestors(&self, _: BlockId, _: Option<BlockId>) -> Result<Vec<BlockId>, SourceError> {
+        unreachable!("not a call of a sync check")
+    }
+
+    async fn block(&self, _: BlockId) -> Result<Option<Block>, SourceError> {
+        unreachable!("not a call of a sync check")
+    }
+
+    async fn blocks_after(&self, _: &Entry) -> Result<Vec<Block>, SourceError> {
+        unreachable!("not a call of a sync check")
+    }
+
+    async fn mempool(&self) -> Result<Vec<TxId>, SourceError> {
+        unreachable!("not a call of a sync check")
+    }
+
+    async fn submit(&self, _: &str) -> Result<(), SourceError> {
+        unreachable!("not a call of a sync check")
+    }
+
+    async fn peers(&self) -> Result<Peers, SourceError> {
+        unreachable!("not a call of a sync check")
+    }
+
+    async fn connect(&self, _: &str) -> Result<(), SourceError> {
+        unreachable!("not a call of a sync check")
+    }
+}
