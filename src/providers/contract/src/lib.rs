@@ -7,6 +7,7 @@
 mod cluster;
 pub mod contract;
 mod copy_program;
+mod datagrams;
 mod launches;
 mod network;
 mod program;
@@ -39,6 +40,7 @@ macro_rules! contract_tests {
             a_teardown_interrupts_a_stop_and_can_be_repeated,
             an_isolation_holds_across_a_restart_until_it_is_healed,
             a_delay_and_a_cut_apply_to_their_directions,
+            batches_of_datagrams_cross_a_healthy_and_a_disturbed_link,
             a_node_is_initialised_upgraded_and_stopped_by_its_signal,
             a_node_with_network_faults_is_initialised_and_upgraded,
             a_reap_removes_all_resources_of_a_killed_harness,

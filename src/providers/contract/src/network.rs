@@ -106,3 +106,21 @@ pub async fn a_delay_and_a_cut_apply_to_their_directions(backend: Backend) {
     );
     cluster.control.teardown().await.unwrap();
 }
+
+/// QUIC sends batches. In containers, only the packets of a disturbed link pass the router.
+pub async fn batches_of_datagrams_cross_a_healthy_and_a_disturbed_link(backend: Backend) {
+    let Some((cluster, [one, two, _])) = cluster(backend).await else {
+        return;
+    };
+    assert_reaches(&one, &two).await;
+    let request = format!("receive-batches {}", two.peer_address);
+    assert_eq!(one.ask(&request).await, "50 datagrams");
+    let (delay, jitter) = (Duration::from_millis(1), Duration::ZERO);
+    let slow = NetworkFault::Impair(node("NODE_2"), Impairment::Delay { delay, jitter });
+    apply(&cluster, [slow]).await;
+    assert_eq!(one.ask(&request).await, "50 datagrams");
+    let counters = cluster.control.network().unwrap().counters().await.unwrap();
+    let delayed = counters.link(&node("NODE_2"), &node("NODE_1")).delayed;
+    assert!(delayed > 0, "{counters:?}");
+    cluster.control.teardown().await.unwrap();
+}

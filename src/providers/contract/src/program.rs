@@ -21,7 +21,10 @@ use trellis_bootstrap::{
 use trellis_docker::Images;
 use trellis_domain::Operation;
 
-use crate::cluster::{RUN, TestNode, ask, http, node, permit, request, serve, unique};
+use crate::{
+    cluster::{RUN, TestNode, ask, http, node, permit, request, serve, unique},
+    datagrams,
+};
 
 /// Runs as a node, or as a harness with nodes on one of `deployers`, depending on the arguments.
 ///
@@ -141,6 +144,8 @@ async fn answer(mut stream: TcpStream, config: &Path, data: &Path) -> std::io::R
             Ok(answer) => answer.unwrap_or_else(|error| error.to_string()),
             Err(_) => "timed out".to_owned(),
         },
+        ["receive-batches", address] => datagrams::receive_from(address).await?,
+        ["send-batch", address] => datagrams::send_to(address).await?,
         ["end", code] => {
             stream.write_all(b"ended").await?;
             stream.shutdown().await?;
