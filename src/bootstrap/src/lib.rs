@@ -59,7 +59,7 @@ pub use ledger::{
 pub use node_operations::NodeOperations;
 pub use open_files::{inherited_open_files, raise_open_files};
 pub use orchestrator::{BootstrapRequest, Bootstrapped, bootstrap, bootstrap_with_data};
-pub use patch::{PatchError, apply_overrides};
+pub use patch::{PatchError, apply_overrides, merge_yaml};
 pub use preflight::{PlannedOperation, PlannedRefusal, ValidationError};
 pub use progress::{Progress, Silent};
 pub use provider_error::{NodeAction, ProviderError};

@@ -5,6 +5,7 @@
 
 mod edit;
 mod inline;
+mod merge;
 #[cfg(test)]
 mod tests;
 mod tree;
@@ -14,6 +15,7 @@ use std::{collections::BTreeMap, path::Path};
 
 use thiserror::Error;
 
+pub use merge::merge_yaml;
 use tree::{Kind, Node};
 
 /// An invalid override.

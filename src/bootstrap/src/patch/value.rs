@@ -2,7 +2,7 @@
 //!
 //! | value | becomes |
 //! | --- | --- |
-//! | `seconds(1.5)` | a duration in the format of the old value: `{secs, nanos}`, or a number of milliseconds if the key ends with `_ms`, otherwise of seconds; over a number in quotes, with its quotes and decimals |
+//! | `seconds(1.5)` | a duration in the format of the old value: `{secs, nanos}`, a number with a unit such as `1500ms`, or a number of milliseconds if the key ends with `_ms`, otherwise of seconds; over a number in quotes, with its quotes and decimals |
 //! | `now_plus_seconds(60)` | a time: a number of milliseconds since 1970 if the key ends with `_ms`, otherwise of seconds |
 //! | `hex(00ff)` | bytes: a list of numbers if the old value is a list, otherwise the text `00ff` |
 
@@ -28,6 +28,8 @@ pub(super) fn as_yaml(text: &str, key: &str, old: &Node) -> Result<String, Strin
             Kind::Map(fields) if fields.iter().any(|(key, _)| key.scalar() == Some("secs")) => {
                 format!("{{secs: {secs}, nanos: {nanos}}}")
             }
+            Kind::Scalar(old, _) if has_unit(old) && nanos == 0 => format!("{secs}s"),
+            Kind::Scalar(old, _) if has_unit(old) => format!("{}ms", milliseconds(length)?),
             _ if in_milliseconds => number(milliseconds(length)?, 0, old),
             _ => number(secs, nanos, old),
         });
@@ -66,6 +68,11 @@ fn number(whole: u64, nanos: u32, old: &Node) -> String {
     let decimals = format!("{:0<width$}", decimals.trim_end_matches('0'));
     let point = if decimals.is_empty() { "" } else { "." };
     format!("{quote}{whole}{point}{decimals}{quote}")
+}
+
+/// Whether `text` is a duration such as `5s` or `1h 30m`.
+fn has_unit(text: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_digit()) && text.ends_with(['s', 'm', 'h'])
 }
 
 fn argument<'a>(text: &'a str, word: &str) -> Option<&'a str> {
