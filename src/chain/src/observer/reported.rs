@@ -124,3 +124,26 @@ async fn request(
     }
     (key, Err(failure))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::MemoryNode;
+
+    #[tokio::test]
+    async fn only_the_error_of_a_keeper_can_mean_an_empty_wallet() {
+        // These nodes answer each request for outputs with an error.
+        let wallets = ReportedWallets::default();
+        wallets.add_keeper("EMPTY", |_| true);
+        wallets.add_keeper("FAILING", |_| false);
+        let keepers = wallets.watched().keepers.clone();
+        let is_empty = async |names: [&'static str; 2]| {
+            let nodes = names.map(|name| MemoryNode::new(name) as Arc<dyn ChainSource>);
+            let key = (BlockId::from_bytes([1; 32]), "key".to_owned().into());
+            let (_, report) = request(nodes.into(), &keepers, key).await;
+            report.is_ok_and(|outputs| outputs.is_empty())
+        };
+        assert!(is_empty(["BORROWED", "EMPTY"]).await);
+        assert!(!is_empty(["BORROWED", "FAILING"]).await);
+    }
+}
