@@ -234,6 +234,12 @@ impl AppFile {
             .collect()
     }
 
+    /// The base of its relative paths.
+    #[doc(hidden)]
+    pub fn folder(&self) -> &Path {
+        &self.folder
+    }
+
     /// Whether nodes get a file at `path`.
     pub fn has_file(&self, path: &str) -> bool {
         self.files.contains_key(path)

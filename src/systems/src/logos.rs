@@ -1,11 +1,14 @@
 //! Logos nodes, and nodes with the same interface.
 
 mod application;
+mod check;
 mod generated;
 pub(crate) mod genesis;
 mod keys;
 mod mantle;
 mod port;
+mod program;
+mod release;
 mod wallets;
 
 use std::{
@@ -26,6 +29,8 @@ pub use port::LogosPort;
 pub const VARIABLE: &str = "TRELLIS_LOGOS_NODE";
 
 pub(crate) const FILE: &str = include_str!("../apps/logos.toml");
+/// Stands in for the deployment file of a release.
+const REHEARSAL_DEPLOYMENT: &str = include_str!("logos/rehearsal.yaml");
 pub(crate) const REHEARSAL: &str = "logos-rehearsal";
 
 /// The application `logos-rehearsal`: the file for real nodes, with the devchain node at `program` in their place.
@@ -37,10 +42,11 @@ pub fn rehearsal(program: impl Into<PathBuf>) -> LogosApp {
         "env = {{ {} = \"devchain\" }}\nports =",
         node_program::RUN_AS
     );
+    let deployment = format!("'''\n{REHEARSAL_DEPLOYMENT}'''");
     let text = FILE
         .replace("ports =", &run_as)
         .replace("\"3000/udp\"", "3000")
-        .replace("\"1.000000000\"", "\"0.025000000\"");
+        .replace("\"logos-deployment.yaml\"", &deployment);
     let mut file = AppFile::parse(REHEARSAL.as_ref(), &text).expect("the shipped file is valid");
     file.program = Some(program.into());
     file.install = Some(node_program::INSTALL.to_owned());

@@ -88,7 +88,7 @@ impl Planner<'_> {
         }
     }
 
-    /// Refuses the first step whose options the application refuses.
+    /// Refuses the first step whose options the application refuses; the first of the scenario if it cannot start nodes at all.
     pub(super) fn check_chain_options(&mut self, known: &mut Refusals) {
         let planned = std::mem::take(&mut self.chain);
         let app = self.app_facts().filter(|app| app.missing.is_empty());
@@ -106,10 +106,19 @@ impl Planner<'_> {
             let known = known.entry(format!("{} {options:?}", app.name()));
             known.or_insert_with(|| refusal(chain, &options)).clone()
         };
-        if planned.changes.is_empty() || refusal(&planned.options).is_none() {
+        if (planned.changes.is_empty() && nodes.is_empty()) || refusal(&planned.options).is_none() {
             return;
         }
-        let mut changes = planned.changes.iter();
+        let plain = ChainOptions::default();
+        let first = self.target.steps().next();
+        let changes = planned
+            .changes
+            .iter()
+            .map(|(options, step)| (options, step));
+        let mut changes = first
+            .map(|(_, step)| (&plain, step))
+            .into_iter()
+            .chain(changes);
         if let Some((why, step)) = changes.find_map(|(it, step)| Some((refusal(it)?, step))) {
             self.problem(step, why, None);
         }

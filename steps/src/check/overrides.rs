@@ -72,8 +72,10 @@ impl Planner<'_> {
             let name = app.name().clone();
             let samples = samples.entry(name);
             let samples = samples.or_insert_with(|| samples_of(&**app.inner.application()));
-            if let Some(wrong) = patch_error(samples, &set) {
-                self.problem(&step, wrong.to_string(), None);
+            let refusal = || app.chain()?.check_override(&set[0], &set[1]).err();
+            let wrong = patch_error(samples, &set).map(|error| error.to_string());
+            if let Some(wrong) = wrong.or_else(|| Some(refusal()?.to_string())) {
+                self.problem(&step, wrong, None);
             }
         }
         if let Some(chain) = app.chain() {

@@ -59,6 +59,13 @@ pub trait ChainApp: Send + Sync + 'static {
         None
     }
 
+    /// Checks that nodes accept an override of their configuration, whose path exists.
+    #[doc(hidden)]
+    fn check_override(&self, path: &str, value: &str) -> StepResult {
+        let _ = (path, value);
+        Ok(())
+    }
+
     /// How many outputs of wallets and the sponsor fit into the genesis block of a chain with this many managed nodes.
     #[doc(hidden)]
     fn genesis_outputs_max(&self, nodes: usize) -> u64 {
@@ -154,6 +161,17 @@ pub trait ChainDeployment: Send + Sync + 'static {
             "{} does not support mining on request",
             node.name()
         )))
+    }
+
+    /// As [`mine`](ChainDeployment::mine), and returns the last answer of the node if that could explain missing blocks.
+    #[doc(hidden)]
+    async fn mine_with_answer(
+        &self,
+        node: &NodeHandle,
+        blocks: u32,
+        owner: &Owner,
+    ) -> StepResult<Option<String>> {
+        self.mine(node, blocks, owner).await.map(|()| None)
     }
 
     /// Whether [`mine`](ChainDeployment::mine) works even if nodes may also make blocks by themselves.

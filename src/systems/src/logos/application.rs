@@ -3,6 +3,7 @@
 //! Releases differ in their program and configuration, so an application file describes them; see `docs/src/how-to/logos.md`.
 //! This module adds the client, and the values that depend on the scenario.
 
+mod files;
 mod peers;
 
 use std::{
@@ -16,8 +17,8 @@ use async_trait::async_trait;
 use thiserror::Error;
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::{
-    Address, Application, ArtifactFile, DynError, NodePlan, PatchError, PeerPlan, PortAccess,
-    Probe, SelfDescription, apply_overrides, delegate_application,
+    Application, ArtifactFile, DynError, NodePlan, PatchError, PeerPlan, PortAccess, Probe,
+    SelfDescription, delegate_application,
 };
 use trellis_chain::{
     ChainSource, Mode,
@@ -30,17 +31,16 @@ use trellis_domain::{
 };
 
 use self::peers::Ibd;
-use super::generated::Generated;
+use super::{
+    generated::Generated,
+    release::{CONFIG, DEPLOYMENT, Release},
+};
 use crate::legacy::logos_file::Untranslated;
 
 /// The port for clients.
 const HTTP: &str = "http";
 /// The port for peers.
 const P2P: &str = "p2p";
-/// The file that takes the overrides of single nodes.
-const CONFIG: &str = "node.yaml";
-/// The file that all nodes of a chain share.
-const DEPLOYMENT: &str = "deployment.yaml";
 
 /// An unusable deployment file, or a node without a usable endpoint.
 #[derive(Debug, Error)]
@@ -67,6 +67,9 @@ pub struct LogosApp {
     ibd: Ibd,
     existing_deployment: Option<String>,
     deployment_overrides: BTreeMap<String, String>,
+    /// k, if it replaces that of the deployment file of a release.
+    pub(super) security_parameter: Option<u32>,
+    release: Arc<Release>,
     /// Set if the templates ask for keys.
     pub(super) generated: Option<Arc<Generated>>,
     /// Set if the file has the schema of 9009a13.
@@ -86,6 +89,8 @@ impl LogosApp {
             ibd: Ibd::OfLateNodes,
             existing_deployment: None,
             deployment_overrides: BTreeMap::new(),
+            security_parameter: None,
+            release: Arc::default(),
             generated: None,
             untranslated: None,
         };
@@ -99,12 +104,6 @@ impl LogosApp {
 
     pub(super) fn file_app(&self) -> &FileApp {
         &self.file
-    }
-
-    /// The path of the deployment file; empty if an earlier file names none.
-    fn deployment_path(&self) -> &str {
-        let earlier = self.untranslated.as_ref();
-        earlier.map_or(DEPLOYMENT, |it| it.deployment.as_deref().unwrap_or(""))
     }
 
     /// Sets the start of the chain.
@@ -175,43 +174,6 @@ impl LogosApp {
         self.file.file()
     }
 
-    /// Whether nodes get a deployment file.
-    pub fn has_deployment(&self) -> bool {
-        self.file().has_file(self.deployment_path())
-    }
-
-    /// The deployment file of a cluster on `network`.
-    ///
-    /// # Errors
-    /// There is none, or overrides do not fit.
-    pub fn deployment(&self, network: &str) -> Result<String, LogosError> {
-        let text = match &self.existing_deployment {
-            Some(text) => text.clone(),
-            None => self
-                .file_for(network)
-                .and_then(|file| file.shared_file(self.deployment_path(), network))
-                .map_err(LogosError::Deployment)?,
-        };
-        if self.deployment_overrides.is_empty() {
-            return Ok(text);
-        }
-        Ok(apply_overrides(
-            self.deployment_path(),
-            &text,
-            &self.deployment_overrides,
-        )?)
-    }
-
-    /// The file with the values that were generated for the chain on `network`.
-    fn file_for(&self, network: &str) -> Result<FileApp, DynError> {
-        Ok(match &self.generated {
-            Some(generated) => generated
-                .for_chain(self.file.clone(), network)
-                .map_err(text)?,
-            None => self.file.clone(),
-        })
-    }
-
     /// A chain source for `node`, with its credential.
     ///
     /// # Errors
@@ -248,35 +210,7 @@ impl Application for LogosApp {
         node: &NodePlan,
         peers: &[PeerPlan],
     ) -> Result<Vec<ArtifactFile>, DynError> {
-        let (mut initial, mut ibd) = (Vec::new(), Vec::new());
-        for peer in peers.iter().filter(|peer| peer.name != node.name) {
-            // A borrowed node may have no known p2p endpoint.
-            let Some(address) = peer.address(P2P) else {
-                continue;
-            };
-            let address = self.multiaddress(address);
-            if self.downloads_from(node, &peer.name) {
-                ibd.push(address.clone());
-            }
-            initial.push(address);
-        }
-        initial.extend(self.initial_peers.iter().cloned());
-        if let Some(earlier) = &self.untranslated {
-            let multiaddress = |address: &Address| self.multiaddress(address);
-            let app =
-                earlier.with_values(self.file.clone(), node, [&initial, &ibd], multiaddress)?;
-            return earlier.artifacts(&app, node, peers, &self.deployment_overrides);
-        }
-        let mut app = self.file_for(&node.network)?.with_value("peers", initial);
-        if let Some(generated) = &self.generated {
-            app = generated.for_node(app, &node.name).map_err(text)?;
-            app = app.with_value("ibd_peer_ids", self.ibd_peer_ids(generated, node, peers));
-        }
-        let mut files = app.with_value("ibd_peers", ibd).artifacts(node, peers)?;
-        if let Some(file) = files.iter_mut().find(|file| file.path == DEPLOYMENT) {
-            file.content = self.deployment(&node.network)?.into_bytes();
-        }
-        Ok(files)
+        self.files_of(node, peers)
     }
 
     fn config_artifact(&self) -> Option<&str> {
@@ -329,11 +263,6 @@ impl Application for LogosApp {
             },
         })
     }
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
-fn text(error: trellis_sessions::StepError) -> DynError {
-    error.to_string().into()
 }
 
 fn source(

@@ -25,7 +25,7 @@ const KEYS_FOLLOW: &str = "\n# keys: ";
 pub(super) struct Generated {
     pub(super) keys: ChainKeys,
     /// `None` if the deployment file has its own.
-    genesis: Option<Genesis>,
+    pub(super) genesis: Option<Genesis>,
     /// The Ed25519 keys of the nodes derive from it.
     seed: Bytes32,
 }
@@ -46,10 +46,10 @@ impl Generated {
         genesis_time: SystemTime,
     ) -> StepResult<Self> {
         let existing = options.existing_deployment.as_deref();
-        let makes_genesis = file.uses_value(genesis::OUTPUTS) && existing.is_none();
+        let makes_genesis = genesis::is_generated(file) && existing.is_none();
         if makes_genesis && options.joins_existing {
             return Err(StepError::new(
-                "cannot join an existing network: the application file generates a genesis block; replace its deployment.yaml by that of the network, with { from = \"FILE\" }",
+                "cannot join an existing network: the application file generates a genesis block; give it the file of the network, with \"deployment.yaml\" = { from = \"FILE\" } in [files]",
             ));
         }
         let funds = makes_genesis.then(|| genesis::funds(options)).transpose()?;

@@ -1,16 +1,22 @@
-//! The genesis block of a Logos chain, as values for its template.
+//! The genesis block of a Logos chain, as values for a template or for the deployment file of a release.
 
-use trellis_apps::FileApp;
-use trellis_sessions::{StepError, StepResult, chain::ChainOptions};
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+use trellis_apps::{AppFile, FileApp};
+use trellis_sessions::{
+    StepError, StepResult,
+    chain::{AccountRef, ChainOptions},
+};
 
 use super::{
     keys::Holder,
     mantle::{Note, OUTPUTS_MAX, Op, hash, transaction_hash},
+    release,
 };
-use trellis_sessions::chain::AccountRef;
 
 /// The value by which a template asks for a generated genesis block.
-pub(super) const OUTPUTS: &str = "genesis_outputs";
+const OUTPUTS: &str = "genesis_outputs";
 /// The funds of a node's wallet, in one note.
 pub(crate) const FUNDS_OF_NODE: u64 = 1_000_000;
 /// All stakes are this many times all other funds. Every node has the keys of those, and would lead in the same slots.
@@ -20,6 +26,11 @@ const STAKE_FACTOR: u64 = 10;
 pub(super) struct Genesis {
     pub(super) outputs: Vec<Note>,
     pub(super) unix_seconds: u32,
+}
+
+/// Whether `file` leaves the genesis block to Trellis.
+pub(super) fn is_generated(file: &AppFile) -> bool {
+    file.uses_value(OUTPUTS) || release::has_deployment(file)
 }
 
 /// How many outputs remain for wallets, after the stake and the funds of each node.
@@ -70,32 +81,54 @@ pub(super) fn funds(options: &ChainOptions) -> StepResult<Vec<(Holder, u64)>> {
 impl Genesis {
     /// `file` with the values of the genesis block of the chain `chain_id`.
     pub(super) fn apply(&self, file: FileApp, chain_id: &str) -> StepResult<FileApp> {
-        let (inscription, root) = self.encode(chain_id)?;
         Ok(file
             .with_value(OUTPUTS, &self.outputs)
-            .with_value("genesis_inscription", inscription)
-            .with_value("genesis_body_root", root))
+            .with_value(
+                "genesis_inscription",
+                hex::encode(self.inscription(chain_id)?),
+            )
+            .with_value("genesis_body_root", self.body_root(chain_id)?))
     }
 
-    /// Its inscription and its body root, in hexadecimal digits.
-    fn encode(&self, chain_id: &str) -> StepResult<(String, String)> {
+    /// The overrides that make it the genesis block of a deployment file.
+    ///
+    /// They replace the whole transaction, since its declarations of Blend providers refer to its outputs.
+    pub(super) fn overrides(&self, chain_id: &str) -> StepResult<BTreeMap<String, String>> {
+        let ops: Value = self.ops(chain_id)?.iter().map(Op::to_json).collect();
+        let [short, long] = [64, 128].map(|digits| format!("'{}'", "0".repeat(digits)));
+        let proofs =
+            format!("[!ZkSig {{pi_a: {short}, pi_b: {long}, pi_c: {short}}}, !Ed25519Sig {long}]");
+        let transactions = format!("[{{mantle_tx: {{ops: {ops}}}, ops_proofs: {proofs}}}]");
+        let root = format!("'{}'", self.body_root(chain_id)?);
+        let values = [("header.body_root", root), ("transactions", transactions)];
+        let path = |(key, value)| (format!("cryptarchia.genesis_block.{key}"), value);
+        Ok(values.map(path).into())
+    }
+
+    fn inscription(&self, chain_id: &str) -> StepResult<Vec<u8>> {
         let length = [u8::try_from(chain_id.len())?];
         let time = self.unix_seconds.to_le_bytes();
-        let content = [&length, chain_id.as_bytes(), &time, &[0; 32]].concat();
-        let inscription = hex::encode(&content);
-        let transaction = transaction_hash(&[
+        Ok([&length, chain_id.as_bytes(), &time, &[0; 32]].concat())
+    }
+
+    /// The operations of its only transaction.
+    fn ops(&self, chain_id: &str) -> StepResult<[Op; 2]> {
+        Ok([
             Op::Transfer {
                 inputs: Vec::new(),
                 outputs: self.outputs.clone(),
             },
             Op::Inscription {
                 channel: [0; 32],
-                content,
+                content: self.inscription(chain_id)?,
                 signer: [0; 32],
             },
-        ])?;
-        let root = hash(&[b"BODY_ROOT_V1", &[0], &transaction]);
-        Ok((inscription, hex::encode(root)))
+        ])
+    }
+
+    fn body_root(&self, chain_id: &str) -> StepResult<String> {
+        let transaction = transaction_hash(&self.ops(chain_id)?)?;
+        Ok(hex::encode(hash(&[b"BODY_ROOT_V1", &[0], &transaction])))
     }
 }
 
@@ -111,7 +144,7 @@ mod tests {
             unix_seconds: 1_800_000_000,
         };
         assert_eq!(
-            genesis.encode("test").unwrap().1,
+            genesis.body_root("test").unwrap(),
             "803eba3cefb943b8bd685bbd5254ef8885560604ffa82fcd0bba8e39d9ebf0ab"
         );
     }

@@ -5,11 +5,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    io::{Read as _, Seek as _},
-    process::{Command, Stdio},
     sync::{Mutex, MutexGuard, PoisonError},
-    thread,
-    time::{Duration, Instant},
 };
 
 use ring::{
@@ -21,14 +17,15 @@ use trellis_apps::AppFile;
 use trellis_domain::NodeName;
 use trellis_sessions::{StepError, StepResult, chain::AccountRef};
 
-use super::mantle::{Bytes32, decode, hash};
+use super::{
+    mantle::{Bytes32, decode, hash},
+    program::{self, setting},
+};
 
 /// The value by which a template asks for keys.
 pub(super) const KEYS: &str = "zk_keys";
 /// Keys for wallets that the genesis block does not name. Nodes read their keys when they start.
 const SPARE: usize = 10;
-/// The time limit of the command that makes keys.
-const MADE_WITHIN: Duration = Duration::from_secs(30);
 /// What comes before an Ed25519 key in a libp2p peer id.
 const PEER_ID_PREFIX: [u8; 6] = [0, 0x24, 8, 1, 0x12, 0x20];
 
@@ -139,50 +136,10 @@ fn listed(file: &AppFile) -> StepResult<Vec<KeyPair>> {
     Ok(pairs)
 }
 
-fn setting<T: Default + serde::de::DeserializeOwned>(file: &AppFile, name: &str) -> StepResult<T> {
-    let value = file.value(name).map(serde_json::from_value).transpose();
-    let value = value.map_err(|error| StepError::from(error).within(format!("values.{name}")));
-    Ok(value?.unwrap_or_default())
-}
-
 /// Runs the node program in an empty folder, and finds keys in its output and its files.
 fn make(file: &AppFile, args: &[String]) -> StepResult<Vec<KeyPair>> {
-    let program = file.program.as_ref();
-    let program = program.ok_or_else(|| {
-        StepError::new("the application has no `program`; list keys in values.key_pairs")
-    })?;
-    // The command runs in another folder.
-    let program = match program.components().count() {
-        1 => program.clone(),
-        _ => std::path::absolute(program)?,
-    };
-    let (folder, mut output) = (tempfile::tempdir()?, tempfile::tempfile()?);
-    let mut child = Command::new(&program)
-        .args(args)
-        .envs(file.literal_env())
-        .current_dir(folder.path())
-        .stdin(Stdio::null())
-        .stdout(output.try_clone()?)
-        .stderr(output.try_clone()?)
-        .spawn()
-        .map_err(|error| StepError::from(error).within(program.display().to_string()))?;
-    let begun = Instant::now();
-    while child.try_wait()?.is_none() {
-        if begun.elapsed() > MADE_WITHIN {
-            child.kill()?;
-            child.wait()?;
-            return Err(StepError::new(format!("no end within {MADE_WITHIN:?}")));
-        }
-        thread::sleep(Duration::from_millis(2));
-    }
-    let status = child.wait()?;
-    let mut text = String::new();
-    output.rewind()?;
-    output.take(1 << 20).read_to_string(&mut text)?;
-    if !status.success() {
-        let last = text.trim_end().lines().last().unwrap_or("no output");
-        return Err(StepError::new(format!("{status}: {last}")));
-    }
+    let folder = tempfile::tempdir()?;
+    let mut text = program::run(file, args, folder.path())?;
     for entry in fs::read_dir(folder.path())? {
         text += "\n";
         text += &fs::read_to_string(entry?.path()).unwrap_or_default();

@@ -2,7 +2,11 @@
 //!
 //! A scenario can change the values that the templates of the nodes use. The keys of devchain are known; real nodes get theirs in their configuration, if the templates ask for them.
 
-use std::{sync::Arc, time::SystemTime};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex, PoisonError},
+    time::SystemTime,
+};
 
 use async_trait::async_trait;
 use devchain::{DevchainClient, Genesis};
@@ -18,7 +22,7 @@ use trellis_sessions::{
 };
 
 use super::{
-    LogosApp,
+    LogosApp, check,
     generated::{self, Generated},
     genesis,
     keys::{KEYS, KeySupply},
@@ -35,6 +39,8 @@ pub struct LogosPort {
     is_devchain: bool,
     /// Set if the templates ask for keys.
     keys: Option<KeySupply>,
+    /// The options and overrides that have passed [`Self::check`].
+    accepted: Mutex<BTreeSet<String>>,
 }
 
 impl LogosPort {
@@ -44,6 +50,7 @@ impl LogosPort {
             keys: app.file().uses_value(KEYS).then(KeySupply::default),
             app,
             is_devchain: false,
+            accepted: Mutex::default(),
         }
     }
 
@@ -53,50 +60,16 @@ impl LogosPort {
             app,
             is_devchain: true,
             keys: None,
+            accepted: Mutex::default(),
         }
     }
 
     fn makes_genesis(&self) -> bool {
-        self.keys.is_some() && self.app.file().uses_value(genesis::OUTPUTS)
+        self.keys.is_some() && genesis::is_generated(self.app.file())
     }
 
-    /// The names that the options change, with their values.
-    fn values(&self, options: &ChainOptions) -> StepResult<Vec<(&'static str, String)>> {
-        let mut values = Vec::new();
-        let mut add = |name, value: Option<String>| values.extend(value.map(|value| (name, value)));
-        let k = options.security_parameter;
-        add("security_parameter", k.map(|k| k.to_string()));
-        let period = options.prolonged_bootstrap;
-        let period = period.map(|period| period.as_millis().to_string());
-        add("prolonged_bootstrap_ms", period);
-        let providers = options.blend_providers;
-        let providers = providers.filter(|count| *count > 0 && !self.is_devchain);
-        add("blend_providers", providers.map(|count| count.to_string()));
-        if self.is_devchain {
-            add("leaders", Some(options.nodes.len().max(1).to_string()));
-            add("accounts", Some(serde_json::to_string(&accounts(options))?));
-        } else if !self.makes_genesis() {
-            let is_funded = options.resources.iter().any(|it| it.token_count > 0);
-            if is_funded || options.sponsor.is_some() {
-                return Err(StepError::new(
-                    "cannot fund wallets on these nodes: their application file defines the genesis block; see values.genesis_outputs in the file of `trellis init logos`",
-                ));
-            }
-        }
-        Ok(values)
-    }
-}
-
-/// The scenario sets a value that no template uses.
-fn not_used(name: &str) -> StepError {
-    StepError::new(format!(
-        "cannot configure the nodes: their application file does not use values.{name}"
-    ))
-}
-
-#[async_trait]
-impl ChainApp for LogosPort {
-    fn deploy(&self, options: &ChainOptions) -> StepResult<Arc<dyn ChainDeployment>> {
+    /// The application for a chain with `options`.
+    fn configure(&self, options: &ChainOptions) -> StepResult<LogosApp> {
         let genesis_time = SystemTime::now() + options.begins_in.unwrap_or_default();
         let mut app = self.app.clone().with_genesis_time(genesis_time);
         let names = [
@@ -104,9 +77,12 @@ impl ChainApp for LogosPort {
             "genesis_time_unix_ms",
             "genesis_inscription",
         ];
-        if options.begins_in.is_some() && !names.iter().any(|name| app.file().uses_value(name)) {
+        let has_time = names.iter().any(|name| app.file().uses_value(name))
+            || app.patches_deployment() && self.makes_genesis();
+        if options.begins_in.is_some() && !has_time {
             return Err(not_used("genesis_time"));
         }
+        app.security_parameter = options.security_parameter;
         for (name, value) in self.values(options)? {
             if !app.file().uses_value(name) {
                 return Err(not_used(name));
@@ -125,12 +101,74 @@ impl ChainApp for LogosPort {
             let generated = Generated::new(app.file(), supply, options, genesis_time)?;
             app.generated = Some(Arc::new(generated));
         }
-        let app = app
+        Ok(app
             .with_initial_peers(options.initial_peers.clone())
-            .with_deployment_overrides(options.deployment_overrides.clone());
+            .with_deployment_overrides(options.deployment_overrides.clone()))
+    }
+
+    /// Checks the files of a node of such a chain, with these overrides of its own.
+    fn check(&self, options: &ChainOptions, overrides: &BTreeMap<String, String>) -> StepResult {
+        let key = format!("{options:?} {overrides:?}");
+        let accepted = || self.accepted.lock().unwrap_or_else(PoisonError::into_inner);
+        if accepted().contains(&key) {
+            return Ok(());
+        }
+        // Its sample node may take a spare key, so this application starts no nodes.
+        let app = self.configure(options)?;
         if app.has_deployment() || !options.deployment_overrides.is_empty() {
-            // An override that does not fit is found before any node is started.
             app.deployment("")?;
+        }
+        app.release_config()?;
+        if app.file().value(check::ARGS).is_some() {
+            let node = options.nodes.first().cloned();
+            check::files(&app, node.map_or_else(|| "NODE_1".parse(), Ok)?, overrides)?;
+        }
+        accepted().insert(key);
+        Ok(())
+    }
+
+    /// The names that the options change, with their values.
+    fn values(&self, options: &ChainOptions) -> StepResult<Vec<(&'static str, String)>> {
+        let mut values = Vec::new();
+        let mut add = |name, value: Option<String>| values.extend(value.map(|value| (name, value)));
+        let k = options.security_parameter;
+        let k = k.filter(|_| !self.app.patches_deployment());
+        add("security_parameter", k.map(|k| k.to_string()));
+        let period = options.prolonged_bootstrap;
+        let period = period.map(|period| period.as_millis().to_string());
+        add("prolonged_bootstrap_ms", period);
+        let providers = options.blend_providers;
+        let providers = providers.filter(|count| *count > 0 && !self.is_devchain);
+        add("blend_providers", providers.map(|count| count.to_string()));
+        if self.is_devchain {
+            add("leaders", Some(options.nodes.len().max(1).to_string()));
+            add("accounts", Some(serde_json::to_string(&accounts(options))?));
+        } else if !self.makes_genesis() {
+            let is_funded = options.resources.iter().any(|it| it.token_count > 0);
+            if is_funded || options.sponsor.is_some() {
+                return Err(StepError::new(
+                    "cannot fund wallets on these nodes: their application file defines the genesis block; see values.release_deployment in the file of `trellis init logos`",
+                ));
+            }
+        }
+        Ok(values)
+    }
+}
+
+/// The scenario sets a value that no template uses.
+fn not_used(name: &str) -> StepError {
+    StepError::new(format!(
+        "cannot configure the nodes: their application file does not use values.{name}"
+    ))
+}
+
+#[async_trait]
+impl ChainApp for LogosPort {
+    fn deploy(&self, options: &ChainOptions) -> StepResult<Arc<dyn ChainDeployment>> {
+        let app = self.configure(options)?;
+        // Nodes that already run need no files.
+        if !options.nodes.is_empty() || !options.deployment_overrides.is_empty() {
+            self.check(options, &BTreeMap::new())?;
         }
         let is_devchain = self.is_devchain;
         if is_devchain {
@@ -144,6 +182,15 @@ impl ChainApp for LogosPort {
             is_devchain,
             reported: ReportedWallets::default(),
         }))
+    }
+
+    fn check_override(&self, path: &str, value: &str) -> StepResult {
+        let plain = ChainOptions::default();
+        // Files that are refused without the override are reported with the options of the chain.
+        if self.check(&plain, &BTreeMap::new()).is_err() {
+            return Ok(());
+        }
+        self.check(&plain, &[(path.to_owned(), value.to_owned())].into())
     }
 
     fn lacks(&self, feature: ChainFeature) -> Option<String> {

@@ -13,21 +13,98 @@ const ALICE: &str = "And the genesis block has the following wallet resources:
     And I start nodes with wallet resources:
     | node_name | account_index | wallet_name | connected_to |
     | NODE_1    | 1             | ALICE       |              |";
+const PAYS: &str =
+    "When I send 1 transactions of 70 LGO each from wallet \"ALICE\" to wallet \"NODE_1_WALLET\"
+    Then wallet \"NODE_1_WALLET\" has exactly 1000070 LGO in 30 seconds
+    And wallet \"ALICE\" has exactly 4096 LGO in 30 seconds";
+/// A deployment file with eras. Its genesis block declares a Blend provider, which devchain would refuse.
+const WITH_ERAS: &str = "eras:
+  0: !include era/0.yaml
+genesis_block:
+  header:
+    body_root: '00'
+  transactions:
+  - mantle_tx:
+      ops:
+      - opcode: 32
+";
+const ERA: &str = "!V1
+cryptarchia:
+  security_param: 1000
+  slot_activation_coeff: { numerator: 1, denominator: 10 }
+time:
+  slot_duration: 10ms
+";
 
-/// The file of `trellis init logos` as `apps/mine.toml`, run by devchain, with `keys` instead of the command that makes them.
-fn with_keys(keys: &str) -> TrellisCommand {
-    let trellis = trellis();
-    trellis.ok(&["init", "logos"]);
-    let file = fs::read_to_string(trellis.path("apps/logos.toml")).unwrap();
+/// Writes the application `file` as `apps/mine.toml`, run by devchain.
+fn write_for_devchain(trellis: &TrellisCommand, file: &str) {
     let program = env!("CARGO_BIN_EXE_trellis");
     let program = format!("{program:?}\nenv = {{ TRELLIS_RUN_AS = 'devchain' }}");
     let file = file
         .replace("\"logos-blockchain-node\"", &program)
-        .replace("\"3000/udp\"", "3000")
-        .replace("\"1.000000000\"", "'0.01'")
-        .replace("key_args = [\"init-config\", \"-o\", \"node.yaml\"]", keys);
+        .replace("\"3000/udp\"", "3000");
     trellis.write("apps/mine.toml", &file);
+}
+
+/// A project whose application `mine` is the file of `trellis init logos` with `new` in place of `old`, for a release with eras.
+fn initialised(old: &str, new: &str) -> TrellisCommand {
+    let trellis = trellis();
+    trellis.ok(&["init", "logos"]);
+    let file = fs::read_to_string(trellis.path("apps/logos.toml")).unwrap();
+    assert!(file.contains(old), "{old}");
+    write_for_devchain(&trellis, &file.replace(old, new));
+    trellis.write("apps/logos-deployment.yaml", WITH_ERAS);
+    trellis.write("apps/era/0.yaml", ERA);
     trellis
+}
+
+#[test]
+fn steps_change_the_parameters_of_the_first_era_and_any_path_of_init_config() {
+    let trellis = initialised("", "");
+    trellis.write("apps/era/0.yaml", &ERA.replace("10ms", "600s"));
+    let steps = "Given the application is \"mine\"
+        And the cluster uses cryptarchia security parameter 2
+        And I have deployment config override \"time.slot_duration\" as \"seconds(0.01)\"
+        And I have user config override \"cryptarchia.service.bootstrap.force_bootstrap\" as \"true\"
+        And a cluster of 1 node
+        Then all nodes share the same LIB at or above height 2 in 30 seconds";
+    assert_steps(&trellis, steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn files_that_the_node_would_refuse_fail_the_check() {
+    let refused = |trellis: &TrellisCommand, step: &str, why: &str| {
+        let steps = format!("Given the application is \"mine\"\n{step}\nAnd a cluster of 1 node");
+        assert_steps(trellis, &steps, 2, &[why, "nothing was started"]);
+    };
+    let misspelt = initialised("base_folder:", "base_foldr:");
+    refused(&misspelt, "", "unknown key state.base_foldr");
+    let silent = initialised("node_config_args = [", "node_config_args = ['--help']\n# [");
+    refused(&silent, "", "did not write node.yaml");
+
+    let trellis = initialised("", "");
+    for step in [
+        "And I have user config override \"cryptarchia.service.bootstrap.force_bootstrap\" as \"soon\"",
+        "And I have deployment config override \"time.slot_duration\" as \"soon\"",
+    ] {
+        refused(&trellis, step, "the node refuses its files");
+    }
+    let deployment = "apps/logos-deployment.yaml";
+    trellis.write(deployment, &WITH_ERAS.replace("body_root", "block_root"));
+    refused(&trellis, "", "Logos 0.3.0 or later");
+    trellis.write(deployment, "eras: !include logos-deployment.yaml");
+    refused(&trellis, "", "more than 8 levels");
+    fs::remove_file(trellis.path(deployment)).unwrap();
+    refused(&trellis, "", "set values.release_deployment");
+}
+
+#[test]
+fn the_file_of_the_first_release_still_runs() {
+    let trellis = trellis();
+    let file = include_str!("../../../../tests/released/ba129d29/logos.toml");
+    write_for_devchain(&trellis, &file.replace("\"1.000000000\"", "'0.01'"));
+    let steps = format!("Given the application is \"mine\"\n{ALICE}\n{PAYS}");
+    assert_steps(&trellis, &steps, 0, &["1 passed"]);
 }
 
 #[test]
@@ -55,7 +132,7 @@ fn steps_that_can_only_fail_are_refused_by_the_check() {
         ),
         (
             "And we join an external network",
-            "replace its deployment.yaml",
+            "give it the file of the network",
         ),
         (
             "And a cluster of 1 node\nWhen I mine 1 blocks on NODE_1",
@@ -91,12 +168,7 @@ fn steps_that_can_only_fail_are_refused_by_the_check() {
 
 #[test]
 fn keys_come_from_the_file_or_from_a_command_that_must_make_some() {
-    let steps = format!(
-        "Given the application is \"mine\"\n{ALICE}
-        When I send 1 transactions of 70 LGO each from wallet \"ALICE\" to wallet \"NODE_1_WALLET\"
-        Then wallet \"NODE_1_WALLET\" has exactly 1000070 LGO in 30 seconds
-        And wallet \"ALICE\" has exactly 4096 LGO in 30 seconds"
-    );
+    let steps = format!("Given the application is \"mine\"\n{ALICE}\n{PAYS}");
     let listed = |numbers: &[u8]| {
         let pairs = numbers.iter();
         let pairs = pairs.map(|n| format!("{{ public = '{n:064}', secret = '{n:064}' }}"));
@@ -117,7 +189,8 @@ fn keys_come_from_the_file_or_from_a_command_that_must_make_some() {
             "cannot make keys with",
         ),
     ] {
-        assert_steps(&with_keys(&keys), &steps, code, &[expected]);
+        let trellis = initialised("key_args = [\"init-config\", \"-o\", \"node.yaml\"]", &keys);
+        assert_steps(&trellis, &steps, code, &[expected]);
     }
 }
 

@@ -59,6 +59,24 @@ impl LogosApp {
         }
     }
 
+    /// The addresses of all peers of `node`, and of those from which it downloads the chain.
+    pub(super) fn peer_addresses(&self, node: &NodePlan, peers: &[PeerPlan]) -> [Vec<String>; 2] {
+        let (mut initial, mut ibd) = (Vec::new(), Vec::new());
+        for peer in peers.iter().filter(|peer| peer.name != node.name) {
+            // A borrowed node may have no known p2p endpoint.
+            let Some(address) = peer.address(P2P) else {
+                continue;
+            };
+            let address = self.multiaddress(address);
+            if self.downloads_from(node, &peer.name) {
+                ibd.push(address.clone());
+            }
+            initial.push(address);
+        }
+        initial.extend(self.initial_peers.iter().cloned());
+        [initial, ibd]
+    }
+
     /// The ids of the peers from which `node` downloads the chain.
     pub(super) fn ibd_peer_ids(
         &self,
@@ -84,7 +102,7 @@ impl LogosApp {
     }
 
     /// Whether `node` downloads the chain from `peer` before it goes online.
-    pub(super) fn downloads_from(&self, node: &NodePlan, peer: &NodeName) -> bool {
+    fn downloads_from(&self, node: &NodePlan, peer: &NodeName) -> bool {
         match &self.ibd {
             Ibd::Off => false,
             Ibd::OfLateNodes => !node.founding,
