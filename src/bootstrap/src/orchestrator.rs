@@ -221,7 +221,7 @@ impl Attempt<'_> {
             let network = foreign.find_map(Clone::clone);
             let network_shown = network.as_deref().unwrap_or("unknown");
             self.request.progress.note(&format!(
-                "managed nodes join the network of the borrowed ones, which is {network_shown}"
+                "managed nodes join the network of the borrowed ones: {network_shown}"
             ));
             fleet.join_network(network, index_offset(&own));
         }

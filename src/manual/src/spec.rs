@@ -38,6 +38,7 @@ pub struct UpSpec {
     kinds: Option<KindCounts>,
     attach: Option<ClusterSettings>,
     external: BTreeMap<NodeName, NodeSettings>,
+    initial_peers: Vec<String>,
     readiness: Option<Readiness>,
     #[serde(deserialize_with = "deserialize_duration")]
     ready_within: Option<Duration>,
@@ -205,6 +206,12 @@ impl UpSpec {
     /// Whether it attaches to a running cluster.
     pub fn attaches(&self) -> bool {
         self.attach.is_some()
+    }
+
+    /// The addresses of peers outside the cluster, in the form of the application, or as `env(NAME)`.
+    #[doc(hidden)]
+    pub fn initial_peers(&self) -> &[String] {
+        &self.initial_peers
     }
 
     /// Reads the file.

@@ -1,5 +1,7 @@
 //! `trellis up`: brings a cluster up from a file, and keeps it.
 
+mod chain;
+
 use std::{fs, num::NonZeroUsize, path::PathBuf, sync::Arc};
 
 use clap::Args;
@@ -92,11 +94,23 @@ pub(super) fn prepare(
     if !scenario.sources.managed().is_empty() {
         super::require_programs(&app, kinds.values(), &*deployer)?;
     }
-    let (application, mut options) =
-        deploy(app.clone(), &scenario, settings.clone(), observes_borrowed)
-            .map_err(|error| Failure::usage(error.to_string()))?;
+    let console = Arc::new(Console::new(arguments.quiet));
+    let chain = chain::options(&app, &spec, &scenario, &*console)?;
+    let peers = chain.initial_peers.clone();
+    let (application, mut options) = deploy(
+        app.clone(),
+        &scenario,
+        chain,
+        settings.clone(),
+        observes_borrowed,
+    )
+    .map_err(|error| Failure::usage(error.to_string()))?;
     options.kinds = kinds;
     options.faults.network = arguments.network_faults;
+    options
+        .faults
+        .set_outside_peers(&peers)
+        .map_err(Failure::usage)?;
     let name = arguments.name.clone().map_or_else(|| spec.name(), Ok)?;
     let folder = settings.state_folder();
     let mut attach = crate::backends::attach_providers(&settings);
@@ -106,7 +120,6 @@ pub(super) fn prepare(
     ));
     trellis.legacy.add_providers(&mut attach);
     let options = trellis.legacy.recording(app.name(), options);
-    let console = Arc::new(Console::new(arguments.quiet));
     let request = UpRequest {
         name,
         spec_file: spec.file.display().to_string(),
@@ -178,13 +191,10 @@ fn load(
 fn deploy(
     app: ScenarioApp,
     spec: &ScenarioSpec,
+    chain: ChainOptions,
     settings: RunSettings,
     observes_borrowed: bool,
 ) -> StepResult<(Arc<dyn Application>, UpOptions)> {
-    let mut chain = ChainOptions::default();
-    chain
-        .nodes
-        .extend(spec.sources.managed().iter().map(|node| node.name.clone()));
     let deployment = app
         .chain
         .as_ref()
