@@ -54,10 +54,11 @@ async fn mine_on(
     let source = chain.source(&miner)?;
     let mined = async {
         let wanted = source.head().await?.height.saturating_add(blocks.into());
-        chain.deployment().mine(&miner, blocks, &owner).await?;
-        StepResult::Ok((wanted, source.head().await?.height >= wanted))
+        let mined = chain.deployment().mine_with_answer(&miner, blocks, &owner);
+        let answer = mined.await?;
+        StepResult::Ok((wanted, answer, source.head().await?.height >= wanted))
     };
-    let (wanted, is_there) = world.interruptible(mined).await??;
+    let (wanted, answer, is_there) = world.interruptible(mined).await??;
     if is_there {
         // The next step may replace these blocks, which shows only if they were observed. A failed poll does not undo them.
         return world.interruptible(chain.now()).await.map(drop);
@@ -65,7 +66,9 @@ async fn mine_on(
     let goal = format!("{name} to have the mined blocks, up to height {wanted}");
     let has_them =
         |view: &ChainView| view.node(name.as_str()).and_then(NodeView::height) >= Some(wanted);
-    chain
-        .wait_for(Needs::node(&name), &goal, SHOWN_WITHIN, has_them)
-        .await
+    let shown = chain.wait_for(Needs::node(&name), &goal, SHOWN_WITHIN, has_them);
+    shown.await.map_err(|error| match answer {
+        Some(answer) => error.within(format!("{name} answered `mine` with {answer}")),
+        None => error,
+    })
 }
