@@ -31,6 +31,7 @@ use records::ChainRecords;
 
 pub(crate) use declared::Declared;
 pub(crate) use genesis::plan as plan_genesis;
+pub(crate) use public::rough::read as read_roughness;
 pub(crate) use starting::await_online;
 
 pub(crate) const SUBJECT: Subject = Subject {
@@ -81,10 +82,10 @@ impl Port for ChainPort {
             let peers = peers.into_iter().flat_map(|peers| &peers.nodes);
             let known: Vec<ExternalNode> = peers.chain(&world.draft.external).cloned().collect();
             if restored.is_none() || !known.is_empty() {
-                let existing = self.0.existing_deployment(&known);
-                let existing = world.interruptible(existing).await??;
-                has_own_chain = existing.is_none();
-                world.draft.chain.existing_deployment = existing;
+                let mut joined = world.draft.chain.clone();
+                world.interruptible(joined.join(&*self.0, &known)).await??;
+                has_own_chain = joined.existing_deployment.is_none();
+                world.draft.chain = joined;
             }
         }
         let mut options = world.draft.chain.clone();

@@ -205,6 +205,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
         "trellis-steps",
         &[
             "readable",
+            "rough-proxy",
             "trellis-apps",
             "trellis-bootstrap",
             "trellis-chain",
@@ -294,6 +295,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "devchain",
             "node-http",
             "openraft-kv",
+            "rough-proxy",
             "trellis",
             "trellis-bootstrap",
             "trellis-cucumber",

@@ -61,3 +61,13 @@ Feature: Claims about starting and syncing a chain node fail when they are false
       And I wait for all nodes to be synced to the chain in 30 seconds
       When NODE_1 hangs
       Then I wait for all nodes to be synced to the chain in 1 seconds
+
+    # fails with: 503
+    @silent
+    Scenario: The peers of a node that was synced are down
+      Given a cluster of 1 node
+      And I wait for all nodes to be synced to the chain in 30 seconds
+      When the public peers are rough:
+        | peer | habit  | value  |
+        | all  | outage | always |
+      Then I wait for all nodes to be synced to the chain in 2 seconds

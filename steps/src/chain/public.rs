@@ -1,5 +1,7 @@
 //! Public chains: phrases that compare the nodes of the cluster with those of a public chain.
 
+pub(crate) mod rough;
+
 use std::{sync::Arc, time::Duration};
 
 use cucumber::{gherkin::Step, given, then};
@@ -14,6 +16,7 @@ use crate::{
     Count, Extension, Needs, StepError, StepResult, TrellisWorld, Verdict, Within, effects,
     table::rows_of,
 };
+use rough::RoughPeers;
 
 const PEERS: [&str; 3] = ["public_cryptarchia_endpoint", "username", "password"];
 const TWO_CHAINS: &str = "the scenario already has a public chain; use either one local public chain or a list of public peers";
@@ -38,6 +41,7 @@ effects! {
 pub(crate) struct PublicPeers {
     pub(super) nodes: Vec<ExternalNode>,
     stall_after: Option<Duration>,
+    rough: Option<RoughPeers>,
 }
 
 impl Extension for PublicPeers {}
@@ -72,15 +76,13 @@ async fn local_public_chain(world: &mut TrellisWorld, count: Count, blocks: u32)
     // The genesis also funds the nodes of the scenario.
     public.plan.nodes.clone_from(&world.plan.nodes);
     let public = world.public_chain.insert(Box::new(public));
-    let names = (1..=*count).map(|number| format!("PUBLIC_{number}").parse());
-    public
-        .boot(names.collect::<Result<Vec<NodeName>, _>>()?)
-        .await?;
+    let names: Vec<NodeName> = (1..=*count).map(peer_name).collect();
+    public.boot(names).await?;
     let (cluster, deployment) = (
         public.cluster()?.clone(),
         Arc::clone(public.chain()?.deployment()),
     );
-    let first = "PUBLIC_1".parse()?;
+    let first = peer_name(1);
     if deployment.mines_on_request() || !deployment.makes_blocks(&cluster.node(&first)?).await? {
         public
             .run(&format!("When I mine {blocks} blocks on {first}"))
@@ -103,10 +105,29 @@ async fn local_public_chain(world: &mut TrellisWorld, count: Count, blocks: u32)
     Ok(())
 }
 
+/// Makes the nodes of the local public chain answer the sync check like real public peers. The table has the columns `peer` (`all`, or a name such as `PUBLIC_1`), `habit` and `value`. The habits are `delay`, `requests a second`, `retry after`, `outage`, `kept blocks`, `forbidden`, `disabled`, `final block` and `user agent`. A later table replaces an earlier one. Blocks still reach the nodes of the scenario directly.
+#[given(expr = "the public peers are rough:")]
+async fn rough_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
+    let public = world.public_chain.as_ref().map(|public| public.cluster());
+    let public = public.transpose()?.map(|it| it.inventory().snapshot());
+    let rough = RoughPeers::start(step, public.as_deref()).await?;
+    world.extension_mut::<PublicPeers>().rough = Some(rough);
+    Ok(())
+}
+
 /// Sets the time without a new block after which a majority of the public peers counts as stalled, if the nodes are not synced and get no block either. The default is one minute.
 #[given(expr = "public peers stall without a new block for {duration}")]
 fn peers_stall(world: &mut TrellisWorld, after: Within) {
     world.extension_mut::<PublicPeers>().stall_after = Some(*after);
+}
+
+fn peer_name(number: usize) -> NodeName {
+    let name = format!("PUBLIC_{number}").parse();
+    name.expect("it is a node name")
+}
+
+fn rough_of(world: &TrellisWorld) -> Option<&RoughPeers> {
+    world.extension::<PublicPeers>()?.rough.as_ref()
 }
 
 fn public_peer(
@@ -126,7 +147,7 @@ fn public_peer(
     let http = "http".parse().expect("http is an endpoint name");
     let endpoint = Endpoint::new(http, settings.cell(url)?.text())?;
     Ok(ExternalNode {
-        name: format!("PUBLIC_{number}").parse()?,
+        name: peer_name(number),
         endpoints: [endpoint].into(),
         credential,
         listed_in: world.title.clone(),
@@ -180,7 +201,11 @@ async fn synced_in(world: &mut TrellisWorld, within: Within) -> Verdict {
 fn public_sources(world: &TrellisWorld) -> StepResult<Vec<Arc<dyn ChainSource>>> {
     if let Some(public) = &world.public_chain {
         let (chain, nodes) = (public.chain()?, public.cluster()?.inventory().snapshot());
-        return nodes.nodes().map(|node| chain.source(node)).collect();
+        // Not the clients of the observer, which know the real addresses.
+        let nodes = rough_of(world)
+            .map_or(&*nodes, |rough| &rough.nodes)
+            .nodes();
+        return nodes.map(|node| chain.deployment().source(node)).collect();
     }
     let listed = world
         .extension::<PublicPeers>()
@@ -223,6 +248,9 @@ async fn await_synced(world: &TrellisWorld, within: Duration) -> Verdict {
     let report = world
         .watched(Needs::AnyNode, goal, within, seen, check)
         .await?;
+    if let Some(rough) = rough_of(world) {
+        world.report(&rough.requests());
+    }
     let verdict = &report.progress.verdict;
     if verdict.is_synced() {
         return world.passed(chain.cluster().with_left_out(evidence(&report.progress)?));

@@ -72,6 +72,11 @@ impl Planner<'_> {
         if expression.contains("with prefix") {
             self.recall_prefix(&step.values[0], step);
         }
+        if expression.starts_with("the public peers are rough")
+            && let Err(message) = chain::read_roughness(step, self.chain.public_nodes)
+        {
+            self.problem(step, message, None);
+        }
         let planned = &mut self.chain;
         if expression.starts_with("a local public chain") {
             // The phrase itself refuses a larger number.
