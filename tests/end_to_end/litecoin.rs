@@ -152,7 +152,7 @@ async fn a_stale_branch_is_left_and_its_blocks_can_still_be_read() {
 }
 
 /// Asks in turn: Debian's start script creates `~/.litecoin`, and fails if another one does so at the same time.
-fn has_litecoind() -> bool {
+pub(crate) fn has_litecoind() -> bool {
     static TURN: std::sync::Mutex<()> = std::sync::Mutex::new(());
     let _turn = TURN.lock();
     machine::has(&["litecoind", "-version"], "apt-get install litecoind")

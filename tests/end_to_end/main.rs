@@ -13,6 +13,8 @@ mod kubernetes;
 mod litecoin;
 #[cfg(feature = "command")]
 mod manual;
+#[cfg(feature = "command")]
+mod rough_peers;
 mod runtime;
 #[cfg(feature = "command")]
 mod scenario;
