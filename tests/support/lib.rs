@@ -5,6 +5,7 @@ mod chain_faucet;
 mod copy_program;
 mod falsify;
 mod legacy;
+pub mod long_chain;
 pub mod machine;
 pub mod port_conflict;
 pub mod prometheus;

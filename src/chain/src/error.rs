@@ -128,6 +128,9 @@ impl SourceErrorKind {
             Self::Unauthorised { .. } => "check user and password",
             Self::Body(_) => "connect directly if the node is behind a gateway",
             Self::UnexpectedAnswer { .. } => "check the port and the version of the node",
+            Self::Node {
+                code: 502..=504, ..
+            } => "the node behind its gateway may be down or busy",
             Self::Node { .. } => "see the log of the node",
             Self::RateLimited { .. } => "use another peer, or a key that allows more",
             Self::Redirected { .. } => "use that address",

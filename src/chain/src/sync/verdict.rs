@@ -214,6 +214,9 @@ impl fmt::Display for SyncProgress {
         write!(f, "{:.0?}: ", self.elapsed)?;
         match (&self.verdict.verdict, self.verdict.target) {
             (Verdict::NoTarget(why), _) => write!(f, "no target: {why}")?,
+            (Verdict::OtherNetwork { node, .. }, _) => {
+                return write!(f, "{node} is on another network");
+            }
             (_, Some(target)) => write!(f, "target {target}")?,
             (_, None) => f.write_str("no target")?,
         }

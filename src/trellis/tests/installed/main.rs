@@ -13,6 +13,7 @@ mod keys;
 mod kinds;
 mod litecoin;
 mod logos;
+mod long_chains;
 mod node;
 mod output;
 mod page;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
-use trellis_chain::{ChainSource, SourceErrorKind};
+use trellis_chain::{ChainSource, SourceErrorKind, optional};
 
 type Source = Arc<dyn ChainSource>;
 
@@ -27,14 +27,20 @@ pub(super) async fn mismatch(
     let peers = chosen.len() - locals;
     let advice = |index: usize| async move {
         let node = &chosen[index];
-        let error = node.head().await.err()?;
+        let error = node.tip_position().await.err()?;
+        // A busy gateway says nothing about the interface.
+        optional::<()>(Err(error.clone())).ok()?;
         let lacks_call = matches!(error.kind, SourceErrorKind::Unsupported);
         let needs_password = matches!(error.kind, SourceErrorKind::Unauthorised { .. });
         if needs_password || !(lacks_call || error.is_answer()) {
             return None;
         }
         for (option, sources) in &**others {
-            let needs = match sources[index].head().await.map_err(|error| error.kind) {
+            let needs = match sources[index]
+                .tip_position()
+                .await
+                .map_err(|error| error.kind)
+            {
                 Ok(_) => "",
                 // Bitcoin nodes ask for a password before they read a call.
                 Err(SourceErrorKind::Unauthorised { status: 401 })
@@ -45,7 +51,7 @@ pub(super) async fn mismatch(
                 Err(_) => continue,
             };
             // It may have been starting.
-            node.head().await.err()?;
+            node.tip_position().await.err()?;
             let (name, call, kind) = (node.name(), &error.call, &error.kind);
             return Some(format!(
                 "{name} has another interface ({call}: {kind}); use {option}{needs}"

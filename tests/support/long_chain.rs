@@ -1,0 +1,169 @@
+//! A node with a chain of millions of computed blocks, behind the rough proxy. No real node can mine that in a test.
+//!
+//! It has the interfaces of Logos and of Ethereum.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, LazyLock},
+    time::{Duration, Instant},
+};
+
+use axum::{
+    Json, Router,
+    extract::{Path, Query, State},
+    http::StatusCode,
+    routing::{get, post},
+};
+use rough_proxy::RoughProxy;
+pub use rough_proxy::Roughness;
+use serde_json::{Value, json};
+use tokio::{net::TcpListener, runtime::Runtime};
+
+/// The number of slots from one block to the next.
+const GAP: u64 = 30;
+/// Blocks this far below the tip are final.
+const FINAL_DEPTH: u64 = 120;
+
+static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("a runtime starts"));
+
+/// A chain. Copies grow together.
+#[derive(Clone, Copy)]
+pub struct LongChain {
+    /// Its height when it was made.
+    pub height: u64,
+    /// The last height that it shares with other chains of its network.
+    pub fork: u64,
+    /// Its chain id, which also changes all its blocks.
+    pub network: u8,
+    /// The time from one block to the next.
+    pub block_time: Duration,
+    /// When it was made.
+    pub began: Instant,
+}
+
+/// A served chain.
+pub struct LongChainNode(RoughProxy);
+
+impl LongChainNode {
+    /// Its address.
+    pub fn url(&self) -> String {
+        self.0.url()
+    }
+
+    /// The number of requests that it got.
+    pub fn requests(&self) -> u64 {
+        self.0.requests().try_into().expect("a count fits")
+    }
+}
+
+type Chain = State<Arc<LongChain>>;
+type Parameters<T> = Query<HashMap<String, T>>;
+
+impl LongChain {
+    /// A chain that does not grow during a test.
+    pub fn of_height(height: u64) -> Self {
+        Self {
+            height,
+            fork: u64::MAX,
+            network: 1,
+            block_time: Duration::from_hours(1),
+            began: Instant::now(),
+        }
+    }
+
+    /// Serves it on the loopback until the process ends.
+    pub fn serve(self, roughness: Roughness) -> LongChainNode {
+        RUNTIME.block_on(async {
+            let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+            let url = format!("http://{}", listener.local_addr().expect("it listens"));
+            let peer = json!({"peer_id": url, "n_peers": 3});
+            let chain_id = json!({"chain_id": self.network.to_string()});
+            let router = Router::new()
+                .route("/", post(ethereum))
+                .route("/chain/id", get(async move || Json(chain_id)))
+                .route("/network/info", get(async move || Json(peer)))
+                .route("/cryptarchia/info", get(info))
+                .route("/cryptarchia/headers", get(headers))
+                .route("/cryptarchia/blocks", get(final_blocks))
+                .route("/cryptarchia/blocks/{id}", get(block))
+                .with_state(Arc::new(self));
+            tokio::spawn(async { axum::serve(listener, router).await });
+            let proxy = RoughProxy::start([url], roughness).await;
+            LongChainNode(proxy.expect("the proxy starts"))
+        })
+    }
+
+    fn tip(&self) -> u64 {
+        let blocks = self.began.elapsed().as_millis() / self.block_time.as_millis();
+        self.height + u64::try_from(blocks).expect("a test is short")
+    }
+
+    fn lib(&self) -> u64 {
+        self.tip().saturating_sub(FINAL_DEPTH)
+    }
+
+    fn id(&self, height: u64) -> String {
+        let branch = u8::from(height > self.fork);
+        format!("{:02x}{branch:02x}{height:060x}", self.network)
+    }
+
+    fn height_of(&self, id: &str) -> Option<u64> {
+        let id = id.trim_start_matches("0x");
+        let height = u64::from_str_radix(id.get(4..)?, 16).ok()?;
+        (height <= self.tip() && self.id(height) == id).then_some(height)
+    }
+
+    fn logos_block(&self, height: u64) -> Value {
+        let (id, parent) = (self.id(height), self.id(height - 1));
+        json!({"header": {"id": id, "parent_block": parent, "slot": height * GAP}, "transactions": []})
+    }
+}
+
+async fn info(chain: Chain) -> Json<Value> {
+    let (tip, lib) = (chain.tip(), chain.lib());
+    Json(
+        json!({"phase": "Following", "cryptarchia_info": {"state": "Online", "height": tip,
+        "tip": chain.id(tip), "slot": tip * GAP, "lib": chain.id(lib), "lib_slot": lib * GAP}}),
+    )
+}
+
+/// Only blocks down to the last final one are listed.
+async fn headers(chain: Chain, query: Parameters<String>) -> Json<Vec<String>> {
+    let from = chain.height_of(&query["from"]).unwrap_or(0);
+    Json((chain.lib()..=from).rev().map(|it| chain.id(it)).collect())
+}
+
+async fn final_blocks(chain: Chain, slots: Parameters<u64>) -> Json<Vec<Value>> {
+    let first = slots["slot_from"].div_ceil(GAP).max(1);
+    let last = chain.lib().min(slots["slot_to"] / GAP);
+    Json((first..=last).map(|it| chain.logos_block(it)).collect())
+}
+
+async fn block(chain: Chain, id: Path<String>) -> Result<Json<Value>, (StatusCode, &'static str)> {
+    let height = chain.height_of(&id).filter(|height| *height > 0);
+    let block = height.map(|height| Json(chain.logos_block(height)));
+    block.ok_or((StatusCode::NOT_FOUND, "unknown block"))
+}
+
+async fn ethereum(chain: Chain, call: Json<Value>) -> Json<Value> {
+    let block = |height: Option<u64>| {
+        json!(height.filter(|it| *it <= chain.tip()).map(|height| {
+            let parent = height
+                .checked_sub(1)
+                .map_or("0".repeat(64), |it| chain.id(it));
+            json!({"number": format!("{height:#x}"), "hash": format!("0x{}", chain.id(height)),
+                "parentHash": format!("0x{parent}")})
+        }))
+    };
+    let about = call["params"][0].as_str().unwrap_or_default();
+    let result = match (call["method"].as_str().unwrap_or_default(), about) {
+        ("eth_chainId", _) => json!(format!("{:#x}", chain.network)),
+        ("eth_blockNumber", _) => json!(format!("{:#x}", chain.tip())),
+        ("eth_syncing", _) => json!(false),
+        ("eth_getBlockByHash", id) => block(chain.height_of(id)),
+        (_, "latest") => block(Some(chain.tip())),
+        (_, "finalized") => block(Some(chain.lib())),
+        (_, number) => block(u64::from_str_radix(number.trim_start_matches("0x"), 16).ok()),
+    };
+    Json(json!({"jsonrpc": "2.0", "id": call["id"], "result": result}))
+}
