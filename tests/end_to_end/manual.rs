@@ -94,6 +94,7 @@ fn commands_succeed_with_a_closed_output() {
 fn the_example_in_the_documentation_works() {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/src/how-to/manual-cluster.md");
     let page = fs::read_to_string(page).expect("the page exists");
+    let (_, page) = page.split_once("## The file").expect("it has the section");
     let (_, file) = page.split_once("```toml\n").expect("the page shows a file");
     let (file, _) = file.split_once("```").expect("the file ends");
     let trellis = trellis();
