@@ -33,7 +33,7 @@ use trellis_domain::{
 use self::peers::Ibd;
 use super::{
     generated::Generated,
-    release::{CONFIG, DEPLOYMENT, Release},
+    release::{self, CONFIG, DEPLOYMENT, Release},
 };
 use crate::legacy::logos_file::Untranslated;
 
@@ -67,8 +67,8 @@ pub struct LogosApp {
     ibd: Ibd,
     existing_deployment: Option<String>,
     deployment_overrides: BTreeMap<String, String>,
-    /// k, if it replaces that of the deployment file of a release.
-    pub(super) security_parameter: Option<u32>,
+    /// What values replace in the deployment file of a release, by path.
+    release_values: BTreeMap<String, String>,
     release: Arc<Release>,
     /// Set if the templates ask for keys.
     pub(super) generated: Option<Arc<Generated>>,
@@ -89,7 +89,7 @@ impl LogosApp {
             ibd: Ibd::OfLateNodes,
             existing_deployment: None,
             deployment_overrides: BTreeMap::new(),
-            security_parameter: None,
+            release_values: BTreeMap::new(),
             release: Arc::default(),
             generated: None,
             untranslated: None,
@@ -121,7 +121,9 @@ impl LogosApp {
     /// Replaces `values.NAME` of the file by a text.
     #[must_use]
     pub fn with_value(mut self, name: &str, value: impl ToString) -> Self {
-        self.file = self.file.with_value(name, value.to_string());
+        let value = value.to_string();
+        self.release_values.extend(release::change_by(name, &value));
+        self.file = self.file.with_value(name, value);
         self
     }
 

@@ -26,6 +26,7 @@ use super::{
     generated::{self, Generated},
     genesis,
     keys::{KEYS, KeySupply},
+    release,
     wallets::{LogosWallets, has_no_notes},
 };
 use crate::devchain::{
@@ -82,9 +83,9 @@ impl LogosPort {
         if options.begins_in.is_some() && !has_time {
             return Err(not_used("genesis_time"));
         }
-        app.security_parameter = options.security_parameter;
         for (name, value) in self.values(options)? {
-            if !app.file().uses_value(name) {
+            let is_patched = app.patches_deployment() && release::change_by(name, &value).is_some();
+            if !is_patched && !app.file().uses_value(name) {
                 return Err(not_used(name));
             }
             app = app.with_value(name, value);
@@ -132,7 +133,6 @@ impl LogosPort {
         let mut values = Vec::new();
         let mut add = |name, value: Option<String>| values.extend(value.map(|value| (name, value)));
         let k = options.security_parameter;
-        let k = k.filter(|_| !self.app.patches_deployment());
         add("security_parameter", k.map(|k| k.to_string()));
         let period = options.prolonged_bootstrap;
         let period = period.map(|period| period.as_millis().to_string());

@@ -31,6 +31,16 @@ pub(super) fn has_deployment(file: &AppFile) -> bool {
     file.value(DEPLOYMENT_SOURCE).is_some() && !file.has_file(DEPLOYMENT)
 }
 
+/// The override of the deployment file that the value `name` stands for, if it is one of the chain's.
+pub(super) fn change_by(name: &str, value: &str) -> Option<(String, String)> {
+    let (path, value) = match name {
+        "security_parameter" => ("cryptarchia.security_param", value.to_owned()),
+        "slot_duration" => ("time.slot_duration", format!("{value:?}")),
+        _ => return None,
+    };
+    Some((path.to_owned(), value))
+}
+
 impl Release {
     /// The configuration that the program writes; `None` if the template of `file` is the whole configuration.
     pub(super) fn config(&self, file: &AppFile) -> StepResult<Option<&str>> {

@@ -75,12 +75,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         print_progress(format_args!("wrote {path}"));
     }
     editor::write_files()?;
-    if known.is_none_or(|known| !known.is_complete) {
-        print_progress(format_args!(
+    match known {
+        Some(known) if known.is_complete => print_progress("\nNext, run:"),
+        Some(_) => print_progress(format_args!(
+            "\nNext, add the files that the comments in apps/{name}.toml ask for, and run:"
+        )),
+        None => print_progress(format_args!(
             "\nNext, edit apps/{name}.toml to pass the listen address to {program}, and run:"
-        ));
-    } else {
-        print_progress("\nNext, run:");
+        )),
     }
     print_progress("  trellis test");
     Ok(())

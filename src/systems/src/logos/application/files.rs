@@ -93,9 +93,7 @@ impl LogosApp {
         let genesis = self.generated.as_ref().and_then(|it| it.genesis.as_ref());
         let genesis = genesis.map(|it| it.overrides(network)).transpose()?;
         let mut overrides = genesis.unwrap_or_default();
-        if let Some(k) = self.security_parameter {
-            overrides.insert("cryptarchia.security_param".to_owned(), k.to_string());
-        }
+        overrides.extend(self.release_values.clone());
         let whole = self.release.deployment(self.file())?;
         release::patch_deployment(DEPLOYMENT, whole, &overrides).map_err(|error| {
             StepError::from(error).within("expected the deployment file of Logos 0.3.0 or later")
