@@ -185,7 +185,7 @@ Feature: Nodes are synced to a public chain if a majority of peers confirms it
         """
       Then the exit code is 1
       And it prints "the peers are split: 1 at "
-      And it prints "without a common block"
+      And it prints "with no common block found"
       And it does not print "all nodes follow the chain"
 
     Scenario: The peers are split between two chains

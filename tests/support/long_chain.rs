@@ -52,7 +52,7 @@ impl LongChainNode {
 
     /// The number of requests that it got.
     pub fn requests(&self) -> u64 {
-        self.0.requests().try_into().expect("a count fits")
+        self.0.requests()
     }
 }
 

@@ -1,6 +1,7 @@
 //! What a check has learnt about its nodes.
 
 use std::{
+    collections::{BTreeMap, VecDeque},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -17,6 +18,9 @@ use crate::{
 
 /// How long the answer of a peer counts if no other follows. The answers of slow or limited peers rarely coincide.
 pub(super) const VALID_FOR: Duration = Duration::from_secs(15);
+
+/// The number of heads of a peer that are compared with those of other peers.
+const HEADS_KEPT: usize = 64;
 
 /// The facts, shared by the tasks that ask and the judge.
 pub(super) struct SharedFacts {
@@ -49,6 +53,10 @@ pub(super) struct PeerFacts {
     pub(super) node: NodeFacts,
     /// Why one of its headers is invalid.
     pub(super) forged: Option<Arc<str>>,
+    /// Its last heads, newest first.
+    heads: VecDeque<BlockRef>,
+    /// For each peer that gives a block another height: the block, and that height.
+    pub(super) disputes: BTreeMap<usize, (BlockRef, u64)>,
     /// Its vote on each local node.
     pub(super) votes: Vec<Vote>,
     /// Its comparison with each peer, made while that was not higher.
@@ -86,6 +94,8 @@ impl SharedFacts {
         let peer = |source| PeerFacts {
             node: NodeFacts::new(source),
             forged: None,
+            heads: VecDeque::new(),
+            disputes: BTreeMap::new(),
             votes: vec![Vote::default(); locals.len()],
             with_peers: vec![None; peers.len()],
         };
@@ -113,6 +123,32 @@ impl SharedFacts {
 }
 
 impl Facts {
+    /// Notes the head of a peer, and whether other peers have reported that block at the same height.
+    pub(super) fn peer_answered(&mut self, index: usize, head: BlockPosition) {
+        let own = head.block_ref();
+        for other in (0..self.peers.len()).filter(|other| *other != index) {
+            let mut heads = self.peers[other].heads.iter().copied();
+            let Some(theirs) = heads.find(|it| it.id == own.id) else {
+                continue;
+            };
+            for (one, other, block, height) in [
+                (index, other, own, theirs.height),
+                (other, index, theirs, own.height),
+            ] {
+                let disputes = &mut self.peers[one].disputes;
+                if block.height == height {
+                    disputes.remove(&other);
+                } else {
+                    disputes.insert(other, (block, height));
+                }
+            }
+        }
+        let peer = &mut self.peers[index];
+        peer.node.answered(head);
+        peer.heads.push_front(own);
+        peer.heads.truncate(HEADS_KEPT);
+    }
+
     pub(super) fn is_each_node_asked(&self) -> bool {
         let peers = self.peers.iter().map(|peer| &peer.node);
         peers.chain(&self.locals).all(|node| node.is_asked)

@@ -295,18 +295,11 @@ fn objection(facts: &Facts, index: usize, quorum: usize) -> Option<Arc<str>> {
         return peer.forged.clone();
     }
     let nodes = || facts.peers.iter().map(|peer| &peer.node);
-    let head = peer.node.head?;
-    let same_block = nodes().filter_map(|it| it.head.filter(|it| it.id == head.id));
-    let heights: Vec<u64> = same_block.map(|it| it.height).collect();
-    let has_majority = |one: &&u64| heights.iter().filter(|it| it == one).count() >= quorum;
-    if let Some(most) = heights
-        .iter()
-        .find(has_majority)
-        .filter(|it| **it != head.height)
-    {
-        let (id, height) = (head.id.short(), head.height);
-        let why = format!("it puts block {id} at height {height}, most peers put it at {most}");
-        return Some(why.into());
+    // The peers that it does not contradict are no majority.
+    if facts.peers.len() - peer.disputes.len() < quorum {
+        let (other, (block, height)) = peer.disputes.first_key_value()?;
+        let other = &facts.peers[*other].node.name;
+        return Some(format!("it reports {block}, which {other} has at height {height}").into());
     }
     let network = peer.node.network.as_ref()?;
     // A peer that is listed twice, or is a local node, would count twice.

@@ -162,7 +162,7 @@ impl<'a> Peer<'a> {
             return Ok(None);
         }
         self.highest = Some((tip, 0));
-        self.write(|peer| peer.node.answered(tip));
+        self.facts.lock().peer_answered(self.index, tip);
         Ok(Some(Chain {
             source,
             tip,

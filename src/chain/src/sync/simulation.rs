@@ -5,12 +5,16 @@
 mod node;
 mod world;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use tokio::{sync::Notify, time::sleep};
 
-use self::world::{Outcome, World};
-use super::{SyncProgress, Verdict};
+use self::{
+    node::{Access, Backend, Network, Progress, SimulatedNode},
+    world::{Outcome, World},
+};
+use super::{SyncCheck, SyncProgress, Verdict};
+use crate::ChainSource;
 
 /// The time in which the true verdict must arrive.
 const WITHIN: Duration = Duration::from_mins(2);
@@ -82,4 +86,28 @@ async fn no_verdict_is_false_and_a_healthy_majority_gives_the_true_one() {
     let count = failures.len();
     assert!(count == 0, "{}\n{count} failures:\n{all}", failures[0]);
     assert!(seeds.count() == 1 || counts.len() == 5, "{counts:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_high_head_outweighs_a_long_row_of_stale_ones() {
+    let network = Network {
+        height: 1_000,
+        block_time: Duration::from_secs(12),
+        reorg: None,
+    };
+    let stale = Backend {
+        progress: Progress::Stuck { behind: 100 },
+        ..Backend::HEALTHY
+    };
+    let mut backends = vec![stale; 40];
+    // It gets the first request.
+    backends[1] = Backend::HEALTHY;
+    let node = |id, backends| -> Arc<dyn ChainSource> {
+        SimulatedNode::new(id, network, backends, Access::default())
+    };
+    let check = SyncCheck::new(vec![node(0, vec![stale])], vec![node(1, backends)], WITHIN);
+
+    let verdict = check.run(|_| {}).await.progress.verdict;
+
+    assert_eq!(verdict.verdict, Verdict::NotYet, "{verdict}");
 }

@@ -270,16 +270,19 @@ impl fmt::Display for SyncVerdict {
             // Heights on different networks cannot be compared.
             return Ok(());
         }
-        for local in self.locals.iter().filter(|local| !local.state.is_synced()) {
+        let locals = self.locals.iter().filter(|it| !it.state.is_synced());
+        for local in locals.filter(|it| it.state != LocalState::NoTarget) {
             write!(f, "; {} is {}", local.name, local.state)?;
         }
         for peer in &self.peers {
             let heights = peer.height.zip(self.target);
             let above = heights.map_or(0, |(its, target)| its.saturating_sub(target.height));
+            let is_plain = peer.state == PeerState::Agrees
+                || peer.state == PeerState::Undecided && self.target.is_none();
             if above >= FAR_ABOVE && matches!(peer.state, PeerState::Agrees | PeerState::Undecided)
             {
                 write!(f, "; {} is {above} blocks above the target", peer.name)?;
-            } else if peer.state != PeerState::Agrees {
+            } else if !is_plain {
                 write!(f, "; {} {}", peer.name, peer.state)?;
             }
         }
@@ -297,11 +300,13 @@ impl fmt::Display for NoTarget {
             ),
             Self::Split { branches, common } => {
                 f.write_str("the peers are split: ")?;
-                let parts = branches
-                    .iter()
-                    .map(|(head, count)| format!("{count} at {head}"));
-                let parts = parts.chain(common.map(|common| format!("after {common}")));
-                f.write_str(&parts.collect::<Vec<_>>().join(", "))
+                for (head, count) in branches {
+                    write!(f, "{count} at {head}, ")?;
+                }
+                match common {
+                    Some(common) => write!(f, "after {common}"),
+                    None => f.write_str("with no common block found"),
+                }
             }
             Self::Stalled { at, since } => write!(f, "the peers stall at {at}, for {since:.0?}"),
         }
