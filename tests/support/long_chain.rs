@@ -33,6 +33,8 @@ pub struct LongChain {
     pub height: u64,
     /// The last height that it shares with other chains of its network.
     pub fork: u64,
+    /// The number of blocks that it has missed after the fork, which makes its slots later.
+    pub missed: u64,
     /// Its chain id, which also changes all its blocks.
     pub network: u8,
     /// The time from one block to the next.
@@ -65,6 +67,7 @@ impl LongChain {
         Self {
             height,
             fork: u64::MAX,
+            missed: 0,
             network: 1,
             block_time: Duration::from_hours(1),
             began: Instant::now(),
@@ -107,6 +110,10 @@ impl LongChain {
         format!("{:02x}{branch:02x}{height:060x}", self.network)
     }
 
+    fn slot(&self, height: u64) -> u64 {
+        GAP * (height + if height > self.fork { self.missed } else { 0 })
+    }
+
     fn height_of(&self, id: &str) -> Option<u64> {
         let id = id.trim_start_matches("0x");
         let height = u64::from_str_radix(id.get(4..)?, 16).ok()?;
@@ -115,7 +122,7 @@ impl LongChain {
 
     fn logos_block(&self, height: u64) -> Value {
         let (id, parent) = (self.id(height), self.id(height - 1));
-        json!({"header": {"id": id, "parent_block": parent, "slot": height * GAP}, "transactions": []})
+        json!({"header": {"id": id, "parent_block": parent, "slot": self.slot(height)}, "transactions": []})
     }
 }
 
@@ -123,7 +130,7 @@ async fn info(chain: Chain) -> Json<Value> {
     let (tip, lib) = (chain.tip(), chain.lib());
     Json(
         json!({"phase": "Following", "cryptarchia_info": {"state": "Online", "height": tip,
-        "tip": chain.id(tip), "slot": tip * GAP, "lib": chain.id(lib), "lib_slot": lib * GAP}}),
+        "tip": chain.id(tip), "slot": chain.slot(tip), "lib": chain.id(lib), "lib_slot": chain.slot(lib)}}),
     )
 }
 
@@ -134,9 +141,10 @@ async fn headers(chain: Chain, query: Parameters<String>) -> Json<Vec<String>> {
 }
 
 async fn final_blocks(chain: Chain, slots: Parameters<u64>) -> Json<Vec<Value>> {
-    let first = slots["slot_from"].div_ceil(GAP).max(1);
-    let last = chain.lib().min(slots["slot_to"] / GAP);
-    Json((first..=last).map(|it| chain.logos_block(it)).collect())
+    let (from, to) = (slots["slot_from"], slots["slot_to"]);
+    let heights = (from / GAP).saturating_sub(chain.missed).max(1)..=chain.lib().min(to / GAP);
+    let heights = heights.filter(|it| (from..=to).contains(&chain.slot(*it)));
+    Json(heights.map(|it| chain.logos_block(it)).collect())
 }
 
 async fn block(chain: Chain, id: Path<String>) -> Result<Json<Value>, (StatusCode, &'static str)> {

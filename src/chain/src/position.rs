@@ -4,8 +4,6 @@ use crate::{error::SourceError, graph::BlockRef, id::BlockId, source::ChainSourc
 
 /// The number of lists of ancestors that are requested for one block.
 pub(crate) const LISTS_MAX: usize = 8;
-/// A block that is further below a tip is not searched in lists of ancestors.
-const DEPTH_MAX: u64 = 4_096;
 
 /// A block, and its place on the chain of the node that reported it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,25 +74,29 @@ impl NetworkIdentity {
     }
 }
 
-/// The id at `height` on the chain of `tip`, from at most `lists_max` lists of ancestors.
-pub(crate) async fn listed_id(
+/// The ids from `tip` down to `height` at least, or as far as `lists_max` lists of ancestors reach.
+pub(crate) async fn listed_ids(
     source: &(impl ChainSource + ?Sized),
     tip: &BlockPosition,
     height: u64,
     lists_max: usize,
-) -> Result<Option<BlockId>, SourceError> {
-    let depth = tip.height.checked_sub(height).filter(|it| *it <= DEPTH_MAX);
-    let Some(mut depth) = depth.and_then(|depth| usize::try_from(depth).ok()) else {
-        return Ok(None);
-    };
-    let mut from = tip.id;
+) -> Result<Vec<BlockId>, SourceError> {
+    let mut ids = vec![tip.id];
     for _ in 0..lists_max {
-        let ids = source.ancestors(from, None).await?;
-        match (ids.get(depth), &ids[..]) {
-            (Some(id), _) => return Ok(Some(*id)),
-            (None, [_, .., last]) => (from, depth) = (*last, depth + 1 - ids.len()),
-            (None, _) => break,
+        if id_in(&ids, tip, height).is_some() {
+            break;
         }
+        let listed = source.ancestors(ids[ids.len() - 1], None).await?;
+        let Some(older) = listed.get(1..).filter(|older| !older.is_empty()) else {
+            break;
+        };
+        ids.extend(older);
     }
-    Ok(None)
+    Ok(ids)
+}
+
+/// The id at `height` among `ids`, which begin with `tip`.
+pub(crate) fn id_in(ids: &[BlockId], tip: &BlockPosition, height: u64) -> Option<BlockId> {
+    let depth = usize::try_from(tip.height.checked_sub(height)?).ok()?;
+    ids.get(depth).copied()
 }

@@ -7,7 +7,7 @@ use crate::{
     graph::Entry,
     id::{BlockId, OutputId, Owner, TxId},
     model::{Block, ChainIdentity, Head, Peers},
-    position::{BlockPosition, LISTS_MAX, NetworkIdentity, listed_id},
+    position::{BlockPosition, LISTS_MAX, NetworkIdentity, id_in, listed_ids},
 };
 
 /// A client for one node.
@@ -129,7 +129,8 @@ pub trait ChainSource: Send + Sync + 'static {
         tip: &BlockPosition,
         height: u64,
     ) -> Result<Option<BlockId>, SourceError> {
-        listed_id(self, tip, height, LISTS_MAX).await
+        let ids = listed_ids(self, tip, height, LISTS_MAX).await?;
+        Ok(id_in(&ids, tip, height))
     }
 
     /// Whether `block` is on that chain; `None` if the node does not tell.

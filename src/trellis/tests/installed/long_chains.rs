@@ -48,6 +48,20 @@ fn a_fork_is_found_at_any_depth_and_height() {
 }
 
 #[test]
+fn a_logos_fork_that_grows_slowly_is_found_although_its_slots_are_not_final() {
+    let (trellis, peers) = (trellis(), peers(&Roughness::default()));
+    for missed in [200, 5_000] {
+        let local = near(LongChain {
+            fork: 1_000_000,
+            missed,
+            ..LongChain::of_height(HEIGHT - missed - 3)
+        });
+        let line = line("--wire logos --every-ms 50", &local, &peers);
+        trellis.start(&words(&line)).wait_for("forked");
+    }
+}
+
+#[test]
 fn a_node_far_ahead_is_synced_and_one_far_behind_is_not() {
     let (trellis, peers) = (trellis(), peers(&Roughness::default()));
     for app in APPS {

@@ -8,7 +8,7 @@ use super::{LogosSource, NetworkInfo};
 use crate::{
     error::{SourceError, optional},
     id::BlockId,
-    position::{BlockPosition, LISTS_MAX, NetworkIdentity, listed_id},
+    position::{BlockPosition, LISTS_MAX, NetworkIdentity, id_in, listed_ids},
     source::ChainSource as _,
 };
 
@@ -61,7 +61,8 @@ impl LogosSource {
         if tip.height.saturating_sub(height) >= LISTED_MAX {
             return Ok(None);
         }
-        Ok(optional(listed_id(self, tip, height, 1).await)?.flatten())
+        let ids = optional(listed_ids(self, tip, height, 1).await)?;
+        Ok(ids.and_then(|ids| id_in(&ids, tip, height)))
     }
 
     pub(super) async fn has(
@@ -69,26 +70,58 @@ impl LogosSource {
         tip: &BlockPosition,
         block: &BlockPosition,
     ) -> Result<Option<bool>, SourceError> {
-        if let Some(id) = self.recent_id(tip, block.height).await? {
+        let Some(slot) = block.slot else {
+            let id = self.recent_id(tip, block.height).await?;
+            return Ok(id.map(|id| id == block.id));
+        };
+        let is_near = tip.height.saturating_sub(block.height) < LISTED_MAX;
+        let recent = async || optional(self.has_recent(tip, block, slot).await);
+        if is_near && let Some(Some(found)) = recent().await? {
+            return Ok(Some(found));
+        }
+        match optional(self.has_final(block.id, slot, tip).await)?.flatten() {
+            None if !is_near => Ok(recent().await?.flatten()),
+            found => Ok(found),
+        }
+    }
+
+    /// Whether `block` is among those from the last final one to `tip`; `None` unless its height or its slot is.
+    async fn has_recent(
+        &self,
+        tip: &BlockPosition,
+        block: &BlockPosition,
+        slot: u64,
+    ) -> Result<Option<bool>, SourceError> {
+        let ids = listed_ids(self, tip, block.height, LISTS_MAX).await?;
+        if let Some(id) = id_in(&ids, tip, block.height) {
             return Ok(Some(id == block.id));
         }
-        let Some(slot) = block.slot else {
+        // A branch that grows slowly has recent slots at old heights.
+        let lowest = ids
+            .last()
+            .filter(|_| tip.slot >= Some(slot) && !ids.contains(&block.id));
+        let Some(lowest) = lowest else {
             return Ok(None);
         };
-        let found = optional(self.has_final(block.id, slot).await)?.flatten();
-        if found.is_some() || tip.height.saturating_sub(block.height) < LISTED_MAX {
-            return Ok(found);
-        }
-        // More blocks than one list holds can wait to become final.
-        let id = optional(listed_id(self, tip, block.height, LISTS_MAX).await)?.flatten();
-        Ok(id.map(|id| id == block.id))
+        let lowest_slot = self.block(*lowest).await?.and_then(|it| it.slot);
+        Ok(lowest_slot.filter(|it| *it <= slot).map(|_| false))
     }
 
     /// Whether the block `id` of `slot` is on the final chain; `None` if that does not reach the slot, or is pruned there.
-    async fn has_final(&self, id: BlockId, slot: u64) -> Result<Option<bool>, SourceError> {
+    async fn has_final(
+        &self,
+        id: BlockId,
+        slot: u64,
+        tip: &BlockPosition,
+    ) -> Result<Option<bool>, SourceError> {
+        let mut to = slot;
         for range in RANGES {
+            if Some(to) >= tip.slot {
+                break;
+            }
             // The block after it names it, also on old nodes, whose blocks have no ids.
-            let (from, to) = (slot.saturating_add(1), slot.saturating_add(range));
+            let from = slot.saturating_add(1);
+            to = slot.saturating_add(range);
             let Some(next) = self.final_blocks(from, to).await?.into_iter().next() else {
                 continue;
             };
