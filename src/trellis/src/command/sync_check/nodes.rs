@@ -8,10 +8,13 @@ use std::{
 
 use clap::{Args, ValueEnum};
 use readable::NodeUrl;
+use trellis_bootstrap::DiscoveredNode;
 use trellis_chain::{
     ChainSource,
     http::{HttpAuth, HttpConfig},
 };
+use trellis_domain::CapabilitySet;
+use trellis_manual::UpClusters;
 use trellis_sessions::chain::ChainApp;
 use trellis_settings::{process_variable, resolve_cell};
 
@@ -216,7 +219,12 @@ fn cluster_urls(given: &str, state: &StateArguments) -> Result<Option<Vec<String
         let text = "sync-check cannot forward ports; pass the addresses of `kubectl port-forward`";
         return Err(Failure::usage(text));
     }
-    let found = block_on(provider.discover(cluster))??;
+    let mut found = block_on(provider.discover(cluster))??;
+    // A cluster of `trellis up` also lists the external nodes that it has joined, without capabilities.
+    let is_own = |node: &DiscoveredNode| node.capabilities != CapabilitySet::NONE;
+    if name == UpClusters::NAME && found.nodes.iter().any(is_own) {
+        found.nodes.retain(is_own);
+    }
     if let Some(missing) = found.missing.first() {
         return Err(Failure::new(FAILED, format!("{given} lacks {missing}")));
     }
