@@ -245,6 +245,12 @@ impl ChainClient {
 
     /// Mines `blocks` blocks.
     pub async fn mine(&self, blocks: u32) -> Asked<()> {
+        self.mine_with_answer(blocks).await.map(drop)
+    }
+
+    /// As [`ChainClient::mine`], and returns the beginning of the last answer.
+    #[doc(hidden)]
+    pub async fn mine_with_answer(&self, blocks: u32) -> Asked<Option<String>> {
         let absent = || ChainError::Unexpected("the [chain] table has no `mine`".to_owned());
         let request = self.table.mine.as_ref().ok_or_else(absent)?;
         let (calls, count) = if self.table.mines_many {
@@ -252,15 +258,17 @@ impl ChainClient {
         } else {
             (blocks, 1)
         };
+        let mut answer = None;
         for _ in 0..calls {
             let operands = [("count", count.into())];
             let received = self.send(request, &operands, MINE_EACH * count).await?;
+            answer = Some(shown(&received));
             let refusal = refused(&received);
             if !request.confirms(&received.read(request, ANSWER_WITHIN).await?) {
                 return Err(refusal);
             }
         }
-        Ok(())
+        Ok(answer)
     }
 
     async fn ask(&self, request: &Request, operands: &[(&str, minijinja::Value)]) -> Asked<Value> {

@@ -206,7 +206,16 @@ impl ChainDeployment for FileChain {
         None
     }
 
-    async fn mine(&self, node: &NodeHandle, blocks: u32, _: &Owner) -> StepResult {
+    async fn mine(&self, node: &NodeHandle, blocks: u32, owner: &Owner) -> StepResult {
+        self.mine_with_answer(node, blocks, owner).await.map(drop)
+    }
+
+    async fn mine_with_answer(
+        &self,
+        node: &NodeHandle,
+        blocks: u32,
+        _: &Owner,
+    ) -> StepResult<Option<String>> {
         Ok(self.source_of(node).mine(blocks).await?)
     }
 

@@ -94,7 +94,7 @@ fn mining_that_adds_no_block_and_heights_that_jump_fail() {
         (
             "anvil_mine [{{ count }}]",
             "anvil_mine [{{ count - 1 }}]",
-            "to have the mined blocks",
+            "NODE_1 answered `mine` with",
         ),
         (
             "height: .number}",

@@ -69,8 +69,8 @@ impl FileSource {
         }
     }
 
-    pub(super) async fn mine(&self, blocks: u32) -> Asked<()> {
-        let mined = self.headers.client.mine(blocks).await;
+    pub(super) async fn mine(&self, blocks: u32) -> Asked<Option<String>> {
+        let mined = self.headers.client.mine_with_answer(blocks).await;
         mined.map_err(|error| self.headers.error("mine", error))
     }
 
