@@ -9,6 +9,7 @@ mod judge;
 mod local;
 mod peer;
 mod verdict;
+mod voters;
 
 use std::{sync::Arc, time::Duration};
 

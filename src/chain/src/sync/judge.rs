@@ -5,10 +5,11 @@ use std::{sync::Arc, time::Duration};
 use super::{
     SyncCheck,
     compare::Relation,
-    facts::{Facts, NodeFacts, PeerFacts, VALID_FOR, Vote},
+    facts::{Facts, NodeFacts, VALID_FOR, Vote},
     verdict::{LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncVerdict, Verdict},
+    voters::{Voter, are_apart, are_together, branches, differs, objection},
 };
-use crate::{agreement::majority_of, graph::BlockRef, id::BlockId, position::NetworkIdentity};
+use crate::{agreement::majority_of, graph::BlockRef, id::BlockId};
 
 /// Stands for a genesis block that is not known.
 pub(super) const UNKNOWN_GENESIS: BlockId = BlockId::from_bytes([0; 32]);
@@ -22,13 +23,6 @@ pub(super) struct Judge<'a> {
     objections: Vec<Option<Arc<str>>>,
     /// The peers that answer and count, lowest first.
     voters: Vec<Voter<'a>>,
-}
-
-#[derive(Clone, Copy)]
-struct Voter<'a> {
-    index: usize,
-    head: BlockRef,
-    facts: &'a PeerFacts,
 }
 
 impl<'a> Judge<'a> {
@@ -53,7 +47,7 @@ impl<'a> Judge<'a> {
     }
 
     pub(super) fn verdict(&self) -> SyncVerdict {
-        let branches = self.branches();
+        let branches = branches(&self.voters);
         let main = branches.iter().find(|it| it.len() >= self.quorum);
         // A peer that does not answer may be higher than all others, so it cannot lower the target.
         let target = main.map(|main| main[self.quorum - 1]);
@@ -119,37 +113,6 @@ impl<'a> Judge<'a> {
             })?;
             Some((local, *peer))
         })
-    }
-
-    /// The voters in groups that are not known to be apart, each lowest first.
-    fn branches(&self) -> Vec<Vec<Voter<'a>>> {
-        let mut branches: Vec<Vec<Voter>> = Vec::new();
-        for voter in self.voters.iter().rev() {
-            let mut is_placed = false;
-            // One that is below a fork is on both of its branches.
-            for branch in &mut branches {
-                if !branch.iter().any(|other| are_apart(voter, other)) {
-                    branch.insert(0, *voter);
-                    is_placed = true;
-                }
-            }
-            if !is_placed {
-                let higher = self
-                    .voters
-                    .iter()
-                    .rev()
-                    .take_while(|it| it.index != voter.index);
-                let mut branch = vec![*voter];
-                for other in higher.collect::<Vec<_>>().into_iter().rev() {
-                    if !branch.iter().any(|it| are_apart(it, other)) {
-                        branch.push(*other);
-                    }
-                }
-                branches.push(branch);
-            }
-        }
-        branches.sort_by_key(|branch| std::cmp::Reverse(branch.len()));
-        branches
     }
 
     fn no_target(&self, branches: &[Vec<Voter<'_>>]) -> NoTarget {
@@ -285,85 +248,5 @@ impl<'a> Judge<'a> {
         let common = common.unwrap_or(BlockRef { height: 0, id });
         let depth = height.saturating_sub(common.height);
         Some(LocalState::Forked { common, depth })
-    }
-}
-
-/// Why the answers of a peer do not count.
-fn objection(facts: &Facts, index: usize, quorum: usize) -> Option<Arc<str>> {
-    let peer = &facts.peers[index];
-    if peer.forged.is_some() {
-        return peer.forged.clone();
-    }
-    let nodes = || facts.peers.iter().map(|peer| &peer.node);
-    // The peers that it does not contradict are no majority.
-    if facts.peers.len() - peer.disputes.len() < quorum {
-        let (other, (block, height)) = peer.disputes.first_key_value()?;
-        let other = &facts.peers[*other].node.name;
-        return Some(format!("it reports {block}, which {other} has at height {height}").into());
-    }
-    let network = peer.node.network.as_ref()?;
-    // A peer that is listed twice, or is a local node, would count twice.
-    let has_its_id = |node: &&NodeFacts| {
-        let id = node.network.as_ref().and_then(|it| it.peer_id.as_ref());
-        id.is_some() && id == network.peer_id.as_ref()
-    };
-    if let Some(same) = facts
-        .locals
-        .iter()
-        .chain(nodes().take(index))
-        .find(has_its_id)
-    {
-        return Some(format!("it is the same node as {}", same.name).into());
-    }
-    let others = nodes().filter_map(|it| it.network.as_ref());
-    let others: Vec<_> = others.filter_map(|it| network.difference(it)).collect();
-    let has_majority = |one: &&_| others.iter().filter(|it| it == one).count() >= quorum;
-    let (what, its, theirs) = others.iter().find(has_majority)?;
-    Some(format!("its {what} is {its}, that of the network is {theirs}").into())
-}
-
-fn differs(node: &NodeFacts, network: &NetworkIdentity) -> bool {
-    let own = node.network.as_ref();
-    own.is_some_and(|own| own.difference(network).is_some())
-}
-
-/// Whether two peers have had different blocks at one height for a while: by their own comparison, or by those with a node.
-fn are_apart(one: &Voter<'_>, other: &Voter<'_>) -> bool {
-    let by_node = |one: &Voter<'_>, other: &Voter<'_>| {
-        let mut votes = one.facts.votes.iter().zip(&other.facts.votes);
-        votes.any(|(one, other)| {
-            let differs_at = other.comparison.and_then(|it| it.lasting_difference());
-            differs_at.is_some() && shared_height(one) >= differs_at
-        })
-    };
-    let is_apart = direct(one, other).is_some_and(|it| it.lasting_difference().is_some());
-    one.head.id != other.head.id && (is_apart || by_node(one, other) || by_node(other, one))
-}
-
-/// Whether one peer is known to have had the tip of the other, or both are on the chain of a node.
-fn are_together(one: &Voter<'_>, other: &Voter<'_>) -> bool {
-    let mut votes = one.facts.votes.iter().zip(&other.facts.votes);
-    one.head == other.head
-        || direct(one, other).is_some_and(|it| matches!(it.relation, Relation::Same { .. }))
-        || votes.any(|(one, other)| shared_height(one).and(shared_height(other)).is_some())
-}
-
-/// The latest comparison of two peers with each other.
-fn direct(one: &Voter<'_>, other: &Voter<'_>) -> Option<super::facts::Comparison> {
-    let both = [
-        one.facts.with_peers[other.index],
-        other.facts.with_peers[one.index],
-    ];
-    let recent = both
-        .into_iter()
-        .flatten()
-        .filter(|it| it.at.elapsed() < VALID_FOR);
-    recent.max_by_key(|it| it.at)
-}
-
-fn shared_height(vote: &Vote) -> Option<u64> {
-    match vote.comparison?.relation {
-        Relation::Same { height } => Some(height),
-        _ => None,
     }
 }

@@ -206,7 +206,7 @@ impl World {
             let is_first = self.peers.iter().find(|it| it.id == peer.id);
             peer.backends.contains(&Backend::HEALTHY)
                 && peer.access.outage.is_none_or(|(_, until)| until < end / 3)
-                && is_first.is_some_and(|first| std::ptr::eq(&**first, peer))
+                && is_first.is_some_and(|first| std::ptr::eq(Arc::as_ptr(first), peer))
         };
         let majority = |property: &dyn Fn(&SimulatedNode) -> bool| {
             self.has_majority(|peer| is_healthy(peer) && property(peer))
