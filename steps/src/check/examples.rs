@@ -60,6 +60,10 @@ const DATA: &[(&str, &str)] = &[
         "| account_index | token_count | token_amount |\n| 1             | 4           | 1000         |",
     ),
     ("IBD peers", "| ibd_peer |\n| NODE_1   |"),
+    (
+        "peers are rough",
+        "| peer | habit | value  |\n| all  | delay | 300 ms |",
+    ),
     ("initial peers", "| initial_peer |\n| env(PEER)    |"),
     (
         "node groups",
