@@ -9,6 +9,7 @@ use std::{
 
 use node_http::RateLimit;
 use regex::{Captures, Regex};
+use reqwest::{StatusCode, header::HeaderMap};
 use serde_json::Value;
 use thiserror::Error;
 
@@ -25,6 +26,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// More time for each mined block.
 const MINE_EACH: Duration = Duration::from_millis(50);
 const NOT_FOUND: i32 = 404;
+/// The code of JSON-RPC for a rate limit, which comes with the status 200.
+const LIMIT_EXCEEDED: i32 = -32005;
 /// The number of characters of an answer in an error.
 const SHOWN_CHARS_MAX: usize = 200;
 
@@ -303,6 +306,11 @@ impl ChainClient {
                 .send_unfiltered(&request, &variables, self.within.saturating_add(longer));
         let received = sent.await?;
         if !received.answer.is_success {
+            if let Some(rate_limit) = &self.client.rate_limit
+                && received.answer.status == LIMIT_EXCEEDED
+            {
+                rate_limit.record(StatusCode::TOO_MANY_REQUESTS, &HeaderMap::new());
+            }
             self.check_rate_limit()?;
         }
         Ok(received)

@@ -130,7 +130,7 @@ impl SourceErrorKind {
             Self::UnexpectedAnswer { .. } => "check the port and the version of the node",
             Self::Node {
                 code: 502..=504, ..
-            } => "the node behind its gateway may be down or busy",
+            } => "the node or its gateway is down or busy",
             Self::Node { .. } => "see the log of the node",
             Self::RateLimited { .. } => "use another peer, or a key that allows more",
             Self::Redirected { .. } => "use that address",

@@ -12,15 +12,17 @@ use reqwest::{
 };
 use tokio::time::{Instant, sleep_until};
 
-/// The time between requests after a first 429 status. Each further one doubles it.
+/// The time between requests after a first refusal. Each further one that follows an answer doubles it.
 const SPACING_FIRST: Duration = Duration::from_millis(250);
 const SPACING_MAX: Duration = Duration::from_secs(16);
+/// The same after the status 503, which nginx gives for its limits, but which may also be an outage.
+const SPACING_MAX_IF_UNAVAILABLE: Duration = Duration::from_secs(2);
 /// A shorter time between requests becomes none.
 const SPACING_MIN: Duration = Duration::from_millis(20);
 /// After this many answers in a row, the time between requests shrinks by a quarter.
-const ANSWERS_TO_SPEED_UP: u32 = 20;
-/// The shortest pause after a 429 status without `Retry-After`.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
+const ANSWERS_TO_SPEED_UP: u32 = 10;
+/// The pause after a 429 status without `Retry-After`. It doubles while no answer follows.
+const PAUSE_FIRST: Duration = Duration::from_secs(1);
 /// The longest pause; the clock could not hold any.
 const PAUSE_MAX: Duration = Duration::from_hours(24);
 
@@ -37,6 +39,8 @@ struct Pace {
     last_request: Option<Instant>,
     /// The number of answers since `spacing` changed.
     answers: u32,
+    /// The number of refusals since the last answer.
+    refusals: u32,
 }
 
 impl Pace {
@@ -45,15 +49,19 @@ impl Pace {
         (!left.is_zero()).then_some(left)
     }
 
-    fn slow_down(&mut self) {
-        // Requests that were sent together are refused together.
-        if self.remaining().is_none() {
-            self.spacing = (2 * self.spacing).clamp(SPACING_FIRST, SPACING_MAX);
+    fn slow_down(&mut self, spacing_max: Duration) {
+        // Further refusals say nothing about the pace: they were sent together, or the peer is down.
+        if self.refusals == 0 && self.spacing < spacing_max {
+            self.spacing = (2 * self.spacing).clamp(SPACING_FIRST, spacing_max);
         }
+        self.refusals = self
+            .refusals
+            .saturating_add(self.remaining().is_none().into());
         self.answers = 0;
     }
 
     fn speed_up(&mut self) {
+        self.refusals = 0;
         self.answers = (self.answers + 1) % ANSWERS_TO_SPEED_UP;
         if self.answers == 0 {
             let spacing = Some(self.spacing * 3 / 4).filter(|it| *it >= SPACING_MIN);
@@ -100,7 +108,7 @@ impl RateLimit {
     }
 
     /// Records a response and returns the pause that the peer requests: `Retry-After` of statuses 429 and 503.
-    /// After a 429 without it, the pause is a second, and grows if more follow.
+    /// After a 429 without it, the pause is a second, and grows if more follow. Both statuses slow the pace.
     pub fn record(&self, status: StatusCode, headers: &HeaderMap) -> Option<Duration> {
         let retry_after = headers.get(RETRY_AFTER).and_then(|value| {
             let value = value.to_str().ok()?;
@@ -109,10 +117,16 @@ impl RateLimit {
         let mut pace = self.pace();
         let pause = match status {
             StatusCode::TOO_MANY_REQUESTS => {
-                pace.slow_down();
-                retry_after.unwrap_or(PAUSE_MIN.max(2 * pace.spacing))
+                pace.slow_down(SPACING_MAX);
+                let doubled = PAUSE_FIRST * 2_u32.pow(pace.refusals.clamp(1, 5) - 1);
+                retry_after.unwrap_or(doubled)
             }
-            StatusCode::SERVICE_UNAVAILABLE => retry_after?,
+            StatusCode::SERVICE_UNAVAILABLE => {
+                pace.slow_down(SPACING_MAX_IF_UNAVAILABLE);
+                retry_after?
+            }
+            // Requests that were sent together are answered together.
+            _ if pace.remaining().is_some() => return None,
             _ => {
                 pace.speed_up();
                 return None;
@@ -167,7 +181,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn requests_slow_down_after_each_429_and_speed_up_again() {
+    async fn requests_slow_down_after_each_refusal_and_speed_up_again() {
         let rate_limit = RateLimit::default();
         let spacing = async || {
             rate_limit.turn().await.unwrap();
@@ -176,9 +190,10 @@ mod tests {
             began.elapsed().as_millis()
         };
         assert_eq!(spacing().await, 0);
-        for expected in [250, 500] {
+        for (status, expected) in [(429, 250), (429, 500), (503, 1_000)] {
+            rate_limit.record(StatusCode::OK, &HeaderMap::new());
             for _ in 0..16 {
-                rate_limit.record(StatusCode::TOO_MANY_REQUESTS, &headers("2"));
+                rate_limit.record(status.try_into().unwrap(), &headers("2"));
             }
             tokio::time::sleep(rate_limit.turn().await.unwrap_err()).await;
             assert_eq!(spacing().await, expected);
@@ -193,9 +208,9 @@ mod tests {
     fn the_pause_is_as_long_as_the_peer_requests() {
         let rate_limit = RateLimit::default();
         for (status, headers) in [
-            (StatusCode::OK, headers("60")),
             (StatusCode::SERVICE_UNAVAILABLE, HeaderMap::new()),
             (StatusCode::TOO_MANY_REQUESTS, headers("0")),
+            (StatusCode::OK, headers("60")),
         ] {
             assert_eq!(rate_limit.record(status, &headers), None);
             assert_eq!(rate_limit.remaining(), None);

@@ -136,7 +136,7 @@ async fn the_error_of_a_busy_node_is_shown() {
     assert_eq!(
         error.to_string(),
         "KNOTS: getblockchaininfo: the node answered with error 503: Work queue depth exceeded; \
-         see the log of the node"
+         the node or its gateway is down or busy"
     );
 }
 

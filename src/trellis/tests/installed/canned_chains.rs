@@ -4,10 +4,11 @@ use std::{
     io::{self, BufRead as _, BufReader, Read as _, Write as _},
     net::{TcpListener, TcpStream},
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     thread,
+    time::{Duration, Instant},
 };
 
 use serde_json::{Value, json};
@@ -110,9 +111,18 @@ impl Chain {
 
     /// Hexadecimal numbers, and ids with `0x`.
     fn substrate(self) -> String {
-        let node = peer_id();
+        self.substrate_with_gaps(Duration::ZERO)
+    }
+
+    /// The same behind a gateway that refuses a request within `gap` of the last one, with the status 200.
+    fn substrate_with_gaps(self, gap: Duration) -> String {
+        let (node, last) = (peer_id(), Mutex::new(None::<Instant>));
         let id = move |height| format!("0x{}", self.id(height));
         serve(move |_, call| {
+            let last = last.lock().unwrap().replace(Instant::now());
+            if last.is_some_and(|last| last.elapsed() < gap) {
+                return json!({"error": {"code": -32005, "message": "limit exceeded"}});
+            }
             let about = &call["params"][0];
             let result = match call["method"].as_str().unwrap_or_default() {
                 "system_health" => json!({"peers": 3, "isSyncing": false}),
@@ -208,6 +218,15 @@ fn each_notation_of_blocks_gives_the_same_verdicts_of_sync_check() {
 }
 
 #[test]
+fn peers_that_limit_the_rate_by_an_error_of_json_rpc_get_slower_requests() {
+    let chain = Chain::up_to(150);
+    let peers = [(); 3].map(|()| chain.substrate_with_gaps(Duration::from_millis(220)));
+    let options = "--app substrate --every-ms 1 --within 1m";
+    let printed = check(&trellis(), options, &chain.substrate(), &peers);
+    printed.assert(0, &["all nodes follow the chain"]);
+}
+
+#[test]
 fn the_shipped_tables_give_heights_final_blocks_and_peers() {
     let chain = Chain::up_to(20);
     for (app, url, last) in [
@@ -270,10 +289,7 @@ fn an_option_that_a_file_cannot_apply_is_refused() {
 fn several_nodes_behind_one_address_are_not_a_fork() {
     let top = Arc::new(AtomicU64::new(150));
     let peers = [1, 2, 3].map(|seed| {
-        let (top, random) = (
-            Arc::clone(&top),
-            std::sync::Mutex::new(fastrand::Rng::with_seed(seed)),
-        );
+        let (top, random) = (Arc::clone(&top), Mutex::new(fastrand::Rng::with_seed(seed)));
         serve(move |_, call| {
             let behind = 4 * random.lock().unwrap().u64(..2);
             Chain::up_to(top.load(Relaxed) - behind).bitcoin(call)
