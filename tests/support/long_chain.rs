@@ -31,12 +31,12 @@ static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("a ru
 pub struct LongChain {
     /// Its height when it was made.
     pub height: u64,
-    /// The last height that it shares with other chains of its network.
+    /// The last height that it shares with other chains.
     pub fork: u64,
     /// The number of blocks that it has missed after the fork, which makes its slots later.
     pub missed: u64,
-    /// Its chain id, which also changes all its blocks.
-    pub network: u8,
+    /// Its chain id.
+    pub chain_id: u8,
     /// The time from one block to the next.
     pub block_time: Duration,
     /// When it was made.
@@ -68,7 +68,7 @@ impl LongChain {
             height,
             fork: u64::MAX,
             missed: 0,
-            network: 1,
+            chain_id: 1,
             block_time: Duration::from_hours(1),
             began: Instant::now(),
         }
@@ -80,7 +80,7 @@ impl LongChain {
             let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
             let url = format!("http://{}", listener.local_addr().expect("it listens"));
             let peer = json!({"peer_id": url, "n_peers": 3});
-            let chain_id = json!({"chain_id": self.network.to_string()});
+            let chain_id = json!({"chain_id": self.chain_id.to_string()});
             let router = Router::new()
                 .route("/", post(ethereum))
                 .route("/chain/id", get(async move || Json(chain_id)))
@@ -107,7 +107,7 @@ impl LongChain {
 
     fn id(&self, height: u64) -> String {
         let branch = u8::from(height > self.fork);
-        format!("{:02x}{branch:02x}{height:060x}", self.network)
+        format!("aa{branch:02x}{height:060x}")
     }
 
     fn slot(&self, height: u64) -> u64 {
@@ -165,7 +165,7 @@ async fn ethereum(chain: Chain, call: Json<Value>) -> Json<Value> {
     };
     let about = call["params"][0].as_str().unwrap_or_default();
     let result = match (call["method"].as_str().unwrap_or_default(), about) {
-        ("eth_chainId", _) => json!(format!("{:#x}", chain.network)),
+        ("eth_chainId", _) => json!(format!("{:#x}", chain.chain_id)),
         ("eth_blockNumber", _) => json!(format!("{:#x}", chain.tip())),
         ("eth_syncing", _) => json!(false),
         ("eth_getBlockByHash", id) => block(chain.height_of(id)),

@@ -57,9 +57,12 @@ pub struct NetworkIdentity {
     pub peer_id: Option<String>,
 }
 
+/// A property of networks, and its values in two of them.
+pub(crate) type Difference = (&'static str, String, String);
+
 impl NetworkIdentity {
-    /// The first property in which the networks are known to differ, with its value in each.
-    pub(crate) fn difference(&self, other: &Self) -> Option<(&'static str, String, String)> {
+    /// The first property in which the networks are known to differ.
+    pub(crate) fn difference(&self, other: &Self) -> Option<Difference> {
         fn differing<T: PartialEq>(one: Option<T>, other: Option<T>) -> Option<(T, T)> {
             one.zip(other).filter(|(one, other)| one != other)
         }

@@ -5,6 +5,7 @@
 
 mod compare;
 mod facts;
+mod heads;
 mod judge;
 mod local;
 mod peer;

@@ -1,9 +1,22 @@
 //! Compares the chains of two nodes by block ids, and finds the block after which they differ.
 
-use crate::{error::SourceError, graph::BlockRef, position::BlockPosition, source::ChainSource};
+use super::heads::ATTEMPTS_IF_UNEVEN;
+use crate::{
+    error::{SourceError, SourceErrorKind},
+    graph::BlockRef,
+    position::BlockPosition,
+    source::ChainSource,
+};
 
 /// Until a common block is found, each step of a search goes this many times deeper.
 const STRIDE: u64 = 16;
+/// The call in the error of a node that contradicts itself.
+const CONTRADICTED: &str = "repeated requests for one block";
+
+/// Whether a node has answered from two branches.
+pub(super) fn is_contradiction(error: &SourceError) -> bool {
+    error.call == CONTRADICTED
+}
 
 /// How the chains of two nodes relate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +46,7 @@ impl Relation {
 pub(super) struct Chain<'a> {
     pub(super) source: &'a dyn ChainSource,
     pub(super) tip: BlockPosition,
-    /// The number of requests until an answer. Behind one address, some reach a node that lacks the block.
+    /// The number of requests for a block. Behind one address, some reach a node that lacks it, or has another one.
     pub(super) attempts: usize,
 }
 
@@ -46,16 +59,37 @@ impl Chain<'_> {
         if let Some(id) = self.tip.id_at(block.height) {
             return Ok(Some(id == block.id));
         }
-        let mut answer = self.source.has_block(&self.tip, block).await;
-        for _ in 1..self.attempts {
-            match &answer {
-                Ok(None) => {}
-                Err(error) if error.is_answer() => {}
-                _ => break,
+        let mut answer = Ok(None);
+        for _ in 0..self.attempts {
+            match (self.source.has_block(&self.tip, block).await, &answer) {
+                (Ok(Some(one)), Ok(Some(other))) if one != *other => {
+                    return Err(SourceError {
+                        node: self.source.name().into(),
+                        call: CONTRADICTED.to_owned(),
+                        kind: SourceErrorKind::UnexpectedAnswer {
+                            path: format!("height {}", block.height),
+                            reason: "it gives different blocks".to_owned(),
+                        },
+                    });
+                }
+                (Err(error), _) if !error.is_answer() => return Err(error),
+                (_, Ok(Some(_))) => {}
+                (next, _) => answer = next,
             }
-            answer = self.source.has_block(&self.tip, block).await;
         }
         answer
+    }
+
+    /// The chain as it is now. A lower tip may be that of a stale node behind its address, so it is requested again.
+    pub(super) async fn again(mut self) -> Result<Self, SourceError> {
+        let height = self.tip.height;
+        for _ in 0..ATTEMPTS_IF_UNEVEN {
+            self.tip = self.source.tip_position().await?;
+            if self.tip.height >= height {
+                break;
+            }
+        }
+        Ok(self)
     }
 
     /// Its block at `height`. An error counts as no answer; the node's own task reports it.

@@ -180,7 +180,11 @@ impl NodeFacts {
 
     /// Notes an error. The head is kept if it is younger than `grace`.
     pub(super) fn failed(&mut self, error: &SourceError, grace: Duration) {
-        self.problem = readable::in_one_line(error).into();
+        let text = readable::in_one_line(error);
+        let text = text
+            .strip_prefix(&format!("{}: ", self.name))
+            .unwrap_or(&text);
+        self.problem = text.into();
         self.head = self.head.filter(|_| self.answered.elapsed() < grace);
     }
 

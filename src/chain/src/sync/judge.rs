@@ -7,9 +7,9 @@ use super::{
     compare::Relation,
     facts::{Facts, NodeFacts, VALID_FOR, Vote},
     verdict::{LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncVerdict, Verdict},
-    voters::{Voter, are_apart, are_together, branches, differs, objection},
+    voters::{Voter, are_apart, are_on_two_networks, are_together, branches, objection},
 };
-use crate::{agreement::majority_of, graph::BlockRef, id::BlockId};
+use crate::{agreement::majority_of, graph::BlockRef, id::BlockId, position::Difference};
 
 /// Stands for a genesis block that is not known.
 pub(super) const UNKNOWN_GENESIS: BlockId = BlockId::from_bytes([0; 32]);
@@ -54,7 +54,7 @@ impl<'a> Judge<'a> {
         let locals = (0..self.facts.locals.len()).map(|index| self.local(index, target));
         let locals: Vec<LocalStatus> = locals.collect();
         let is_forked = |local: &LocalStatus| matches!(local.state, LocalState::Forked { .. });
-        let verdict = if let Some((local, peer)) = self.other_network() {
+        let verdict = if let Some((local, peer, _)) = self.other_network() {
             let genesis = |node: &NodeFacts| node.network.as_ref()?.genesis;
             let ids = genesis(local).zip(genesis(peer));
             let ids = ids.filter(|(its, theirs)| its != theirs);
@@ -85,33 +85,28 @@ impl<'a> Judge<'a> {
 
     /// How the network of a node differs from that of the peers.
     pub(super) fn network_difference(&self) -> Option<String> {
-        let (local, peer) = self.other_network()?;
-        let (what, its, theirs) = local.network.as_ref()?.difference(peer.network.as_ref()?)?;
+        let (_, _, (what, its, theirs)) = self.other_network()?;
         Some(format!(
             "its {what} is {its}, that of the peers is {theirs}"
         ))
     }
 
-    /// A node, and one of a majority of peers that are all on one other network.
-    fn other_network(&self) -> Option<(&NodeFacts, &NodeFacts)> {
+    /// A node, one of a majority of peers that are all on one other network, and the difference.
+    fn other_network(&self) -> Option<(&NodeFacts, &NodeFacts, Difference)> {
         let mut locals = self.facts.locals.iter().enumerate();
         locals.find_map(|(index, local)| {
-            let network = local.network.as_ref()?;
-            // The oldest block of a pruned node can be mistaken for its first one.
-            let others = self.voters.iter().filter(|voter| {
-                let relation = voter.facts.votes[index].comparison.map(|it| it.relation);
-                relation.is_some_and(|it| !matches!(it, Relation::Same { .. }))
-                    && differs(&voter.facts.node, network)
-            });
-            let others: Vec<&NodeFacts> = others.map(|voter| &voter.facts.node).collect();
-            let peer = others.iter().find(|peer| {
-                let network = peer.network.as_ref();
+            let others = self
+                .voters
+                .iter()
+                .filter_map(|voter| Some((&voter.facts.node, voter.differs_from(index, local)?)));
+            let others: Vec<(&NodeFacts, Difference)> = others.collect();
+            let (peer, difference) = others.iter().find(|(peer, _)| {
                 let alike = others
                     .iter()
-                    .filter(|it| network.is_some_and(|own| !differs(it, own)));
+                    .filter(|(it, _)| !are_on_two_networks(it, peer));
                 alike.count() >= self.quorum
             })?;
-            Some((local, *peer))
+            Some((local, *peer, difference.clone()))
         })
     }
 
@@ -211,13 +206,15 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// The votes on a node. A peer votes once it is known not to be another listed node.
+    /// The votes on a node. A peer votes once it is known not to be another listed node, or on another network.
     fn votes(&self, index: usize) -> impl Iterator<Item = &Vote> {
         let mut locals = self.facts.locals.iter();
         let are_known = locals.all(|it| it.network.is_some() || it.is_asked && it.head.is_none());
-        let voters = self.voters.iter().map(|voter| voter.facts);
-        let voters = voters.filter(move |peer| are_known && peer.node.network.is_some());
-        voters.map(move |peer| &peer.votes[index])
+        let voters = self.voters.iter().filter(move |voter| {
+            let difference = voter.differs_from(index, &self.facts.locals[index]);
+            are_known && voter.facts.node.network.is_some() && difference.is_none()
+        });
+        voters.map(move |voter| &voter.facts.votes[index])
     }
 
     fn confirmed(&self, index: usize) -> Option<LocalState> {

@@ -7,8 +7,9 @@ use tokio::time::{Instant, sleep_until};
 
 use super::{
     SyncCheck,
-    compare::{Chain, ForkSearch, Relation},
+    compare::{Chain, ForkSearch, Relation, is_contradiction},
     facts::{Comparison, Confirmation, PeerFacts, SharedFacts, VALID_FOR, Vote},
+    heads::{Heads, Move},
     local::{IdentityRequest, Local},
 };
 use crate::{
@@ -17,15 +18,8 @@ use crate::{
     source::ChainSource,
 };
 
-/// A peer confirms a node after this many heads in a row within the lag. One could be that of a stale node behind
-/// its address. The second number is for a peer whose head has gone back, which shows that it has such nodes.
-const HEADS_IN_A_ROW: (usize, usize) = (8, 16);
-/// The time between those heads.
+/// The time between the heads of a row.
 const QUICK_INTERVAL: Duration = Duration::from_millis(200);
-/// A head that is lower than an earlier one is ignored, unless this many follow each other.
-const LOWER_HEADS_MAX: usize = 60;
-/// The number of requests for a block to a peer whose head has gone back.
-const UNEVEN_ATTEMPTS: usize = 4;
 /// The time between comparisons that cannot confirm a node.
 const COMPARE_EVERY: Duration = Duration::from_secs(5);
 /// The number of steps of a fork search between two heads.
@@ -39,10 +33,7 @@ pub(super) struct Peer<'a> {
     locals: &'a [Local<'a>],
     index: usize,
     identity: IdentityRequest,
-    /// Its highest head, and the number of lower ones since.
-    highest: Option<(BlockPosition, usize)>,
-    /// Whether its head has ever gone back.
-    is_uneven: bool,
+    heads: Heads,
     /// The last tip whose header was checked.
     checked: Option<BlockPosition>,
     pairs: Vec<Pair>,
@@ -51,11 +42,13 @@ pub(super) struct Peer<'a> {
 /// The state of the comparison with one local node.
 #[derive(Default)]
 struct Pair {
-    /// The number of heads in a row that were within the lag.
+    /// The number of heads in a row that were within the lag, and not on another branch.
     streak: usize,
     /// The time of the last comparison, and the tips of the node and the peer.
     last: Option<(Instant, BlockPosition, BlockPosition, Relation)>,
     search: Option<ForkSearch>,
+    /// When the peer last answered from the branch of the node, although it also has another one.
+    torn: Option<Instant>,
 }
 
 impl<'a> Peer<'a> {
@@ -71,8 +64,7 @@ impl<'a> Peer<'a> {
             locals,
             index,
             identity: IdentityRequest::default(),
-            highest: None,
-            is_uneven: false,
+            heads: Heads::default(),
             checked: None,
             pairs: locals.iter().map(|_| Pair::default()).collect(),
         }
@@ -85,10 +77,8 @@ impl<'a> Peer<'a> {
         loop {
             let began = Instant::now();
             let next = match self.look().await {
-                Ok(()) => {
+                Ok(is_counting) => {
                     backoff = QUICK_INTERVAL.min(interval);
-                    let counting = 1..self.heads_in_a_row();
-                    let is_counting = self.pairs.iter().any(|it| counting.contains(&it.streak));
                     began + if is_counting { backoff } else { interval }
                 }
                 Err(error) => {
@@ -109,20 +99,25 @@ impl<'a> Peer<'a> {
         }
     }
 
-    async fn look(&mut self) -> Result<(), SourceError> {
-        let Some(peer) = self.highest_chain().await? else {
-            return Ok(());
-        };
+    /// Asks for its head, and for what else is due. Returns whether it is in a row of heads that may confirm a node.
+    async fn look(&mut self) -> Result<bool, SourceError> {
+        let (peer, moved) = self.ask_head().await?;
         // After the peer, so that the time of its answer does not count as lag.
         let answered = Instant::now();
         let locals = self.locals.iter().map(|local| local.chain_after(answered));
         let locals = join_all(locals).await;
-        // All heights come first, because they can withdraw a confirmation, and later requests can fail.
-        for (index, local) in locals.iter().enumerate() {
-            self.count(index, local.as_ref(), &peer);
-        }
         let locals = locals.into_iter().enumerate();
         let locals: Vec<_> = locals.filter_map(|(at, it)| Some((at, it?))).collect();
+        // This comes first, because it can withdraw a confirmation, and later requests can fail.
+        for (index, local) in &locals {
+            self.count(*index, local, &peer, moved).await;
+        }
+        let row = 1..self.heads.in_a_row();
+        let mut streaks = locals.iter().map(|(index, _)| self.pairs[*index].streak);
+        let is_counting = streaks.any(|streak| row.contains(&streak));
+        if moved == Move::Lower {
+            return Ok(is_counting);
+        }
         self.check_header(&peer).await?;
         let mut voted = Ok(());
         for (index, local) in &locals {
@@ -144,45 +139,60 @@ impl<'a> Peer<'a> {
         {
             self.compare_with_a_peer(peer).await?;
         }
-        Ok(())
+        Ok(is_counting)
     }
 
-    /// Requests its head; `None` if that is lower than before, as from a stale node behind its address.
-    async fn highest_chain(&mut self) -> Result<Option<Chain<'a>>, SourceError> {
+    async fn ask_head(&mut self) -> Result<(Chain<'a>, Move), SourceError> {
         let source: &'a dyn ChainSource = &*self.check.public[self.index];
         let tip = source.tip_position().await?;
-        if let Some((highest, lower)) = &mut self.highest
-            && tip.height < highest.height
-            && *lower < LOWER_HEADS_MAX
-        {
-            *lower += 1;
-            self.is_uneven = true;
-            let begun = self.pairs.iter_mut().filter(|pair| pair.streak > 0);
-            begun.for_each(|pair| pair.streak += 1);
-            return Ok(None);
+        let was_uneven = self.heads.is_uneven;
+        let moved = self.heads.add(&tip);
+        if moved != Move::Lower {
+            self.facts.lock().peer_answered(self.index, tip);
         }
-        self.highest = Some((tip, 0));
-        self.facts.lock().peer_answered(self.index, tip);
-        Ok(Some(Chain {
-            source,
-            tip,
-            attempts: if self.is_uneven { UNEVEN_ATTEMPTS } else { 1 },
-        }))
+        if self.heads.is_uneven && !was_uneven {
+            // These comparisons have asked only one of its nodes.
+            for pair in &mut self.pairs {
+                pair.last = None;
+            }
+        }
+        let attempts = self.heads.attempts();
+        Ok((
+            Chain {
+                source,
+                tip,
+                attempts,
+            },
+            moved,
+        ))
     }
 
-    fn heads_in_a_row(&self) -> usize {
-        let (even, uneven) = HEADS_IN_A_ROW;
-        if self.is_uneven { uneven } else { even }
-    }
-
-    /// Counts the heads that are within the lag of a node.
-    fn count(&mut self, index: usize, local: Option<&Chain<'_>>, peer: &Chain<'_>) {
-        let Some(local) = local else { return };
-        if lead(peer, local) <= self.check.lag_max.into() {
-            self.pairs[index].streak += 1;
-        } else {
-            self.pairs[index].streak = 0;
-            self.write(|peer| peer.votes[index].confirmation = None);
+    /// Counts the heads that do not speak against a node. It sends no request to the peer.
+    async fn count(&mut self, index: usize, local: &Chain<'_>, peer: &Chain<'_>, moved: Move) {
+        let is_shared = match peer.tip.id_at(local.tip.height) {
+            Some(id) => Some(id == local.tip.id),
+            None => local.has(&peer.tip).await.ok().flatten(),
+        };
+        let is_against = lead(peer, local) > self.check.lag_max.into() || is_shared == Some(false);
+        let pair = &mut self.pairs[index];
+        // One of its nodes is on the branch of the local one, and another is not.
+        let search = pair
+            .search
+            .as_ref()
+            .filter(|_| moved != Move::Forward && is_shared == Some(true));
+        let is_torn =
+            search.is_some_and(|it| it.differs_at <= peer.tip.height.min(local.tip.height));
+        if is_torn {
+            pair.torn = Some(Instant::now());
+        }
+        if is_against || is_torn {
+            pair.streak = 0;
+            self.write(|peer| {
+                let vote = &mut peer.votes[index];
+                (vote.confirmation, vote.comparison) = (None, vote.comparison.filter(|_| !is_torn));
+            });
+        } else if moved != Move::Lower || pair.streak > 0 {
+            pair.streak += 1;
         }
     }
 
@@ -204,7 +214,7 @@ impl<'a> Peer<'a> {
         peer: Chain<'_>,
         at: Instant,
     ) -> Result<(), SourceError> {
-        let can_confirm = self.pairs[index].streak >= self.heads_in_a_row();
+        let can_confirm = self.pairs[index].streak >= self.heads.in_a_row();
         let before = self.write(|peer| peer.votes[index].comparison);
         let is_unsettled = before
             .is_some_and(|it| matches!(it.relation, Relation::Different { .. }) && !it.is_repeated);
@@ -219,14 +229,16 @@ impl<'a> Peer<'a> {
             }
             _ => self.compare(index, local, peer).await,
         };
-        let known = *relation.as_ref().unwrap_or(&Relation::Unknown);
         let pair = &mut self.pairs[index];
-        if relation.is_ok() {
-            pair.last = Some((Instant::now(), local.tip, peer.tip, known));
+        let found = *relation.as_ref().unwrap_or(&Relation::Unknown);
+        match &relation {
+            Ok(_) => pair.last = Some((Instant::now(), local.tip, peer.tip, found)),
+            Err(error) if is_contradiction(error) => pair.torn = Some(Instant::now()),
+            Err(_) => {}
         }
         let mut vote = self.facts.lock().peers[self.index].votes[index];
-        vote.comparison = Some(Comparison::after(before, known));
-        match known {
+        vote.comparison = Some(Comparison::after(before, found));
+        match found {
             Relation::Same { .. } => {
                 let lead = lead(&peer, &local);
                 vote.confirmation = can_confirm.then_some(Confirmation { lead, at });
@@ -237,6 +249,9 @@ impl<'a> Peer<'a> {
                 pair.search.get_or_insert_with(|| ForkSearch::below(height));
             }
             Relation::Unknown => {}
+        }
+        if pair.torn.is_some_and(|at| at.elapsed() < VALID_FOR) {
+            vote = Vote::default();
         }
         self.write(|peer| peer.votes[index] = vote);
         if vote.confirmation.is_some() {
@@ -255,18 +270,14 @@ impl<'a> Peer<'a> {
         let is_new = |is_shared| is_shared == Some(false) && self.pairs[index].search.is_none();
         if local.tip.height > peer.tip.height {
             let is_shared = local.has(&peer.tip).await.ok().flatten();
-            if is_new(is_shared) {
-                let tip = peer.source.tip_position().await?;
-                if (Chain { tip, ..peer }).has(&peer.tip).await? != Some(true) {
-                    return Ok(Relation::Unknown);
-                }
+            if is_new(is_shared) && peer.again().await?.has(&peer.tip).await? != Some(true) {
+                return Ok(Relation::Unknown);
             }
             return Ok(Relation::of(&peer.tip, is_shared));
         }
         let is_shared = peer.has(&local.tip).await?;
         if is_new(is_shared) {
-            let tip = peer.source.tip_position().await?;
-            let differs = (Chain { tip, ..peer }).has(&local.tip).await? == Some(false);
+            let differs = peer.again().await?.has(&local.tip).await? == Some(false);
             if !differs || self.has_still(index, &local.tip).await != Some(true) {
                 return Ok(Relation::Unknown);
             }

@@ -88,6 +88,11 @@ async fn no_verdict_is_false_and_a_healthy_majority_gives_the_true_one() {
     assert!(seeds.count() == 1 || counts.len() == 5, "{counts:?}");
 }
 
+/// Makes nodes of `network` from their ids and backends.
+fn near_nodes(network: Network) -> impl Fn(u8, Vec<Backend>) -> Arc<dyn ChainSource> {
+    move |id, backends| SimulatedNode::new(id, network, backends, Access::default())
+}
+
 #[tokio::test(start_paused = true)]
 async fn one_high_head_outweighs_a_long_row_of_stale_ones() {
     let network = Network {
@@ -102,12 +107,70 @@ async fn one_high_head_outweighs_a_long_row_of_stale_ones() {
     let mut backends = vec![stale; 40];
     // It gets the first request.
     backends[1] = Backend::HEALTHY;
-    let node = |id, backends| -> Arc<dyn ChainSource> {
-        SimulatedNode::new(id, network, backends, Access::default())
-    };
+    let node = near_nodes(network);
     let check = SyncCheck::new(vec![node(0, vec![stale])], vec![node(1, backends)], WITHIN);
 
     let verdict = check.run(|_| {}).await.progress.verdict;
 
     assert_eq!(verdict.verdict, Verdict::NotYet, "{verdict}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_balancer_over_two_branches_confirms_neither() {
+    let network = Network {
+        height: 1_000,
+        block_time: Duration::from_mins(10),
+        reorg: None,
+    };
+    let node = near_nodes(network);
+    let branch = |number, behind| Backend {
+        progress: Progress::Stuck { behind },
+        fork: Some((900, number)),
+        network: 0,
+    };
+    for (own, other) in [(0, 0), (0, 1), (1, 0), (2, 0), (0, 50)] {
+        let (own, other) = (branch(2, own), branch(3, other));
+        for backends in [vec![own, other], vec![other, own], vec![own, own, other]] {
+            let shown = format!("{backends:?}");
+            let mut check =
+                SyncCheck::new(vec![node(0, vec![own])], vec![node(1, backends)], WITHIN);
+            check.stall_after = None;
+
+            let verdict = check.run(|_| {}).await.progress.verdict;
+
+            assert_eq!(verdict.verdict, Verdict::NotYet, "{shown}: {verdict}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_leaves_its_fork_is_synced_also_by_an_uneven_peer() {
+    // The reorg puts the chain on the branch that the node has been on from the start.
+    let network = Network {
+        height: 1_000,
+        block_time: Duration::from_mins(10),
+        reorg: Some((Duration::from_secs(10), 1)),
+    };
+    let node = near_nodes(network);
+    let early = Backend {
+        fork: Some((999, 1)),
+        ..Backend::HEALTHY
+    };
+    let stale = Backend {
+        progress: Progress::Stuck { behind: 100 },
+        ..Backend::HEALTHY
+    };
+    let peer = node(1, vec![stale, Backend::HEALTHY]);
+    let mut was_forked = false;
+
+    let check = SyncCheck::new(vec![node(0, vec![early])], vec![peer], WITHIN);
+    let report = check
+        .run(|it| was_forked |= it.verdict.verdict == Verdict::Forked)
+        .await;
+
+    assert!(
+        was_forked && report.progress.verdict.is_synced(),
+        "{}",
+        report.progress.verdict
+    );
 }

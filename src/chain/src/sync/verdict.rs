@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc, time::Duration};
 use super::judge::UNKNOWN_GENESIS;
 use crate::{graph::BlockRef, id::BlockId};
 
-/// A peer with this many blocks above the target is mentioned, since the others may be stale.
+/// A node with this many blocks above the target is mentioned, since most peers may be stale.
 const FAR_ABOVE: u64 = 10;
 
 /// The state of a check, with its time.
@@ -273,6 +273,18 @@ impl fmt::Display for SyncVerdict {
         let locals = self.locals.iter().filter(|it| !it.state.is_synced());
         for local in locals.filter(|it| it.state != LocalState::NoTarget) {
             write!(f, "; {} is {}", local.name, local.state)?;
+        }
+        for local in &self.locals {
+            if let LocalState::Ahead {
+                blocks: blocks @ FAR_ABOVE..,
+            } = local.state
+            {
+                write!(
+                    f,
+                    "; {} has {blocks} more blocks, which most peers lack",
+                    local.name
+                )?;
+            }
         }
         for peer in &self.peers {
             let heights = peer.height.zip(self.target);

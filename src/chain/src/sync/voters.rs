@@ -6,7 +6,10 @@ use super::{
     compare::Relation,
     facts::{Comparison, Facts, NodeFacts, PeerFacts, VALID_FOR, Vote},
 };
-use crate::{graph::BlockRef, position::NetworkIdentity};
+use crate::{
+    graph::BlockRef,
+    position::{Difference, NetworkIdentity},
+};
 
 /// A peer that answers, and whose answers count.
 #[derive(Clone, Copy)]
@@ -14,6 +17,21 @@ pub(super) struct Voter<'a> {
     pub(super) index: usize,
     pub(super) head: BlockRef,
     pub(super) facts: &'a PeerFacts,
+}
+
+impl Voter<'_> {
+    /// How the network of `local`, which has this `index`, differs from its own.
+    pub(super) fn differs_from(&self, index: usize, local: &NodeFacts) -> Option<Difference> {
+        let (its, own) = (local.network.as_ref()?, self.facts.node.network.as_ref()?);
+        match self.facts.votes[index].comparison.map(|it| it.relation) {
+            // The oldest block of a pruned node can be mistaken for its first one.
+            None | Some(Relation::Same { .. }) => its.difference(&NetworkIdentity {
+                genesis: None,
+                ..own.clone()
+            }),
+            Some(_) => its.difference(own),
+        }
+    }
 }
 
 /// The voters in groups that are not known to be apart: the largest first, and in each the lowest.
@@ -71,9 +89,9 @@ pub(super) fn objection(facts: &Facts, index: usize, quorum: usize) -> Option<Ar
     Some(format!("its {what} is {its}, that of the network is {theirs}").into())
 }
 
-pub(super) fn differs(node: &NodeFacts, network: &NetworkIdentity) -> bool {
-    let own = node.network.as_ref();
-    own.is_some_and(|own| own.difference(network).is_some())
+pub(super) fn are_on_two_networks(one: &NodeFacts, other: &NodeFacts) -> bool {
+    let networks = one.network.as_ref().zip(other.network.as_ref());
+    networks.is_some_and(|(one, other)| one.difference(other).is_some())
 }
 
 /// Whether two peers have had different blocks at one height for a while: by their own comparison, or by those with a node.

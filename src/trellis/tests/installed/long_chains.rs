@@ -68,7 +68,7 @@ fn a_node_far_ahead_is_synced_and_one_far_behind_is_not() {
         let options = format!("--app {app} --every-ms 50 --json");
         let ahead = near(LongChain::of_height(HEIGHT + 5_000));
         let printed = trellis.call(&words(&line(&options, &ahead, &peers)));
-        printed.assert(0, &["5000 blocks ahead"]);
+        printed.assert(0, &["has 5000 more blocks, which most peers lack"]);
         let behind = near(LongChain::of_height(5));
         let mut check = trellis.start(&words(&line(&options, &behind, &peers)));
         check.wait_for("1999995 blocks behind");
@@ -82,12 +82,28 @@ fn pruned_peers_of_another_network_are_told_by_their_chain_id() {
         ..Roughness::default()
     });
     let local = near(LongChain {
-        network: 5,
+        chain_id: 5,
+        fork: 0,
         ..LongChain::of_height(500)
     });
     let line = line("--app ethereum", &local, &peers);
-    let says = r#"is on another network: its chain id is "0x5", that of the peers is "0x1""#;
+    let says = r#"is on another network: its chain id is "5", that of the peers is "1""#;
     trellis().call(&words(&line)).assert(4, &[says]);
+}
+
+#[test]
+fn another_chain_id_is_another_network_even_with_the_same_blocks() {
+    let peers = peers(&Roughness::default());
+    let local = near(LongChain {
+        chain_id: 5,
+        ..LongChain::of_height(HEIGHT)
+    });
+    for app in APPS {
+        let line = line(&format!("--app {app}"), &local, &peers);
+        trellis()
+            .call(&words(&line))
+            .assert(4, &["its chain id is"]);
+    }
 }
 
 #[test]

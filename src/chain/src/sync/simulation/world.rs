@@ -204,7 +204,10 @@ impl World {
         let (local, end) = (self.local.backends[0], super::WITHIN);
         let is_healthy = |peer: &SimulatedNode| {
             let is_first = self.peers.iter().find(|it| it.id == peer.id);
+            let is_on_one_branch =
+                |it: &Backend| it.at(&self.network, end).is_with(&peer.best(end));
             peer.backends.contains(&Backend::HEALTHY)
+                && peer.backends.iter().all(is_on_one_branch)
                 && peer.access.outage.is_none_or(|(_, until)| until < end / 3)
                 && is_first.is_some_and(|first| std::ptr::eq(Arc::as_ptr(first), peer))
         };

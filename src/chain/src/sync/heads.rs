@@ -1,0 +1,68 @@
+//! Tells from the heads of a peer whether unequal nodes answer at its address, as behind a balancer.
+
+use crate::{graph::BlockRef, id::BlockId, position::BlockPosition};
+
+/// A peer confirms a node after this many heads in a row, since one could be that of a stale node.
+const IN_A_ROW: usize = 8;
+const IN_A_ROW_IF_UNEVEN: usize = 16;
+/// The number of requests for one block to an uneven peer.
+pub(super) const ATTEMPTS_IF_UNEVEN: usize = 4;
+/// After this many lower heads in a row, the peer itself has gone back.
+const LOWER_MAX: usize = 60;
+
+#[derive(Default)]
+pub(super) struct Heads {
+    /// Whether its head has ever gone back.
+    pub(super) is_uneven: bool,
+    highest: Option<BlockRef>,
+    /// The highest head before that one.
+    replaced: Option<BlockId>,
+    /// The number of lower heads since the highest.
+    lower: usize,
+}
+
+/// How a head relates to the earlier ones.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Move {
+    /// It is the same, or a new one that is not lower.
+    Forward,
+    /// It is the one that another of its height had replaced.
+    Back,
+    /// It is below the highest, and does not replace that.
+    Lower,
+}
+
+impl Heads {
+    pub(super) fn add(&mut self, head: &BlockPosition) -> Move {
+        let highest = self.highest.unwrap_or(head.block_ref());
+        if head.height < highest.height && self.lower < LOWER_MAX {
+            (self.lower, self.is_uneven) = (self.lower + 1, true);
+            return Move::Lower;
+        }
+        let is_back = self.replaced == Some(head.id);
+        if highest.id != head.id {
+            self.replaced = Some(highest.id);
+        }
+        (self.highest, self.lower) = (Some(head.block_ref()), 0);
+        self.is_uneven |= is_back;
+        if is_back { Move::Back } else { Move::Forward }
+    }
+
+    /// The number of heads in a row after which the peer confirms a node.
+    pub(super) fn in_a_row(&self) -> usize {
+        if self.is_uneven {
+            IN_A_ROW_IF_UNEVEN
+        } else {
+            IN_A_ROW
+        }
+    }
+
+    /// The number of requests for one block.
+    pub(super) fn attempts(&self) -> usize {
+        if self.is_uneven {
+            ATTEMPTS_IF_UNEVEN
+        } else {
+            1
+        }
+    }
+}
