@@ -2,7 +2,11 @@
 //!
 //! Before Linux 6.2, the header of a packet socket cannot describe such a batch, and the kernel drops it.
 
-use std::{io, net::UdpSocket, time::Duration};
+use std::{
+    io,
+    net::UdpSocket,
+    time::{Duration, Instant},
+};
 
 use socket2::{Domain, Type};
 
@@ -11,6 +15,9 @@ use crate::{Host, LocalNetwork, NetworkError, control::During as _, sys};
 const DATAGRAM_BYTES: u16 = 100;
 /// Only a broken network takes this long.
 const CROSSES_WITHIN: Duration = Duration::from_secs(30);
+/// The time between two packets that ask whether a link is up.
+const GREET_EVERY: Duration = Duration::from_millis(2);
+const GREETING: &[u8] = b"up?";
 
 /// Sends a batch through `network`, which is used up by that.
 pub(crate) fn probe(network: LocalNetwork) -> Result<bool, NetworkError> {
@@ -28,18 +35,42 @@ fn batch_crosses(from: &Host, to: &Host) -> io::Result<bool> {
     sender.send(&[0; 2 * DATAGRAM_BYTES as usize])?;
     // A single packet follows, so that a lost batch needs no timeout.
     sender.send(&[0])?;
-    let first = receiver.recv(&mut [0; DATAGRAM_BYTES as usize])?;
-    Ok(first == usize::from(DATAGRAM_BYTES))
+    Ok(receive(&receiver)? == usize::from(DATAGRAM_BYTES))
 }
 
-/// A sender that is connected to a receiver.
+/// The length of the next datagram that is no late greeting.
+fn receive(receiver: &UdpSocket) -> io::Result<usize> {
+    loop {
+        let length = receiver.recv(&mut [0; 2_000])?;
+        if length != GREETING.len() {
+            return Ok(length);
+        }
+    }
+}
+
+/// Waits until a packet has crossed. The kernel activates a new device in the background, and drops its packets until then.
+fn await_link(sender: &UdpSocket, receiver: &UdpSocket) -> io::Result<()> {
+    receiver.set_read_timeout(Some(GREET_EVERY))?;
+    let deadline = Instant::now() + CROSSES_WITHIN;
+    loop {
+        sender.send(GREETING)?;
+        match receiver.recv(&mut [0; GREETING.len()]) {
+            Ok(_) => return receiver.set_read_timeout(Some(CROSSES_WITHIN)),
+            Err(error) if Instant::now() >= deadline => return Err(error),
+            Err(_) => {}
+        }
+    }
+}
+
+/// A sender and a receiver, with a link between them that is up.
 fn sockets(from: &Host, to: &Host) -> io::Result<(UdpSocket, UdpSocket)> {
     let receiver = to.socket(Domain::IPV4, Type::DGRAM)?;
     receiver.bind(&std::net::SocketAddr::from((to.address(), 0)).into())?;
-    receiver.set_read_timeout(Some(CROSSES_WITHIN))?;
     let sender = from.socket(Domain::IPV4, Type::DGRAM)?;
     sender.connect(&receiver.local_addr()?)?;
-    Ok((sender.into(), receiver.into()))
+    let (sender, receiver) = (sender.into(), receiver.into());
+    await_link(&sender, &receiver)?;
+    Ok((sender, receiver))
 }
 
 #[cfg(test)]
@@ -67,14 +98,16 @@ mod tests {
     async fn frames_for_batches(network: &LocalNetwork, from: &Host, to: &Host) -> u64 {
         let (a, b) = ("A".parse().unwrap(), "B".parse().unwrap());
         let frames = async || network.counters().await.unwrap().link(&a, &b).sent;
-        let before = frames().await;
         let (sender, receiver) = sockets(from, to).unwrap();
+        // It arrives after all greetings, which must not be counted.
+        sender.send(&[0]).unwrap();
+        assert_eq!(receive(&receiver).unwrap(), 1);
+        let before = frames().await;
         sys::batch_datagrams(&sender, DATAGRAM_BYTES).unwrap();
         for _ in 0..20 {
             sender.send(&[7; 10 * DATAGRAM_BYTES as usize]).unwrap();
             for _ in 0..10 {
-                let length = receiver.recv(&mut [0; 2_000]).unwrap();
-                assert_eq!(length, usize::from(DATAGRAM_BYTES));
+                assert_eq!(receive(&receiver).unwrap(), usize::from(DATAGRAM_BYTES));
             }
         }
         frames().await - before
@@ -96,6 +129,20 @@ mod tests {
         let frames = frames_for_batches(&network, &a, &b).await;
         // An older kernel may have the change too.
         assert!(frames == 20 || numbers.lt([6, 2]), "{frames} on {release}");
+    }
+
+    #[test]
+    fn the_probe_has_the_same_result_for_each_new_network() {
+        let Some(namespaces) = namespaces() else {
+            return;
+        };
+        let probe = || LocalNetwork::create(&namespaces).unwrap().passes_batches();
+        let first = probe();
+        std::thread::scope(|threads| {
+            for _ in 0..4 {
+                threads.spawn(|| (0..10).for_each(|_| assert_eq!(probe(), first)));
+            }
+        });
     }
 
     #[tokio::test(flavor = "multi_thread")]

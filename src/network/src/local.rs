@@ -111,6 +111,11 @@ impl LocalNetwork {
         })))
     }
 
+    #[cfg(test)]
+    pub(crate) fn passes_batches(&self) -> bool {
+        self.0.passes_batches
+    }
+
     /// Creates the namespace of `node`. The current rules apply to it.
     ///
     /// # Errors
