@@ -122,6 +122,24 @@ fn every_step_module_is_in_one_part_under_a_heading_of_its_own() {
 }
 
 #[test]
+fn each_shipped_phrase_is_in_the_part_of_its_topic() {
+    let mut titles = BTreeMap::new();
+    for module in current_modules() {
+        let part = PARTS.iter().find(|it| it.modules.contains(&&*module.title));
+        let phrases = module.steps.into_iter().flat_map(|step| step.expressions);
+        titles.extend(phrases.map(|phrase| (phrase, part.map(|it| it.title))));
+    }
+    let mut topics = trellis::steps::topics();
+    for (phrase, topic) in &topics {
+        assert_eq!(titles[*phrase], Some(*topic), "{phrase}");
+    }
+    topics.dedup_by_key(|(_, topic)| *topic);
+    let topics: Vec<&str> = topics.into_iter().map(|(_, topic)| topic).collect();
+    let parts: Vec<&str> = PARTS.iter().map(|it| it.title).collect();
+    assert_eq!(topics, parts[..parts.len() - 1]);
+}
+
+#[test]
 fn the_catalogue_matches_the_step_sources() {
     let expected = render(&current_modules(), &parameters());
     let path = root().join(CATALOGUE);

@@ -2,6 +2,10 @@
 
 #[path = "layering/allowed.rs"]
 mod allowed;
+#[path = "layering/api.rs"]
+mod api;
+#[path = "layering/folders.rs"]
+mod folders;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -157,6 +161,25 @@ fn programs_do_not_panic_when_their_output_is_closed() {
     }
 }
 
+/// The other features are examples, which a user can copy.
+#[test]
+fn only_features_in_the_harness_folder_run_another_harness() {
+    let self_tests = [
+        "I run the harness",
+        "I start the harness",
+        "trellis up keeps",
+    ];
+    let (own, examples): (Vec<_>, Vec<_>) =
+        files(&["features"], "feature").partition(|file| file.starts_with("features/harness"));
+    for phrase in self_tests {
+        let is_used = own.iter().any(|file| read(file).contains(phrase));
+        assert!(is_used, "no self-test uses {phrase:?}; update this list");
+    }
+    for file in examples {
+        assert_absent(&file, &self_tests, "move the scenario to features/harness");
+    }
+}
+
 fn metadata() -> Metadata {
     let mut command = MetadataCommand::new();
     let command = command.manifest_path(root().join("Cargo.toml")).no_deps();
@@ -180,23 +203,27 @@ fn assert_absent(file: &Path, words: &[&str], advice: &str) {
     }
 }
 
-/// The Rust files below `folders`, relative to the root. Each folder must exist.
 fn rust_files(folders: &[&str]) -> impl Iterator<Item = PathBuf> + use<> {
+    files(folders, "rs")
+}
+
+/// The files with `extension` below `folders`, relative to the root. Each folder must exist.
+fn files(folders: &[&str], extension: &str) -> impl Iterator<Item = PathBuf> + use<> {
     let mut files = Vec::new();
     for folder in folders {
-        collect(&root().join(folder), &mut files);
+        collect(&root().join(folder), extension, &mut files);
     }
     assert!(!files.is_empty(), "no sources in {folders:?}");
     let relative = |file: PathBuf| file.strip_prefix(root()).unwrap().to_owned();
     files.into_iter().map(relative)
 }
 
-fn collect(folder: &Path, files: &mut Vec<PathBuf>) {
+fn collect(folder: &Path, extension: &str, files: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(folder).expect("a source folder can be listed") {
         let path = entry.expect("a source folder can be listed").path();
         if path.is_dir() {
-            collect(&path, files);
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            collect(&path, extension, files);
+        } else if path.extension().is_some_and(|it| it == extension) {
             files.push(path);
         }
     }

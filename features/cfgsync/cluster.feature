@@ -18,15 +18,3 @@ Feature: The nodes of a cluster get their files through cfgsync
     When I restart NODE_1 with user config override "heartbeat_ms" as "80"
     And I restart NODE_1 with user config override "election_timeout_min_ms" as "400"
     Then the nodes agree on a leader within 15 seconds
-
-  Scenario: An invalid override is found before anything starts
-    When I run the harness on this feature:
-      """
-      Feature: A configuration that does not fit
-        Scenario: An unknown path
-          Given I have user config override "hartbeat_ms" as "100"
-          And a cluster of 2 nodes
-      """
-    Then the exit code is 2
-    And it prints "the nearest known path is"
-    And it prints "nothing was started"

@@ -53,4 +53,4 @@ Feature: A failure shows the expected and the last observed state
       """
     Then the exit code is 1
     And it prints "10 of 10 acknowledged writes are not on NODE_1"
-    And it prints "key-00001 reads None"
+    And it prints "key-00001 reads nothing"

@@ -6,22 +6,6 @@ Feature: The number of nodes that must be ready
       Given 3 foreign nodes
       And THEIRS_3 is killed from outside
 
-    Scenario: A dead foreign node fails a cluster that requires all nodes
-      When I run the harness on this feature:
-        """
-        Feature: All
-          Scenario: One is dead
-            Given external nodes:
-              | node  | url               |
-              | ALPHA | env(THEIRS_1_URL) |
-              | BETA  | env(THEIRS_2_URL) |
-              | GAMMA | env(THEIRS_3_URL) |
-            And nodes must be ready within 2 seconds
-            When the nodes are ready
-        """
-      Then the exit code is 1
-      And it prints "GAMMA: not ready"
-
     Scenario: A dead foreign node is ignored if two nodes are enough
       Given the foreign nodes are external nodes of this scenario
       And nodes must be ready within 3 seconds
@@ -33,25 +17,6 @@ Feature: The number of nodes that must be ready
       Then no acknowledged write is lost
 
   Rule: Foreign nodes do not replace managed ones
-
-    Scenario: A managed node that ends always fails the cluster
-      Given 3 foreign nodes
-      When I run the harness on this feature:
-        """
-        Feature: Quorum
-          Scenario: The managed node exits
-            Given external nodes:
-              | node  | url               |
-              | ALPHA | env(THEIRS_1_URL) |
-              | BETA  | env(THEIRS_2_URL) |
-              | GAMMA | env(THEIRS_3_URL) |
-            And at least 2 nodes must be ready
-            And NODE_1 has user config override "data_dir" as "/proc/nowhere"
-            And a cluster of 1 node
-        """
-      Then the exit code is 1
-      And it prints "NODE_1 ended before it was ready"
-      And the foreign nodes were not affected
 
     Scenario: A minimum of managed nodes and of all nodes
       Given 3 foreign nodes

@@ -3,30 +3,10 @@
 //! It reads features, looks up their steps, and simulates the effects of each scenario (see `effect`).
 //! Preflight (`trellis-bootstrap`) checks the same operations again against the actual nodes.
 
-mod chains;
-mod companions;
-mod convert;
-mod definitions;
-mod described;
-mod descriptions;
 mod examples;
-mod expressions;
-mod faults;
-mod files;
-mod kinds;
-mod lines;
-mod load;
-mod names;
-mod nodes;
-mod overrides;
-mod placeholders;
+pub(crate) mod load;
 mod plan;
 mod problem;
-mod selection;
-mod similar;
-mod snapshots;
-mod sources;
-mod subjects;
 #[cfg(test)]
 mod tests;
 mod undefined;
@@ -43,23 +23,19 @@ use std::{
 use cucumber::gherkin::Feature;
 use trellis_bootstrap::ClusterFiles;
 use trellis_domain::{AppName, CapabilitySet};
+use trellis_sessions::Program;
 use trellis_settings::Settings;
 
-pub(crate) use companions::{Companions, Position};
-pub(crate) use convert::converted;
-pub(crate) use definitions::{Definition, Definitions, Found};
-pub(crate) use expressions::compile;
-pub use problem::Problem;
-pub use selection::{Selection, SelectionError, TagFilter};
-pub(crate) use snapshots::SnapshotStore;
-
-use load::load;
-use plan::{Lookup, plan};
-use problem::Problems;
-
-use crate::{
-    Program, ScenarioKey, ScenarioPlan, ScenarioRef, SuiteApp, scenario::retain_scenarios,
+use self::{
+    load::load,
+    plan::{Lookup, plan},
+    problem::Problems,
 };
+use crate::world::{ScenarioKey, ScenarioPlan, ScenarioRef, SuiteApp, retain_scenarios};
+
+pub use load::selection::{Selection, SelectionError, TagFilter};
+pub(crate) use plan::snapshots::SnapshotStore;
+pub use problem::Problem;
 
 /// The properties of the suite that the check needs.
 #[derive(Debug, Clone)]
@@ -148,10 +124,10 @@ pub(crate) fn check_with(
     root: &Path,
     selection: &Selection,
     facts: &SuiteFacts,
-    mut snapshots: SnapshotStore,
+    snapshots: SnapshotStore,
 ) -> Result<SuiteCheck, SelectionError> {
     let mut problems = Problems::default();
-    let mut lookup = Lookup::default();
+    let mut lookup = Lookup::new(snapshots);
     let mut result = SuiteCheck::default();
     let (files, unreadable) = selection.files(root)?;
     for problem in unreadable {
@@ -163,7 +139,6 @@ pub(crate) fn check_with(
         };
         for target in ScenarioRef::all(&loaded.feature) {
             let plan = plan(&loaded, target, facts, &mut lookup, &mut problems);
-            snapshots.check((&loaded, target), &plan, facts, &mut problems);
             result.plans.insert(target.key(), plan);
             result.steps += target.scenario.steps.len();
         }

@@ -7,10 +7,13 @@ mod board;
 mod empty;
 mod execute;
 mod faults;
+pub(crate) mod glue;
 mod hooks;
+#[doc(hidden)]
+pub mod legacy;
 mod missing;
 mod options;
-mod phrases;
+pub(crate) mod phrases;
 mod prepare;
 mod recording;
 mod run;
@@ -28,13 +31,14 @@ use thiserror::Error;
 use trellis_apps::AppFile;
 use trellis_bootstrap::{AttachProvider, ClusterFiles, Deployer};
 use trellis_runtime::RunError;
-use trellis_sessions::{AppRegistry, AppSource, FindError};
+use trellis_sessions::{AppRegistry, AppSource, FindError, StepError, StepResult};
 use trellis_settings::{RunSettings, Settings, TomlError};
 
-use options::HarnessOptions;
-use screen::Screen;
-
-use crate::{StepError, StepResult, SuiteApp, apps::SuiteApps, check::SelectionError};
+use self::{options::HarnessOptions, screen::Screen};
+use crate::{
+    check::SelectionError,
+    world::{SuiteApp, SuiteApps},
+};
 
 const EXIT_RED: u8 = 1;
 const EXIT_REFUSED: u8 = 2;
@@ -140,7 +144,7 @@ impl Harness {
 
     /// Adds an application; scenarios that name none use the first.
     pub fn app(mut self, app: SuiteApp) -> Self {
-        crate::legacy::add_foreign_apps(&mut self.registry, &app);
+        self::legacy::add_foreign_apps(&mut self.registry, &app);
         self.registry.add(AppSource::Code, app.into());
         self
     }

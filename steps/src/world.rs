@@ -1,10 +1,25 @@
 //! The World: the state of one scenario, from its first step to its release.
-//!
-//! It has the draft of the cluster, and then the running cluster and its sessions. The `after` hook releases all of it, whatever the outcome; dropping it kills the nodes.
 
+mod app;
+mod apps;
+mod attempt;
 mod boot;
+mod chain;
+mod definitions;
+mod dispatch;
+mod draft;
+mod extension;
+mod nodes;
+mod ports;
 mod registration;
 mod release;
+mod roles;
+mod running;
+mod scenario;
+mod serial;
+pub(crate) mod snapshots;
+mod suite;
+mod verdict;
 
 use std::{
     fmt, io,
@@ -13,72 +28,72 @@ use std::{
     time::Duration,
 };
 
-use tokio::{
-    sync::{OwnedSemaphorePermit, watch},
-    task::JoinHandle,
-};
-use trellis_bootstrap::{Progress, RunLedger, Silent};
-use trellis_domain::NodeName;
-use trellis_runtime::{Cluster, Journal, OwnedCluster};
+use trellis_bootstrap::RunLedger;
+use trellis_runtime::Journal;
 use trellis_sessions::{
-    Waiter,
+    Needs, StepError, StepResult, Waiter,
     chain::{ChainSession, WalletRegistry},
-    kv::KvSession,
 };
 
-use crate::{
-    Draft, Extension, Needs, ScenarioPlan, StepError, StepResult, Suite, SuiteApp, chain,
-    extension::Extensions, kv, serial::SerialGuard, snapshots::Snapshots, subject::unsupported,
-};
+use self::{attempt::Attempt, extension::Extensions, running::RunningCluster};
+use crate::phrase::unsupported;
 
-pub(crate) use boot::describe_nodes;
+pub use app::SuiteApp;
+pub(crate) use apps::SuiteApps;
+pub(crate) use boot::ALREADY_RUNNING;
+pub(crate) use definitions::{Definition, Definitions, Found};
+pub(crate) use dispatch::run_step;
+pub use draft::Draft;
+pub(crate) use draft::{MANAGED_AND_ATTACHED, TWO_CLUSTERS};
+pub use extension::{Ending, Extension};
+pub(crate) use nodes::{describe_nodes, managed_nodes};
+pub use ports::Port;
+pub(crate) use roles::{LEADER, NONE_ISOLATED};
+pub(crate) use scenario::{ScenarioKey, ScenarioRef, retain_scenarios};
+pub(crate) use serial::{SERIAL, SerialLock};
+pub(crate) use suite::{PlannedSecret, ScenarioPlan, Suite, attach_spec};
+pub use verdict::{Passed, Verdict};
 
-/// One scenario's state.
+/// One scenario's state: the node inventory and the observation handles of its cluster.
+///
+/// Steps read both with one call, and never poll a node themselves:
+///
+/// ```no_run
+/// use std::time::Duration;
+///
+/// use trellis_steps::{StepResult, TrellisWorld};
+///
+/// async fn describe(world: &mut TrellisWorld) -> StepResult {
+///     for node in world.inventory()?.nodes() {
+///         println!("{} is {}", node.name(), node.state);
+///     }
+///     if let Some(replicas) = world.observations()?.kv() {
+///         println!("{} leads", replicas.leader(Duration::from_secs(10)).await?);
+///     }
+///     Ok(())
+/// }
+/// ```
+///
+/// The first steps fill in a [`Draft`], from which [`TrellisWorld::boot`] starts the [cluster](TrellisWorld::cluster).
+/// The World owns that cluster, and with it its cfgsync registry and its background tasks, every poller among them.
+/// The `after` hook releases all of it, whatever the outcome; dropping it kills the nodes.
 pub struct TrellisWorld {
     pub(crate) suite: Arc<Suite>,
-    /// The name of the scenario in paths, reports and messages.
-    pub(crate) title: String,
-    /// The number of this attempt, from 1.
-    pub(crate) attempt: usize,
-    /// The result of the check before the run.
-    pub(crate) plan: ScenarioPlan,
-    /// The folder for the files of this attempt.
-    pub(crate) folder: PathBuf,
+    pub(crate) attempt: Attempt,
     pub(crate) draft: Draft,
-    pub(crate) journal: Journal,
-    /// Shows its notes and waits.
-    pub(crate) progress: Arc<dyn Progress>,
-    pub(crate) cluster: Option<Cluster>,
-    /// The cluster with its dependencies, for their release.
-    pub(crate) owned: Option<OwnedCluster>,
+    running: Option<RunningCluster>,
     /// The stand-in for a public chain. It outlives the clusters of the scenario.
     pub(crate) public_chain: Option<Box<Self>>,
-    /// Starts that no step awaited so far.
-    pub(crate) starting: Vec<(NodeName, JoinHandle<StepResult>)>,
-    pub(crate) snapshots: Snapshots,
-    /// How long the current step has waited for nodes to have their roles.
-    pub(crate) role_wait: watch::Sender<Duration>,
-    /// The number of steps of the feature that have begun.
-    pub(crate) steps_begun: u64,
-    /// State of steps for as long as the cluster runs.
+    /// State of steps for one cluster. A [`Port`] may add some before that runs.
     sessions: Extensions,
     /// State of steps for the whole scenario.
     extensions: Extensions,
-    /// The ledger for the resources of the cluster.
-    ledger: Arc<RunLedger>,
-    /// How many clusters the scenario had before this one.
-    earlier_clusters: usize,
-    /// Whether it has its own ledger, and the node budget does not apply.
-    is_foreign: bool,
-    /// Its share of the node budget.
-    budget: Option<OwnedSemaphorePermit>,
-    serial: Option<SerialGuard>,
 }
 
 impl fmt::Debug for TrellisWorld {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("TrellisWorld")
-            .field("title", &self.title)
+            .field("title", &self.attempt.title)
             .finish_non_exhaustive()
     }
 }
@@ -98,27 +113,12 @@ impl TrellisWorld {
     fn with(suite: Arc<Suite>, ledger: Arc<RunLedger>, folder: PathBuf) -> Self {
         Self {
             suite,
-            title: String::new(),
-            attempt: 1,
-            plan: ScenarioPlan::default(),
-            folder,
+            attempt: Attempt::new(ledger, folder),
             draft: Draft::default(),
-            journal: Journal::default(),
-            progress: Arc::new(Silent),
-            cluster: None,
-            owned: None,
+            running: None,
             public_chain: None,
-            starting: Vec::new(),
-            snapshots: Snapshots::default(),
-            role_wait: watch::Sender::default(),
-            steps_begun: 0,
             sessions: Extensions::default(),
             extensions: Extensions::default(),
-            ledger,
-            earlier_clusters: 0,
-            is_foreign: false,
-            budget: None,
-            serial: None,
         }
     }
 
@@ -129,13 +129,18 @@ impl TrellisWorld {
     /// # Errors
     /// A state folder that cannot be written.
     pub fn foreign(&self, folder: PathBuf) -> StepResult<Self> {
-        let run = format!("theirs-{}-{}", self.ledger.run(), self.next_number()).parse()?;
-        let ledger = Arc::new(self.ledger.open_sibling(run)?);
+        let run = format!(
+            "theirs-{}-{}",
+            self.attempt.ledger.run(),
+            self.next_number()
+        )
+        .parse()?;
+        let ledger = Arc::new(self.attempt.ledger.open_sibling(run)?);
         let mut world = Self::with(Arc::clone(&self.suite), ledger, folder);
-        world.title = format!("foreign nodes of {}", self.title);
+        world.attempt.title = format!("foreign nodes of {}", self.attempt.title);
         world.draft.app.clone_from(&self.draft.app);
-        world.progress = Arc::clone(&self.progress);
-        world.is_foreign = true;
+        world.attempt.progress = Arc::clone(&self.attempt.progress);
+        world.attempt.is_foreign = true;
         Ok(world)
     }
 
@@ -145,7 +150,7 @@ impl TrellisWorld {
     /// An interruption.
     pub(crate) async fn await_turn(&mut self, is_serial: bool) -> StepResult {
         let lock = self.suite.serial.clone();
-        self.serial = Some(self.interruptible(lock.acquire(is_serial)).await?);
+        self.attempt.serial = Some(self.interruptible(lock.acquire(is_serial)).await?);
         Ok(())
     }
 
@@ -154,24 +159,12 @@ impl TrellisWorld {
     /// # Errors
     /// A cluster that is already running.
     pub fn draft(&mut self) -> StepResult<&mut Draft> {
-        if self.cluster.is_some() {
+        if self.running.is_some() {
             return Err(StepError::new(
                 "the cluster is already running; move this step before its first node starts",
             ));
         }
         Ok(&mut self.draft)
-    }
-
-    /// The running cluster.
-    ///
-    /// # Errors
-    /// No cluster yet.
-    pub fn cluster(&self) -> StepResult<&Cluster> {
-        self.cluster.as_ref().ok_or_else(|| {
-            StepError::new(
-                "there is no cluster yet; begin with a step such as `a cluster of 3 nodes`",
-            )
-        })
     }
 
     /// The folder for the logs and configurations of the cluster's nodes.
@@ -181,9 +174,9 @@ impl TrellisWorld {
 
     /// The path of `name` in the folder of the attempt, with the number of the cluster from the second one on.
     pub(crate) fn cluster_path(&self, name: &str) -> PathBuf {
-        match self.earlier_clusters {
-            0 => self.folder.join(name),
-            earlier => self.folder.join(format!("{name}-{}", earlier + 1)),
+        match self.attempt.earlier_clusters {
+            0 => self.attempt.folder.join(name),
+            earlier => self.attempt.folder.join(format!("{name}-{}", earlier + 1)),
         }
     }
 
@@ -202,26 +195,41 @@ impl TrellisWorld {
 
     /// The folder for the files of this attempt.
     pub fn folder(&self) -> &Path {
-        &self.folder
+        &self.attempt.folder
     }
 
     /// The events of the cluster.
     pub fn journal(&self) -> &Journal {
-        &self.journal
+        &self.attempt.journal
     }
 
     /// Shows `text` on the screen and records it in the journal.
     pub(crate) fn report(&self, text: &str) {
-        self.progress.note(text);
-        self.journal.note(text);
+        self.attempt.progress.note(text);
+        self.attempt.journal.note(text);
     }
 
     /// Says on the screen and in the report that `part` of a step changes nothing.
     pub(crate) fn no_effect(&self, part: &str, why: &str) {
         self.report(&format!(
             "note: {}: {part} has no effect: {why}",
-            self.title
+            self.attempt.title
         ));
+    }
+
+    /// The seed of this attempt, if the scenario has used it.
+    pub(crate) fn used_seed(&self) -> Option<u64> {
+        (self.attempt.steps.random > 0).then(|| self.seed())
+    }
+
+    /// The seed of this attempt.
+    pub(crate) fn seed(&self) -> u64 {
+        let earlier = if self.suite.varies_seed {
+            self.attempt.number - 1
+        } else {
+            0
+        };
+        self.suite.seed.wrapping_add(earlier as u64)
     }
 
     /// A number that is unique in this run.
@@ -272,22 +280,6 @@ impl TrellisWorld {
         session.ok_or_else(|| StepError::new(unsupported(&app, subject)))
     }
 
-    /// The key-value side of the cluster.
-    ///
-    /// # Errors
-    /// As for [`TrellisWorld::session`].
-    pub fn kv(&self) -> StepResult<&KvSession> {
-        self.session(kv::SUBJECT.name)
-    }
-
-    /// The chain side of the cluster.
-    ///
-    /// # Errors
-    /// As for [`TrellisWorld::session`].
-    pub fn chain(&self) -> StepResult<&ChainSession> {
-        self.session(chain::SUBJECT.name)
-    }
-
     /// Changes the wallets and groups of the scenario, before or after its cluster has come up.
     pub(crate) fn with_wallets<T>(&mut self, change: impl FnOnce(&mut WalletRegistry) -> T) -> T {
         match self.sessions.get::<ChainSession>() {
@@ -308,9 +300,12 @@ impl TrellisWorld {
         seen: impl Fn() -> String + Sync,
         work: impl Future<Output = T>,
     ) -> StepResult<T> {
-        let waiter = match &self.cluster {
+        let waiter = match self.cluster().ok() {
             Some(cluster) => Waiter::of(cluster),
-            None => Waiter::new(Arc::clone(&self.progress), self.suite.cancel.clone()),
+            None => Waiter::new(
+                Arc::clone(&self.attempt.progress),
+                self.suite.cancel.clone(),
+            ),
         };
         waiter.watched(needs, goal, within, seen, work).await
     }

@@ -233,7 +233,8 @@ fn only_a_well_formed_tag_causes_a_retry() {
     }
     let only = |tags| ["--retry", "1", "--retry-tag-filter", tags];
     run("@retrying", &only("@retrying")).assert(0, &["1 passed (1 flaky)"]);
-    run("@retrying", &only("@other")).assert(1, &["0 passed, 1 failed"]);
+    run("@retrying", &only("not @retrying")).assert(1, &["0 passed, 1 failed"]);
+    run("@retrying", &only("@other")).assert(2, &["no scenario has the tag @other"]);
     for tag in [
         "@retry(two)",
         "@retry(2",

@@ -1,4 +1,4 @@
-//! The order of the catalogue: its parts follow what users do.
+//! The order of the catalogue. Its parts are the topics of `trellis steps`, and one for the projection node.
 
 /// A part of the catalogue.
 pub(super) struct Part {
@@ -15,7 +15,7 @@ pub(super) const PARTS: &[Part] = &[
         modules: &["Cluster", "Kinds"],
     },
     Part {
-        title: "Ask and check values",
+        title: "Ask nodes and check values",
         note: None,
         modules: &[
             "Requests",
@@ -29,22 +29,22 @@ pub(super) const PARTS: &[Part] = &[
         ],
     },
     Part {
-        title: "Stop and break nodes",
+        title: "Stop, kill and restart",
         note: None,
-        modules: &[
-            "Lifecycle",
-            "Network faults",
-            "Disk faults",
-            "Random faults",
-        ],
+        modules: &["Lifecycle", "Snapshots"],
     },
     Part {
-        title: "Check leaders, keys and consistency",
+        title: "Network and disk faults",
+        note: None,
+        modules: &["Network faults", "Disk faults", "Random faults"],
+    },
+    Part {
+        title: "Leaders and keys",
         note: None,
         modules: &["Leaders", "Keys", "Histories"],
     },
     Part {
-        title: "Test a blockchain",
+        title: "Chains",
         note: Some("These phrases need [an application with a chain](../how-to/chains.md)."),
         modules: &[
             "Genesis",
@@ -65,7 +65,7 @@ pub(super) const PARTS: &[Part] = &[
         ],
     },
     Part {
-        title: "Use running nodes",
+        title: "Running nodes",
         note: Some(
             "These phrases also attach to a running Compose project; the one that starts a copy is under [Cluster](#cluster).",
         ),

@@ -170,7 +170,7 @@ fn parameters_of(text: &str, with_roles: bool) -> Vec<(String, String)> {
 
 /// The meaning of each fixed text of an enum, from the doc comments of its variants.
 fn roles() -> String {
-    let text = read(&root().join("steps/src/parameters.rs"));
+    let text = read(&root().join("steps/src/phrase/parameters.rs"));
     let lines: Vec<&str> = text.lines().map(str::trim).collect();
     let meaning = |variant: &str| {
         let at = lines

@@ -19,6 +19,8 @@ use trellis_scenario::{
 
 #[path = "scenario/load.rs"]
 mod load;
+#[path = "scenario/observers.rs"]
+mod observers;
 
 fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)

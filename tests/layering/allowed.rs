@@ -53,6 +53,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("trellis-observation", &["readable"]),
     ("trellis-network", &["trellis-domain"]),
+    ("trellis-supervisor", &[]),
     ("projection", &["node-http", "readable"]),
     (
         "trellis-chain",

@@ -15,6 +15,29 @@ use trellis::{AppFile, FileApp, systems::Starter};
 use self::checker::{CLUSTER, Checker};
 use crate::{TRELLIS, V0_1_0, read, sample_of};
 
+/// Effects that were wrong in the release, and that the changelog names.
+const CORRECTED: [(&str, &str); 1] = [
+    // It never read the limit of `nodes may be silent for`.
+    ("for {duration}, no node logs {string}", "is an invariant"),
+];
+
+/// Phrases that `nodes may be silent for` has applied to since the release.
+const LATER_INVARIANTS: [&str; 4] = [
+    "the configured genesis time has not passed for {int} seconds",
+    "transaction {string} is not included in {duration}",
+    "transaction {string} is not included for {int} blocks in {duration}",
+    "transaction {string} remains not pending in mempool of all nodes for {int} blocks in {duration}",
+];
+
+/// Applications whose kinds do not differ, and the phrases that passed on them without upgrading anything.
+const IDLE_UPGRADES: ([&str; 2], [&str; 2]) = (
+    ["devchain", "logos-rehearsal"],
+    [
+        "I restart {node} as {node_kind}",
+        "I restart all nodes one after the other as {node_kind}",
+    ],
+);
+
 /// A line of `phrases.tsv`, whose header explains the columns.
 struct Row {
     phrase: String,
@@ -62,7 +85,9 @@ fn the_check_accepts_phrases_for_the_same_applications() {
         }
         let checker = Checker::of(found);
         for (row, common) in rows.iter().zip(&common) {
-            let released = matches!(row.marks[column], '+' | 'a');
+            let is_idle = IDLE_UPGRADES.0.contains(&app.as_str())
+                && IDLE_UPGRADES.1.contains(&row.phrase.as_str());
+            let released = matches!(row.marks[column], '+' | 'a') && !is_idle;
             let today = problems(&checker, row).is_subset(common);
             if today != released {
                 changes.push(format!("{}\t{app}\t{released}\t{today}", row.phrase));
@@ -80,6 +105,10 @@ fn phrases_have_the_same_effects() {
         let (mut released, mut today) = (row.effects, probes.effects_of(&row.step));
         today.retain(|effect| !released.contains(&format!("{effect}?")));
         released.retain(|effect| !effect.ends_with('?'));
+        released.retain(|effect| !CORRECTED.contains(&(row.phrase.as_str(), effect.as_str())));
+        if LATER_INVARIANTS.contains(&row.phrase.as_str()) {
+            released.insert("is an invariant".to_owned());
+        }
         if today != released {
             changes.push(format!("{}\t{released:?}\t{today:?}", row.phrase));
         }

@@ -97,10 +97,11 @@ Feature: Claims about heights, finality and branches fail when they are false or
         | NODE_1 is bootstrapping in 2 seconds |
         | NODE_1 is exactly at height 0        |
 
-    # fails with: not all nodes answered
+    # fails with: (the limit is 3s): no usable answer from NODE_1
     @silent
     Scenario: A silent node may have begun the chain
       Given the chain starts 600 seconds from now
+      And nodes may be silent for 3 seconds
       And a cluster of 1 node
       And I wait for all nodes to be responsive in 30 seconds
       When NODE_1 hangs

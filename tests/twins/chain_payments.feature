@@ -185,7 +185,7 @@ Feature: Claims about wallets and transactions fail when they are false or unkno
         | transaction "kept" is not pending in mempool of all nodes in 2 seconds                   |
         | transaction "kept" remains not pending in mempool of all nodes for 0 blocks in 2 seconds |
 
-    # fails with: not all nodes answered for 10s
+    # fails with: (the limit is 10s): no usable answer from NODE_2
     @silent
     Scenario: A long gap fails before the deadline, since a later answer could not fill it
       Then transaction "kept" remains not pending in mempool of all nodes for 2 blocks in 60 seconds

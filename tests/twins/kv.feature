@@ -21,7 +21,7 @@ Feature: Twins of the key-value phrases
 
       Examples:
         | claim                                                         | error             |
-        | key "colour" reads "new" on NODE_1                            | reads Some("old") |
+        | key "colour" reads "new" on NODE_1                            | reads "old"       |
         | every node has every acknowledged write within 30 seconds     | are not on NODE_1 |
         | no acknowledged write is lost                                 | are not on NODE_1 |
         | a linearizable read of every acknowledged key gives its value | are not on NODE_1 |

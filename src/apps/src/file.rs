@@ -1,14 +1,22 @@
 //! Application files, validated before any node starts.
 
+pub(crate) mod chain;
 mod check;
-mod kinds;
+pub(crate) mod keys;
+pub(crate) mod kinds;
 mod lookup;
+pub(crate) mod placement;
 mod raw;
+pub(crate) mod ready;
+pub(crate) mod replica;
 mod sample;
 mod spanned;
 #[cfg(test)]
 mod tests;
+pub(crate) mod tls;
+pub(crate) mod variables;
 mod vocabulary;
+mod written;
 
 use std::{
     collections::BTreeMap,
@@ -23,16 +31,15 @@ use trellis_domain::{AppName, KindName, NodeName};
 use trellis_settings::{TomlError, parse_versioned_toml, process_variable, read_text};
 
 use crate::{
-    ChainTable,
-    filter::Filter,
-    keys::KeyAccess,
-    ready::Ready,
-    replica::ReplicaField,
+    data::{
+        filter::Filter,
+        template::{self, Variables},
+        value::ValueRef,
+    },
+    file::{
+        chain::ChainTable, keys::KeyAccess, ready::Ready, replica::ReplicaField, tls::TlsSource,
+    },
     request::Request,
-    template::{self, Variables},
-    tls::TlsSource,
-    value::ValueRef,
-    variables,
 };
 
 use check::Checker;
@@ -77,6 +84,7 @@ pub struct AppFile {
     pub(crate) tls: Option<TlsSource>,
     pub(crate) ready: Vec<Ready>,
     pub(crate) answer_within: Option<Duration>,
+    pub(crate) watch_every: Option<Duration>,
     /// In the order of the file.
     watch: Vec<(String, Request)>,
     requests: BTreeMap<String, Request>,
@@ -84,6 +92,8 @@ pub struct AppFile {
     pub(crate) roles: BTreeMap<String, String>,
     pub(crate) replica: BTreeMap<ReplicaField, ValueRef>,
     pub(crate) client: Option<KeyAccess>,
+    /// The position of `[client]` in the file.
+    pub(crate) client_origin: Option<usize>,
     pub(crate) chain: Option<Arc<ChainTable>>,
     pub(crate) node_identity: Option<ValueRef>,
     pub(crate) network_identity: Option<ValueRef>,
@@ -95,6 +105,7 @@ pub struct AppFile {
     /// The files of required applications; one node of each starts first.
     pub needs: BTreeMap<String, PathBuf>,
     known: Vocabulary,
+    written: written::Written,
     kinds: BTreeMap<KindName, Arc<Self>>,
     /// For a kind: whether its `program` and its `image` are those of the file.
     inherits: (bool, bool),
@@ -214,6 +225,23 @@ impl AppFile {
         ])
     }
 
+    /// Refuses an entry of `[nodes]` that is a misspelling of `node`, which would not get its values.
+    ///
+    /// # Errors
+    /// Both names. An entry for a node that a cluster lacks is no error, since other clusters may have it.
+    #[doc(hidden)]
+    pub fn check_node_name(&self, node: &NodeName) -> Result<(), String> {
+        let entries = || self.with_kinds().flat_map(|(_, it)| it.node_values.keys());
+        let misspelt = entries().find(|entry| is_misspelling(entry.as_str(), node.as_str()));
+        match misspelt {
+            Some(entry) if entries().all(|entry| entry != node) => Err(format!(
+                "the application {} has values for `nodes.{entry}`, but the node is called {node}",
+                self.name
+            )),
+            _ => Ok(()),
+        }
+    }
+
     /// Checks that the environment variable of every secret is set.
     ///
     /// # Errors
@@ -293,6 +321,14 @@ impl AppFile {
         limits.max().flatten()
     }
 
+    /// The longest interval between polls that it or one of its kinds sets.
+    #[doc(hidden)]
+    pub fn watch_every(&self) -> Option<Duration> {
+        self.with_kinds()
+            .filter_map(|(_, file)| file.watch_every)
+            .max()
+    }
+
     /// The programs that must be on this machine to initialise and run a node without its image.
     pub fn programs(&self) -> impl Iterator<Item = &PathBuf> {
         let own = self.program.iter();
@@ -327,4 +363,17 @@ pub(crate) fn program_path(folder: &Path, program: &str) -> PathBuf {
     } else {
         program.into()
     }
+}
+
+/// Whether two names differ only in case, punctuation and leading zeros, or by one slip in the word `NODE`.
+fn is_misspelling(written: &str, name: &str) -> bool {
+    let parts = |name: &str| {
+        let word = name.trim_end_matches(|c: char| c.is_ascii_digit());
+        let number = name[word.len()..].parse::<u64>().ok();
+        let letters = word.replace(|c: char| !c.is_alphanumeric(), "");
+        (letters.to_uppercase(), number)
+    };
+    let ((written, written_number), (word, number)) = (parts(written), parts(name));
+    let slips_max = usize::from(word == "NODE");
+    written_number == number && strsim::osa_distance(&written, &word) <= slips_max
 }

@@ -13,10 +13,8 @@ use trellis_observation::{
 };
 
 use crate::{
-    Watcher,
-    client::NodeClient,
-    view::ValuesView,
-    watcher::{Members, POLL_EVERY, Presence, Sampler},
+    node::client::NodeClient,
+    watch::{Members, POLL_EVERY, Presence, Sampler, Standalone, Watcher, view::ValuesView},
 };
 
 /// Tells a [`Watcher`] the sources of an observation, and publishes their latest answers.
@@ -37,7 +35,10 @@ impl Default for ValuesObserver {
             members.unwrap_or_else(PoisonError::into_inner).clone()
         };
         Self {
-            sampler: Arc::new(AssertUnwindSafe(Sampler::new(Box::new(current)))),
+            sampler: Arc::new(AssertUnwindSafe(Sampler::new(
+                Box::new(current),
+                Arc::new(Standalone),
+            ))),
             members,
         }
     }

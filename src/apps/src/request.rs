@@ -2,11 +2,19 @@
 //!
 //! `GET /health`, `GET admin:/peers | length`, `rpc getblockhash [0]`, `run redis-cli -p {{ node.client.port }} info`.
 
+pub(crate) mod answer;
+pub(crate) mod condition;
+pub(crate) mod error;
+pub(crate) mod rpc;
+
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use trellis_domain::KindName;
 
-use crate::{Answer, data, filter::Filter, json, rpc};
+use crate::{
+    data::{self, filter::Filter, json},
+    request::answer::Answer,
+};
 
 /// The default port.
 pub(crate) const HTTP: &str = "http";
@@ -60,9 +68,17 @@ pub(crate) enum RequestKind {
     },
     /// A local program with its arguments, run without a shell.
     Command(String),
+    /// The name of a value that the driver of `[client]` reports.
+    Driver(String),
 }
 
 impl Request {
+    /// Whether the file says how long its answer may take.
+    #[doc(hidden)]
+    pub fn has_time_limit(&self) -> bool {
+        self.answer_within.is_some()
+    }
+
     /// Parses a request or a command.
     ///
     /// # Errors
@@ -96,6 +112,17 @@ impl Request {
         }
         let kind = if first == "run" && !rest.is_empty() {
             RequestKind::Command(rest.to_owned())
+        } else if first == "driver" {
+            if rest.is_empty()
+                || !rest
+                    .chars()
+                    .all(|c| c.is_alphanumeric() || "_-".contains(c))
+            {
+                return Err(format!(
+                    "{call:?} does not name one value; expected a word, as in `driver status`"
+                ));
+            }
+            RequestKind::Driver(rest.to_owned())
         } else if METHODS.contains(&first) {
             let slash = rest.find('/').ok_or_else(invalid)?;
             let (port, path) = rest.split_at(slash);
@@ -170,6 +197,11 @@ impl Request {
         self
     }
 
+    /// The same request for an operation: its filter may confirm it by the absence of a key, as `.errors | length == 0` does.
+    pub(crate) fn with_plain_jq(self) -> Self {
+        self.changed(|it| it.filter = it.filter.take().map(|it| Arc::new(it.as_plain_jq())))
+    }
+
     /// The longest time limit that the file sets for it.
     pub(crate) fn longest_limit(&self) -> Option<Duration> {
         self.forms().filter_map(|it| it.answer_within).max()
@@ -219,6 +251,7 @@ impl Request {
                 None => body.clone_from(&text),
             },
             RequestKind::Command(_) => it.input.clone_from(&text),
+            RequestKind::Driver(_) => {}
         })
     }
 
@@ -239,6 +272,7 @@ impl Request {
                 let texts = std::iter::once(command).chain(&mut copy.input);
                 texts.for_each(change);
             }
+            RequestKind::Driver(_) => {}
         }
         copy
     }
@@ -267,7 +301,7 @@ impl Request {
     pub(crate) fn is_repeatable(&self) -> bool {
         self.forms().all(|it| match &it.kind {
             RequestKind::Http { method, .. } => method == "GET" || method == "HEAD",
-            RequestKind::Command(_) => true,
+            RequestKind::Command(_) | RequestKind::Driver(_) => true,
         })
     }
 
@@ -275,7 +309,7 @@ impl Request {
     pub(crate) fn port(&self) -> Option<&str> {
         match &self.kind {
             RequestKind::Http { port, .. } => Some(port),
-            RequestKind::Command(_) => None,
+            RequestKind::Command(_) | RequestKind::Driver(_) => None,
         }
     }
 
@@ -298,6 +332,7 @@ impl Request {
                 let texts = std::iter::once(command).chain(&self.input);
                 texts.map(String::as_str).collect()
             }
+            RequestKind::Driver(name) => vec![name],
         }
     }
 

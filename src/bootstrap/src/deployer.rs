@@ -235,6 +235,12 @@ pub trait NodeControl: NodeOperations {
     /// Cancel-safe.
     async fn exited(&self, node: &NodeName) -> ExitReport;
 
+    /// Whether the process of the node has ended or got a fatal signal. That is known before [`NodeControl::exited`] has its report.
+    #[doc(hidden)]
+    fn is_ending(&self, _node: &NodeName) -> bool {
+        false
+    }
+
     /// Another process that listens on a port of the started node, and so answers in its place. Only backends whose nodes share an address with other processes have this problem.
     async fn foreign_listener(&self, _node: &NodeName) -> Option<ForeignListener> {
         None

@@ -201,7 +201,7 @@ impl Fleet {
             return Ok(self.control.launch(node, &NodeCommand::default()).await?);
         }
         self.configure(node).await?;
-        self.write_data(node).await?;
+        self.write_data(node, &[]).await?;
         self.launch_configured(node).await
     }
 

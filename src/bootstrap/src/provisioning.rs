@@ -62,13 +62,13 @@ pub trait Provisioning: Send + Sync + 'static {
         let _ = (node, outputs);
     }
 
-    /// The files for the data folder of a configured node, before its first start.
+    /// The files for the data folder of a configured node, before its first start and after a change of its kind.
     ///
     /// # Errors
     /// The files cannot be made.
     fn data_files(&self, node: &NodePlan) -> Result<Vec<ArtifactFile>, DynError>;
 
-    /// Called when the founding `nodes` are ready, and for each node that joins them. Each request may take `within`.
+    /// Called when the founding `nodes` are ready, and for each node that joins them or changes its kind. Each request may take `within`.
     ///
     /// # Errors
     /// A request that failed.

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, fmt};
 
+use serde::{Deserialize, Serialize};
+
 use crate::{
     FaultSpan, History, Outcome,
     history::{Entry, Kind, Register},
@@ -48,14 +50,34 @@ pub enum Gap {
     NoSwap,
 }
 
+/// The answers that a claim about a history needs in the end. It is stored with the history.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Claim {
+    since_us: u64,
+    healthy: Vec<String>,
+}
+
+/// The keys that the check of linearizability judges. Only their operations are evidence.
+struct Judged<'a> {
+    history: &'a History,
+    registers: Vec<&'a Register>,
+}
+
 impl History {
     /// The operations of clients on each node that began at `begin_us` or later.
     pub fn counts_since(&self, begin_us: u64) -> BTreeMap<&str, Counts> {
-        let mut counts = vec![Counts::default(); self.nodes.len()];
-        let entries = self.of_clients().filter(|it| it.begin_us >= begin_us);
-        entries.for_each(|it| counts[it.node()].add(it));
-        let all = self.nodes.iter().map(AsRef::as_ref).zip(counts);
-        all.filter(|(_, it)| *it != Counts::default()).collect()
+        self.counts_of(self.of_clients().filter(|it| it.begin_us >= begin_us))
+    }
+
+    /// The operations of clients on each node, without those on [unchecked keys](History::unchecked_keys).
+    pub fn judged_counts(&self) -> BTreeMap<&str, Counts> {
+        self.counts_of(self.judged().since(0))
+    }
+
+    /// The number of operations, without those on [unchecked keys](History::unchecked_keys).
+    pub fn judged_len(&self) -> usize {
+        let registers = self.judged().registers.into_iter();
+        registers.map(|it| it.entries.len()).sum()
     }
 
     /// The time from the first operation of a client to the last one.
@@ -65,27 +87,82 @@ impl History {
     }
 
     /// The first kind of evidence that it lacks; permanent gaps come first. A read and a write must also have begun at `since_us` or later, and succeeded, and each of the `healthy` nodes must have performed or refused an operation since then.
+    ///
+    /// Operations on [unchecked keys](History::unchecked_keys) do not count.
     pub fn gap(&self, since_us: u64, healthy: &[&str]) -> Option<Gap> {
+        let judged = self.judged();
         let silent = || {
-            let counts = self.counts_since(since_us);
-            let answers = |node: &str| counts.get(node).map_or(0, |it| it.successes() + it.failed);
-            let silent = healthy.iter().find(|node| answers(node) == 0);
+            let counts = self.counts_of(judged.since(since_us));
+            let is_silent = |node: &&&str| !counts.get(**node).is_some_and(Counts::has_answer);
+            let silent = healthy.iter().find(is_silent);
             silent.map(|node| Gap::SilentNode((*node).to_owned()))
         };
-        self.gap_of_faults()
-            .or_else(|| self.gap_of_operations(since_us))
+        let gap = judged.gap_of_faults();
+        gap.or_else(|| judged.gap_of_operations(since_us))
             .or_else(silent)
     }
 
+    /// Stores the arguments of [`History::gap`] with which a claim is judged.
+    pub fn set_claim(&mut self, since_us: u64, healthy: &[&str]) {
+        let healthy = healthy.iter().map(|it| (*it).to_owned()).collect();
+        self.claim = Some(Claim { since_us, healthy });
+    }
+
+    /// The gap for the [stored claim](History::set_claim).
+    ///
+    /// Without one, each node that was asked after the last change of the faults must have answered, unless an open fault names it.
+    pub fn stored_gap(&self) -> Option<Gap> {
+        if let Some(Claim { since_us, healthy }) = &self.claim {
+            let healthy: Vec<&str> = healthy.iter().map(String::as_str).collect();
+            return self.gap(*since_us, &healthy);
+        }
+        let is_faulty = |node: &str| {
+            let open = self.faults.iter().filter(|it| it.end_us.is_none());
+            let mut words = open.flat_map(|it| it.fault.split([' ', ',']));
+            words.any(|word| word == node)
+        };
+        let since_us = self.faults.iter().map(changed_us).max().unwrap_or(0);
+        let mut asked: Vec<&str> = self.counts_since(since_us).into_keys().collect();
+        asked.retain(|node| !is_faulty(node));
+        self.gap(since_us, &asked)
+    }
+
+    fn judged(&self) -> Judged<'_> {
+        let registers = self.keys.values().filter(|it| it.is_checkable());
+        Judged {
+            history: self,
+            registers: registers.collect(),
+        }
+    }
+
+    fn counts_of<'a>(&self, entries: impl Iterator<Item = &'a Entry>) -> BTreeMap<&str, Counts> {
+        let mut counts = vec![Counts::default(); self.nodes.len()];
+        entries.for_each(|it| counts[it.node()].add(it));
+        let all = self.nodes.iter().map(AsRef::as_ref).zip(counts);
+        all.filter(|(_, it)| *it != Counts::default()).collect()
+    }
+
+    fn of_clients(&self) -> impl Iterator<Item = &Entry> {
+        let entries = self.keys.values().flat_map(|register| &register.entries);
+        entries.filter(|it| it.client.is_some())
+    }
+}
+
+impl Judged<'_> {
+    /// The operations of clients that began at `begin_us` or later.
+    fn since(&self, begin_us: u64) -> impl Iterator<Item = &Entry> {
+        let entries = self.registers.iter().flat_map(|it| &it.entries);
+        entries.filter(move |it| it.client.is_some() && it.begin_us >= begin_us)
+    }
+
     fn gap_of_faults(&self) -> Option<Gap> {
-        let mut intervals: Vec<(u64, u64)> = self
-            .of_clients()
-            .map(|it| (it.begin_us, it.end_us))
-            .collect();
+        let faults = &self.history.faults;
+        let mut intervals: Vec<(u64, u64)> =
+            self.since(0).map(|it| (it.begin_us, it.end_us)).collect();
         intervals.sort_unstable();
         let first_us = intervals.first()?.0;
         let is_early = |it: &FaultSpan| it.end_us.is_some_and(|end_us| end_us < first_us);
-        if !self.faults.is_empty() && self.faults.iter().all(is_early) {
+        if !faults.is_empty() && faults.iter().all(is_early) {
             return Some(Gap::FaultsBeforeClients);
         }
         let mut last_end_us = 0;
@@ -97,29 +174,23 @@ impl History {
         let is_idle = |fault: &&FaultSpan| {
             let begun = |end_us| intervals.partition_point(|it| it.0 <= end_us);
             let last = fault.end_us.and_then(|it| begun(it).checked_sub(1));
-            last.is_some_and(|last| intervals[last].1 < fault.begin_us)
+            !fault.has_clients && last.is_some_and(|last| intervals[last].1 < fault.begin_us)
         };
-        self.faults
-            .iter()
-            .find(is_idle)
-            .cloned()
-            .map(Gap::IdleFault)
+        faults.iter().find(is_idle).cloned().map(Gap::IdleFault)
     }
 
     fn gap_of_operations(&self, since_us: u64) -> Option<Gap> {
         let since = |at_us| {
             let mut counts = Counts::default();
-            let entries = self.of_clients().filter(|it| it.begin_us >= at_us);
-            entries.for_each(|it| counts.add(it));
+            self.since(at_us).for_each(|it| counts.add(it));
             counts
         };
         let all = since(0);
         if all.reads.min(all.writes) < SUCCESSES_MIN {
             return Some(Gap::FewSuccesses(all));
         }
-        let changed_us = |fault: &&FaultSpan| fault.end_us.unwrap_or(fault.begin_us);
-        if let Some(last) = self.faults.iter().max_by_key(changed_us) {
-            let later = since(changed_us(&last));
+        if let Some(last) = self.history.faults.iter().max_by_key(|it| changed_us(it)) {
+            let later = since(changed_us(last));
             if later.reads.min(later.writes) == 0 {
                 return Some(Gap::NoRecovery(last.clone()));
             }
@@ -128,20 +199,19 @@ impl History {
         if lately.reads.min(lately.writes) == 0 {
             return Some(Gap::Unavailable);
         }
-        let swaps = || self.of_clients().filter(|it| it.kind == Kind::Cas);
-        if !self.keys.values().any(Register::has_contention) {
+        let swaps = || self.since(0).filter(|it| it.kind == Kind::Cas);
+        if !self.registers.iter().any(|it| it.has_contention()) {
             Some(Gap::NoContention)
-        } else if !self.keys.values().any(Register::has_shared_value) {
+        } else if !self.registers.iter().any(|it| it.has_shared_value()) {
             Some(Gap::NoSharedValue)
         } else {
             (swaps().next().is_some() && !swaps().any(Entry::is_ok)).then_some(Gap::NoSwap)
         }
     }
+}
 
-    fn of_clients(&self) -> impl Iterator<Item = &Entry> {
-        let entries = self.keys.values().flat_map(|register| &register.entries);
-        entries.filter(|it| it.client.is_some())
-    }
+fn changed_us(fault: &FaultSpan) -> u64 {
+    fault.end_us.unwrap_or(fault.begin_us)
 }
 
 impl Register {
@@ -179,6 +249,11 @@ impl Counts {
     /// The successful operations.
     pub fn successes(&self) -> u64 {
         self.reads + self.writes
+    }
+
+    /// Whether any operation was performed or refused.
+    fn has_answer(&self) -> bool {
+        self.successes() + self.failed > 0
     }
 
     fn add(&mut self, entry: &Entry) {
@@ -289,6 +364,47 @@ mod tests {
         let swap = Operation::new("A", "k", Action::Cas { old, value }, 300).by(Some(1));
         history.push(&swap.ended(Outcome::Failed, 301));
         assert_eq!(history.gap(0, &["A"]), Some(Gap::NoSwap));
+    }
+
+    #[test]
+    fn a_key_that_is_not_checked_is_no_evidence() {
+        let (mut history, value) = (history(2, 1), "190".into());
+        let again = Operation::new("A", "k", Action::Write { value }, 300).by(Some(1));
+        history.push(&again.ended(Outcome::Ok, 301));
+        assert_eq!(
+            history.stored_gap(),
+            Some(Gap::FewSuccesses(Counts::default()))
+        );
+        assert_eq!(
+            (history.judged_len(), history.judged_counts().len()),
+            (0, 0)
+        );
+    }
+
+    #[test]
+    fn a_stored_history_needs_the_answers_of_healthy_nodes() {
+        let silent = Some(Gap::SilentNode("B".to_owned()));
+        let mut claimed = history(2, 1);
+        claimed.set_claim(0, &["A", "B"]);
+        assert_eq!(
+            History::from_lines(claimed.lines()).unwrap().stored_gap(),
+            silent
+        );
+        let mut history = history(2, 1);
+        assert_eq!(history.stored_gap(), None);
+        history.push(&Operation::new("B", "k", Action::Read { value: None }, 195).by(Some(3)));
+        assert_eq!(history.stored_gap(), silent);
+        history.set_faults(&["pause of B".to_owned()], 50);
+        assert_eq!(history.stored_gap(), None);
+    }
+
+    #[test]
+    fn a_short_fault_may_lie_between_two_operations_of_running_clients() {
+        let mut history = history(2, 1);
+        let mut fault = FaultSpan::new("fault".to_owned(), 126, Some(129));
+        fault.has_clients = true;
+        history.replace_faults(vec![fault]);
+        assert_eq!(history.gap(0, &["A"]), None);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use indexmap::{IndexMap, IndexSet};
 use smol_str::SmolStr;
 
-use crate::{Action, FaultSpan, Operation, Outcome};
+use crate::{Action, FaultSpan, Operation, Outcome, coverage::Claim};
 
 /// The number of the value of a key that was never written.
 pub(crate) const ABSENT: usize = 0;
@@ -18,6 +18,8 @@ pub struct History {
     pub(crate) faults: Vec<FaultSpan>,
     /// The last reads of the check for lost writes. They may be stale, so they are no part of the linearizability check.
     pub(crate) final_reads: Vec<Operation>,
+    /// What the last claim about it required.
+    pub(crate) claim: Option<Claim>,
     len: usize,
 }
 
@@ -105,11 +107,13 @@ impl History {
                 span.end_us = Some(at_us);
             }
         }
-        self.faults.extend(new.into_iter().map(|fault| FaultSpan {
-            fault: fault.clone(),
-            begin_us: at_us,
-            end_us: None,
-        }));
+        let begun = |fault: &String| FaultSpan::new(fault.clone(), at_us, None);
+        self.faults.extend(new.into_iter().map(begun));
+    }
+
+    /// Replaces all faults. They are in the order of their begin.
+    pub fn replace_faults(&mut self, faults: Vec<FaultSpan>) {
+        self.faults = faults;
     }
 
     /// The faults, in the order of their begin.

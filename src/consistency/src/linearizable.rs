@@ -51,7 +51,7 @@ impl History {
     /// The keys that cannot be checked, because they got one value twice, and another one too.
     pub fn unchecked_keys(&self) -> impl Iterator<Item = &str> {
         let keys = self.keys.iter();
-        keys.filter(|(_, register)| Check::of(register).is_none())
+        keys.filter(|(_, register)| !register.is_checkable())
             .map(|(key, _)| key.as_str())
     }
 
@@ -72,6 +72,12 @@ impl History {
         let mut violations: Vec<Violation> = earliest.into_iter().map(explain).collect();
         violations.sort_by_key(Violation::at_us);
         violations
+    }
+}
+
+impl Register {
+    pub(crate) fn is_checkable(&self) -> bool {
+        Check::of(self).is_some()
     }
 }
 
@@ -145,7 +151,47 @@ impl<'a> Check<'a> {
             self.cycle();
         }
         self.compare(zones);
-        self.findings
+        let mut findings = std::mem::take(&mut self.findings);
+        for (_, entries) in findings.values_mut() {
+            let witnesses: Vec<usize> = entries.iter().filter_map(|it| self.witness(*it)).collect();
+            entries.extend(witnesses);
+            self.add_links(entries);
+        }
+        findings
+    }
+
+    /// For a swap with an unknown outcome, the successful operation that shows that it took effect.
+    fn witness(&self, index: usize) -> Option<usize> {
+        let entry = &self.entries[index];
+        if entry.kind != Kind::Cas || entry.outcome != Outcome::Unknown {
+            return None;
+        }
+        let next = |value: &usize| self.versions[*value].next.map(|it| it as usize);
+        let values = std::iter::successors(Some(entry.value()), next);
+        values.take(self.versions.len()).find_map(|value| {
+            let swap = self.swap_to(value).filter(|it| self.entries[*it].is_ok());
+            swap.or(self.versions[value].reads.map(|(first, _)| first as usize))
+        })
+    }
+
+    /// Adds the swaps that lead from the value of one of `entries` to that of another. Without them, these may not contradict each other.
+    fn add_links(&self, entries: &mut Vec<usize>) {
+        let values: Vec<usize> = entries.iter().map(|it| self.entries[*it].value()).collect();
+        let earlier = |swap: &usize| self.swap_to(self.entries[*swap].old());
+        for value in &values {
+            // Swaps may form a cycle.
+            let swaps = std::iter::successors(self.swap_to(*value), earlier);
+            let swaps: Vec<usize> = swaps.take(self.versions.len()).collect();
+            let links = |swap: &usize| values.contains(&self.entries[*swap].old());
+            entries.extend(
+                swaps
+                    .iter()
+                    .position(links)
+                    .map_or(&[][..], |last| &swaps[..=last]),
+            );
+        }
+        entries.sort_unstable();
+        entries.dedup();
     }
 
     /// Links each value to the certain swap that replaced it, which makes that value certain too. Returns the number of these swaps.

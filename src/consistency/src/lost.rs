@@ -3,7 +3,7 @@
 //! Unlike linearizability, it allows stale reads before the end, and values that were written twice.
 
 use crate::{
-    Anomaly, History, Operation, Violation,
+    Anomaly, History, Operation, Outcome, Violation,
     history::{Entry, Register},
 };
 
@@ -26,14 +26,24 @@ impl History {
         self.final_reads.clear();
     }
 
-    /// The number of final reads.
+    /// The number of final reads with a result. The others show nothing.
     pub fn final_reads(&self) -> usize {
-        self.final_reads.len()
+        self.answered_final_reads().count()
+    }
+
+    /// The number of final reads that failed, or whose outcome is unknown.
+    pub fn unanswered_final_reads(&self) -> usize {
+        self.final_reads.len() - self.final_reads()
+    }
+
+    fn answered_final_reads(&self) -> impl Iterator<Item = &Operation> {
+        let reads = self.final_reads.iter();
+        reads.filter(|it| it.outcome == Outcome::Ok)
     }
 
     /// One violation for each final read that lacks a write, the earliest write first. It has that write and the read.
     pub fn lost_writes(&self) -> Vec<Violation> {
-        let lost = self.final_reads.iter().filter_map(|read| {
+        let lost = self.answered_final_reads().filter_map(|read| {
             let (key, _, register) = self.keys.get_full(&read.key)?;
             let write = register.last_acknowledged(read.begin_us)?;
             let can_be_last = |it: &Entry| {
@@ -65,6 +75,15 @@ impl Register {
 #[cfg(test)]
 mod tests {
     use crate::{Action, Operation, Outcome, linearizable::tests::history};
+
+    #[test]
+    fn a_final_read_without_a_result_shows_nothing() {
+        let mut history = history("w a 1 2");
+        let read = Operation::new("B", "k", Action::Read { value: None }, 10);
+        let outcomes = [Outcome::Unknown, Outcome::Failed];
+        history.add_final_reads(outcomes.map(|it| read.clone().ended(it, 12)));
+        assert_eq!((history.lost_writes(), history.final_reads()), (vec![], 0));
+    }
 
     #[test]
     fn a_write_is_lost_unless_the_final_value_can_have_followed_it() {

@@ -75,6 +75,9 @@ pub struct FaultSpan {
     /// When it ended; none if it has not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end_us: Option<u64>,
+    /// Whether clients ran from its begin to its end. A short fault may lie between two of their operations.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_clients: bool,
 }
 
 impl Operation {
@@ -144,6 +147,16 @@ impl fmt::Display for Operation {
 }
 
 impl FaultSpan {
+    /// A fault during which no clients are known to have run.
+    pub fn new(fault: String, begin_us: u64, end_us: Option<u64>) -> Self {
+        Self {
+            fault,
+            begin_us,
+            end_us,
+            has_clients: false,
+        }
+    }
+
     pub(crate) fn overlaps(&self, begin_us: u64, end_us: Option<u64>) -> bool {
         end_us.is_none_or(|end_us| self.begin_us <= end_us)
             && self.end_us.is_none_or(|end_us| begin_us <= end_us)

@@ -29,7 +29,7 @@ pub enum Anomaly {
 pub struct Violation {
     /// Its kind.
     pub anomaly: Anomaly,
-    /// At most four operations, in the order of their begin.
+    /// A few operations, with the swaps that link their values, in the order of their begin.
     pub operations: Vec<Operation>,
     /// The faults that were active between the first and the last of them.
     pub faults: Vec<FaultSpan>,

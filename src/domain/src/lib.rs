@@ -8,6 +8,7 @@ mod capability;
 mod context;
 mod endpoint;
 mod evidence;
+mod invariant;
 mod inventory;
 mod kind;
 mod merge;
@@ -25,6 +26,8 @@ pub use capability::{Capability, CapabilitySet};
 pub use context::ClusterContext;
 pub use endpoint::{Endpoint, EndpointError, HostPort};
 pub use evidence::{Evidence, NoEvidence};
+#[doc(hidden)]
+pub use invariant::{InvariantMonitor, Lapse, Sighting};
 pub use inventory::{InventoryError, NodeInventory, UnknownNode};
 pub use kind::{KindCounts, KindCountsError, NodeKinds};
 pub use merge::MergeError;

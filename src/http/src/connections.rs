@@ -13,7 +13,7 @@ use std::{
     io::{self, ErrorKind},
     net::SocketAddr,
     pin::{Pin, pin},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard, OnceLock, PoisonError},
     task::{Context, Waker},
     time::{Duration, Instant},
 };
@@ -40,7 +40,11 @@ const FRESH_FOR: Duration = Duration::from_millis(5);
 
 /// Open connections without a request, by address, the last used one last.
 #[derive(Default)]
-pub struct Connections(Mutex<BTreeMap<SocketAddr, VecDeque<Box<Connection>>>>);
+pub struct Connections {
+    idle: Mutex<BTreeMap<SocketAddr, VecDeque<Box<Connection>>>>,
+    /// Replaces [`IDLE_MAX`] once a node has closed an idle connection just as a request arrived.
+    idle_max: OnceLock<Duration>,
+}
 
 /// A request without a complete response.
 #[derive(Debug, Error)]
@@ -89,6 +93,7 @@ impl Connections {
     ) -> Result<Response<Vec<u8>>, SendError> {
         loop {
             let kept = self.take(address).await;
+            let idle_for = kept.as_ref().map(|it| it.used.elapsed());
             let is_kept = kept.is_some();
             let mut connection = match kept {
                 Some(connection) => connection,
@@ -101,7 +106,9 @@ impl Connections {
                 Err(error) if is_kept && error.message().is_some() => continue,
                 Err(error) => {
                     let error = error.into_error();
-                    let is_race = is_kept && connection.was_closed_first;
+                    let is_race = idle_for.is_some_and(|idle_for| {
+                        connection.was_closed_first || self.may_have_timed_out(idle_for)
+                    });
                     return Err(HttpError::of_exchange(error, is_race).into());
                 }
             };
@@ -112,7 +119,15 @@ impl Connections {
         }
     }
 
+    /// Whether the keep-alive timeout of the node can explain that it dropped a request on a connection that was idle for so long.
+    ///
+    /// That looks like a node that sheds load, so it is assumed once only. From then on, no connection is left idle for that long.
+    fn may_have_timed_out(&self, idle_for: Duration) -> bool {
+        idle_for > FRESH_FOR && idle_for > *self.idle_max.get_or_init(|| idle_for / 2)
+    }
+
     async fn take(&self, address: SocketAddr) -> Option<Box<Connection>> {
+        let idle_max = self.idle_max.get().copied().unwrap_or(IDLE_MAX);
         loop {
             let mut connection = self.idle().get_mut(&address)?.pop_back()?;
             if connection.used.elapsed() > FRESH_FOR {
@@ -121,7 +136,7 @@ impl Connections {
             }
             // This notices that the node has closed it.
             connection.poll(&mut Context::from_waker(Waker::noop()));
-            if connection.sender.is_ready() && connection.used.elapsed() < IDLE_MAX {
+            if connection.sender.is_ready() && connection.used.elapsed() < idle_max {
                 return Some(connection);
             }
         }
@@ -140,7 +155,7 @@ impl Connections {
     }
 
     fn idle(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, VecDeque<Box<Connection>>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

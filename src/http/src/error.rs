@@ -26,7 +26,7 @@ impl HttpError {
         }
     }
 
-    /// Whether the node had closed a kept connection before the request arrived.
+    /// Whether the node had closed a kept connection before the request arrived, or its keep-alive timeout may have met the request.
     #[doc(hidden)]
     pub fn is_idle_reset(&self) -> bool {
         matches!(self.0, Cause::IdleReset(_))

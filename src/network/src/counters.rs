@@ -1,6 +1,9 @@
 //! Counters of packets: the proof that a fault had an effect.
 
-use std::{collections::BTreeMap, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use serde::{Deserialize, Serialize};
 use trellis_domain::NodeName;
@@ -98,6 +101,17 @@ impl Counters {
     /// The packets that no rule dropped, and that were lost because the router could not keep up.
     pub fn overload(&self) -> u64 {
         self.overload
+    }
+
+    /// The same without the links to `nodes`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_receivers(&self, nodes: &BTreeSet<&NodeName>) -> Self {
+        let mut rest = self.clone();
+        for links in rest.links.values_mut() {
+            links.retain(|to, _| !nodes.contains(to));
+        }
+        rest
     }
 
     pub(crate) fn add_link(&mut self, from: &NodeName, to: &NodeName, link: &LinkCounters) {

@@ -48,6 +48,12 @@ impl<O: Observer> ObservationHandle<O> {
     pub fn last_failure(&self) -> Option<Arc<CycleFailure>> {
         self.shared.last_failure()
     }
+
+    /// The first cycle that panicked, whatever happened later.
+    #[doc(hidden)]
+    pub fn first_panic(&self) -> Option<Arc<CycleFailure>> {
+        self.shared.first_panic()
+    }
 }
 
 /// Events.

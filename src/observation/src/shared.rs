@@ -54,6 +54,7 @@ struct Core<E> {
     phase: Option<RunningPhase>,
     failing: Option<Failing>,
     last_failure: Option<Arc<CycleFailure>>,
+    first_panic: Option<Arc<CycleFailure>>,
     stopped: Option<StopReason>,
 }
 
@@ -85,6 +86,7 @@ impl<S, E> Shared<S, E> {
                 phase: None,
                 failing: None,
                 last_failure: None,
+                first_panic: None,
                 stopped: None,
             }),
             ticks: watch::Sender::new(()),
@@ -226,6 +228,10 @@ impl<S, E> Shared<S, E> {
         self.core().history.since(cursor)
     }
 
+    pub(crate) fn first_panic(&self) -> Option<Arc<CycleFailure>> {
+        self.core().first_panic.clone()
+    }
+
     pub(crate) fn last_failure(&self) -> Option<Arc<CycleFailure>> {
         match self.status() {
             ObservationStatus::Failing { last_error, .. } => Some(last_error),
@@ -278,6 +284,9 @@ impl<E> Core<E> {
         failing.consecutive += 1;
         let failure = Arc::new(failure);
         self.last_failure = Some(Arc::clone(&failure));
+        if matches!(failure.kind, FailureKind::Panicked { .. }) {
+            self.first_panic.get_or_insert_with(|| Arc::clone(&failure));
+        }
         failure
     }
 

@@ -2,7 +2,7 @@
 //!
 //! A scenario that passed at a later attempt is a passed test case with a `flakyFailure` for each failed attempt, as Maven Surefire writes it.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, iter};
 
 use crate::{
     FinishedStep,
@@ -11,34 +11,41 @@ use crate::{
 
 pub(crate) fn document(results: &RunResults) -> String {
     let scenarios = results.features.iter().flat_map(|of| &of.scenarios);
+    let titles = results.features.iter().map(|it| &it.selected);
+    let classes = unique(titles.map(|it| (it.name.clone(), it.file.clone())));
     format!(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"{}\" {}>{}</testsuites>\n",
         attribute(&results.run),
         counts(scenarios),
-        results
-            .features
-            .iter()
-            .map(|feature| suite(&results.started_at, feature))
+        iter::zip(&results.features, &classes)
+            .map(|(feature, class)| suite(&results.started_at, feature, class))
             .collect::<String>(),
     )
 }
 
-fn suite(started_at: &str, feature: &FeatureResult) -> String {
-    let mut names: HashMap<String, usize> = HashMap::new();
-    for scenario in &feature.scenarios {
-        *names.entry(scenario.name()).or_default() += 1;
+/// Titles as names, since tools merge test cases of the same name. The place of a title is added if another has the same, and replaces an empty one.
+fn unique(titles: impl Iterator<Item = (String, String)>) -> Vec<String> {
+    let titles: Vec<(String, String)> = titles.collect();
+    let mut counts: HashMap<String, usize> = HashMap::new();
+    for (title, _) in &titles {
+        *counts.entry(attribute(title)).or_default() += 1;
     }
-    let cases = feature.scenarios.iter().map(|scenario| {
-        let mut name = scenario.name();
-        if names[&name] > 1 {
-            // Tools merge test cases of the same name.
-            name = format!("{name} (line {})", scenario.selected.line);
-        }
-        test_case(scenario, &name, &feature.selected.name)
-    });
+    let name = |(title, place): (String, String)| match attribute(&title) {
+        shown if shown.is_empty() => place,
+        shown if counts[&shown] > 1 => format!("{title} ({place})"),
+        _ => title,
+    };
+    titles.into_iter().map(name).collect()
+}
+
+fn suite(started_at: &str, feature: &FeatureResult, class: &str) -> String {
+    let titles = feature.scenarios.iter();
+    let names = unique(titles.map(|it| (it.name(), format!("line {}", it.selected.line))));
+    let cases = iter::zip(&feature.scenarios, &names);
+    let cases = cases.map(|(scenario, name)| test_case(scenario, name, class));
     format!(
         "\n<testsuite name=\"{}\" file=\"{}\" timestamp=\"{}\" {}>{}</testsuite>",
-        attribute(&feature.selected.name),
+        attribute(class),
         attribute(&feature.selected.file),
         attribute(started_at),
         counts(&feature.scenarios),

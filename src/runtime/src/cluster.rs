@@ -23,11 +23,8 @@ use trellis_observation::{ObservationConfig, ObservationHandle, ObservationRunti
 use trellis_report::ClusterEvent;
 
 use crate::{
-    Journal, NodeSources, OperationError, OperationHook, Tasks,
-    faults::Links,
-    logs::NodeLogs,
-    monitor::watch_exits,
-    recording::{record_changes, record_nodes},
+    Journal, NodeSources, OperationError, OperationHook, Tasks, Timeline, faults::Links,
+    logs::NodeLogs, monitor::watch_exits, recording::NodeRecord,
 };
 
 /// The deadline for background tasks to end after cancellation.
@@ -54,6 +51,7 @@ pub(crate) struct Inner {
     pub(crate) progress: Arc<dyn Progress>,
     pub(crate) tasks: Tasks,
     pub(crate) journal: Journal,
+    timeline: Timeline,
     logs: NodeLogs,
     /// Its network, if it was started with support for faults.
     pub(crate) links: Option<Arc<Links>>,
@@ -68,7 +66,8 @@ impl Cluster {
     /// # Errors
     /// See [`bootstrap`](trellis_bootstrap::bootstrap). A failed start is cleaned up.
     pub async fn boot(request: BootstrapRequest, journal: Journal) -> Result<Self, BootstrapError> {
-        Self::boot_with_kinds(request, &NodeKinds::new(), None, journal).await
+        let timeline = Timeline::new(&journal);
+        Self::boot_with_kinds(request, &NodeKinds::new(), None, journal, timeline).await
     }
 
     pub(crate) async fn boot_with_kinds(
@@ -76,6 +75,7 @@ impl Cluster {
         kinds: &NodeKinds,
         data: Option<SavedData>,
         journal: Journal,
+        timeline: Timeline,
     ) -> Result<Self, BootstrapError> {
         let access = request.deployer.port_access();
         if let Some(app) = request.app.for_cluster(&request.cluster.logs, access) {
@@ -118,7 +118,7 @@ impl Cluster {
         }
         let fleet = bootstrapped.fleet.as_ref();
         let network = fleet.and_then(|fleet| fleet.control().network());
-        let links = network.map(|network| Links::new(network, journal.clone()));
+        let links = network.map(|network| Links::new(network, journal.clone(), timeline.clone()));
         let cluster = Self {
             inner: Opaque::new(Inner {
                 id,
@@ -133,14 +133,15 @@ impl Cluster {
                 progress,
                 tasks,
                 journal,
+                timeline,
                 logs,
                 links,
                 pending_starts: Arc::default(),
                 hooks: Mutex::default(),
             }),
         };
-        record_nodes(cluster.inventory(), cluster.journal());
-        let states = record_changes(cluster.inventory().clone(), cluster.journal().clone());
+        cluster.record_nodes();
+        let states = NodeRecord::of(&cluster).follow();
         cluster.tasks().spawn("node states", states);
         for node in cluster.inventory().snapshot().nodes() {
             cluster.monitor(node.name());
@@ -176,6 +177,12 @@ impl Cluster {
     /// Its journal.
     pub fn journal(&self) -> &Journal {
         &self.inner.journal
+    }
+
+    /// Its members and faults, with those of its dependencies.
+    #[doc(hidden)]
+    pub fn timeline(&self) -> &Timeline {
+        &self.inner.timeline
     }
 
     /// Shows the progress of waits.
@@ -231,7 +238,7 @@ impl Cluster {
         Ok(Permit::check(&node, operation, &self.inner.spec.opt_ins)?)
     }
 
-    /// Starts to observe the running nodes; `client` creates the client of each node. Ends with the cluster.
+    /// Starts to observe the running nodes; `client` creates the client of each node. Ends with the cluster; a panic of the observer is an incident then.
     pub fn observe<O, F>(
         &self,
         observer: O,
@@ -247,9 +254,14 @@ impl Cluster {
         let config = config.with_cancel(token.clone());
         let runtime = ObservationRuntime::start(observer, sources, config);
         let handle = runtime.handle();
+        let (observed, journal) = (handle.clone(), self.inner.journal.clone());
         self.inner.tasks.spawn_to_end("observation", async move {
             token.cancelled().await;
             runtime.shutdown().await;
+            // The runtime goes on after a panic, but has lost what the observer knew.
+            if let Some(panic) = observed.first_panic() {
+                journal.violated(format!("the observer {:?}: {panic}", observed.name()));
+            }
         });
         handle
     }
@@ -269,10 +281,9 @@ impl Cluster {
         let nodes: Vec<NodeHandle> = inventory.nodes().filter(awaited).cloned().collect();
         let missing = self.inner.missing.len();
         let barrier = self.barrier(within);
-        barrier
-            .admit(&nodes, policy, missing, Instant::now())
-            .await
-            .map(drop)
+        let admitted = barrier.admit(&nodes, policy, missing, Instant::now()).await;
+        self.record_nodes();
+        admitted.map(drop)
     }
 
     /// Stops all managed nodes and reads their logs to the end, which completes [`Journal::incidents`]. Nothing can be started afterwards. Files remain until [`Cluster::release`].
@@ -284,7 +295,7 @@ impl Cluster {
             links.finish().await;
         }
         end(&self.inner.tasks).await;
-        record_nodes(&self.inner.inventory, &self.inner.journal);
+        self.record_nodes();
         let Some(fleet) = &self.inner.fleet else {
             return;
         };
@@ -341,14 +352,18 @@ impl Cluster {
         }
     }
 
+    /// Records the states of the nodes at once, because the next step may depend on them or change them again.
+    pub(crate) fn record_nodes(&self) {
+        NodeRecord::of(self).update();
+    }
+
     pub(crate) fn monitor(&self, name: &NodeName) {
         let managed = self.node(name).is_ok_and(|node| node.is_managed());
         if let Some(fleet) = self.inner.fleet.as_ref().filter(|_| managed) {
             let watch = watch_exits(
                 name.clone(),
                 Arc::clone(fleet.control()),
-                self.inner.inventory.clone(),
-                self.inner.journal.clone(),
+                NodeRecord::of(self),
             );
             self.inner.tasks.spawn(format!("monitor of {name}"), watch);
         }

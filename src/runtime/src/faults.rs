@@ -1,4 +1,4 @@
-//! Faults: each is injected, confirmed and healed. A new fault is one file here.
+//! Faults: each is injected, confirmed and healed. A new fault is one public type in the file of its subject, and is exported from there.
 
 mod disk;
 mod links;
@@ -9,9 +9,9 @@ use std::fmt;
 
 use async_trait::async_trait;
 
-pub use disk::FullDisk;
+pub use disk::*;
 pub(crate) use links::Links;
-pub use process::{Kill, Pause, Restart};
+pub use process::*;
 
 use crate::{Cluster, OperationError};
 

@@ -6,7 +6,7 @@ use tokio::task::JoinHandle;
 use trellis_bootstrap::{BootstrapError, JoinRequest, join};
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, Operation};
 
-use crate::{Cluster, OperationError};
+use crate::{Cluster, FaultKind, OperationError};
 
 impl Cluster {
     /// Adds a node and waits up to `ready_within` until it is ready.
@@ -39,6 +39,7 @@ impl Cluster {
             .journal
             .note(format!("starting new node {}", node.name));
         let is_new = self.node(&node.name).is_err();
+        self.timeline().set(FaultKind::Join, &node.name, is_new);
         let joined = join(JoinRequest {
             fleet,
             barrier: self.barrier(ready_within),
@@ -48,6 +49,9 @@ impl Cluster {
             opt_ins: &self.inner.spec.opt_ins,
         })
         .await;
+        self.record_nodes();
+        // Also if it has failed.
+        self.timeline().set(FaultKind::Join, &node.name, false);
         if is_new {
             self.monitor(&node.name);
         }

@@ -93,6 +93,10 @@ impl Journal {
         u64::try_from(self.0.began.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
+    pub(crate) fn began(&self) -> Instant {
+        self.0.began
+    }
+
     /// Records that `subject` is missing in the run folder, which fails the scenario.
     pub fn not_kept(&self, subject: String, error: String) {
         self.record_incident(ClusterEvent::NotKept { subject, error });

@@ -1,6 +1,6 @@
 //! The kinds of the nodes of a running cluster. A change of kind is an upgrade.
 
-use std::time::Instant;
+use std::{slice, time::Instant};
 
 use trellis_bootstrap::BootstrapError;
 use trellis_domain::{KindName, NodeHandle, NodeName, Operation};
@@ -18,7 +18,7 @@ impl Cluster {
         fleet.assign_kind(name, kind)
     }
 
-    /// Stops a managed node if it runs, starts it as `kind` with its data and addresses, and waits until it is ready.
+    /// Stops a managed node if it runs, starts it as `kind` with its data and addresses, and waits until it is ready. Then the setup of `kind` runs, unless it has run before.
     ///
     /// # Errors
     /// See [`Cluster::restart`]. A kind that is unknown or has other ports is refused before the node is stopped.
@@ -42,6 +42,9 @@ impl Cluster {
         inventory.update(|nodes| nodes.set_kind(name, Some(kind.clone())))?;
         let result = format!("as {:?}, {}", kind.as_str(), instance.label);
         self.record_operation(&permit, begun.elapsed(), &result);
-        self.admit(&permit, instance).await
+        let ready = self.admit(&permit, instance).await?;
+        let (nodes, cluster) = (slice::from_ref(&ready), inventory.snapshot());
+        fleet.set_up(nodes, &cluster).await.map_err(failed)?;
+        Ok(ready)
     }
 }

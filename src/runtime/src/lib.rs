@@ -5,6 +5,7 @@
 
 mod cluster;
 mod error;
+mod excuses;
 mod faults;
 mod hooks;
 mod join;
@@ -19,14 +20,17 @@ mod run;
 mod saved_data;
 mod sources;
 mod tasks;
+mod timeline;
 
 pub use cluster::Cluster;
 pub use error::OperationError;
-pub use faults::{Fault, FullDisk, Kill, Pause, Restart};
+pub use faults::*;
 pub use hooks::OperationHook;
 pub use journal::{Journal, JournalEntry};
 pub use logs::LogDigest;
 pub use run::{ClusterPlan, Dependency, OwnedCluster, Run, RunError, RunRequest, SingleScenario};
 pub use sources::NodeSources;
 pub use tasks::{TaskFailure, Tasks, panic_message};
+#[doc(hidden)]
+pub use timeline::{FaultKind, FaultPeriod, Member, Timeline, TimelineView};
 pub use trellis_bootstrap::SharedInventory;

@@ -2,18 +2,23 @@
 
 use std::sync::Arc;
 
-use trellis_bootstrap::{NodeControl, SharedInventory};
+use trellis_bootstrap::NodeControl;
 use trellis_domain::{NodeInventory, NodeName, NodeState};
 
-use crate::{Journal, recording::record_nodes};
+use crate::{Cluster, recording::NodeRecord};
+
+impl Cluster {
+    /// Whether the process of a managed node has ended or is ending, although the inventory may not show that yet.
+    #[doc(hidden)]
+    pub fn is_ending(&self, node: &NodeName) -> bool {
+        let fleet = self.inner.fleet.as_ref();
+        fleet.is_some_and(|fleet| fleet.control().is_ending(node))
+    }
+}
 
 /// Watches a node over all its starts, until the task is cancelled or the node leaves the inventory.
-pub(crate) async fn watch_exits(
-    node: NodeName,
-    control: Arc<dyn NodeControl>,
-    inventory: SharedInventory,
-    journal: Journal,
-) {
+pub(crate) async fn watch_exits(node: NodeName, control: Arc<dyn NodeControl>, record: NodeRecord) {
+    let (inventory, journal) = (&record.inventory, &record.journal);
     let mut changes = inventory.watch();
     loop {
         let Ok(handle) = inventory.node(&node) else {
@@ -37,7 +42,7 @@ pub(crate) async fn watch_exits(
             }
             Ok::<_, trellis_domain::UnknownNode>(())
         });
-        record_nodes(&inventory, &journal);
+        record.update();
         // After the state, which a step may read once the journal reports the end.
         journal.node_ended(&handle, &report);
         if marked.is_err() || changes.wait_for(started_again).await.is_err() {

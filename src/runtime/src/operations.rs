@@ -12,7 +12,7 @@ use trellis_bootstrap::{Fleet, Instance, LogTail, NodeOperations, ProviderError,
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, NodeState, Operation, Permit};
 use trellis_report::ClusterEvent;
 
-use crate::{Cluster, OperationError, recording::record_nodes};
+use crate::{Cluster, OperationError};
 
 /// The default time for a node to end after a stop request; then it is killed.
 const STOP_GRACE: Duration = Duration::from_secs(5);
@@ -269,7 +269,7 @@ impl Cluster {
         inventory.started(name, instance).map_err(failed)?;
         let within = self.inner.spec.ready_within;
         let ready = self.barrier(within).admit_one(name).await;
-        record_nodes(inventory, &self.inner.journal);
+        self.record_nodes();
         ready.map_err(failed)
     }
 
@@ -284,9 +284,13 @@ impl Cluster {
     {
         let operations = self.operations(permit)?;
         let _announced = self.announce(permit.operation(), permit.name()).await;
+        let injection = self.timeline().begin(permit.operation(), permit.name());
         let begun = Instant::now();
         let source = match operation(operations).await {
-            Ok(value) => return Ok((value, begun.elapsed())),
+            Ok(value) => {
+                injection.succeeded();
+                return Ok((value, begun.elapsed()));
+            }
             Err(source) => source,
         };
         // Reading the log is an operation of its own, which may not be allowed on a borrowed node.
@@ -312,8 +316,7 @@ impl Cluster {
         self.record_operation(permit, took, result);
         let inventory = &self.inner.inventory;
         inventory.update(|nodes| nodes.set_state(permit.name(), state))?;
-        // Recorded at once, because the node may be started again soon.
-        record_nodes(inventory, &self.inner.journal);
+        self.record_nodes();
         Ok(())
     }
 

@@ -1,11 +1,11 @@
-//! Records observed facts and node states in the journal.
+//! Records observed facts in the journal, and node states in the journal and the timeline.
 
 use trellis_bootstrap::SharedInventory;
 use trellis_domain::NodeHandle;
 use trellis_observation::{Backlog, Cursor, ObservationHandle, Observer};
 use trellis_report::{ClusterEvent, Fact, NodeFact};
 
-use crate::{Cluster, Journal};
+use crate::{Cluster, Journal, Timeline};
 
 impl Cluster {
     /// Records the facts that `facts` derives from each snapshot, until the observation ends.
@@ -35,26 +35,46 @@ impl Cluster {
     }
 }
 
-/// Records the states of all nodes after each change, until the future is dropped.
-pub(crate) async fn record_changes(inventory: SharedInventory, journal: Journal) {
-    let mut changes = inventory.watch();
-    loop {
-        record_nodes(&inventory, &journal);
-        if changes.changed().await.is_err() {
-            return;
-        }
-    }
+/// Records the states of the nodes of a cluster. It does not keep the cluster alive.
+#[derive(Clone)]
+pub(crate) struct NodeRecord {
+    pub(crate) inventory: SharedInventory,
+    pub(crate) journal: Journal,
+    timeline: Timeline,
 }
 
-/// Records the current states of all nodes.
-pub(crate) fn record_nodes(inventory: &SharedInventory, journal: &Journal) {
-    let fact = |node: &NodeHandle| {
-        let fact = NodeFact {
-            state: node.state.to_string(),
-            starts: node.incarnation,
-            instance: node.instance.clone(),
+impl NodeRecord {
+    pub(crate) fn of(cluster: &Cluster) -> Self {
+        Self {
+            inventory: cluster.inventory().clone(),
+            journal: cluster.journal().clone(),
+            timeline: cluster.timeline().clone(),
+        }
+    }
+
+    /// Records them after each change, until the future is dropped.
+    pub(crate) async fn follow(self) {
+        let mut changes = self.inventory.watch();
+        loop {
+            self.update();
+            if changes.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Records the current states.
+    pub(crate) fn update(&self) {
+        self.timeline.follow(&self.inventory);
+        let fact = |node: &NodeHandle| {
+            let fact = NodeFact {
+                state: node.state.to_string(),
+                starts: node.incarnation,
+                instance: node.instance.clone(),
+            };
+            Fact::new("node", Some(node.name().as_str()), fact)
         };
-        Fact::new("node", Some(node.name().as_str()), fact)
-    };
-    journal.observe(|| inventory.snapshot().nodes().map(fact).collect());
+        let facts = || self.inventory.snapshot().nodes().map(fact).collect();
+        self.journal.observe(facts);
+    }
 }

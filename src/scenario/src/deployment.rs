@@ -5,13 +5,12 @@ use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{Deployer, FaultSupport, Progress, Silent};
-use trellis_runtime::{Cluster, ClusterPlan, OwnedCluster, Run, RunRequest, SingleScenario};
+use trellis_runtime::{ClusterPlan, OwnedCluster, Run, RunRequest, SingleScenario};
 use trellis_settings::RunSettings;
 
 use crate::{
-    Context, Failure, Monitoring, Publishing, Query, Runner, Scenario, StepError, StepResult,
-    chain::{ChainDeployment, ChainSession, WalletRegistry},
-    kv::KvSession,
+    Context, Failure, Observable, Observations, Publishing, Query, Runner, Scenario, StepError,
+    StepResult,
 };
 
 /// Deploys scenarios. Every [`Deployer`] does.
@@ -54,6 +53,7 @@ pub(crate) struct Deployment {
     pub(crate) scenario: Scenario,
     pub(crate) context: Arc<Context>,
     pub(crate) run: Arc<Run>,
+    observations: Observations,
     owned: OwnedCluster,
     record: SingleScenario,
     pub(crate) publishing: Option<Publishing>,
@@ -120,11 +120,14 @@ impl Deployment {
                 return Err(failures.remove(0).error);
             }
         };
-        let mut context = context(&scenario, chain, owned.cluster().clone()).interrupted_by(stop);
-        context.monitoring = Monitoring::start(&context.cluster, settings);
+        let mut parts = Observable::of(&scenario.app);
+        parts.chain = chain.map(|chain| (chain, scenario.plan.chain.clone()));
+        let observations = Observations::start(owned.cluster(), parts, settings);
+        let context = observations.context(scenario.seed).interrupted_by(stop);
         Ok(Self {
             scenario,
             context: Arc::new(context),
+            observations,
             run,
             owned,
             record,
@@ -134,14 +137,11 @@ impl Deployment {
     }
 
     /// Stops all nodes, removes the resources of the run, and completes its record. Adds incidents and cleanup errors to `failures`.
-    pub(crate) async fn release(&mut self, failures: &mut Vec<Failure>) {
-        if let Some(kv) = &self.context.kv {
-            kv.save_history(self.run.folder().path().join("history.ndjson"))
-                .await;
-        }
-        if let Some(chain) = self.context.chain.as_ref().filter(|_| failures.is_empty()) {
-            chain.check_finality().await;
-        }
+    ///
+    /// Returns the link to the dashboard.
+    pub(crate) async fn release(&mut self, failures: &mut Vec<Failure>) -> Option<String> {
+        let history = self.run.folder().path().join("history.ndjson");
+        let dashboard = self.observations.finish(history, failures.is_empty()).await;
         self.owned.halt().await;
         let incidents = self.context.cluster.journal().incidents().into_iter();
         let incidents = incidents.map(|event| StepError::new(event.to_string()));
@@ -157,6 +157,7 @@ impl Deployment {
             let error = publishing.end().await.err();
             failures.extend(error.map(|error| Failure::new("record of the run", error)));
         }
+        dashboard
     }
 }
 
@@ -179,29 +180,6 @@ impl Drop for Deployment {
             });
         }
     }
-}
-
-fn context(
-    scenario: &Scenario,
-    chain: Option<Arc<dyn ChainDeployment>>,
-    cluster: Cluster,
-) -> Context {
-    let kv = scenario.app.kv.clone();
-    let kv = kv.map(|port| KvSession::new(port, cluster.clone()));
-    let chain = chain.map(|deployment| {
-        let options = scenario.plan.chain.clone();
-        ChainSession::new(
-            deployment,
-            cluster.clone(),
-            options,
-            WalletRegistry::default(),
-        )
-    });
-    let mut context = Context::new(cluster, kv, chain, scenario.seed);
-    if let Some(file) = &scenario.app.file {
-        context.file = file.clone();
-    }
-    context
 }
 
 /// Closes the ledger and completes the record. Adds the errors of both to `failures`.

@@ -24,8 +24,9 @@ pub(crate) use entry::{Entry, Pace};
 pub use expectation::Latency;
 pub(crate) use lag::{REMEDY, missed_rate};
 pub use summary::RequestSummary;
+pub(crate) use summary::micros;
 
-use crate::share::Share;
+use crate::{share::Share, workloads::ANSWER_WITHIN};
 use lag::{Lag, Mark, Timing};
 use summary::{LATENCY_MAX, Lateness, Measured, Recent};
 use tally::{NodeTally, Outcome, Tally};
@@ -62,6 +63,12 @@ struct State {
     first_due: Option<Instant>,
     last_error: Option<String>,
     required: Share,
+    may_keep_failing: bool,
+    /// How long a request without a limit of its own waits for its answer, and whether there are such requests.
+    answer_within: Duration,
+    has_default_limit: bool,
+    /// Whether a workload has failed because of its rate.
+    is_rate_reported: bool,
 }
 
 /// The requests of one node, with the bounds of their latencies.
@@ -111,6 +118,10 @@ impl Default for State {
             first_due: None,
             last_error: None,
             required: Share::HALF,
+            may_keep_failing: false,
+            answer_within: ANSWER_WITHIN,
+            has_default_limit: false,
+            is_rate_reported: false,
         }
     }
 }
@@ -140,6 +151,29 @@ impl Latencies {
         (all > 0).then(|| in_time as f64 / all as f64)
     }
 
+    /// Declares that the load may fail until the end: no workload needs successes in the end, and a fault that stays open explains failures of all nodes.
+    pub fn allow_lasting_failure(&self) {
+        self.state().may_keep_failing = true;
+    }
+
+    pub(crate) fn may_keep_failing(&self) -> bool {
+        self.state().may_keep_failing
+    }
+
+    pub(crate) fn answer_within(&self) -> Duration {
+        self.state().answer_within
+    }
+
+    /// A workload sends a request that has no time limit of its own.
+    pub(crate) fn note_default_limit(&self) {
+        self.state().has_default_limit = true;
+    }
+
+    /// A workload reports that the rate was not kept, so an expectation need not.
+    pub(crate) fn note_missed_rate(&self) {
+        self.state().is_rate_reported = true;
+    }
+
     pub(crate) fn index_of(&self, node: &NodeName) -> NodeIndex {
         let mut state = self.state();
         let State { nodes, indices, .. } = &mut *state;
@@ -167,7 +201,7 @@ impl Latencies {
             mark,
             tallies,
         });
-        Entry::new(self.clone(), slot, mark)
+        Entry::new(self.clone(), slot, mark, state.answer_within)
     }
 
     /// Enters `count` requests that were due from `due` on, and that cannot be sent.
@@ -210,6 +244,18 @@ impl Latencies {
     fn accept(&self, share: Share) {
         let mut state = self.state();
         state.required = state.required.min(share);
+    }
+
+    /// Lets later requests wait at least this long.
+    fn wait_at_least(&self, limit: Duration) {
+        let mut state = self.state();
+        state.answer_within = state.answer_within.max(limit.min(LATENCY_MAX));
+    }
+
+    /// The time after which Trellis has given up requests, unless all have limits of their own.
+    fn default_limit(&self) -> Option<Duration> {
+        let state = self.state();
+        state.has_default_limit.then_some(state.answer_within)
     }
 
     /// Counts the requests that are due by now. Those that wait are awaited while they can be answered `within` the limit and decide whether `share` is met.
@@ -259,6 +305,7 @@ impl State {
             oldest_undecided: self.lag.mark(now, now),
             duration: now - self.first_due.unwrap_or(now),
             per_second: self.per_second,
+            is_rate_reported: self.is_rate_reported,
             longest_stall: Duration::ZERO,
         };
         for waiting in self.slots.iter_mut().flatten() {

@@ -29,17 +29,16 @@
 //!
 //! Not here: ports and sessions (`trellis-sessions`), phrases (`trellis-steps`), and anything that names an application or a backend.
 
-mod arbiter;
 mod clients;
 mod command_file;
 mod deployment;
 mod expectations;
+mod faults;
 mod file;
-mod history;
 mod latency;
 mod monitoring;
+mod observations;
 mod publishing;
-mod random;
 mod runner;
 mod scenario;
 mod share;
@@ -52,12 +51,15 @@ pub use clients::{NodeClient, NodeClients};
 pub use command_file::CommandFile;
 pub use deployment::DeployScenario;
 pub use expectations::{AllSubmitted, Always, Convergence, Finally, Liveness, NothingLost};
+pub use faults::{
+    FaultKind, Faults, Kills, NetworkFaults, Pauses, RandomFaults, RecordedRound, Restarts,
+    Schedule,
+};
 pub use file::ScenarioFile;
-pub use history::{Clients, Linearizable, Shows};
 pub use latency::{Latencies, Latency, RequestSummary};
 pub use monitoring::{Monitoring, PrometheusServer, Query};
+pub use observations::{Observable, Observations};
 pub use publishing::Publishing;
-pub use random::{FaultKind, RecordedRound, Schedule};
 pub use runner::{Failure, Load, Report, Runner, ScenarioFailed};
 pub use scenario::{InvalidScenario, Scenario, ScenarioBuilder};
 pub use topology::{Shape, Topology};
@@ -67,6 +69,5 @@ pub use trellis_sessions::{Needs, ScenarioApp, StepError, StepResult, Waiter, ch
 pub use values::NodeValues;
 pub use workload::{Context, Expectation, Plan, Workload};
 pub use workloads::{
-    Faults, Inscriptions, Kills, NetworkFaults, Pauses, RandomFaults, Reads, Requests, Restarts,
-    Transfers, Writes, keep_mining,
+    Clients, Inscriptions, Linearizable, Reads, Requests, Shows, Transfers, Writes, keep_mining,
 };

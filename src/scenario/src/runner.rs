@@ -122,8 +122,7 @@ impl Runner {
         let load = &deployment.scenario.load;
         let mut failures = load.run(&deployment.context).await;
         let took = begun.elapsed();
-        let dashboard = deployment.context.monitoring.note_dashboard();
-        deployment.release(&mut failures).await;
+        let dashboard = deployment.release(&mut failures).await;
         let report = Report {
             scenario: deployment.scenario.name.clone(),
             seed: deployment.scenario.seed,

@@ -23,6 +23,15 @@ impl Share {
         Self(parts.max(1))
     }
 
+    /// The smallest total of which one may miss this share; 0 for 100 %.
+    pub(crate) fn resolution(self) -> u64 {
+        let whole = 100 * u64::from(PARTS_PER_PERCENT);
+        match whole.saturating_sub(self.0.into()) {
+            0 => 0,
+            rest => whole.div_ceil(rest),
+        }
+    }
+
     /// Whether `part` is at least this share of `total`.
     pub(crate) fn is_met(self, part: u64, total: u64) -> bool {
         let whole = 100 * u128::from(PARTS_PER_PERCENT);
@@ -45,6 +54,12 @@ pub(crate) fn percent(part: u64, total: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_higher_share_needs_more_samples() {
+        let needed = [50.0, 97.0, 99.9, 100.0].map(|it| Share::from_percent(it).resolution());
+        assert_eq!(needed, [2, 34, 1_000, 0]);
+    }
 
     #[test]
     fn a_share_is_met_exactly_at_its_bound() {

@@ -1,16 +1,17 @@
 //! The watched values of a running cluster, for steps and expectations.
 
 use std::{
+    collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
 use async_trait::async_trait;
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use tokio::time::timeout;
 use trellis_apps::{
-    AppFile, Claim, Condition, FileApp, Guard, NodeClient, Quantifier, Variables, Watcher,
-    nodes_variable,
+    AppFile, Claim, Condition, FileApp, Guard, NodeClient, Quantifier, Variables, WatchHost,
+    Watcher, nodes_variable,
 };
 use trellis_domain::{KindName, NodeName, Operation};
 use trellis_runtime::{Cluster, OperationHook};
@@ -43,7 +44,7 @@ impl Invariants {
 #[async_trait]
 impl OperationHook for Invariants {
     /// Checks the invariants while the node can still show a breach. Their owners report it.
-    async fn before(&self, operation: Operation, node: &NodeName) -> Box<dyn Send> {
+    async fn before(&self, operation: Operation, _: &NodeName) -> Box<dyn Send> {
         if matches!(
             operation,
             Operation::Stop | Operation::Kill | Operation::Pause
@@ -52,15 +53,29 @@ impl OperationHook for Invariants {
             let checks = guards.iter().map(|(_, guard)| guard.prove(Duration::ZERO));
             let _ = timeout(LAST_CHECK_WITHIN, join_all(checks)).await;
         }
-        Box::new(self.watcher.excuse(node))
+        Box::new(())
+    }
+}
+
+/// Makes pollers and guards tasks of the cluster, and tells them its faults.
+struct Host(Cluster);
+
+impl WatchHost for Host {
+    fn spawn(&self, name: String, task: BoxFuture<'static, ()>) {
+        self.0.tasks().spawn(name, task);
+    }
+
+    fn excuses(&self) -> BTreeMap<NodeName, String> {
+        self.0.excuses()
     }
 }
 
 impl NodeValues {
     /// Starts observing `cluster`, whose nodes run `app`. Nodes are polled only while a claim needs their values.
     pub fn new(app: FileApp, cluster: &Cluster) -> Self {
+        let host = Arc::new(Host(cluster.clone()));
         let invariants = Arc::new(Invariants {
-            watcher: Watcher::of(app.clone(), cluster.inventory().clone()),
+            watcher: Watcher::hosted(app.clone(), cluster.inventory().clone(), host),
             guards: Mutex::default(),
         });
         let hook = Arc::downgrade(&invariants);

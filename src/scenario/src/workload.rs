@@ -18,11 +18,11 @@ use trellis_settings::{Limit, RunSettings};
 
 use crate::{
     Latencies, Monitoring, NodeClients, NodeValues, StepError, StepResult,
-    arbiter::Arbiter,
     chain::{ChainFeature, ChainOptions, ChainSession},
-    history::HistoryUse,
+    faults::arbiter::Arbiter,
     kv::KvSession,
     values::parse_claim,
+    workloads::history::HistoryUse,
 };
 
 /// Activity during a scenario. Its [`Display`](fmt::Display) is its name in reports.
@@ -201,7 +201,6 @@ pub struct Context {
     pub(crate) seed: u64,
     /// Cancelled when the whole run is to end early.
     pub(crate) interrupt: CancellationToken,
-    pub(crate) file: FileApp,
     pub(crate) monitoring: Monitoring,
     pub(crate) arbiter: Arbiter,
     values: OnceLock<NodeValues>,
@@ -210,7 +209,7 @@ pub struct Context {
 }
 
 impl Context {
-    /// The context of workloads on `cluster`.
+    /// The context of workloads on `cluster`, with sessions of the caller. [`Observations::context`](crate::Observations::context) gives one with all observers.
     pub fn new(
         cluster: Cluster,
         kv: Option<KvSession>,
@@ -225,7 +224,6 @@ impl Context {
             kv,
             chain,
             seed,
-            file: without_file(),
             arbiter: Arbiter::default(),
             values: OnceLock::new(),
             clients: OnceLock::new(),
@@ -251,7 +249,7 @@ impl Context {
     /// The watched values of the nodes.
     pub fn values(&self) -> &NodeValues {
         self.values
-            .get_or_init(|| NodeValues::new(self.file.clone(), &self.cluster))
+            .get_or_init(|| NodeValues::new(without_file(), &self.cluster))
     }
 
     /// The clients of the nodes that the cluster has at the first call.
@@ -296,11 +294,7 @@ impl Context {
 
     /// Random numbers that depend on the seed of the scenario and on `name` only.
     pub fn random(&self, name: &dyn fmt::Display) -> fastrand::Rng {
-        let name = name.to_string();
-        let hash = name.bytes().fold(self.seed, |hash, byte| {
-            hash.wrapping_mul(0x0100_0000_01b3) ^ u64::from(byte)
-        });
-        fastrand::Rng::with_seed(hash)
+        random_of(self.seed, &name.to_string())
     }
 
     /// Pauses a workload; returns `false` if it must stop.
@@ -314,6 +308,12 @@ impl Context {
 fn without_file() -> FileApp {
     let name = "application".parse();
     FileApp::without_file(name.expect("it is a valid name"))
+}
+
+/// See [`Context::random`].
+pub(crate) fn random_of(seed: u64, name: &str) -> fastrand::Rng {
+    let mix = |hash: u64, byte| hash.wrapping_mul(0x0100_0000_01b3) ^ u64::from(byte);
+    fastrand::Rng::with_seed(name.bytes().fold(seed, mix))
 }
 
 /// A random duration of `range`.

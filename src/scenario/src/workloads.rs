@@ -1,11 +1,9 @@
 //! Ready-made workloads.
 
 mod delivery;
-mod faults;
+pub(crate) mod history;
 mod inscriptions;
 mod mining;
-mod network;
-mod random;
 mod reads;
 mod requests;
 mod schedule;
@@ -14,15 +12,13 @@ mod thread;
 mod transfers;
 mod writes;
 
-pub use faults::{Faults, Kills, Pauses, Restarts};
+pub use history::{Clients, Linearizable, Shows};
 pub use inscriptions::Inscriptions;
 pub use mining::keep_mining;
-pub use network::NetworkFaults;
-pub use random::RandomFaults;
 pub use reads::Reads;
 pub use requests::Requests;
 pub use transfers::Transfers;
 pub use writes::Writes;
 
 /// How long a node may take to answer.
-const ANSWER_WITHIN: std::time::Duration = std::time::Duration::from_secs(10);
+pub(crate) const ANSWER_WITHIN: std::time::Duration = std::time::Duration::from_secs(10);

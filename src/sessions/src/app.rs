@@ -164,10 +164,6 @@ impl<A: Application> From<A> for ScenarioApp {
     fn from(application: A) -> Self {
         let any: &dyn Any = &application;
         let file = any.downcast_ref::<FileApp>().cloned();
-        // Features, scenario files, `trellis up` and Rust all get their application here.
-        for secret in file.iter().flat_map(|app| app.file().secrets()) {
-            readable::conceal(&secret);
-        }
         Self {
             kv: file
                 .as_ref()

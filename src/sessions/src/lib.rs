@@ -13,6 +13,7 @@ mod needs;
 mod probes;
 mod program;
 mod registry;
+mod tally;
 mod waiter;
 
 pub use app::ScenarioApp;

@@ -126,6 +126,8 @@ impl<'a> Probes<'a> {
             let probe = self.0.app().probe(node).await;
             match probe.map_err(|error| readable::in_one_line(&*error))? {
                 Probe::NotYet(seen) if wanted == Wanted::Ready || !is_answer() => Err(seen),
+                // A probe that reads the log also succeeds after the end.
+                _ if self.0.is_ending(node.name()) => Err("its process has ended".to_owned()),
                 // A closed port may count as "not ready", and only the processes of managed nodes are watched.
                 _ if !node.is_managed() && refuses_connections(node).await => {
                     Err("none of its ports accepts connections".to_owned())

@@ -23,6 +23,7 @@ pub fn serve_as_node() {
     let code = match env::var(RUN_AS).as_deref() {
         Ok("devchain") => devchain::node::main(),
         Ok("openraft-kv") => openraft_kv::node::main(),
+        Ok("rough-store") => openraft_kv::node::rough_main(),
         _ => {
             OWN.get_or_init(|| env::current_exe().ok());
             return;

@@ -1,5 +1,26 @@
 //! The facade: everything that a test crate needs to run features on its own application.
 //!
+//! A step gets the [`TrellisWorld`], which holds the nodes of its scenario and the observers that poll them.
+//! Each is one call away, [`TrellisWorld::inventory`] and [`TrellisWorld::observations`]:
+//!
+//! ```no_run
+//! use trellis::{StepError, TrellisWorld, Verdict, Within, kv::ReplicaView, steps::Needs, then};
+//!
+//! #[then(expr = "a managed node leads within {duration}")]
+//! async fn managed_node_leads(world: &mut TrellisWorld, within: Within) -> Verdict {
+//!     let nodes = world.inventory()?;
+//!     let replicas = world.observations()?.kv();
+//!     let replicas = replicas.ok_or_else(|| StepError::new("the application has no leader"))?;
+//!     let leads = |view: &ReplicaView| {
+//!         let mut managed = nodes.running().filter(|node| node.is_managed());
+//!         managed.any(|node| view.leader.as_ref() == Some(node.name()))
+//!     };
+//!     let evidence = replicas.confirm(Needs::AnyNode, "a managed leader", *within, leads);
+//!     let evidence = evidence.await?;
+//!     world.passed(evidence)
+//! }
+//! ```
+//!
 //! A test program calls [`harness`] and then [`Harness::main`]. To extend it:
 //!
 //! | with | implement | and register it by |
@@ -9,11 +30,14 @@
 //! | a chain binding | [`scenario::chain::ChainApp`], [`ChainSource`] | [`AppRegistry::add_binding`] |
 //! | a backend | [`Deployer`], [`NodeControl`] | [`Harness::deployer`] |
 //! | steps | functions with [`given`], [`when`] or [`then`] | `extern crate trellis as cucumber;` |
+//!
+//! These pages show the supported API. Other public items of the layers keep working, but serve Trellis itself.
 
 mod backends;
 pub mod builder;
 pub mod command;
 mod legacy;
+mod modules;
 
 pub use async_trait::async_trait;
 pub use backends::harness;
@@ -24,15 +48,18 @@ pub use cucumber::{Parameter, gherkin, given, then, when};
 pub use cucumber::{World, codegen, step};
 #[doc(hidden)]
 pub use legacy::record;
-pub use node_http as http;
-pub use readable::NodeUrl;
-pub use trellis_apps::{self as apps, AppFile, FileApp};
-pub use trellis_bootstrap::{
-    self as bootstrap, Address, Application, ArtifactFile, AttachProvider, Deployer, DynError,
-    FileMode, NodeCommand, NodeControl, NodePlan, NodePort, PeerPlan, PortSpec, Probe,
-    SelfDescription, Transport, delegate_application,
+pub use modules::{
+    apps, bootstrap, chain, domain, http, kv, network, observation, runtime, scenario, settings,
+    steps, systems,
 };
-pub use trellis_chain::{self as chain, ChainSource};
+pub use readable::NodeUrl;
+pub use trellis_apps::{AppFile, FileApp};
+pub use trellis_bootstrap::{
+    Address, Application, ArtifactFile, AttachProvider, Deployer, DynError, FileMode, NodeCommand,
+    NodeControl, NodePlan, NodePort, PeerPlan, PortSpec, Probe, SelfDescription, Transport,
+    delegate_application,
+};
+pub use trellis_chain::ChainSource;
 #[cfg(feature = "docker")]
 pub use trellis_docker::{
     ComposeFiles, ComposeProvider, ComposeServices, DockerConfig, DockerDeployer,
@@ -40,25 +67,23 @@ pub use trellis_docker::{
 #[cfg(feature = "testcontainers")]
 pub use trellis_docker::{TestcontainersService, testcontainers};
 pub use trellis_domain::{
-    self as domain, AppName, Capability, CapabilitySet, NetworkIdentity, NodeHandle, NodeName,
-    PeerId,
+    AppName, Capability, CapabilitySet, NetworkIdentity, NodeHandle, NodeName, PeerId,
 };
 #[cfg(feature = "kubernetes")]
 pub use trellis_kubernetes::{KubernetesConfig, KubernetesDeployer, KubernetesProvider};
 pub use trellis_local::{LocalConfig, LocalDeployer};
 pub use trellis_manual::UpClusters;
-pub use trellis_network as network;
-pub use trellis_observation as observation;
-pub use trellis_runtime::{self as runtime, Cluster};
-pub use trellis_scenario::{self as scenario, kv};
+pub use trellis_report::Fact;
+pub use trellis_runtime::Cluster;
+pub use trellis_scenario::Observations;
 pub use trellis_sessions::{AppRegistry, AppSource, FindError, ScenarioApp};
-pub use trellis_settings::{self as settings, RunSettings};
+pub use trellis_settings::RunSettings;
 pub use trellis_static::StaticProvider;
 #[doc(hidden)]
 #[expect(deprecated)]
 pub use trellis_steps::CfgsyncCommands;
 pub use trellis_steps::{
-    self as steps, Count, Evidence, Extension, Harness, NodeRef, Port, Program, StepError,
-    StepResult, Subject, SuiteApp, TrellisWorld, Verdict, Within, effects,
+    Count, Evidence, Extension, Harness, NodeRef, Port, Program, StepError, StepResult, Subject,
+    SuiteApp, TrellisWorld, Verdict, Within, effects,
 };
-pub use trellis_systems::{self as systems, applications};
+pub use trellis_systems::applications;

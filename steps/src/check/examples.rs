@@ -1,6 +1,6 @@
 //! An example of each phrase.
 
-use super::definitions::Definition;
+use crate::world::Definition;
 
 /// The value of each parameter type. Those of `{string}`, `{node}` and `{int}` depend on their place.
 const PARAMETERS: &[(&str, &str)] = &[
@@ -53,55 +53,6 @@ const STRINGS: &[(&str, &str)] = &[
     (" as ", "before"),
 ];
 
-/// The table or doc string of the phrases with these words; the first match counts.
-const DATA: &[(&str, &str)] = &[
-    (
-        "genesis block has",
-        "| account_index | token_count | token_amount |\n| 1             | 4           | 1000         |",
-    ),
-    ("IBD peers", "| ibd_peer |\n| NODE_1   |"),
-    (
-        "peers are rough",
-        "| peer | habit | value  |\n| all  | delay | 300 ms |",
-    ),
-    ("initial peers", "| initial_peer |\n| env(PEER)    |"),
-    (
-        "node groups",
-        "| group_name | node_name |\n| left       | NODE_1    |",
-    ),
-    (
-        "start nodes with",
-        "| node_name | account_index | wallet_name | connected_to |\n| NODE_1    | 1             | ALICE       |              |",
-    ),
-    (
-        "endpoint peers",
-        "| public_cryptarchia_endpoint | username | password |\n| env(PUBLIC_URL)             |          |          |",
-    ),
-    (
-        "following transfers",
-        "| amount | funding_wallets | recipient_wallet | node   | alias |\n| 100    | ALICE           | BOB              | NODE_1 | TX_1  |",
-    ),
-    ("each other as peers", NODES),
-    ("mempool of nodes", NODES),
-    ("prepared transaction", NODES),
-    ("partition", "| NODE_1 | NODE_2 |\n| NODE_3 |        |"),
-    (
-        "external nodes",
-        "| node  | url                   |\n| LAB_1 | http://127.0.0.1:8080 |",
-    ),
-    (
-        "headers",
-        "| header | value            |\n| Accept | application/json |",
-    ),
-    ("the answer has", "| /count = 1 |"),
-    ("all of these", "| status/term >= 1 |"),
-    ("in any order", "\"\"\"\n[\"a\", \"b\"]\n\"\"\""),
-    ("the answer is", BODY),
-    ("I send", BODY),
-];
-const NODES: &str = "| node_name |\n| NODE_1    |";
-const BODY: &str = "\"\"\"\n{\"colour\": \"blue\"}\n\"\"\"";
-
 impl Definition {
     /// A step of this phrase without its keyword, with its table or doc string. `None` for a pattern or a parameter type of another crate that no sample matches.
     pub(crate) fn example(&self) -> Option<String> {
@@ -118,11 +69,8 @@ impl Definition {
         if !self.regex().is_match(&text) {
             return None;
         }
-        let has_data = self.is_shipped() && text.ends_with(':');
-        let data = DATA
-            .iter()
-            .find(|(words, _)| has_data && text.contains(words));
-        Some(data.map_or(text.clone(), |(_, data)| format!("{text}\n{data}")))
+        let data = self.declaration.and_then(|it| it.example_data);
+        Some(data.map_or(text.clone(), |data| format!("{text}\n{data}")))
     }
 
     fn sample(&self, parameter: &str, before: &str, after: &str) -> Option<String> {

@@ -1,20 +1,26 @@
 //! Loading: from feature files to the selected scenarios, outlines expanded.
 
+mod descriptions;
+mod files;
+mod lines;
+mod placeholders;
+pub(crate) mod retry;
+pub(crate) mod selection;
+
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use cucumber::gherkin::Feature;
 use trellis_gherkin::{Document, Pickle};
 
+use self::{
+    descriptions::refuse_steps_in_descriptions, files::FeatureFile, lines::Block,
+    placeholders::refuse_unknown_placeholders, retry::RetryTag,
+};
 use super::{
     Selection,
-    convert::converted,
-    descriptions::refuse_steps_in_descriptions,
-    files::FeatureFile,
-    lines::Block,
-    placeholders::refuse_unknown_placeholders,
     problem::{FeatureText, Problem, Problems},
 };
-use crate::retry::RetryTag;
+use crate::phrase::{converted, invisible_in};
 
 /// A feature with the selected scenarios, and its text for messages.
 pub(crate) struct LoadedFeature {
@@ -67,6 +73,12 @@ pub(crate) fn load(
     };
     refuse_outlines_without_rows(&document, is_selected, &text, problems);
     let selected: Vec<Pickle<'_>> = document.pickles().filter(is_selected).collect();
+    if selection.tags.is_some() {
+        // The mistake may be the reason why a scenario is not selected.
+        refuse_misspelt_tags(document.pickles(), &text, problems);
+    } else {
+        refuse_misspelt_tags(selected.iter().copied(), &text, problems);
+    }
     refuse_rows_as_headers(&selected, &text, problems);
     refuse_ignored_examples(&selected, &text, problems);
     refuse_malformed_retries(&selected, &text, problems);
@@ -143,6 +155,27 @@ fn refuse_ignored_examples(selected: &[Pickle<'_>], text: &FeatureText, problems
             let message = "these examples have no table, so they would not run";
             let problem = Problem::new(text, examples.location.line, message);
             problems.add(problem.with_help("begin and end each row with |".to_owned()));
+        }
+    }
+}
+
+/// Gherkin takes a comma or an invisible character for a part of the tag, which a filter then misses.
+fn refuse_misspelt_tags<'a>(
+    pickles: impl Iterator<Item = Pickle<'a>>,
+    text: &FeatureText,
+    problems: &mut Problems,
+) {
+    let tags = pickles.flat_map(|pickle| pickle.tags());
+    let tags: BTreeSet<(usize, &str)> = tags.map(|it| (it.location.line, &*it.name)).collect();
+    for (line, tag) in tags {
+        // The argument of a tag may be a list.
+        let name = tag.split(['(', '=', ':']).next().unwrap_or_default();
+        let has_comma = name.contains([',', ';']) || tag.ends_with([',', ';']);
+        let found = has_comma.then(|| "a comma or semicolon".to_owned());
+        if let Some(found) = found.or_else(|| invisible_in(tag)) {
+            let message = format!("the tag {tag} contains {found}, so a filter would miss it");
+            let help = "separate tags with plain spaces, as in @smoke @slow".to_owned();
+            problems.add(Problem::new(text, line, message).with_help(help));
         }
     }
 }

@@ -1,36 +1,59 @@
 //! Plans: simulates the steps of a scenario to find its requirements and refused operations.
 
+mod chains;
+mod companions;
+mod described;
+mod faults;
+mod kinds;
+mod names;
+mod nodes;
+mod overrides;
+pub(super) mod snapshots;
+mod sources;
+mod subjects;
+
 use std::collections::{BTreeSet, HashMap};
 
 use cucumber::gherkin::Step;
 use trellis_bootstrap::DescribedCluster;
-use trellis_domain::{AppName, NodeName, start_waves};
-use trellis_sessions::FindError;
+use trellis_domain::{AppName, KindName, NodeName, start_waves};
+use trellis_sessions::{FindError, Program};
 
-use super::{
-    AppFacts, SuiteFacts,
+use self::{
     chains::{PlannedChain, Refusals},
-    definitions::{Definition, Definitions, Found},
-    load::LoadedFeature,
     names::Names,
     overrides::{Overrides, Samples},
-    problem::{Problem, Problems},
+    snapshots::{PlannedSnapshots, SnapshotStore},
     sources::Borrowed,
 };
+use super::{
+    AppFacts, SuiteFacts,
+    load::LoadedFeature,
+    problem::{Problem, Problems},
+};
 use crate::{
-    NodeRef, Program, ScenarioPlan, ScenarioRef, StepArguments, cluster::already_in_cluster,
-    effect::Effect,
+    phrase::{Effect, NodeRef, OwnEffect, SnapshotEffect, StepArguments},
+    phrases::cluster::already_in_cluster,
+    world::{Definition, Definitions, Found, PlannedSecret, ScenarioPlan, ScenarioRef},
 };
 
-/// A cache of steps by text, and of configurations by application.
+/// A cache of steps by text, of configurations by application, and of stored snapshots.
 #[derive(Default)]
 pub(crate) struct Lookup {
     steps: HashMap<String, Found>,
     samples: Samples,
     refusals: Refusals,
+    snapshots: SnapshotStore,
 }
 
 impl Lookup {
+    pub(super) fn new(snapshots: SnapshotStore) -> Self {
+        Self {
+            snapshots,
+            ..Self::default()
+        }
+    }
+
     fn find(&mut self, step: &Step) -> Found {
         if let Some(found) = self.steps.get(&step.value) {
             return found.clone();
@@ -42,33 +65,40 @@ impl Lookup {
 }
 
 /// The simulated state of a scenario's cluster.
-pub(super) struct Planner<'a> {
-    pub(super) loaded: &'a LoadedFeature,
-    pub(super) target: ScenarioRef<'a>,
-    pub(super) facts: &'a SuiteFacts,
+struct Planner<'a> {
+    loaded: &'a LoadedFeature,
+    target: ScenarioRef<'a>,
+    facts: &'a SuiteFacts,
     problems: &'a mut Problems,
-    pub(super) app: Option<AppName>,
-    pub(super) managed: BTreeSet<NodeName>,
-    pub(super) borrowed: Borrowed,
+    app: Option<AppName>,
+    managed: BTreeSet<NodeName>,
+    borrowed: Borrowed,
     /// The cluster, if a file describes it.
-    pub(super) described: Option<DescribedCluster>,
+    described: Option<DescribedCluster>,
     /// Nodes that steps stopped or killed last.
-    pub(super) down: BTreeSet<NodeName>,
+    down: BTreeSet<NodeName>,
     /// Nodes that were configured before they were declared, with the step.
-    pub(super) configured: Vec<(NodeName, Step)>,
+    configured: Vec<(NodeName, Step)>,
     /// Whether a step has isolated a node.
-    pub(super) has_isolated: bool,
+    has_isolated: bool,
     /// Whether a step has named a kind.
-    pub(super) uses_kinds: bool,
+    uses_kinds: bool,
+    /// The kinds of the managed nodes, as far as they are certain.
+    kinds: HashMap<NodeName, Option<KindName>>,
     /// The names that its steps have defined.
-    pub(super) names: Names,
-    pub(super) overrides: Overrides,
-    pub(super) chain: PlannedChain,
+    names: Names,
+    overrides: Overrides,
+    chain: PlannedChain,
+    snapshots: PlannedSnapshots,
+    /// The number of the current step, from 1.
+    step_number: u64,
+    /// That of the last step that got an answer.
+    answer_step: u64,
     /// The programs that it needs and that this machine lacks.
-    pub(super) lacks: Vec<Program>,
+    lacks: Vec<Program>,
     /// A step is undefined or malformed, so there may be unknown nodes.
-    pub(super) uncertain: bool,
-    pub(super) plan: ScenarioPlan,
+    uncertain: bool,
+    plan: ScenarioPlan,
 }
 
 /// Finds the problems and the requirements of a scenario.
@@ -92,20 +122,29 @@ pub(crate) fn plan(
         configured: Vec::new(),
         has_isolated: false,
         uses_kinds: false,
+        kinds: HashMap::new(),
         names: Names::default(),
         overrides: Overrides::default(),
         chain: PlannedChain::default(),
+        snapshots: PlannedSnapshots::default(),
+        step_number: 0,
+        answer_step: 0,
         lacks: Vec::new(),
         uncertain: false,
         plan: ScenarioPlan::default(),
     };
     let mut defined = Vec::new();
     for (_, step) in target.steps() {
-        defined.extend(planner.step(step, lookup).map(|found| (found, step)));
+        planner.step_number += 1;
+        match planner.step(step, lookup) {
+            Some(found) => defined.push((found, step)),
+            None => planner.snapshots.follow(SnapshotEffect::Unknown, step),
+        }
     }
     planner.check_companions(&defined);
     planner.check_overrides(&mut lookup.samples);
     planner.check_chain_options(&mut lookup.refusals);
+    planner.check_snapshots(&mut lookup.snapshots);
     planner.finish()
 }
 
@@ -131,23 +170,49 @@ impl Planner<'_> {
         };
         self.check_subjects(definition, step);
         let values = &values;
-        self.check_chain(definition, &StepArguments { step, values });
-        self.check_kinds(&definition.expression, values, step);
-        if self.is_about_dependency(&definition.expression, values) {
+        self.check_kinds(definition, values, step);
+        if self.is_about_dependency(definition, values) {
             return Some(definition);
         }
-        match definition.effects_of(&StepArguments { step, values }) {
-            Ok(effects) => effects
-                .into_iter()
-                .for_each(|effect| self.effect(effect, step)),
+        if !definition.is_shipped() {
+            self.kinds.clear();
+            self.snapshots.follow(SnapshotEffect::Unknown, step);
+        }
+        let arguments = StepArguments { step, values };
+        let effects = definition.effects_of(&arguments);
+        match effects.and_then(|all| Ok((all, definition.own_effect_of(&arguments)?))) {
+            Ok((effects, own_effect)) => {
+                for effect in effects {
+                    self.snapshots.follow_cluster(&effect);
+                    self.effect(effect, step);
+                }
+                if let Some(effect) = own_effect {
+                    self.own_effect(effect, step);
+                }
+            }
             Err(message) => {
                 self.uncertain = true;
                 let help = format!("the step is {:?}", definition.expression);
                 self.problem(step, format!("malformed step: {message}"), Some(help));
             }
         }
-        self.check_network(&definition.expression, step);
         Some(definition)
+    }
+
+    fn own_effect(&mut self, effect: OwnEffect, step: &Step) {
+        match effect {
+            OwnEffect::Isolates => self.has_isolated = true,
+            OwnEffect::Partitions => self.check_partition(step),
+            OwnEffect::GetsAnswer => self.answer_step = self.step_number,
+            OwnEffect::RecordsSecret(value) => self.plan.secrets.push(PlannedSecret {
+                value,
+                steps: self.answer_step..self.step_number,
+            }),
+            OwnEffect::RecallsPrefix(prefix) => self.recall_prefix(&prefix, step),
+            OwnEffect::Kind(effect) => self.plan_kinds(effect, step),
+            OwnEffect::Snapshot(effect) => self.snapshots.follow(effect, step),
+            OwnEffect::Chain(effect) => self.plan_chain(effect, step),
+        }
     }
 
     fn require_prometheus(&mut self, step: &Step) {
@@ -255,13 +320,17 @@ impl Planner<'_> {
     }
 
     /// The location of `step`, as the origin of external nodes shows it.
-    pub(super) fn listed_in(&self, step: &Step) -> String {
+    fn listed_in(&self, step: &Step) -> String {
         let title = self.target.full_name();
         format!("{title}, line {}", step.position.line)
     }
 
-    pub(super) fn problem(&mut self, step: &Step, message: String, help: Option<String>) {
-        let problem = Problem::new(&self.loaded.text, step.position.line, message);
+    fn problem(&mut self, step: &Step, message: String, help: Option<String>) {
+        self.problem_at(step.position.line, message, help);
+    }
+
+    fn problem_at(&mut self, line: usize, message: String, help: Option<String>) {
+        let problem = Problem::new(&self.loaded.text, line, message);
         self.problems
             .add(problem.with_label("in this step").with_help(help));
     }

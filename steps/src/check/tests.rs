@@ -5,8 +5,8 @@ use std::{fs, path::PathBuf};
 use tempfile::TempDir;
 use trellis_domain::Capability;
 
-use super::{definitions::Definitions, *};
-use crate::TrellisWorld;
+use super::*;
+use crate::world::{Definition, Definitions, Found, TrellisWorld};
 
 mod apps;
 mod names;
@@ -246,7 +246,23 @@ fn expressions_are_readable() {
 
 fn shipped() -> impl Iterator<Item = &'static Definition> {
     let all = Definitions::get().all();
-    all.filter(|step| !step.location.path.ends_with("check/tests.rs"))
+    all.filter(|step| step.location.path != file!())
+}
+
+#[test]
+fn every_shipped_phrase_is_declared() {
+    let undeclared = shipped().filter(|step| step.declaration.is_none());
+    let undeclared: Vec<&str> = undeclared.map(|it| it.expression.as_str()).collect();
+    assert_eq!(undeclared, [""; 0], "add them to `declare!` in their files");
+}
+
+#[test]
+fn every_companion_is_a_phrase() {
+    let declarations = || shipped().filter_map(|step| step.declaration);
+    for (_, needed) in declarations().flat_map(|it| it.companions) {
+        let exists = declarations().any(|it| it.counts_as.contains(needed));
+        assert!(exists, "no phrase counts as {needed:?}");
+    }
 }
 
 #[test]

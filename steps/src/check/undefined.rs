@@ -8,10 +8,8 @@ use std::{
 
 use cucumber::gherkin::Step;
 
-use super::{
-    definitions::Definitions,
-    problem::{FeatureText, Location, Problem},
-};
+use super::problem::{FeatureText, Location, Problem};
+use crate::world::Definitions;
 
 /// With more phrases, a summary replaces the excerpts.
 const SHOWN_MAX: usize = 5;

@@ -2,7 +2,7 @@
 //!
 //! They are an interface: their text, the order of their arguments and their tables stay.
 
-use super::definitions::{Definitions, Found};
+use crate::world::{Definitions, Found};
 
 /// Cluster, genesis and configuration.
 const CLUSTER: &[&str] = &[

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cucumber::gherkin::{Feature, tagexpr::TagOperation};
 
-use crate::{ScenarioRef, check::Selection};
+use crate::{check::Selection, world::ScenarioRef};
 
 /// The minimum similarity of a suggested tag, from 0 to 1.
 const SIMILARITY_MIN: f64 = 0.8;
@@ -29,19 +29,29 @@ pub(crate) fn explain(selection: &Selection, features: &[Feature]) -> String {
     [vec![text], unknown].concat().join("; ")
 }
 
-/// The message for filters and tags that would add scenarios to a selection, and match none of `features`.
+/// The message for the filters and tags of a selection, and the tags for `retries`, that match none of `features`.
 ///
-/// Those that exclude scenarios may match none: more runs then, not less.
-pub(crate) fn unmatched(selection: &Selection, features: &[Feature]) -> Option<String> {
+/// A tag that excludes scenarios, such as `not @wip`, may match none.
+pub(crate) fn unmatched(
+    selection: &Selection,
+    retries: Option<&TagOperation>,
+    features: &[Feature],
+) -> Option<String> {
     let matches = |filter: &str| {
         let mut scenarios = features.iter().flat_map(ScenarioRef::all);
         scenarios.any(|scenario| selection.is_named(&scenario.full_name(), filter))
     };
     let filters = selection.filters.iter().filter(|filter| !matches(filter));
     let filters = filters.map(|filter| format!("no scenario matches {filter:?}"));
+    let skips = selection.skips.iter().filter(|skip| !matches(skip));
+    let skips = skips.map(|skip| format!("no scenario matches --skip {skip:?}"));
     let tags = selection.tags.iter();
-    let wanted: Vec<&str> = tags.flat_map(|tags| wanted_tags(tags, true)).collect();
-    let parts: Vec<String> = filters.chain(unknown_tags(&wanted, features)).collect();
+    let wanted = tags.flat_map(|tags| wanted_tags(tags, true));
+    let wanted: Vec<&str> = wanted
+        .chain(retries.into_iter().flat_map(tags_of))
+        .collect();
+    let unknown = unknown_tags(&wanted, features);
+    let parts: Vec<String> = filters.chain(skips).chain(unknown).collect();
     (!parts.is_empty()).then(|| parts.join("; "))
 }
 

@@ -8,6 +8,7 @@ use std::{
 };
 
 use trellis_scenario::Publishing;
+use trellis_sessions::StepError;
 use trellis_settings::Settings;
 
 use super::{
@@ -24,8 +25,8 @@ use super::{
     tracker::Outcome,
 };
 use crate::{
-    StepError, SuiteApp,
     check::{Selection, SuiteCheck},
+    world::SuiteApp,
 };
 
 /// How long background threads may take to end after the run.

@@ -3,12 +3,13 @@
 use std::{collections::HashMap, sync::Arc};
 
 use trellis_bootstrap::{Deployer, PortAccess, ProviderError, in_one_line};
+use trellis_sessions::Program;
 
 use super::{
     HarnessError,
     options::{HarnessOptions, Missing},
 };
-use crate::{Program, ScenarioKey, ScenarioPlan};
+use crate::world::{ScenarioKey, ScenarioPlan};
 
 /// Marks the scenarios whose faults this machine denies, like those that lack a program.
 ///

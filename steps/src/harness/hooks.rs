@@ -15,7 +15,7 @@ use super::{
     board::Board,
     transcript::{Look, Transcript},
 };
-use crate::{ScenarioKey, ScenarioRef, Suite, TrellisWorld, serial::SERIAL, world::describe_nodes};
+use crate::world::{SERIAL, ScenarioKey, ScenarioRef, Suite, TrellisWorld, describe_nodes};
 
 /// The number of links in a failure report.
 const LINKS_MAX: usize = 6;
@@ -128,15 +128,15 @@ impl Context {
             .run
             .folder()
             .attempt(&key.feature, key.line, name, attempt);
-        world.title = target.full_name();
-        world.attempt = attempt;
-        world.folder.clone_from(&folder);
-        world.plan = self.suite.plans.get(&key).cloned().unwrap_or_default();
+        world.attempt.title = target.full_name();
+        world.attempt.number = attempt;
+        world.attempt.folder.clone_from(&folder);
+        world.attempt.plan = self.suite.plans.get(&key).cloned().unwrap_or_default();
         let key = AttemptKey {
             scenario: key,
             attempt,
         };
-        world.journal = Journal::new(self.suite.run.log().clone(), key.recorded());
+        world.attempt.journal = Journal::new(self.suite.run.log().clone(), key.recorded());
         let suffix = match self.repeat {
             Some(times) => format!(", run {attempt} of {times}"),
             None if attempt > 1 => format!(", try {attempt}"),
@@ -144,9 +144,8 @@ impl Context {
         };
         let transcript =
             Transcript::begin(Arc::clone(&self.board), key, target, &suffix, self.look);
-        world.progress = Arc::new(transcript.clone());
+        world.attempt.progress = Arc::new(transcript.clone());
         world.add_extension(transcript);
-        world.expect_secrets(target.steps().map(|(_, step)| step));
         if let Err(error) = self.create_folder(&folder).await {
             panic!("cannot create {}: {error}", folder.display());
         }
@@ -167,7 +166,7 @@ impl Context {
     ) {
         // There is none if the run was stopped before the scenario began.
         let Some(world) = world else { return };
-        let attempt = world.attempt;
+        let attempt = world.attempt.number;
         let passed = matches!(finished, ScenarioFinished::StepPassed);
         let transcript = world.extension::<Transcript>().cloned();
         let transcript = transcript.expect("the hook ran before any step");
@@ -178,23 +177,13 @@ impl Context {
         } else {
             Ok(())
         };
-        if passed {
-            world.close_answer();
-            // After an interruption, the scenario has no result.
-            for node in world.check_finality().await.unwrap_or_default() {
-                let title = &world.title;
-                world.report(&format!(
-                    "note: {title}: the final blocks of {node} were not checked at the end"
-                ));
-            }
-        }
         // The node states after the last step, before they are stopped.
-        let nodes = world.cluster.as_ref().map(describe_nodes);
-        let incidents = world.halt().await;
+        let nodes = world.cluster().ok().map(describe_nodes);
+        let incidents = world.halt(passed).await;
         // After the halt, which reads the counters once more.
         let network = world
-            .cluster
-            .as_ref()
+            .cluster()
+            .ok()
             .and_then(|it| it.describe_network(LINKS_MAX));
         let nodes = nodes
             .into_iter()
@@ -209,18 +198,18 @@ impl Context {
         self.note_missing(world);
         transcript.evidence(world, false);
         // A failure report has room for few events, and passed assertions do not explain a failure.
-        let mut entries = world.journal.entries();
+        let mut entries = world.attempt.journal.entries();
         entries.retain(|entry| !matches!(entry.event, ClusterEvent::Passed { .. }));
         let evidence = Evidence {
             nodes,
             journal: entries.iter().map(ToString::to_string).collect(),
             log_lines: log_lines(world),
-            bundle: world.folder.clone(),
+            bundle: world.attempt.folder.clone(),
             seed: world.used_seed(),
         };
         let released = world.release().await;
         if passed && !keep && released.is_ok() {
-            self.remove_folder(&world.folder).await;
+            self.remove_folder(&world.attempt.folder).await;
             return;
         }
         let key = AttemptKey { scenario, attempt };
@@ -261,12 +250,17 @@ impl Context {
 
     /// Records the missing nodes of an attached cluster, even if the scenario passed.
     fn note_missing(&self, world: &TrellisWorld) {
-        let missing = world.cluster.as_ref().map(Cluster::missing);
+        let missing = world.cluster().ok().map(Cluster::missing);
         let missing = missing.unwrap_or_default();
         if missing.is_empty() {
             return;
         }
-        if let Err(error) = self.suite.run.folder().note_missing(&world.title, missing) {
+        if let Err(error) = self
+            .suite
+            .run
+            .folder()
+            .note_missing(&world.attempt.title, missing)
+        {
             tracing::warn!(%error, "cannot record the missing nodes");
         }
     }
@@ -280,7 +274,7 @@ pub(super) fn quoted(word: &str) -> String {
 
 /// Copies the configurations of the nodes below the scenario's folder, next to their logs.
 async fn collect(world: &TrellisWorld) {
-    let Some(owned) = world.owned.clone() else {
+    let Ok(owned) = world.running().map(|it| it.owned.clone()) else {
         return;
     };
     let copy = tokio::spawn(async move { owned.collect().await });
@@ -291,7 +285,7 @@ async fn collect(world: &TrellisWorld) {
 
 /// The first error in each node's log, or else its last line.
 fn log_lines(world: &TrellisWorld) -> Vec<LogLine> {
-    let logs = world.journal.logs().into_iter();
+    let logs = world.attempt.journal.logs().into_iter();
     let lines = logs.filter_map(|(node, log)| {
         let alarm = log.alarms.first().and_then(|lines| lines.first()).cloned();
         let error = alarm.or(log.first_error);

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, HashMap};
 
 use cucumber::gherkin::Feature;
+use trellis_sessions::Program;
 
-use crate::{Program, ScenarioKey, ScenarioPlan, scenario::retain_scenarios};
+use crate::world::{ScenarioKey, ScenarioPlan, retain_scenarios};
 
 type Plans = HashMap<ScenarioKey, ScenarioPlan>;
 

@@ -6,8 +6,7 @@ use std::{
     io::{self, IsTerminal as _},
     mem,
     num::NonZeroUsize,
-    path::Path,
-    path::PathBuf,
+    path::{Path, PathBuf},
     thread::available_parallelism,
 };
 

@@ -3,21 +3,8 @@
 use std::fmt::Write as _;
 
 use super::{HarnessError, screen::Screen, summary::counted};
-use crate::{
-    SuiteApp,
-    check::{Definition, Definitions},
-};
+use crate::world::{Definition, Definitions, SuiteApp};
 
-/// The headings in the order in which scenarios need them, each with the beginnings of its source files.
-const TOPICS: &[(&str, &[&str])] = &[
-    ("Start a cluster", &["cluster", "kinds"]),
-    ("Ask nodes and check values", &["values", "monitoring"]),
-    ("Stop, kill and restart", &["lifecycle"]),
-    ("Network and disk faults", &["network", "disks", "random"]),
-    ("Leaders and keys", &["kv"]),
-    ("Chains", &["chain"]),
-    ("Running nodes", &["sources"]),
-];
 const OTHERS: &str = "Steps of this project";
 
 /// Prints the phrases with `word` that one of `apps` can use.
@@ -67,8 +54,16 @@ pub(super) fn list(apps: &[&SuiteApp], word: &str, screen: &Screen) -> Result<()
 
 /// The position and the heading of the topic of `phrase`.
 fn topic(phrase: &Definition) -> (usize, &'static str) {
-    let file = phrase.shipped_file().unwrap_or_default();
-    let mut topics = TOPICS.iter().enumerate();
-    let found = topics.find(|(_, (_, files))| files.iter().any(|it| file.starts_with(it)));
-    found.map_or((TOPICS.len(), OTHERS), |(index, (name, _))| (index, name))
+    let topic = phrase.declaration.map(|it| it.topic);
+    topic.map_or((usize::MAX, OTHERS), |it| (it as usize, it.heading()))
+}
+
+/// Each shipped phrase with the heading of its topic, in the order of `trellis steps`.
+#[doc(hidden)]
+pub fn topics() -> Vec<(&'static str, &'static str)> {
+    let shipped = Definitions::get().all().filter(|it| it.is_shipped());
+    let mut shipped: Vec<_> = shipped.collect();
+    shipped.sort_by_key(|it| topic(it).0);
+    let shipped = shipped.into_iter();
+    shipped.map(|it| (&*it.expression, topic(it).1)).collect()
 }

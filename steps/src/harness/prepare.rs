@@ -25,10 +25,8 @@ use super::{
     transcript::Look,
 };
 use crate::{
-    ScenarioKey, ScenarioPlan, Suite, SuiteApp,
-    apps::SuiteApps,
     check::{AppFacts, Selection, SnapshotStore, SuiteCheck, SuiteFacts, check_with},
-    serial::SerialLock,
+    world::{ScenarioKey, ScenarioPlan, SerialLock, Suite, SuiteApp, SuiteApps},
 };
 
 /// The backend of a run and its attach providers.
@@ -113,7 +111,10 @@ impl Harness {
             let text = empty::explain(selection, &all.features);
             return Err(HarnessError::Empty(text));
         }
-        if empty::unmatched(selection, &selected.features).is_none() {
+        let retries = options.retry_tag_filter.clone();
+        let retries = retries.and_then(crate::check::TagFilter::expression);
+        let unmatched = |features: &[_]| empty::unmatched(selection, retries.as_ref(), features);
+        if unmatched(&selected.features).is_none() {
             return Ok(());
         }
         // An alternative is not misspelt if only the other options exclude its scenarios.
@@ -121,7 +122,7 @@ impl Harness {
         if !selection.inputs.is_empty() && self.features.is_dir() {
             features.extend(unfiltered(&[])?.features);
         }
-        empty::unmatched(selection, &features).map_or(Ok(()), |text| Err(HarnessError::Empty(text)))
+        unmatched(&features).map_or(Ok(()), |text| Err(HarnessError::Empty(text)))
     }
 
     pub(super) fn check(

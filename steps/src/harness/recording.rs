@@ -5,9 +5,10 @@ use std::{collections::HashSet, fs, path::Path, sync::Arc, time::Instant};
 use cucumber::gherkin::Feature;
 use trellis_report::{Event, Reason, SelectedFeature, SelectedScenario, Status, Totals};
 use trellis_runtime::Run;
+use trellis_sessions::{Program, StepError};
 
-use super::{hooks::AttemptKey, screen::Screen};
-use crate::{Program, ScenarioKey, ScenarioRef, StepError, glue::StepMatcher};
+use super::{glue::StepMatcher, hooks::AttemptKey, screen::Screen};
+use crate::world::{ScenarioKey, ScenarioRef};
 
 /// The maximum size of a feature whose text is recorded. Its event must fit into a NATS message.
 const SOURCE_BYTES_MAX: usize = 256 * 1024;

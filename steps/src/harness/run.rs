@@ -6,6 +6,7 @@ use cucumber::{Runner, gherkin::Feature, runner, step::Collection};
 use futures::{FutureExt as _, StreamExt as _, stream};
 use regex::Regex;
 use tokio::time::timeout_at;
+use trellis_sessions::{StepError, StepResult};
 
 use super::{
     board::STATUS_EVERY,
@@ -16,7 +17,10 @@ use super::{
     tracker::{Outcome, Tracker, panic_text},
     transcript::run_and_show,
 };
-use crate::{ScenarioRef, StepError, StepResult, TrellisWorld, check::TagFilter, retry};
+use crate::{
+    check::{TagFilter, load::retry},
+    world::{ScenarioRef, TrellisWorld},
+};
 
 type Events = <runner::Basic<TrellisWorld> as Runner<TrellisWorld>>::EventStream;
 

@@ -9,7 +9,10 @@ use std::{
 use trellis_report::EarlierRuns;
 
 use super::{HarnessError, screen::Screen};
-use crate::{ScenarioKey, ScenarioRef, check::SuiteCheck};
+use crate::{
+    check::SuiteCheck,
+    world::{ScenarioKey, ScenarioRef},
+};
 
 /// One of several parts of a suite.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -15,8 +15,8 @@ use super::{
     tracker::{FailureRate, Outcome},
 };
 use crate::{
-    ScenarioKey, ScenarioPlan, ScenarioRef,
     check::{Problem, SuiteCheck},
+    world::{ScenarioKey, ScenarioPlan, ScenarioRef},
 };
 
 /// Lists the scenarios as `cargo test` and its tools list tests. Returns whether the list is complete: a file that cannot be read may have more.

@@ -8,15 +8,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use cucumber::event::{self, Cucumber, Hook, HookType, RetryableScenario, StepError};
-use cucumber::gherkin::Step;
+use cucumber::{
+    event::{self, Cucumber, Hook, HookType, RetryableScenario, StepError},
+    gherkin::Step,
+};
 use trellis_report::{Event, FailedStep, FailureReport, FinishedStep, Reason, Status, Totals};
 
 use super::{
     hooks::{AttemptKey, Context},
     recording::Recording,
 };
-use crate::{ScenarioKey, ScenarioRef, StepError as StepErrorText, TrellisWorld};
+use crate::world::{ScenarioKey, ScenarioRef, TrellisWorld};
 
 type ScenarioEvent = event::Scenario<TrellisWorld>;
 
@@ -256,7 +258,7 @@ impl Tracker {
             let folder = report.bundle.display();
             let context = format!("cannot write the failure report in {folder}");
             self.recording
-                .report_error(StepErrorText::from(error).within(context));
+                .report_error(trellis_sessions::StepError::from(error).within(context));
         }
         let reason = Reason {
             message: error,

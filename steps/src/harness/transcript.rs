@@ -14,7 +14,7 @@ use trellis_bootstrap::Progress;
 use trellis_report::ClusterEvent;
 
 use super::{board::Board, hooks::AttemptKey};
-use crate::{Extension, ScenarioRef, TrellisWorld, dispatch::run_step};
+use crate::world::{Extension, ScenarioRef, TrellisWorld, run_step};
 
 /// The options that affect the lines.
 #[derive(Debug, Clone, Copy, Default)]
@@ -117,7 +117,10 @@ impl Transcript {
         if self.look.verbose == 0 {
             return;
         }
-        let (entries, step) = (world.journal.entries(), world.journal.step());
+        let (entries, step) = (
+            world.attempt.journal.entries(),
+            world.attempt.journal.step(),
+        );
         let Shown(until) = world.extension_mut();
         let since = std::mem::replace(until, entries.iter().map(|entry| entry.at).max());
         for entry in entries.into_iter().filter(|entry| Some(entry.at) > since) {
@@ -171,9 +174,6 @@ pub(super) fn run_and_show(
         transcript.set_step(&text);
         let running = AssertUnwindSafe(run_step(world, step.clone()));
         let ended = running.catch_unwind().await;
-        if ended.is_err() {
-            world.conceal_unrecorded_secrets();
-        }
         let is_interrupted = ended.is_err() && world.suite.cancel.is_cancelled();
         let suffix = if is_interrupted { " (interrupted)" } else { "" };
         transcript.result(ended.is_ok(), &format!("{text}{suffix}"));

@@ -4,12 +4,15 @@ use std::sync::Arc;
 
 use trellis_bootstrap::FaultSupport;
 use trellis_domain::{NodeName, ScenarioSpec};
-use trellis_runtime::{Cluster, ClusterPlan};
-use trellis_scenario::Monitoring;
+use trellis_runtime::ClusterPlan;
+use trellis_scenario::Observable;
+use trellis_sessions::{StepError, StepResult};
 
-use crate::{
-    StepError, StepResult, TrellisWorld, cluster::ALREADY_RUNNING, disks::DiskSizes, roles::Holders,
-};
+use super::{TrellisWorld, nodes::describe_nodes, roles::Holders};
+
+/// The error for a second cluster while one runs.
+pub(crate) const ALREADY_RUNNING: &str =
+    "the cluster is already running; stop all its nodes before another one is declared";
 
 impl TrellisWorld {
     /// Brings up a cluster that begins with the managed nodes `names`, and shows its inventory.
@@ -23,7 +26,7 @@ impl TrellisWorld {
     /// Not generic, so that it is compiled once.
     async fn boot_nodes(&mut self, names: Vec<NodeName>) -> StepResult {
         self.draft()?;
-        self.plan.nodes.extend(names.iter().cloned());
+        self.attempt.plan.nodes.extend(names.iter().cloned());
         let app = self.app()?.clone();
         let snapshot = if names.is_empty() {
             None
@@ -33,6 +36,12 @@ impl TrellisWorld {
         let (manifest, data) = snapshot.unzip();
         self.draft.restored_chain = manifest.as_ref().and_then(|it| it.chain.clone());
         let mut application = Arc::clone(app.inner.application());
+        let mut parts = Observable::of(&app.inner);
+        if let Some(chain) = app.chain() {
+            let (deployment, options) = self.deploy_chain(chain).await?;
+            application = deployment.application();
+            parts.chain = Some((deployment, options));
+        }
         let ports = app.ports();
         for port in &ports {
             if let Some(configured) = port.application(self).await? {
@@ -41,50 +50,48 @@ impl TrellisWorld {
         }
         let spec = self.draft.spec(application.name().clone(), names.clone())?;
         self.take_budget(&spec).await?;
-        let id = format!("{}-{}", self.ledger.run(), self.suite.next_number());
-        let mut plan = ClusterPlan::new(id, spec, application, &self.folder);
+        let id = format!("{}-{}", self.attempt.ledger.run(), self.suite.next_number());
+        let mut plan = ClusterPlan::new(id, spec, application, &self.attempt.folder);
         plan.dependencies = app.inner.dependencies()?;
         plan.kinds.clone_from(&self.draft.kinds);
         plan.data = data;
         plan.logs = self.nodes_folder();
-        plan.operations.clone_from(&self.plan.operations);
+        plan.operations.clone_from(&self.attempt.plan.operations);
         plan.faults = self.fault_support()?;
-        plan.progress = Some(Arc::clone(&self.progress));
-        plan.ledger = Some(Arc::clone(&self.ledger));
+        plan.progress = Some(Arc::clone(&self.attempt.progress));
+        plan.ledger = Some(Arc::clone(&self.attempt.ledger));
         if let Some((_, described)) = &self.draft.described {
             plan.deployer = Some(Arc::clone(&described.deployer));
         }
         if let Some(public) = &self.public_chain {
             plan.reaches.push(public.cluster()?.id().to_owned());
         }
-        let boot = Arc::clone(&self.suite.run).boot(plan, self.journal.clone());
-        let cluster = self
-            .owned
-            .insert(tokio::spawn(boot).await??)
-            .cluster()
-            .clone();
-        self.cluster = Some(cluster.clone());
+        let boot = Arc::clone(&self.suite.run).boot(plan, self.attempt.journal.clone());
+        let owned = tokio::spawn(boot).await??;
+        parts.wallets = std::mem::take(&mut self.draft.wallets);
+        self.add_session(Holders::default());
+        self.take_over(owned, parts, &ports);
         if let Some(manifest) = &manifest {
             self.note_restored(&manifest.name, &names);
-            self.journal
+            self.attempt
+                .journal
                 .note(format!("the first nodes started from {}", manifest.name));
         }
-        self.add_session(Holders::default());
-        self.add_session(Monitoring::start(&cluster, &self.suite.settings.run));
-        for port in &ports {
-            port.connect(self, &cluster);
+        if self.attempt.is_foreign {
+            self.attempt.progress.note(&self.attempt.title);
         }
-        if self.is_foreign {
-            self.progress.note(&self.title);
+        self.attempt.progress.note(&describe_nodes(self.cluster()?));
+        if let Some(kv) = self.observations()?.kv() {
+            // Otherwise the start of a driver would use up the time of a step. A step that needs a broken one reports it.
+            drop(kv.connect().await);
         }
-        self.progress.note(&describe_nodes(&cluster));
         Ok(())
     }
 
     /// What the backend must prepare for the faults of the next cluster.
     fn fault_support(&mut self) -> StepResult<FaultSupport> {
-        let mut faults = self.plan.faults.clone();
-        faults.disk_bytes = std::mem::take(&mut self.extension_mut::<DiskSizes>().0);
+        let mut faults = self.attempt.plan.faults.clone();
+        faults.disk_bytes = std::mem::take(&mut self.draft.disk_bytes);
         faults.disks |= !faults.disk_bytes.is_empty();
         let peers = &self.draft.chain.initial_peers;
         faults.set_outside_peers(peers).map_err(StepError::new)?;
@@ -96,7 +103,7 @@ impl TrellisWorld {
     /// # Errors
     /// A node that is not stopped, or resources that are left.
     pub(crate) async fn replace_cluster(&mut self) -> StepResult {
-        let Some(owned) = self.owned.clone() else {
+        let Ok(owned) = self.running().map(|it| it.owned.clone()) else {
             return Ok(());
         };
         self.finish_starts().await?;
@@ -106,41 +113,32 @@ impl TrellisWorld {
         }
         Box::pin(self.keep_snapshots()).await?;
         // Incidents stay in the journal, for the verdict.
-        self.halt_cluster().await;
+        self.halt_cluster(false).await;
         owned.collect().await;
-        self.earlier_clusters += 1;
+        self.attempt.earlier_clusters += 1;
         self.sessions.release().await;
         self.draft = std::mem::take(&mut self.draft).for_another_cluster();
-        self.journal.note("the cluster was replaced by another one");
+        self.attempt
+            .journal
+            .note("the cluster was replaced by another one");
         self.release_cluster().await
     }
 
     /// Waits for room in the node budget. A scenario takes its whole share at once, so that no two can block each other.
     async fn take_budget(&mut self, spec: &ScenarioSpec) -> StepResult {
-        if self.budget.is_some() || self.is_foreign {
+        if self.attempt.budget.is_some() || self.attempt.is_foreign {
             // An earlier cluster took it, and the plan is for the largest one.
             return Ok(());
         }
         let wanted = self
+            .attempt
             .plan
             .nodes_max
             .max(spec.sources.managed().len())
             .min(self.suite.budget);
         let wanted = u32::try_from(wanted).unwrap_or(u32::MAX);
         let permits = Arc::clone(&self.suite.permits).acquire_many_owned(wanted);
-        self.budget = Some(self.interruptible(permits).await??);
+        self.attempt.budget = Some(self.interruptible(permits).await??);
         Ok(())
     }
-}
-
-/// The nodes of a cluster as a table, with missing nodes and unknown parts of their identity.
-pub(crate) fn describe_nodes(cluster: &Cluster) -> String {
-    let table = trellis_report::inventory_table(&cluster.inventory().snapshot());
-    let missing = cluster.missing().iter();
-    let missing = missing.map(|node| format!("\nmissing: {node}"));
-    let unknown = cluster.unknown().iter();
-    let unknown = unknown.map(|field| format!("\nnot known: {field}"));
-    missing
-        .chain(unknown)
-        .fold(table, |text, line| text + &line)
 }

@@ -65,7 +65,7 @@ mod tests {
     use cucumber::gherkin::{Feature, GherkinEnv};
 
     use super::*;
-    use crate::check::Definitions;
+    use crate::world::Definitions;
 
     #[test]
     fn the_collection_finds_a_step_after_a_check() {

@@ -1,34 +1,41 @@
 //! Release: ends the nodes of a scenario and removes everything that it owns.
 
 use trellis_report::ClusterEvent;
-use trellis_scenario::Monitoring;
+use trellis_sessions::{StepError, StepResult};
 
-use crate::{StepError, StepResult, TrellisWorld, snapshots::Snapshots};
+use super::{TrellisWorld, extension::Ending, snapshots::Snapshots};
 
 impl TrellisWorld {
     /// Ends all nodes and reads their logs to the end. Returns the incidents that no step expected.
-    pub(crate) async fn halt(&mut self) -> Vec<ClusterEvent> {
-        self.halt_cluster().await;
-        let mut incidents = self.journal.incidents();
+    pub(crate) async fn halt(&mut self, steps_passed: bool) -> Vec<ClusterEvent> {
+        self.halt_cluster(steps_passed).await;
+        let mut incidents = self.attempt.journal.incidents();
         if let Some(public) = &mut self.public_chain {
-            incidents.extend(Box::pin(public.halt()).await);
+            incidents.extend(Box::pin(public.halt(steps_passed)).await);
         }
         incidents
     }
 
-    pub(super) async fn halt_cluster(&mut self) {
-        self.finish_history().await;
-        self.finish_load().await;
-        self.finish_invariants().await;
-        if let Some(monitoring) = self.sessions.get::<Monitoring>() {
-            monitoring.note_dashboard();
-        }
-        if let Some(owned) = self.owned.clone() {
-            // Not on the thread of the steps, which must not block.
-            let halted = tokio::spawn(async move { owned.halt().await }).await;
-            if let Err(error) = halted {
-                tracing::warn!(%error, "cannot stop the nodes");
-            }
+    pub(super) async fn halt_cluster(&mut self, steps_passed: bool) {
+        let Some(running) = &self.running else {
+            return;
+        };
+        let (owned, observations) = (running.owned.clone(), running.observations.clone());
+        let history = self.cluster_path("history").with_extension("ndjson");
+        let ending = Ending {
+            cluster: owned.cluster().clone(),
+            steps_passed,
+        };
+        let finished = async {
+            self.sessions.finish(&ending).await;
+            self.extensions.finish(&ending).await;
+        };
+        // After an interruption, the scenario has no result.
+        self.suite.cancel.run_until_cancelled(finished).await;
+        observations.finish(history, steps_passed).await;
+        // Not on the thread of the steps, which must not block.
+        if let Err(error) = tokio::spawn(async move { owned.halt().await }).await {
+            tracing::warn!(%error, "cannot stop the nodes");
         }
     }
 
@@ -44,22 +51,21 @@ impl TrellisWorld {
             released = released.and(Box::pin(public.release()).await);
         }
         self.extensions.release().await;
-        self.snapshots = Snapshots::default();
+        self.attempt.snapshots = Snapshots::default();
         // Even after an error: reports may keep this World for long, and other scenarios wait for the budget.
-        self.budget = None;
-        self.serial = None;
-        if std::mem::take(&mut self.is_foreign) {
-            self.ledger.close()?;
+        self.attempt.budget = None;
+        self.attempt.serial = None;
+        if std::mem::take(&mut self.attempt.is_foreign) {
+            self.attempt.ledger.close()?;
         }
         released
     }
 
     pub(super) async fn release_cluster(&mut self) -> StepResult {
-        self.cluster = None;
-        let Some(owned) = self.owned.take() else {
+        let Some(running) = self.running.take() else {
             return Ok(());
         };
-        match &owned.release().await[..] {
+        match &running.owned.release().await[..] {
             [] => Ok(()),
             problems => Err(StepError::new(problems.join("\n"))),
         }
@@ -67,12 +73,14 @@ impl TrellisWorld {
 
     /// Waits for the starts in the background, each of which has a deadline.
     pub(crate) async fn finish_starts(&mut self) -> StepResult {
-        while let Some((name, start)) = self.starting.last_mut() {
+        while let Some(running) = &mut self.running
+            && let Some((name, start)) = running.starting.last_mut()
+        {
             let context = format!("{name} did not come up");
             let Some(ended) = self.suite.cancel.run_until_cancelled(start).await else {
                 return Err(StepError::interrupted());
             };
-            self.starting.pop();
+            running.starting.pop();
             ended?.map_err(|error| error.within(context))?;
             Box::pin(self.confirm_restored()).await?;
         }
@@ -82,7 +90,11 @@ impl TrellisWorld {
     /// Aborts the starts that a failed scenario has left, and returns the first error of those that have ended.
     async fn abort_starts(&mut self) -> StepResult {
         let mut result = Ok(());
-        for (name, start) in std::mem::take(&mut self.starting) {
+        let starting = self
+            .running
+            .as_mut()
+            .map(|it| std::mem::take(&mut it.starting));
+        for (name, start) in starting.into_iter().flatten() {
             start.abort();
             if let Ok(Err(error)) = start.await {
                 result = result.and(Err(error.within(format!("{name} did not come up"))));

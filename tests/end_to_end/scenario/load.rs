@@ -198,6 +198,9 @@ fn a_starved_harness_names_itself_and_not_the_fast_node() {
                 for part in expected.iter().chain(&["of 30 requests a second"]) {
                     assert!(printed.contains(part), "{part}: {printed}");
                 }
+                if arguments[0] == "run" {
+                    assert_eq!(printed.matches(rate).count(), 1, "{printed}");
+                }
                 assert!(!printed.contains("answered late"), "{printed}");
             });
         }

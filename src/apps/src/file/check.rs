@@ -31,10 +31,12 @@ use super::{
     vocabulary::{Scope, Vocabulary},
 };
 use crate::{
-    application::{locate, render_words},
-    template::{self, Variables},
-    tls::TlsSource,
-    variables::{self, NODE_MEMBERS},
+    data::template::{self, Variables},
+    file::{
+        placement::{locate, render_words},
+        tls::TlsSource,
+        variables::{self, NODE_MEMBERS},
+    },
 };
 
 /// Validates one file.
@@ -50,6 +52,8 @@ pub(super) struct Checker<'a> {
     secret_outputs: Vec<String>,
     /// Whether a template has used a certificate.
     uses_tls: Rc<Cell<bool>>,
+    /// Whether the kind that is checked has `client.driver`.
+    has_driver: bool,
 }
 
 type Checked<T = ()> = Result<T, TomlError>;
@@ -65,6 +69,7 @@ impl<'a> Checker<'a> {
         Self {
             secret_outputs: secret_outputs.collect(),
             uses_tls: Rc::default(),
+            has_driver: false,
             file,
             text,
             variables: Variables::new(),
@@ -95,6 +100,7 @@ impl<'a> Checker<'a> {
     ) -> Self {
         let mut checker = self.clone();
         checker.known = Vocabulary::of(raw);
+        checker.has_driver = raw.client.iter().any(|it| it.get_ref().driver.is_some());
         checker.known.outputs.clone_from(&own.outputs);
         checker.variables = sample::variables(raw, own, neighbours, has_outputs);
         let app = variables::of_app(&self.folder());
@@ -159,11 +165,13 @@ impl<'a> Checker<'a> {
             shutdown: self.shutdown(raw)?,
             ready: self.ready(raw)?,
             answer_within: within,
+            watch_every: self.watch_every(raw)?,
             watch: self.requests(&raw.watch, within)?,
             requests: self.requests(&raw.requests, within)?.into_iter().collect(),
             roles: roles.map(|(name, it)| (name.clone(), plain(it))).collect(),
             replica: self.replica(raw)?,
             client: raw.client.as_ref().map(|it| self.client(it)).transpose()?,
+            client_origin: raw.client.as_ref().map(|it| it.span().start),
             chain: self.chain(raw)?.map(Arc::new),
             node_identity: self.value(raw.identity.node.as_ref())?,
             network_identity: self.value(raw.identity.network.as_ref())?,
@@ -177,6 +185,7 @@ impl<'a> Checker<'a> {
             needs: self.needs(raw)?,
             ports: own.ports,
             known: self.known.clone(),
+            written: super::written::Written::default(),
             // After all templates.
             tls: (is_https || self.uses_tls.get()).then_some(TlsSource::Generated),
             kinds: BTreeMap::new(),

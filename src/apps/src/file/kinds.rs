@@ -6,7 +6,10 @@ use trellis_domain::{KindName, NodeName};
 use trellis_settings::suggest;
 
 use super::AppFile;
-use crate::{Condition, Request, claim::leader_condition};
+use crate::{
+    data::template::{self, Variables},
+    request::{Request, condition::Condition},
+};
 
 impl AppFile {
     /// The names of its kinds.
@@ -28,6 +31,44 @@ impl AppFile {
             let (app, kind) = (&self.name, kind.as_str());
             format!("the application {app} has no kind {kind:?}; {help}")
         })
+    }
+
+    /// Checks that an upgrade of nodes of the kinds `from` changes one of them, and leaves out no part of the kind `to`.
+    ///
+    /// # Errors
+    /// What it would not do, with advice.
+    #[doc(hidden)]
+    pub fn check_upgrade(&self, from: &[Option<KindName>], to: &KindName) -> Result<(), String> {
+        let new = self.kind(to)?;
+        let file = |kind: &Option<KindName>| {
+            let own = kind.as_ref().and_then(|kind| self.kinds.get(kind));
+            own.map_or(self, |own| &**own)
+        };
+        for old in from.iter().map(file) {
+            let has_run = |text: &String| old.init.iter().any(|it| it.text == *text);
+            if let Some(command) = new.init.iter().find(|it| !has_run(&it.text)) {
+                return Err(format!(
+                    "an upgrade to \"{to}\" cannot run `{}` of its `init`, which is for empty data; move a migration to `setup`, or give both kinds the same `init`, and their differences as `values`",
+                    command.text
+                ));
+            }
+        }
+        let is_unchanged = |kind: &Option<KindName>| {
+            let old = file(kind);
+            let has_same_program = (&old.program, &old.image) == (&new.program, &new.image);
+            kind.as_ref() == Some(to) || has_same_program && old.written.is_same(&new.written)
+        };
+        if from.is_empty() || !from.iter().all(is_unchanged) {
+            return Ok(());
+        }
+        let why = if from.iter().all(|kind| kind.as_ref() == Some(to)) {
+            "each node has that kind already; for a restart, leave out the kind"
+        } else {
+            "the old kind has the same fields; give the new one another `program` or `image`"
+        };
+        Err(format!(
+            "an upgrade to \"{to}\" would change nothing: {why}"
+        ))
     }
 
     /// The names of the roles of all its kinds.
@@ -80,4 +121,11 @@ impl AppFile {
         let variants = files.filter_map(|(kind, file)| Some((kind.cloned(), find(file)?)));
         Request::of_variants(name, variants.collect())
     }
+}
+
+/// The condition of a template that can use `node.name`.
+pub(crate) fn leader_condition(name: &str, template: &str) -> Option<Condition> {
+    let node = Variables::from([("name".to_owned(), name.into())]);
+    let variables = Variables::from([("node".to_owned(), node.into())]);
+    template::render(template, &variables).ok()?.parse().ok()
 }

@@ -6,7 +6,10 @@ use trellis_bootstrap::Transport;
 use trellis_settings::suggest;
 
 use super::{AppFile, SECRET_OUTPUT_REFUSED, vocabulary::Scope};
-use crate::{Request, ValueRef, data, request::METRICS, template};
+use crate::{
+    data::{self, template, value::ValueRef},
+    request::{METRICS, Request},
+};
 
 impl AppFile {
     /// The request that returns `value`: a watch, or the metrics of the node.

@@ -9,7 +9,7 @@ use trellis_domain::NodeName;
 use trellis_settings::{FileVersion, deserialize_duration};
 
 pub(super) use super::spanned::Spanned;
-use crate::replica::ReplicaField;
+use crate::file::{keys::Sign, replica::ReplicaField};
 
 /// A string with its span.
 pub(super) type Text = Spanned<String>;
@@ -57,6 +57,10 @@ pub(super) struct RawFile {
     #[serde(deserialize_with = "deserialize_duration")]
     #[schemars(with = "Option<String>")]
     pub(super) answer_within: Option<Duration>,
+    /// The interval between two polls of a watch on one node, such as "1s".
+    #[serde(deserialize_with = "deserialize_duration")]
+    #[schemars(with = "Option<String>")]
+    pub(super) watch_every: Option<Duration>,
     /// The files of applications of which one node starts first.
     pub(super) needs: BTreeMap<String, Text>,
     /// Names for requests.
@@ -196,7 +200,7 @@ pub(super) enum RawAfter {
 pub(super) enum RawRequest {
     Short(String),
     Long {
-        /// A request such as "GET /health" or "rpc METHOD [PARAMS]", or a command such as "run check --now".
+        /// A request such as "GET /health" or "rpc METHOD [PARAMS]", a command such as "run check --now", or "driver NAME".
         request: String,
         /// The headers of a request.
         #[serde(default)]
@@ -244,19 +248,24 @@ pub(super) struct RawClient {
     pub(super) driver: Option<Spanned<RawDriver>>,
     /// Reads `key` from the node's own copy.
     pub(super) local_read: Option<Spanned<RawRequest>>,
-    /// Texts of answers that mean that nothing was written.
+    /// Texts and statuses of answers that mean that nothing was done.
     #[serde(default)]
-    pub(super) refused: Vec<Text>,
-    /// Texts of answers that mean that there is no quorum.
+    pub(super) refused: Vec<Spanned<Sign>>,
+    /// Texts and statuses of answers that mean that there is no quorum.
     #[serde(default)]
-    pub(super) no_quorum: Vec<Text>,
+    pub(super) no_quorum: Vec<Spanned<Sign>>,
+    /// Texts and statuses of answers to `cas` that mean that the key has another value.
+    #[serde(default)]
+    pub(super) mismatch: Vec<Spanned<Sign>>,
+    /// Whether a redirect with 307 or 308 to a node of the cluster is followed, except for `local_read`.
+    pub(super) follow_redirects: Option<Spanned<bool>>,
 }
 
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(
     untagged,
     deny_unknown_fields,
-    expecting = "expected a command such as \"run ./client\", or { command = \"run ./client\", cas = true }"
+    expecting = "expected a command such as \"run ./client\", or { command = \"run ./client\", cas = true, start_within = \"30s\" }"
 )]
 pub(super) enum RawDriver {
     Short(String),
@@ -266,6 +275,10 @@ pub(super) enum RawDriver {
         /// Whether it has a compare-and-swap.
         #[serde(default)]
         cas: bool,
+        /// The time from its start to its first answer. The default is "30s".
+        #[serde(default, deserialize_with = "deserialize_duration")]
+        #[schemars(with = "Option<String>")]
+        start_within: Option<Duration>,
     },
 }
 
@@ -322,6 +335,13 @@ impl RawChain {
 }
 
 impl RawClient {
+    pub(super) fn signs(&self) -> impl Iterator<Item = &Spanned<Sign>> {
+        self.refused
+            .iter()
+            .chain(&self.no_quorum)
+            .chain(&self.mismatch)
+    }
+
     pub(super) fn requests(&self) -> impl Iterator<Item = &Spanned<RawRequest>> {
         let all = [&self.write, &self.read, &self.local_read, &self.cas];
         all.into_iter().flatten()
@@ -341,7 +361,7 @@ impl RawFile {
         }
         replace!(program, image, install, args, ports, files, nodes, secrets);
         replace!(init, setup, stop, ready, answer_within, requests, watch);
-        replace!(roles, replica, client, identity, alarms, after);
+        replace!(roles, replica, client, identity, alarms, after, watch_every);
         merged.values.extend(kind.values.clone());
         merged.env.extend(kind.env.clone());
         merged

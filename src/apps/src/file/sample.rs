@@ -13,9 +13,11 @@ use trellis_domain::KindName;
 
 use super::raw::RawFile;
 use crate::{
-    template::Variables,
-    tls,
-    variables::{self, Traits},
+    data::template::Variables,
+    file::{
+        tls,
+        variables::{self, Traits},
+    },
 };
 
 /// The folders of a sample node.

@@ -3,7 +3,7 @@
 use trellis_settings::suggest;
 
 use super::raw::RawFile;
-use crate::{
+use crate::file::{
     tls,
     variables::{HIDABLE_MEMBERS, NODE_MEMBERS, PORT_MEMBERS},
 };

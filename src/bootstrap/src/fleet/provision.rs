@@ -5,7 +5,10 @@ use std::sync::Arc;
 use trellis_domain::{KindName, ManagedNode, NodeHandle, NodeInventory, NodeName};
 
 use super::Fleet;
-use crate::{BootstrapError, InitRunner, InitStage, Instance, NodeProfile, PortSpec, Provisioning};
+use crate::{
+    ArtifactFile, BootstrapError, InitRunner, InitStage, Instance, NodeProfile, PortSpec,
+    Provisioning,
+};
 
 impl Fleet {
     /// Sets the kind of a node that is not placed yet.
@@ -30,6 +33,8 @@ impl Fleet {
         if let Some(provisioning) = self.provisioning() {
             let restored = provisioning.set_kind(node, before.kind.as_ref());
             restored.expect("the node had this kind");
+            // An application keeps the variables of the files that it made last.
+            self.registry.files(&record)?;
         }
         if ports != before.ports {
             let problem = format!(
@@ -44,6 +49,8 @@ impl Fleet {
 
     /// Starts a stopped node with the files and the command of `kind`, and with its data and addresses.
     ///
+    /// A data file that both kinds give the same content is not written again, since the node may have changed it.
+    ///
     /// # Errors
     /// The application or the backend failed.
     pub async fn launch_as(
@@ -51,8 +58,10 @@ impl Fleet {
         node: &NodeName,
         kind: &KindName,
     ) -> Result<Instance, BootstrapError> {
+        let written = self.data_files(node)?;
         self.assign_kind(node, kind)?;
         self.configure(node).await?;
+        self.write_data(node, &written).await?;
         self.launch_configured(node).await
     }
 
@@ -118,8 +127,12 @@ impl Fleet {
         })
     }
 
-    /// Runs the setup for new `nodes` of `cluster`, unless that has borrowed nodes, which are not ours to change.
-    pub(crate) async fn set_up(
+    /// Runs the setup for the new or upgraded `nodes` of `cluster`, unless that has borrowed nodes, which are not ours to change.
+    ///
+    /// # Errors
+    /// A request that failed.
+    #[doc(hidden)]
+    pub async fn set_up(
         &self,
         nodes: &[NodeHandle],
         cluster: &NodeInventory,
@@ -132,21 +145,30 @@ impl Fleet {
         done.map_err(|source| BootstrapError::Setup { source })
     }
 
-    /// Writes the data files of a configured node.
-    pub(super) async fn write_data(&self, node: &NodeName) -> Result<(), BootstrapError> {
-        let Some(provisioning) = self.provisioning() else {
-            return Ok(());
-        };
-        let files = provisioning.data_files(&self.record(node)?.plan);
-        let files = files.map_err(|source| BootstrapError::Artifacts {
-            app: self.app().name().to_string(),
-            node: node.clone(),
-            source,
-        })?;
+    /// Writes the data files of a configured node, except those that are `written` already.
+    pub(super) async fn write_data(
+        &self,
+        node: &NodeName,
+        written: &[ArtifactFile],
+    ) -> Result<(), BootstrapError> {
+        let mut files = self.data_files(node)?;
+        files.retain(|file| !written.contains(file));
         if !files.is_empty() {
             self.control.write_data(node, &files).await?;
         }
         Ok(())
+    }
+
+    fn data_files(&self, node: &NodeName) -> Result<Vec<ArtifactFile>, BootstrapError> {
+        let Some(provisioning) = self.provisioning() else {
+            return Ok(Vec::new());
+        };
+        let files = provisioning.data_files(&self.record(node)?.plan);
+        files.map_err(|source| BootstrapError::Artifacts {
+            app: self.app().name().to_string(),
+            node: node.clone(),
+            source,
+        })
     }
 }
 

@@ -97,6 +97,38 @@ fn has_an_order(left: &[&Operation], value: Option<&str>) -> bool {
     })
 }
 
+/// Whether `shown` has no order, even if each value whose writer it lacks was written at any time.
+fn is_contradiction(shown: &[Operation]) -> bool {
+    let mut all = shown.to_vec();
+    for operation in shown {
+        let (Action::Read { value: Some(seen) } | Action::Cas { old: seen, .. }) =
+            &operation.action
+        else {
+            continue;
+        };
+        let writes = |it: &Operation| {
+            !matches!(it.action, Action::Read { .. }) && it.action.value() == Some(seen.as_str())
+        };
+        if !all.iter().any(writes) {
+            let value = seen.clone();
+            all.push(Operation::new("A", "k", Action::Write { value }, 0));
+        }
+    }
+    !has_an_order(&all.iter().collect::<Vec<_>>(), None)
+}
+
+#[test]
+fn a_violation_shows_the_swap_that_overwrote_a_later_write() {
+    let violations = history("w a 1 2, c a b 3 8, w c 4 5, r c 6 7, r b 9 10").violations();
+    let shown = &violations[0].operations;
+    assert!(
+        shown
+            .iter()
+            .any(|it| matches!(it.action, Action::Cas { .. }))
+    );
+    assert!(is_contradiction(shown));
+}
+
 /// Up to 8 operations. Most of them see a recent value, so that many histories are legal. With `repeats`, all writes have one value.
 fn random_history(random: &mut Rng, repeats: bool) -> History {
     let mut history = History::default();
@@ -149,7 +181,12 @@ fn the_verdict_is_that_of_a_search_through_all_orders() {
         let is_legal = has_an_order(&operations.iter().filter(counts).collect::<Vec<_>>(), None);
         let violations = history.violations();
         assert_eq!(violations.is_empty(), is_legal, "{operations:#?}");
-        assert!(violations.iter().all(|it| it.operations.len() <= 4));
+        for violation in violations
+            .iter()
+            .filter(|it| it.anomaly == Anomaly::StaleRead)
+        {
+            assert!(is_contradiction(&violation.operations), "{violation}");
+        }
         illegal += usize::from(!is_legal);
     }
     assert!((ROUNDS / 5..ROUNDS * 4 / 5).contains(&illegal), "{illegal}");

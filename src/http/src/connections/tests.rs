@@ -130,12 +130,13 @@ async fn a_closed_connection_is_replaced_and_a_broken_answer_is_an_error() {
 }
 
 #[tokio::test]
-async fn a_close_of_an_idle_connection_differs_from_a_dropped_request() {
+async fn only_the_first_dropped_request_is_taken_for_a_keep_alive_timeout() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let node = format!("http://{address}");
-    let (kept, request) = (Connections::default(), client().get(&node).build().unwrap());
+    let request = client().get(&node).build().unwrap();
     for closed in ["before the request", "with the request", "after reading"] {
+        let (kept, began) = (Connections::default(), Instant::now());
         let served = async {
             let (mut stream, _) = listener.accept().await.unwrap();
             assert!(stream.read(&mut [0; 1024]).await.unwrap() > 0);
@@ -161,11 +162,25 @@ async fn a_close_of_an_idle_connection_differs_from_a_dropped_request() {
         let Err(SendError::Http(error)) = sent.await else {
             panic!("{closed}")
         };
-        assert_eq!(
-            error.is_idle_reset(),
-            closed == "before the request",
-            "{closed}"
-        );
+        assert!(error.is_idle_reset(), "{closed}");
+        if closed == "before the request" {
+            continue;
+        }
+        let idle_for = began.elapsed();
+        let served = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            assert!(stream.read(&mut [0; 1024]).await.unwrap() > 0);
+            stream.write_all(b"HTTP/1.1 204 \r\n\r\n").await.unwrap();
+            stream
+        };
+        let (second, _open) = tokio::join!(get(&kept, &node), served);
+        second.unwrap();
+        tokio::time::sleep(idle_for).await;
+        // It comes on a new connection, so dropping it is the node's failure.
+        let dropped = async { drop(listener.accept().await.unwrap()) };
+        let both = async { tokio::join!(kept.send(address, &request, 100), dropped) };
+        let (third, ()) = timeout(CONNECTED_WITHIN, both).await.unwrap();
+        assert!(matches!(third, Err(SendError::Http(it)) if !it.is_idle_reset()));
     }
 }
 

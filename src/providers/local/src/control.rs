@@ -329,6 +329,12 @@ impl NodeControl for LocalControl {
         }
     }
 
+    fn is_ending(&self, name: &NodeName) -> bool {
+        let node = self.nodes.find(NodeAction::Launch, name).ok();
+        let process = node.and_then(|node| node.process());
+        process.is_some_and(|process| process.is_ending())
+    }
+
     async fn foreign_listener(&self, name: &NodeName) -> Option<ForeignListener> {
         let node = self.nodes.find(NodeAction::Launch, name).ok()?;
         node.foreign_listener().await

@@ -228,6 +228,11 @@ impl Process {
         leader.is_reaped || has_ended(self.pid).unwrap_or(true)
     }
 
+    /// The same, or whether a signal is ending it. A killed process can take long to be scheduled and to free its memory.
+    pub(crate) fn is_ending(&self) -> bool {
+        procfs::is_killed(self.pid) || self.has_ended()
+    }
+
     pub(crate) fn pid(&self) -> Pid {
         self.pid
     }

@@ -10,6 +10,7 @@ struct Stat {
     state: char,
     parent: i32,
     group: i32,
+    flags: u32,
     threads: u32,
 }
 
@@ -55,6 +56,23 @@ fn read(pid: Pid, file: &str) -> io::Result<Vec<u8>> {
 pub(crate) fn is_alive(pid: Pid) -> io::Result<bool> {
     let stat = parse(&String::from_utf8_lossy(&read(pid, "stat")?));
     Ok(stat.is_some_and(|stat| !is_dead(stat.state) || stat.threads > 1))
+}
+
+/// Whether a process has got a fatal signal.
+pub(crate) fn is_killed(pid: Pid) -> bool {
+    /// `PF_SIGNALED`, which the kernel sets when it takes such a signal from the pending ones.
+    const SIGNALED: u32 = 0x400;
+    let status = read(pid, "status").unwrap_or_default();
+    let status = String::from_utf8_lossy(&status);
+    // Any fatal signal becomes a pending SIGKILL.
+    let has_kill = |field: &str| {
+        let mask = status.lines().find_map(|line| line.strip_prefix(field));
+        let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+        mask.is_some_and(|mask| mask & (1 << (libc::SIGKILL - 1)) != 0)
+    };
+    has_kill("SigPnd:")
+        || has_kill("ShdPnd:")
+        || stat(&format!("/proc/{pid}/stat")).is_some_and(|it| it.flags & SIGNALED != 0)
 }
 
 /// The inode numbers of the sockets of a process; none for a process of another user.
@@ -160,7 +178,8 @@ fn parse(stat: &str) -> Option<Stat> {
         state: fields.next()?.chars().next()?,
         parent: fields.next()?.parse().ok()?,
         group: fields.next()?.parse().ok()?,
-        threads: fields.nth(14)?.parse().ok()?,
+        flags: fields.nth(3)?.parse().ok()?,
+        threads: fields.nth(10)?.parse().ok()?,
     })
 }
 
@@ -170,11 +189,12 @@ mod tests {
 
     #[test]
     fn a_name_with_brackets_and_spaces_is_parsed() {
-        let parsed = parse("7 (a) R 1 (b) S 42 43 44 0 -1 0 0 0 0 0 0 0 0 0 20 0 3 0");
+        let parsed = parse("7 (a) R 1 (b) S 42 43 44 0 -1 64 0 0 0 0 0 0 0 0 20 0 3 0");
         let expected = Stat {
             state: 'S',
             parent: 42,
             group: 43,
+            flags: 64,
             threads: 3,
         };
         assert_eq!(parsed, Some(expected));

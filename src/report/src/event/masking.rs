@@ -9,6 +9,7 @@ use readable::{mask, mask_json, masked};
 use trellis_domain::Evidence;
 
 use super::{ClusterEvent, Event, Exchange, FinishedStep, Reason};
+use crate::Fact;
 
 impl Event {
     pub(crate) fn mask(&mut self) {
@@ -27,7 +28,7 @@ impl Event {
             Self::StepFinished(step) => step.mask(),
             Self::HookFailed { hook: _, error } => mask(error),
             Self::Cluster(event) => event.mask(),
-            Self::Observed(fact) => mask_json(&mut fact.value),
+            Self::Observed(fact) => fact.mask(),
             Self::AttemptFinished {
                 status: _,
                 duration_us: _,
@@ -49,6 +50,23 @@ impl Event {
             | Self::RunFinished { interrupted: _ }
             | Self::Unknown => {}
         }
+    }
+}
+
+impl Fact {
+    fn mask(&mut self) {
+        // Programs read these fields, which have only tags and names of nodes.
+        let kept = match self.kind.as_str() {
+            "leader" => "leader",
+            "node" => "state",
+            "random_faults" => "round",
+            _ => return mask_json(&mut self.value),
+        };
+        let Some(fields) = self.value.as_object_mut() else {
+            return mask_json(&mut self.value);
+        };
+        let free = fields.iter_mut().filter(|(name, _)| *name != kept);
+        free.for_each(|(_, value)| mask_json(value));
     }
 }
 

@@ -37,7 +37,7 @@ impl Observed {
         let state = match kind {
             "node" => Some(("Nodes", "state")),
             "leader" => Some(("Leader", "leader")),
-            "network" => Some(("Network", "faults")),
+            "network" | "disk" => Some(("Network", "faults")),
             _ => None,
         };
         if let Some((title, field)) = state {

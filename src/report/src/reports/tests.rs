@@ -152,7 +152,12 @@ fn reports_have_the_texts(name: &str, text: &str) -> TestCaseResult {
     let cases = elements(&xml, "testcase");
     prop_assert_eq!(cases.len(), 2);
     let name_shown = readable(name).trim_end().replace(['\n', '\t'], " ");
-    prop_assert_eq!(cases[0].attribute("name").unwrap(), &name_shown);
+    let name_shown = if name_shown.is_empty() {
+        "line 2"
+    } else {
+        &name_shown
+    };
+    prop_assert_eq!(cases[0].attribute("name").unwrap(), name_shown);
     let details = readable(&format!("details: {text}"));
     for element in ["failure", "stackTrace"] {
         for found in elements(&xml, element) {

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use trellis_bootstrap::DiskChange;
 use trellis_domain::{NodeName, Operation};
 
-use crate::{Cluster, Fault, OperationError};
+use crate::{Cluster, Fault, FaultKind, OperationError};
 
 /// Takes all free space of the disk of a node; healing gives it back.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,8 +61,16 @@ impl Cluster {
         result: &str,
     ) -> Result<(), OperationError> {
         let (permit, begun) = (self.permit(name, Operation::LimitDisk)?, Instant::now());
-        let changed = self.fleet(&permit)?.control().change_disk(&permit, change);
-        changed.await.map_err(|source| OperationError::Provider {
+        let (control, timeline) = (self.fleet(&permit)?.control(), self.timeline());
+        let (fills, frees) = (change == DiskChange::Fill, change == DiskChange::Free);
+        if fills {
+            timeline.set(FaultKind::FullDisk, permit.name(), true);
+        }
+        let changed = control.change_disk(&permit, change).await;
+        if (frees && changed.is_ok()) || (fills && changed.is_err()) {
+            timeline.set(FaultKind::FullDisk, permit.name(), false);
+        }
+        changed.map_err(|source| OperationError::Provider {
             operation: permit.operation(),
             node: name.clone(),
             log: None,

@@ -2,7 +2,10 @@
 
 use std::{
     fmt::Write as _,
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -12,12 +15,13 @@ use tokio::{
     time::{Instant, sleep},
 };
 use trellis_bootstrap::in_one_line;
+use trellis_domain::NodeName;
 use trellis_network::{
     Counters, InvalidFault, LinkCounters, NetworkControl, NetworkFault, NetworkState,
 };
 use trellis_report::{ClusterEvent, Fact, LinkRecord};
 
-use crate::{Journal, OperationError, Tasks};
+use crate::{FaultKind, Journal, OperationError, Tasks, Timeline};
 
 /// The time between two samples of the counters.
 const SAMPLE_EVERY: Duration = Duration::from_millis(500);
@@ -32,10 +36,13 @@ const CHARTED_MAX: usize = 24;
 pub(crate) struct Links {
     pub(super) control: Arc<dyn NetworkControl>,
     journal: Journal,
+    timeline: Timeline,
     /// Locked during a change and a sample.
     active: Mutex<Vec<Active>>,
     faults: watch::Sender<Vec<NetworkFault>>,
     latest: watch::Sender<Counters>,
+    /// The time of the latest sample.
+    sampled_us: AtomicU64,
     /// Set by the first fault.
     is_sampled: OnceLock<()>,
 }
@@ -48,6 +55,8 @@ struct Active {
     packets: LinkCounters,
     /// Whether a stronger impairment has taken packets of its links.
     is_outdone: bool,
+    /// A node of it that was down, so that the packets for that node do not count.
+    down: Option<NodeName>,
 }
 
 impl Active {
@@ -57,10 +66,11 @@ impl Active {
 
     fn unconfirmed(&self) -> OperationError {
         let counters = self.packets;
-        let seen = match counters.sent {
-            0 if self.is_outdone => "a stronger fault of its kind applied to its links".to_owned(),
-            0 => "no packet was sent on its links; check that the nodes are connected, and give them work during the fault".to_owned(),
-            sent if sent == counters.cut => format!("another fault cut all packets on its links ({counters})"),
+        let seen = match (counters.sent, &self.down) {
+            (0, Some(node)) => format!("{node} was down, so it would not have received any packet; start it during the fault"),
+            (0, _) if self.is_outdone => "a stronger fault of its kind applied to its links".to_owned(),
+            (0, _) => "no packet was sent on its links; check that the nodes are connected, and give them work during the fault".to_owned(),
+            (sent, _) if sent == counters.cut => format!("another fault cut all packets on its links ({counters})"),
             _ => format!("it touched none of the packets on its links ({counters}); send more, or make it stronger"),
         };
         let fault = self.fault.to_string();
@@ -69,13 +79,19 @@ impl Active {
 }
 
 impl Links {
-    pub(crate) fn new(control: Arc<dyn NetworkControl>, journal: Journal) -> Arc<Self> {
+    pub(crate) fn new(
+        control: Arc<dyn NetworkControl>,
+        journal: Journal,
+        timeline: Timeline,
+    ) -> Arc<Self> {
         Arc::new(Self {
             control,
             journal,
+            timeline,
             active: Mutex::default(),
             faults: watch::Sender::default(),
             latest: watch::Sender::default(),
+            sampled_us: AtomicU64::default(),
             is_sampled: OnceLock::new(),
         })
     }
@@ -104,6 +120,7 @@ impl Links {
             applied,
             packets: LinkCounters::default(),
             is_outdone: false,
+            down: None,
         });
         self.apply(&active).await?;
         let fault = fault.to_string();
@@ -194,12 +211,10 @@ impl Links {
     }
 
     async fn apply(&self, active: &[Active]) -> Result<(), OperationError> {
-        self.control.apply(&state_of(active)).await?;
         let faults: Vec<NetworkFault> = active.iter().map(|it| it.fault.clone()).collect();
-        let names: Vec<String> = faults.iter().map(ToString::to_string).collect();
-        let shown = (!names.is_empty()).then(|| names.join("; "));
-        let fact = Fact::new("network", None, serde_json::json!({ "faults": shown }));
-        self.journal.observe(|| vec![fact]);
+        self.timeline.open_links(&faults);
+        self.control.apply(&state_of(active)).await?;
+        self.timeline.keep_links(&faults);
         self.faults.send_replace(faults);
         Ok(())
     }
@@ -208,7 +223,20 @@ impl Links {
     async fn sample(&self, active: &mut [Active]) -> Result<(), OperationError> {
         let counters = self.control.counters().await?;
         let (state, earlier) = (state_of(active), self.latest.send_replace(counters.clone()));
+        let since_us = self
+            .sampled_us
+            .swap(self.timeline.now_us(), Ordering::Relaxed);
+        let view = self.timeline.view();
+        let downtimes = view
+            .open()
+            .filter(|it| it.kind == FaultKind::Downtime && it.begin_us <= since_us);
+        let down: Vec<&NodeName> = downtimes.flat_map(|it| &it.nodes).collect();
         for it in active {
+            // Other nodes keep calling a node that is down, and no fault changes the result.
+            let mut named = it.fault.nodes();
+            named.retain(|node| down.contains(node));
+            let [counters, earlier] = [&counters, &earlier].map(|of| of.without_receivers(&named));
+            it.down = named.first().map(|node| (*node).clone());
             let [now, before] = [&counters, &earlier].map(|of| state.counters_of(&it.applied, of));
             it.packets = it.packets.plus(&now.since(&before));
             let alone = NetworkState::default();

@@ -13,7 +13,7 @@ use trellis_bootstrap::{
 use trellis_domain::{ManagedNode, NodeHandle, NodeKinds, NodeName, ScenarioSources, ScenarioSpec};
 
 use super::Run;
-use crate::{Cluster, Journal};
+use crate::{Cluster, Journal, Timeline};
 
 /// An application of which one node starts before the cluster that needs it.
 #[derive(Clone)]
@@ -69,6 +69,8 @@ pub struct ClusterPlan {
     pub deployer: Option<Arc<dyn Deployer>>,
     /// The backend with the network for faults, which its dependencies must be in too.
     fault_deployer: Option<Arc<dyn Deployer>>,
+    /// The timeline of the cluster that needs it.
+    timeline: Option<Timeline>,
     /// Replaces the ledger of the run.
     pub ledger: Option<Arc<RunLedger>>,
     /// Replaces the progress of the run.
@@ -92,6 +94,7 @@ impl ClusterPlan {
             faults: FaultSupport::default(),
             deployer: None,
             fault_deployer: None,
+            timeline: None,
             ledger: None,
             progress: None,
         }
@@ -124,6 +127,7 @@ impl ClusterPlan {
             dependencies,
             deployer: self.fault_deployer.clone(),
             fault_deployer: self.fault_deployer.clone(),
+            timeline: self.timeline.as_ref().map(Timeline::for_dependency),
             ledger: self.ledger.clone(),
             progress: self.progress.clone(),
             ..Self::new(id, spec, app, &folder)
@@ -176,6 +180,10 @@ impl Run {
             plan.faults.network |= plan.fault_deployer.is_some();
         }
         self.prepare_faults(&mut plan)?;
+        let timeline = plan
+            .timeline
+            .get_or_insert_with(|| Timeline::new(journal))
+            .clone();
         // Borrowed nodes have their own.
         if !plan.dependencies.is_empty() && !plan.spec.sources.managed().is_empty() {
             let nodes = self.boot_dependencies(owned, &mut plan, journal).await?;
@@ -202,7 +210,8 @@ impl Run {
             cancel: self.request.cancel.child_token(),
         };
         let cluster =
-            Cluster::boot_with_kinds(request, &plan.kinds, plan.data, journal.clone()).await?;
+            Cluster::boot_with_kinds(request, &plan.kinds, plan.data, journal.clone(), timeline)
+                .await?;
         owned.clusters.push((cluster, plan.logs));
         Ok(())
     }

@@ -19,6 +19,7 @@ pub(crate) struct Entry {
     mark: Mark,
     left: Instant,
     answered: Option<Instant>,
+    answer_within: Duration,
 }
 
 /// Records the stalls of one sender, until it is dropped.
@@ -29,18 +30,29 @@ pub(crate) struct Pace {
 }
 
 impl Entry {
-    pub(super) fn new(latencies: Latencies, slot: usize, mark: Mark) -> Self {
+    pub(super) fn new(
+        latencies: Latencies,
+        slot: usize,
+        mark: Mark,
+        answer_within: Duration,
+    ) -> Self {
         Self {
             latencies,
             slot: Some(slot),
             mark,
             left: mark.due,
             answered: None,
+            answer_within,
         }
     }
 
     pub(crate) fn due(&self) -> Instant {
         self.mark.due
+    }
+
+    /// How long it waits for its answer, unless the request has a limit of its own.
+    pub(crate) fn answer_within(&self) -> Duration {
+        self.answer_within
     }
 
     /// The request leaves now.

@@ -7,8 +7,13 @@ use trellis_domain::Evidence;
 
 use crate::{Context, Expectation, Latencies, Plan, StepError, StepResult, share::Share};
 
+/// The fewest requests on which any share passes.
+const SAMPLES_MIN: u64 = 10;
+
 /// A share of all [`Requests`](crate::Requests) is answered in time. A request that failed, was not sent or is overdue counts as too slow.
 /// One that the harness has delayed proves nothing; if the result depends on those, the failure names the harness.
+///
+/// A share needs so many requests that one of them may be too slow: 100 for 99 %, 1,000 for 99.9 %, and 10 at least.
 ///
 /// A share below half also lowers the share that each workload must get answered.
 #[derive(Debug, Clone, Copy)]
@@ -26,8 +31,15 @@ impl Latency {
     /// Judges all requests that are due by now. Waits, at most as long as the limit and the stalls of the harness, for the answers that the result depends on.
     ///
     /// # Errors
-    /// A running node without a request, or too few answers in time. The error names the slow nodes.
+    /// A limit above the time for which requests wait, a running node without a request, too few requests, or too few answers in time. The error names the slow nodes.
     pub async fn check(&self, context: &Context) -> StepResult<Evidence> {
+        let limit = context.latencies().default_limit();
+        if let Some(limit) = limit.filter(|limit| *limit < self.within) {
+            return Err(StepError::new(format!(
+                "requests are given up after {limit:?}, so a limit of {:?} cannot be judged; lower it, or set `answer_within` in the application file",
+                self.within
+            )));
+        }
         let evidence = self.judge(context.latencies()).await?;
         let left_out = evidence.left_out().map(|(node, _)| node);
         let asked: BTreeSet<&str> = evidence.sources().chain(left_out).collect();
@@ -35,6 +47,16 @@ impl Latency {
         if let Some(node) = running.find(|node| !asked.contains(node.name().as_str())) {
             return Err(StepError::new(format!(
                 "{node} has had no request yet, so its latency is unknown; let the load run longer"
+            )));
+        }
+        let needed = Share::from_percent(self.percent)
+            .resolution()
+            .max(SAMPLES_MIN);
+        if evidence.samples() < needed {
+            return Err(StepError::new(format!(
+                "too few requests: a claim about {} % needs {needed}, and there were {}; let the load run longer, or raise its rate",
+                self.percent,
+                evidence.samples()
             )));
         }
         Ok(context.cluster.with_left_out(evidence))
@@ -73,6 +95,7 @@ impl Expectation for Latency {
     async fn watch(&self, context: &Context) -> StepResult {
         let share = Share::from_percent(self.percent);
         context.latencies().accept(share);
+        context.latencies().wait_at_least(self.within);
         Ok(())
     }
 

@@ -93,6 +93,7 @@ impl Measured {
     }
 }
 
-pub(super) fn micros(duration: Duration) -> u64 {
+/// At most 10 minutes.
+pub(crate) fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.min(LATENCY_MAX).as_micros()).expect("10 minutes fit")
 }

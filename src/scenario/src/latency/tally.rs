@@ -28,6 +28,8 @@ pub(super) struct Tally {
     pub(super) duration: Duration,
     /// The rate that was asked for.
     pub(super) per_second: u64,
+    /// Whether a workload has reported that this rate was not kept.
+    pub(super) is_rate_reported: bool,
     pub(super) longest_stall: Duration,
 }
 
@@ -115,10 +117,12 @@ impl Tally {
         let mut lines = vec![format!(
             "Trellis {cause}, so the latency of {unknown} of {due} requests is unknown; no node is proven to be too slow"
         )];
-        if self.skipped * 2 >= unknown {
-            lines.push(missed_rate(self.per_second, self.skipped, due));
+        if !self.is_rate_reported {
+            if self.skipped * 2 >= unknown {
+                lines.push(missed_rate(self.per_second, self.skipped, due));
+            }
+            lines.push(REMEDY.to_owned());
         }
-        lines.push(REMEDY.to_owned());
         lines.join("\n  ")
     }
 

@@ -1,71 +1,74 @@
-//! Whether a workload has delivered its load: its successes against the failures that no fault explains.
+//! Whether a workload has delivered its load: its successes against the failures that no fault explains, and its successes in the end.
+
+mod ledger;
 
 use std::{
-    collections::VecDeque,
-    convert::Infallible,
     sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
-use tokio::time::Instant;
-use trellis_domain::{NodeInventory, NodeState};
-use trellis_report::ClusterEvent;
-use trellis_runtime::Journal;
+use futures::future::join_all;
+use tokio::time::{Instant, sleep, timeout_at};
+use trellis_domain::NodeName;
+use trellis_runtime::Timeline;
 
-use crate::{Context, share::Share};
+use crate::{Context, Latencies, StepError, StepResult, latency::micros, share::Share};
+use ledger::Ledger;
 
-/// How long a fault explains failures after its nodes are ready again; the others may still have to notice that.
-const RECOVERY: Duration = Duration::from_secs(1);
-/// How long the times of failures are kept. An operation is reported when it has ended, and explains the failures since its start.
-const LOOKBACK: Duration = Duration::from_mins(1);
-/// The precision of these times.
-const BUCKET: Duration = Duration::from_millis(100);
+/// How long a cluster may need to work again: while a fault stays open on another node, and after its workload has stopped.
+const FAILOVER: Duration = Duration::from_secs(15);
+/// The pause between two attempts in the end.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
 
-/// The successes and failures of one workload, in a unit of its choice.
-///
-/// A fault on any node explains all failures meanwhile, because the other nodes may depend on it.
-#[derive(Debug, Default)]
-pub(super) struct Delivery(Mutex<State>);
+/// The successes and failures of one workload, in a unit of its choice. The timeline of the cluster says which failures count.
+#[derive(Debug)]
+pub(super) struct Delivery {
+    timeline: Timeline,
+    latencies: Latencies,
+    ledger: Mutex<Ledger>,
+}
 
-#[derive(Debug, Default)]
-struct State {
-    succeeded: u64,
-    unexplained: u64,
-    /// The latest unexplained failures, with the start of their bucket.
-    recent: VecDeque<(Instant, u64)>,
-    is_disturbed: bool,
-    /// When the last fault stopped explaining failures.
-    recovered: Option<Instant>,
+/// The successes that a workload needs in the end. They must always have begun after the last fault began or ended.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Recovery {
+    /// They must also have begun at this time or later.
+    pub(super) from_us: u64,
+    /// Whether each healthy node needs one after a fault.
+    pub(super) is_of_each_node: bool,
+    pub(super) within: Duration,
+}
+
+impl Recovery {
+    /// One success of any node.
+    pub(super) fn since(from_us: u64) -> Self {
+        Self {
+            from_us,
+            is_of_each_node: false,
+            within: FAILOVER,
+        }
+    }
 }
 
 impl Delivery {
-    /// Runs `work`, and follows the faults of the cluster meanwhile.
-    pub(super) async fn during<T>(&self, context: &Context, work: impl Future<Output = T>) -> T {
-        tokio::select! {
-            biased;
-            never = self.follow(context) => match never {},
-            done = work => done,
+    pub(super) fn begin(context: &Context) -> Self {
+        let timeline = context.cluster.timeline().clone();
+        Self {
+            ledger: Mutex::new(Ledger::new(timeline.now_us())),
+            latencies: context.latencies().clone(),
+            timeline,
         }
     }
 
-    pub(super) fn succeed(&self, amount: u64) {
-        self.state().succeeded += amount;
+    /// Adds a success of something that began, or was due, at `since`. `node` is none where the workload does not choose it.
+    pub(super) fn succeed(&self, node: Option<&NodeName>, amount: u64, since: Instant) {
+        let since_us = self.timeline.time_us(since);
+        self.ledger().succeed(node, amount, since_us);
     }
 
-    /// Adds a failure of something that began, or was due, at `since`.
-    pub(super) fn fail(&self, amount: u64, since: Instant) {
-        let (mut state, now) = (self.state(), Instant::now());
-        if state.is_disturbed || state.recovered.is_some_and(|recovered| since <= recovered) {
-            return;
-        }
-        state.unexplained += amount;
-        match state.recent.back_mut() {
-            Some((start, sum)) if now - *start < BUCKET => *sum += amount,
-            _ => state.recent.push_back((now, amount)),
-        }
-        while state.recent.front().is_some_and(|it| now - it.0 > LOOKBACK) {
-            state.recent.pop_front();
-        }
+    /// Adds a failure in the same way.
+    pub(super) fn fail(&self, node: Option<&NodeName>, amount: u64, since: Instant) {
+        let (since_us, now_us) = (self.timeline.time_us(since), self.timeline.now_us());
+        self.ledger().fail(node, amount, since_us, now_us);
     }
 
     /// Adds the time from `since` until now, and moves `since` there.
@@ -73,212 +76,134 @@ impl Delivery {
     /// For clients that wait for each answer: they make few attempts while the system hangs, so a count would hide that.
     pub(super) fn spend(&self, since: &mut Instant, has_succeeded: bool) {
         let begun = std::mem::replace(since, Instant::now());
-        let micros = u64::try_from((*since - begun).as_micros()).unwrap_or(u64::MAX);
         if has_succeeded {
-            self.succeed(micros);
+            self.succeed(None, micros(*since - begun), begun);
         } else {
-            self.fail(micros, begun);
+            self.fail(None, micros(*since - begun), begun);
         }
     }
 
     pub(super) fn is_met(&self, share: Share) -> bool {
-        self.state().is_met(share, 0, 0)
+        let (succeeded, unexplained) = self.counts();
+        share.is_met(succeeded, succeeded + unexplained)
     }
 
     /// Whether [`Delivery::is_met`] is the same however the `waiting` operations end.
     pub(super) fn is_certain(&self, share: Share, waiting: u64) -> bool {
-        let state = self.state();
-        let failures = if state.is_disturbed { 0 } else { waiting };
-        state.is_met(share, waiting, 0) == state.is_met(share, 0, failures)
+        let (succeeded, unexplained) = self.counts();
+        let all = succeeded + unexplained + waiting;
+        share.is_met(succeeded, all) == share.is_met(succeeded + waiting, all)
     }
 
-    /// A fault has been active for `since_ago`, and still is if `continues`.
-    fn disturb(&self, since_ago: Duration, continues: bool) {
-        let (mut state, now) = (self.state(), Instant::now());
-        while let Some(&(start, amount)) = state.recent.back()
-            && now - start < since_ago + BUCKET
-        {
-            state.unexplained -= amount;
-            state.recent.pop_back();
+    /// A success after the last failure.
+    pub(super) fn after_failures(&self) -> Recovery {
+        Recovery::since(self.ledger().last_failure_us())
+    }
+
+    /// Waits until fault workloads have healed their nodes. Then calls `attempt` for each success that is still missing, with its node if that matters.
+    ///
+    /// # Errors
+    /// Successes that are still missing after the time of `recovery`.
+    pub(super) async fn confirm<F: Future<Output = StepResult>>(
+        &self,
+        context: &Context,
+        recovery: Recovery,
+        attempt: impl Fn(Option<NodeName>) -> F,
+    ) -> StepResult {
+        if self.latencies.may_keep_failing() {
+            return Ok(());
         }
-        state.is_disturbed = continues;
-        state.recovered = Some(now + RECOVERY);
-    }
-
-    /// Steps change the inventory, and workloads that end or pause nodes also hold a lease.
-    async fn follow(&self, context: &Context) -> Infallible {
-        let mut inventory = context.cluster.inventory().watch();
-        let mut leases = context.arbiter.active();
-        let mut network = context.cluster.network_faults();
-        let mut operations = Operations::new(context.cluster.journal());
-        let mut has_changed = false;
-        loop {
-            let has_lease = *leases.borrow_and_update() > 0;
-            // A slow or lossy link should still carry the load.
-            let has_cut = network
-                .borrow_and_update()
-                .iter()
-                .any(|it| it.impairment().is_none());
-            let continues =
-                has_lease || has_cut || has_disturbed_node(&inventory.borrow_and_update());
-            if continues || has_changed {
-                self.disturb(operations.longest_new(), continues);
-            }
-            let changed = tokio::select! {
-                changed = inventory.changed() => changed.map(|()| true),
-                changed = leases.changed() => changed.map(|()| true),
-                // A cluster without a network for faults has no sender.
-                Ok(()) = network.changed() => Ok(has_cut),
-            };
-            has_changed = changed.expect("the context owns both senders");
-        }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl State {
-    fn is_met(&self, share: Share, more_successes: u64, more_failures: u64) -> bool {
-        let succeeded = self.succeeded + more_successes;
-        share.is_met(succeeded, succeeded + self.unexplained + more_failures)
-    }
-}
-
-/// A borrowed node that was never reachable is no fault.
-fn has_disturbed_node(inventory: &NodeInventory) -> bool {
-    let mut nodes = inventory.nodes();
-    nodes.any(|node| !matches!(node.state, NodeState::Running | NodeState::Unreachable))
-}
-
-/// The operations in a journal. A node that is being stopped refuses requests long before its state changes.
-struct Operations<'a> {
-    journal: &'a Journal,
-    /// The time of the last entry that was read.
-    read: Option<Duration>,
-}
-
-impl<'a> Operations<'a> {
-    fn new(journal: &'a Journal) -> Self {
-        let read = journal.entries().last().map(|entry| entry.at);
-        Self { journal, read }
-    }
-
-    /// The longest duration of the operations since the last call.
-    fn longest_new(&mut self) -> Duration {
-        let entries = self.journal.entries();
-        let read = std::mem::replace(&mut self.read, entries.last().map(|entry| entry.at));
-        let new = entries.iter().filter(|entry| Some(entry.at) > read);
-        let durations = new.filter_map(|entry| match entry.event {
-            ClusterEvent::Operation { duration_us, .. } => Some(duration_us),
-            _ => None,
-        });
-        Duration::from_micros(durations.max().unwrap_or(0))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use tokio::time::advance;
-
-    use super::*;
-
-    fn ms(millis: u64) -> Duration {
-        Duration::from_millis(millis)
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn half_of_the_load_must_succeed() {
-        let delivery = Delivery::default();
-        delivery.succeed(3);
-        delivery.fail(3, Instant::now());
-        assert!(delivery.is_met(Share::HALF));
-        delivery.fail(1, Instant::now());
-        assert!(!delivery.is_met(Share::HALF));
-        assert!(delivery.is_met(Share::from_percent(40.0)));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_fault_explains_what_began_before_the_recovery() {
-        let delivery = Delivery::default();
-        delivery.disturb(Duration::ZERO, true);
-        advance(ms(9_000)).await;
-        delivery.fail(1, Instant::now());
-        delivery.disturb(Duration::ZERO, false);
-        let recovered = Instant::now() + RECOVERY;
-        advance(ms(9_000)).await;
-        delivery.fail(10, recovered);
-        delivery.fail(100, recovered + ms(1));
-        assert_eq!(delivery.state().unexplained, 100);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_slow_operation_explains_the_failures_since_its_start_only() {
-        let delivery = Delivery::default();
-        for amount in [1, 10, 100] {
-            delivery.fail(amount, Instant::now());
-            advance(ms(50)).await;
-            delivery.fail(amount, Instant::now());
-            advance(ms(950)).await;
-        }
-        delivery.disturb(ms(1_960), true);
-        assert_eq!(delivery.state().unexplained, 2);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn old_failures_count_without_their_times() {
-        let delivery = Delivery::default();
-        for _ in 0..2_000 {
-            delivery.fail(1, Instant::now());
-            advance(ms(50)).await;
-        }
-        let state = delivery.state();
-        assert_eq!((state.unexplained, state.recent.len()), (2_000, 600));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn one_long_failure_outweighs_many_quick_successes() {
-        let (delivery, mut since) = (Delivery::default(), Instant::now());
-        for (took, has_succeeded) in [(1, true); 100].into_iter().chain([(100, false)]) {
-            advance(ms(took)).await;
-            delivery.spend(&mut since, has_succeeded);
-        }
-        assert!(delivery.is_met(Share::HALF));
-        advance(ms(1)).await;
-        delivery.spend(&mut since, false);
-        assert!(!delivery.is_met(Share::HALF));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn waiting_operations_matter_while_they_can_change_the_result() {
-        let delivery = Delivery::default();
-        delivery.succeed(2);
-        assert!(delivery.is_certain(Share::HALF, 2));
-        assert!(!delivery.is_certain(Share::HALF, 3));
-        delivery.fail(5, Instant::now());
-        assert!(delivery.is_certain(Share::HALF, 2));
-        assert!(!delivery.is_certain(Share::HALF, 3));
-        delivery.disturb(ms(1), true);
-        assert!(delivery.is_certain(Share::HALF, 1_000));
-    }
-
-    #[test]
-    fn each_operation_is_read_once() {
-        let journal = Journal::default();
-        let stop = |duration_us| {
-            journal.record(ClusterEvent::Operation {
-                operation: "stop".to_owned(),
-                node: "A".parse().unwrap(),
-                duration_us,
-                result: String::new(),
-            });
+        let confirmed = async {
+            drop(context.arbiter.all().await);
+            self.refuse_hidden_outage(recovery)?;
+            self.await_successes(recovery, attempt).await
         };
-        stop(9_000);
-        let mut operations = Operations::new(&journal);
-        stop(2_000);
-        stop(1_000);
-        assert_eq!(operations.longest_new(), ms(2));
-        assert_eq!(operations.longest_new(), Duration::ZERO);
+        let confirmed = context.interrupt.run_until_cancelled(confirmed).await;
+        confirmed.unwrap_or(Ok(()))
+    }
+
+    /// A node with an open fault is not tried in the end, so what it did before that fault decides.
+    fn refuse_hidden_outage(&self, recovery: Recovery) -> StepResult {
+        let (view, ledger) = (self.timeline.view(), self.ledger());
+        let (nodes, length) = match ledger.hidden_outage(&view) {
+            Some((None, length)) => ("any node", length),
+            Some((Some(node), length)) if recovery.is_of_each_node => (node.as_str(), length),
+            _ => return Ok(()),
+        };
+        Err(StepError::new(format!(
+            "it did not succeed on {nodes} in the end: it had failed for {:.1} s before a fault that has not ended",
+            length.as_secs_f64()
+        )))
+    }
+
+    async fn await_successes<F: Future<Output = StepResult>>(
+        &self,
+        recovery: Recovery,
+        attempt: impl Fn(Option<NodeName>) -> F,
+    ) -> StepResult {
+        let deadline = Instant::now() + recovery.within;
+        let mut last_error = None;
+        loop {
+            let missing = self.ledger().missing(&self.timeline.view(), recovery);
+            if missing.is_empty() {
+                return Ok(());
+            }
+            let begun = Instant::now();
+            if begun >= deadline {
+                return Err(self.describe(&missing, recovery, last_error));
+            }
+            let mut attempts = Vec::new();
+            for node in &missing {
+                attempts.push(timeout_at(deadline, attempt(node.clone())));
+            }
+            let results = join_all(attempts).await;
+            let has_failed = !results.iter().all(|it| matches!(it, Ok(Ok(()))));
+            for (node, result) in missing.iter().zip(results) {
+                match result {
+                    Ok(Ok(())) => self.succeed(node.as_ref(), 0, begun),
+                    Ok(Err(error)) => last_error = Some(error),
+                    Err(_) => {}
+                }
+            }
+            if has_failed {
+                sleep(RETRY_AFTER).await;
+            }
+        }
+    }
+
+    fn describe(
+        &self,
+        missing: &[Option<NodeName>],
+        recovery: Recovery,
+        last_error: Option<StepError>,
+    ) -> StepError {
+        let nodes: Vec<&str> = missing.iter().flatten().map(NodeName::as_str).collect();
+        let nodes = match &nodes[..] {
+            [] => String::new(),
+            nodes => format!(" on {}", nodes.join(", ")),
+        };
+        let view = self.timeline.view();
+        let fault = self.ledger().last_fault(&view);
+        let fault = fault.map(|it| format!(" after the last fault ({it})"));
+        let seen = last_error.map_or_else(|| "no answer".to_owned(), |it| it.to_string());
+        StepError::new(format!(
+            "it did not succeed{nodes} in the end: tried for {:?} more{}\n  last seen: {seen}",
+            recovery.within,
+            fault.unwrap_or_default()
+        ))
+    }
+
+    /// The successes, and the failures that no fault explains.
+    fn counts(&self) -> (u64, u64) {
+        let may_keep_failing = self.latencies.may_keep_failing();
+        let (view, ledger) = (self.timeline.view(), self.ledger());
+        (
+            ledger.succeeded(),
+            ledger.unexplained(&view, may_keep_failing),
+        )
+    }
+
+    fn ledger(&self) -> MutexGuard<'_, Ledger> {
+        self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

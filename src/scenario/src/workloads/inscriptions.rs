@@ -5,12 +5,13 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 use async_trait::async_trait;
 use futures::FutureExt as _;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use trellis_chain::{ChainView, Inclusion, TxId};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_settings::Limit;
 
 use super::{
-    delivery::Delivery,
+    delivery::{Delivery, Recovery},
     transfers::{Queue, Rate},
 };
 use crate::{
@@ -114,9 +115,11 @@ impl Workload for Inscriptions {
     }
 
     async fn run(&self, context: &Context) -> StepResult {
-        let delivery = Delivery::default();
-        let work = self.submit_until_stopped(context, &delivery);
-        let sent = delivery.during(context, work).await?;
+        let delivery = Delivery::begin(context);
+        let wallets = wallets(context).await?;
+        let sent = self
+            .submit_until_stopped(context, &wallets, &delivery)
+            .await?;
         let (inscriptions, blobs) = (sent.ids.len() - sent.blobs, sent.blobs);
         let counts = format!(
             "{inscriptions} inscriptions and {blobs} blobs accepted by {}, {} failed, {} not sent",
@@ -140,7 +143,8 @@ impl Workload for Inscriptions {
             )
         } else {
             context.cluster.journal().note(format!("{self}: {counts}"));
-            return self.confirm_included(context, &sent.ids).await;
+            self.confirm_included(context, &sent.ids).await?;
+            return submit_after_faults(context, &wallets[0], &delivery).await;
         };
         Err(match sent.last_error {
             Some(error) => error.within(problem),
@@ -164,20 +168,10 @@ impl Inscriptions {
     async fn submit_until_stopped(
         &self,
         context: &Context,
+        wallets: &[WalletView],
         delivery: &Delivery,
     ) -> StepResult<Sent> {
         let chain = context.chain()?;
-        let executors = context.node_clients().executor_clients().iter();
-        let executors: Vec<NodeName> = executors.map(|it| it.name().clone()).collect();
-        let mut wallets = Vec::new();
-        for home in &executors {
-            let wallet = NamedWallet {
-                name: "INSCRIPTIONS".to_owned(),
-                account: AccountRef::Index(ACCOUNT),
-                home: home.clone(),
-            };
-            wallets.push(chain.open(wallet).await?);
-        }
         let (mut random, mut sent) = (context.random(self), Sent::default());
         let mut queue = Queue::new(Rate::PerBlock(self.rate()));
         let submitting = async {
@@ -188,21 +182,21 @@ impl Inscriptions {
                 };
                 let mut bytes = vec![0; if is_blob { BLOB_BYTES } else { CHANNEL_BYTES }];
                 random.fill(&mut bytes);
-                match submit(context, wallet, &executors, &bytes).await {
+                match submit(context, wallet, &bytes, &context.stop).await {
                     Ok(Some((id, executor))) => {
                         sent.ids.push(id);
                         sent.blobs += usize::from(is_blob);
                         sent.executors.insert(executor);
-                        delivery.succeed(1);
+                        delivery.succeed(None, 1, due);
                     }
                     Ok(None) => {
                         sent.unsent += 1;
-                        delivery.fail(1, due);
+                        delivery.fail(None, 1, due);
                     }
                     Err(error) => {
                         sent.failed += 1;
                         sent.last_error = Some(error);
-                        delivery.fail(1, due);
+                        delivery.fail(None, 1, due);
                     }
                 }
             }
@@ -210,16 +204,15 @@ impl Inscriptions {
         let stopped = context.stop.cancelled().map(|()| Instant::now());
         let ((), stopped) = tokio::join!(submitting, stopped);
         let (backlog, since) = queue.backlog(stopped);
-        delivery.fail(backlog, since);
+        delivery.fail(None, backlog, since);
         sent.unsent += backlog;
         Ok(sent)
     }
 
     async fn confirm_included(&self, context: &Context, ids: &[TxId]) -> StepResult {
         let chain = context.chain()?;
-        let mut faults = context.arbiter.active();
-        // The context has the sender.
-        let _ = faults.wait_for(|active| *active == 0).await.map(drop);
+        // A fault that has begun goes on until it is healed.
+        drop(context.arbiter.all().await);
         let has_restarted = |node: &NodeHandle| node.incarnation > 1;
         if context.cluster.running().iter().any(has_restarted) {
             chain.resubmit().await?;
@@ -255,22 +248,58 @@ impl Inscriptions {
     }
 }
 
-/// Submits `bytes` through the home of `wallet`, or another of `executors` if that is down. Returns the transaction and that node; `None` if the workloads stop first.
+fn executors(context: &Context) -> Vec<NodeName> {
+    let executors = context.node_clients().executor_clients().iter();
+    executors.map(|it| it.name().clone()).collect()
+}
+
+/// One wallet at each executor.
+async fn wallets(context: &Context) -> StepResult<Vec<WalletView>> {
+    let mut wallets = Vec::new();
+    for home in executors(context) {
+        let wallet = NamedWallet {
+            name: "INSCRIPTIONS".to_owned(),
+            account: AccountRef::Index(ACCOUNT),
+            home,
+        };
+        wallets.push(context.chain()?.open(wallet).await?);
+    }
+    Ok(wallets)
+}
+
+/// Unless a transaction was accepted after the last fault, submits inscriptions until one is.
+async fn submit_after_faults(
+    context: &Context,
+    wallet: &WalletView,
+    delivery: &Delivery,
+) -> StepResult {
+    let inscribe = |_| async move {
+        let submitted = submit(context, wallet, &[0; CHANNEL_BYTES], &context.interrupt);
+        submitted.await.map(drop)
+    };
+    let recovery = Recovery {
+        within: BUILT_WITHIN,
+        ..Recovery::since(0)
+    };
+    delivery.confirm(context, recovery, inscribe).await
+}
+
+/// Submits `bytes` through the home of `wallet`, or another executor if that is down. Returns the transaction and that node; `None` if `stop` comes first.
 async fn submit(
     context: &Context,
     wallet: &WalletView,
-    executors: &[NodeName],
     bytes: &[u8],
+    stop: &CancellationToken,
 ) -> StepResult<Option<(TxId, NodeName)>> {
     let chain = context.chain()?;
     let through = WalletView {
-        group: executors.to_vec(),
+        group: executors(context),
         ..wallet.clone()
     };
     // Coins that are selected for a transaction stay reserved.
     chain.gateway(&through)?;
     let built = chain.build(wallet, Payload::Inscription(bytes), BUILT_WITHIN);
-    let Some(built) = context.stop.run_until_cancelled(built).await.transpose()? else {
+    let Some(built) = stop.run_until_cancelled(built).await.transpose()? else {
         return Ok(None);
     };
     let executor = chain.gateway(&through)?.name().clone();

@@ -1,17 +1,25 @@
 //! Reads that must see every acknowledged write.
 
-use std::{fmt, pin::pin};
+use std::{
+    fmt,
+    pin::pin,
+    sync::{Mutex, PoisonError},
+};
 
 use async_trait::async_trait;
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
 
 use super::{ANSWER_WITHIN, delivery::Delivery};
-use crate::{Context, Plan, StepError, StepResult, Workload, kv::Read, share::Share};
+use crate::{
+    Context, Plan, StepError, StepResult, Workload,
+    kv::{KvSession, Read},
+    share::Share,
+};
 
 /// Writes a key, and then reads it from all running nodes. Each node must return the acknowledged value, or refuse.
 ///
-/// It also fails if no node answers for more than half of the time. The time of a fault does not count.
+/// It also fails if no node answers for more than half of the time. The time that a fault explains does not count. A read must also be answered in the end.
 #[derive(Debug, Clone, Copy)]
 pub struct Reads(Read);
 
@@ -35,9 +43,8 @@ impl Workload for Reads {
     }
 
     async fn run(&self, context: &Context) -> StepResult {
-        let delivery = Delivery::default();
-        let work = self.read_until_stopped(context, &delivery);
-        let (answered, last_error) = delivery.during(context, work).await?;
+        let delivery = Delivery::begin(context);
+        let (answered, last_error) = self.read_until_stopped(context, &delivery).await?;
         let problem = if answered == 0 {
             "no read was answered".to_owned()
         } else if !delivery.is_met(Share::HALF) {
@@ -45,6 +52,19 @@ impl Workload for Reads {
                 "no read was answered for more than half of the time, and no fault explains it; {answered} were answered"
             )
         } else {
+            let (kv, recovery) = (context.kv()?, delivery.after_failures());
+            let keys = Mutex::new(Vec::new());
+            let read = |_| {
+                let (key, keys) = (kv.next_key(), keys.lock());
+                keys.unwrap_or_else(PoisonError::into_inner)
+                    .push(key.clone());
+                self.write_and_read(kv, key)
+            };
+            delivery.confirm(context, recovery, read).await?;
+            // A stale read is no failure to try again.
+            for key in keys.into_inner().unwrap_or_else(PoisonError::into_inner) {
+                kv.check_linearizable(Some(&key))?;
+            }
             let journal = context.cluster.journal();
             journal.note(format!("{self}: {answered} answered, none stale"));
             return Ok(());
@@ -55,6 +75,16 @@ impl Workload for Reads {
 }
 
 impl Reads {
+    /// Succeeds if any node answers a read of `key`, which is new.
+    async fn write_and_read(self, kv: &KvSession, key: String) -> StepResult {
+        kv.put(&key, &key).await?;
+        let nodes = kv.running();
+        let reads = join_all(nodes.iter().map(|node| kv.get(node, &key, self.0))).await;
+        let best = reads.into_iter().min_by_key(Result::is_err);
+        best.ok_or_else(|| StepError::new("no node is running"))??;
+        Ok(())
+    }
+
     /// Returns the number of answers, and the last refusal since the last acknowledged write.
     async fn read_until_stopped(
         self,

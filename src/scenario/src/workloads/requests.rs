@@ -3,25 +3,28 @@
 use std::{collections::BTreeMap, convert::Infallible, fmt, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
+use futures::{FutureExt as _, future::select_ok};
 use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{AppFile, RepeatedRequest, Request};
+use trellis_domain::NodeName;
 use trellis_report::Fact;
 use trellis_settings::Limit;
 
 use super::{
-    delivery::Delivery,
-    sender::{Job, Mode, Sender, Targets},
+    delivery::{Delivery, Recovery},
+    sender::{Job, Mode, Sender, Targets, probe},
     thread,
 };
-use crate::{Context, Plan, StepError, StepResult, Workload};
+use crate::{Context, Plan, StepError, StepResult, Workload, latency::micros, share::Share};
 
 /// How often the measurements are checked for a complete second.
 const RECORD_EVERY: Duration = Duration::from_millis(100);
 
 /// Sends a request to the running nodes round-robin at a constant rate, whether or not earlier ones were answered.
 ///
-/// It fails if more than half of its requests fail or cannot be sent. Failures during a fault do not count, and a [`Latency`](crate::Latency) can state a lower share.
+/// It fails if more than half of its requests fail or cannot be sent. Failures that a fault explains do not count, and a [`Latency`](crate::Latency) can state a lower share.
+/// It must also succeed in the end; after a fault, on each healthy node.
 /// It also fails if the harness is too late for more than 5 % of them.
 #[derive(Debug, Clone)]
 pub struct Requests {
@@ -78,8 +81,11 @@ impl Requests {
         let rate = self.checked_rate().map_err(StepError::new)?;
         let request = self.parsed_request(context.values().file());
         let request = Arc::new(request.map_err(StepError::new)?);
+        if !request.has_time_limit() {
+            context.latencies().note_default_limit();
+        }
         let connections = Arc::default();
-        let find_targets = || {
+        let find_targets = || -> Targets {
             let targets = context.values().running().into_iter().map(|client| {
                 let node = context.latencies().index_of(client.node().name());
                 let (request, connections) = (Arc::clone(&request), Arc::clone(&connections));
@@ -91,7 +97,7 @@ impl Requests {
             targets.collect()
         };
         let targets = watch::Sender::new(find_targets());
-        let delivery = Arc::new(Delivery::default());
+        let delivery = Arc::new(Delivery::begin(context));
         let sent = thread::run(Sender::run(Job {
             per_second: rate,
             mode,
@@ -101,14 +107,37 @@ impl Requests {
             stop: context.stop.clone(),
             first_success: self.answered.clone(),
         }));
-        let note = tokio::select! {
-            never = assist(context, targets, find_targets) => match never {},
-            judged = delivery.during(context, sent) => judged??,
+        let stopped = async {
+            context.stop.cancelled().await;
+            context.cluster.timeline().now_us()
         };
+        let (judged, stopped_us) = tokio::select! {
+            never = assist(context, targets, &find_targets) => match never {},
+            ended = async { tokio::try_join!(sent, stopped.map(Ok)) } => ended?,
+        };
+        let note = judged?;
         if let Some(note) = note {
             context.cluster.journal().note(format!("{self}: {note}"));
         }
-        Ok(())
+        // The last request of each node was due in the last round.
+        let round_us = micros(Duration::from_secs(find_targets().len() as u64) / rate) + 1;
+        let recovery = Recovery {
+            // A lower share says that some nodes refuse by design.
+            is_of_each_node: context.latencies().required() >= Share::HALF,
+            ..Recovery::since(stopped_us.saturating_sub(round_us))
+        };
+        let within = context.latencies().answer_within();
+        let attempt = |node| probe_any(find_targets(), node, within);
+        let confirmed = delivery.confirm(context, recovery, attempt).await;
+        confirmed.map_err(|error| {
+            let remedy = match mode {
+                Mode::Background => "write `requests may keep failing`",
+                Mode::Workload => "expect a latency with a `percent` below 50",
+            };
+            StepError::new(format!(
+                "{error}\n  if the system needs longer, let it run longer; if some nodes never answer by design, {remedy}"
+            ))
+        })
     }
 
     fn checked_rate(&self) -> Result<u32, String> {
@@ -129,6 +158,20 @@ impl Requests {
             None => request,
         })
     }
+}
+
+/// Succeeds if a request to `node` does, or to any node if none is named.
+async fn probe_any(targets: Targets, node: Option<NodeName>, within: Duration) -> StepResult {
+    let mut probes = Vec::new();
+    for (_, request) in targets {
+        if (node.as_ref()).is_none_or(|node| node == request.client().node().name()) {
+            probes.push(probe(request, within).boxed());
+        }
+    }
+    if probes.is_empty() {
+        return Err(StepError::new("no node is running"));
+    }
+    select_ok(probes).await.map(drop)
 }
 
 /// Tells the sender of changes of the nodes, and records the requests of each second for the history of the run.

@@ -11,7 +11,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_apps::{RepeatedRequest, RequestError};
 use trellis_domain::NodeName;
 
-use super::{ANSWER_WITHIN, delivery::Delivery, schedule::Schedule};
+use super::{delivery::Delivery, schedule::Schedule};
 use crate::{
     Latencies, StepError, StepResult,
     latency::{Entry, NodeIndex, Pace, REMEDY, missed_rate},
@@ -61,7 +61,7 @@ pub(super) struct Sender {
     pace: Pace,
     /// The position of the last target that got a request.
     turn: usize,
-    in_flight: JoinSet<Result<(), Failed>>,
+    in_flight: JoinSet<Result<Answered, Failed>>,
     /// Has a token for each answer that is being read.
     unread: TaskTracker,
     answered: u64,
@@ -73,6 +73,9 @@ pub(super) struct Sender {
     last_own_error: Option<String>,
     last_error: Option<String>,
 }
+
+/// A request with a success, and when it was due.
+type Answered = (Arc<RepeatedRequest>, Instant);
 
 enum Failed {
     Node {
@@ -179,23 +182,24 @@ impl Sender {
         };
         let due = self.schedule.take(backlog);
         (self.job.latencies).enter_unsent(backlog, due, reason.clone());
-        self.job.delivery.fail(backlog, due);
+        self.job.delivery.fail(None, backlog, due);
         self.unsent += backlog;
         self.last_error = Some(reason);
     }
 
-    fn count(&mut self, result: Result<(), Failed>) {
+    fn count(&mut self, result: Result<Answered, Failed>) {
         match result {
-            Ok(()) => {
+            Ok((request, due)) => {
                 if self.answered == 0 {
                     self.job.first_success.cancel();
                 }
                 self.answered += 1;
-                self.job.delivery.succeed(1);
+                let node = request.client().node().name();
+                self.job.delivery.succeed(Some(node), 1, due);
             }
             Err(Failed::Node { node, due, error }) => {
                 if self.job.mode == Mode::Workload || self.answered > 0 {
-                    self.job.delivery.fail(1, due);
+                    self.job.delivery.fail(Some(&node), 1, due);
                 }
                 *self.failed.entry(node).or_default() += 1;
                 self.last_error = Some(error);
@@ -223,6 +227,7 @@ impl Sender {
             lines.push(missed_rate(self.job.per_second.into(), skipped, due));
             lines.extend(self.last_own_error.clone());
             lines.push(REMEDY.to_owned());
+            self.job.latencies.note_missed_rate();
         }
         let required = self.job.latencies.required();
         if self.answered == 0 || !self.job.delivery.is_met(required) {
@@ -241,7 +246,7 @@ impl Sender {
         } else {
             let due = self.schedule.taken() - self.skipped;
             format!(
-                "only {answered} of {due} requests were answered with a success; at least {required} must be, apart from those that fail during a fault"
+                "only {answered} of {due} requests were answered with a success; at least {required} must be, apart from those whose failure a fault explains"
             )
         }];
         let mut nodes: Vec<_> = self.failed.iter().collect();
@@ -257,10 +262,24 @@ impl Sender {
         let error = self.last_error.as_ref();
         lines.extend(error.map(|error| format!("the last error: {error}")));
         if answered > 0 {
-            lines
-                .push("lower the rate, or state a lower share in a latency expectation".to_owned());
+            let claim = match self.job.mode {
+                Mode::Background => "`the slowest of`",
+                Mode::Workload => "a latency expectation",
+            };
+            lines.push(format!("lower the rate, or state a lower share in {claim}"));
         }
         lines
+    }
+}
+
+/// Sends one request that no measurement counts.
+pub(super) async fn probe(request: Arc<RepeatedRequest>, within: Duration) -> StepResult {
+    let node = request.client().node();
+    let answer = async { request.send(within).await?.read(within).await };
+    match answer.await {
+        Ok(answer) if answer.is_success => Ok(()),
+        Ok(answer) => Err(StepError::new(format!("{node} answered {answer}"))),
+        Err(error) => Err(StepError::from(error).within(node)),
     }
 }
 
@@ -268,13 +287,14 @@ async fn send(
     request: Arc<RepeatedRequest>,
     mut entry: Entry,
     unread: TaskTracker,
-) -> Result<(), Failed> {
+) -> Result<Answered, Failed> {
+    let (due, within) = (entry.due(), entry.answer_within());
     entry.note_departure();
-    let answer = match request.send(ANSWER_WITHIN).await {
+    let answer = match request.send(within).await {
         Ok(answer) => {
             entry.note_answer();
             let _reading = unread.token();
-            answer.read(ANSWER_WITHIN).await
+            answer.read(within).await
         }
         Err(error) => Err(error),
     };
@@ -282,7 +302,7 @@ async fn send(
     let error = match answer {
         Ok(answer) if answer.is_success => {
             entry.complete(Ok(()));
-            return Ok(());
+            return Ok((request, due));
         }
         Ok(answer) => format!("{node} answered {answer}"),
         Err(RequestError::TimedOut(within)) if entry.is_excused(within) => {
@@ -291,7 +311,7 @@ async fn send(
         Err(error) if error.is_local() => return Err(skip(entry, &readable::in_one_line(&error))),
         Err(error) => format!("{node}: {}", readable::in_one_line(&error)),
     };
-    let (node, due) = (node.name().clone(), entry.due());
+    let node = node.name().clone();
     entry.complete(Err(error.clone()));
     Err(Failed::Node { node, due, error })
 }

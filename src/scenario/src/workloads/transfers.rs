@@ -1,13 +1,20 @@
 //! Transfers: payments between wallets at a constant rate.
 
-use std::{fmt, time::Duration};
+use std::{
+    fmt,
+    sync::atomic::{AtomicUsize, Ordering},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use futures::FutureExt as _;
 use tokio::time::{Instant, timeout_at};
 use trellis_settings::Limit;
 
-use super::{delivery::Delivery, schedule::Schedule};
+use super::{
+    delivery::{Delivery, Recovery},
+    schedule::Schedule,
+};
 use crate::{
     Context, Plan, StepError, StepResult, Workload,
     chain::{AccountRef, ChainFeature, ChainSession, NamedWallet, WalletResource, WalletView},
@@ -16,6 +23,8 @@ use crate::{
 
 /// How long a payment may wait for pending coins.
 const PAID_WITHIN: Duration = Duration::from_mins(1);
+/// The same after the stop, when another wallet can take its turn.
+const TURN: Duration = Duration::from_secs(5);
 /// The number of outputs of each wallet in the genesis block, if that has room, so that it can pay again before its change is in a block.
 const OUTPUTS: u64 = 10;
 /// The value of each payment.
@@ -23,7 +32,7 @@ const VALUE: u64 = 1;
 
 /// Payments between random wallets.
 ///
-/// It fails if more than half of its payments fail or are not sent. Failures during a fault do not count.
+/// It fails if more than half of its payments fail or are not sent. Failures that a fault explains do not count. A payment must also be accepted after the last fault.
 #[derive(Debug, Clone, Copy)]
 pub struct Transfers {
     rate: Rate,
@@ -125,20 +134,22 @@ impl Workload for Transfers {
     }
 
     async fn run(&self, context: &Context) -> StepResult {
-        let delivery = Delivery::default();
-        let work = self.pay_until_stopped(context, &delivery);
+        let delivery = Delivery::begin(context);
+        let wallets = self.wallets(context).await?;
         let Payments {
             accepted,
             failed,
             unsent,
             last_error,
-        } = delivery.during(context, work).await?;
+        } = self.pay_until_stopped(context, &wallets, &delivery).await?;
         let counts = format!("{accepted} accepted, {failed} failed, {unsent} not sent");
         context.cluster.journal().note(format!("{self}: {counts}"));
         let problem = match accepted {
             0 if failed == 0 => "no transfer was sent: there was no new block".to_owned(),
             0 => "no transfer was accepted".to_owned(),
-            _ if delivery.is_met(Share::HALF) => return Ok(()),
+            _ if delivery.is_met(Share::HALF) => {
+                return pay_after_faults(context, &wallets, &delivery).await;
+            }
             _ => format!(
                 "more than half of the transfers failed or were not sent, and no fault explains it ({counts}); lower the rate, or add wallets"
             ),
@@ -148,6 +159,25 @@ impl Workload for Transfers {
             None => StepError::new(problem),
         })
     }
+}
+
+/// Unless a payment was accepted after the last fault, the wallets try in turn until one is.
+async fn pay_after_faults(
+    context: &Context,
+    wallets: &[WalletView],
+    delivery: &Delivery,
+) -> StepResult {
+    let (chain, turn) = (context.chain()?, AtomicUsize::new(0));
+    let pay = |_| {
+        let from = turn.fetch_add(1, Ordering::Relaxed) % wallets.len();
+        let output = [(wallets[(from + 1) % wallets.len()].owner.clone(), VALUE)];
+        async move { chain.pay(&wallets[from], &output, TURN).await }
+    };
+    let recovery = Recovery {
+        within: PAID_WITHIN,
+        ..Recovery::since(0)
+    };
+    delivery.confirm(context, recovery, pay).await
 }
 
 #[derive(Default)]
@@ -164,10 +194,10 @@ impl Transfers {
     async fn pay_until_stopped(
         &self,
         context: &Context,
+        wallets: &[WalletView],
         delivery: &Delivery,
     ) -> StepResult<Payments> {
         let chain = context.chain()?;
-        let wallets = self.wallets(context).await?;
         let mut random = context.random(self);
         let mut payments = Payments::default();
         let mut queue = Queue::new(self.rate);
@@ -179,12 +209,12 @@ impl Transfers {
                 match chain.pay(&wallets[from], &output, PAID_WITHIN).await {
                     Ok(()) => {
                         payments.accepted += 1;
-                        delivery.succeed(1);
+                        delivery.succeed(None, 1, due);
                     }
                     Err(error) => {
                         payments.failed += 1;
                         payments.last_error = Some(error);
-                        delivery.fail(1, due);
+                        delivery.fail(None, 1, due);
                     }
                 }
             }
@@ -193,7 +223,7 @@ impl Transfers {
         let stopped = context.stop.cancelled().map(|()| Instant::now());
         let ((), stopped) = tokio::join!(paying, stopped);
         let (unsent, since) = queue.backlog(stopped);
-        delivery.fail(unsent, since);
+        delivery.fail(None, unsent, since);
         Ok(Payments { unsent, ..payments })
     }
 }

@@ -12,7 +12,7 @@ use crate::{Context, Plan, StepError, StepResult, Workload, kv::WriteCounts, sha
 
 /// Clients that each write new keys, one after the other. After a failure a client waits for a leader.
 ///
-/// It fails if writes fail for more than half of the time. The time of a fault does not count.
+/// It fails if writes fail for more than half of the time. The time that a fault explains does not count. A write must also succeed in the end.
 #[derive(Debug, Clone, Copy)]
 pub struct Writes {
     clients: usize,
@@ -47,9 +47,8 @@ impl Workload for Writes {
         let clients = async move {
             join_all((0..self.clients).map(|_| kv.write_until(&context.stop, &counts))).await;
         };
-        let delivery = Delivery::default();
-        let work = async { tokio::join!(clients, measure(counted.clone(), &delivery)) };
-        delivery.during(context, work).await;
+        let delivery = Delivery::begin(context);
+        tokio::join!(clients, measure(counted.clone(), &delivery));
         let WriteCounts {
             acknowledged,
             failed,
@@ -68,7 +67,12 @@ impl Workload for Writes {
                 "writes failed for more than half of the time, and no fault explains it; {acknowledged} were acknowledged, {failed} failed"
             )));
         }
-        Ok(())
+        let write = |_| async move {
+            let key = kv.next_key();
+            Ok(kv.put(&key, &format!("value of {key}")).await?)
+        };
+        let recovery = delivery.after_failures();
+        delivery.confirm(context, recovery, write).await
     }
 }
 

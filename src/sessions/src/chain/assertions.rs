@@ -9,9 +9,9 @@ use super::{
     ChainSession, WalletView, Witnesses, describe_chain,
     waits::{Condition, Stall},
     wallets::observed_nodes,
-    witnesses::Tally,
+    witnesses::answering,
 };
-use crate::{StepError, StepResult};
+use crate::{StepError, StepResult, tally::Tally};
 
 impl ChainSession {
     /// Waits until the `witnesses` answer a poll from after this call whose view satisfies `predicate`. It gets no other views.
@@ -61,12 +61,12 @@ impl ChainSession {
             if !witnesses.have_answered(view) {
                 return false;
             }
-            tally.count(view);
+            tally.count(answering(view));
             predicate(view)
         };
         let reached = self.reach(stall, witnesses.needs(), goal, within, &mut is_reached);
         let last = reached.await?;
-        tally.evidence(witnesses, &last, self.cluster())
+        witnesses.evidence(&tally, &last, self.cluster())
     }
 
     /// Checks the view of one new poll, which the `witnesses` must answer. `problem` says why the claim is not true in it.
@@ -89,8 +89,8 @@ impl ChainSession {
             let seen = describe_chain(&view);
             return Err(StepError::new(format!("{problem}\n{seen}")));
         }
-        tally.count(&view);
-        tally.evidence(&witnesses, &view, self.cluster())
+        tally.count(answering(&view));
+        witnesses.evidence(&tally, &view, self.cluster())
     }
 
     /// Waits until `predicate` holds for all `wallets` in one view. `stall` is as for [`ChainSession::confirm_unless`].

@@ -5,11 +5,11 @@ use std::{
     time::Duration,
 };
 
-use trellis_chain::{ChainObserver, ChainView};
-use trellis_domain::Operation;
-use trellis_observation::ObservationHandle;
+use async_trait::async_trait;
+use trellis_chain::ChainView;
+use trellis_domain::{NodeName, Operation};
 use trellis_report::ClusterEvent;
-use trellis_runtime::{Cluster, Journal};
+use trellis_runtime::{Journal, OperationHook};
 
 use super::ChainSession;
 
@@ -17,26 +17,41 @@ use super::ChainSession;
 const LAST_POLLS_MAX: usize = 3;
 
 /// Records each replaced final block as a violation, once.
-#[derive(Clone)]
 pub(super) struct FinalityGuard {
     journal: Journal,
-    recorded: Arc<Mutex<usize>>,
+    recorded: Mutex<usize>,
+}
+
+/// Checks the final blocks while a node can still show that it has replaced one.
+struct LastLook(ChainSession);
+
+#[async_trait]
+impl OperationHook for LastLook {
+    async fn before(&self, operation: Operation, node: &NodeName) -> Box<dyn Send> {
+        let takes_down = matches!(
+            operation,
+            Operation::Stop | Operation::Kill | Operation::Pause
+        );
+        let handle = self.0.cluster().node(node);
+        if takes_down && handle.is_ok_and(|it| it.state.is_running()) {
+            for unchecked in self.0.check_finality().await {
+                let journal = self.0.cluster().journal();
+                journal.note(unchecked_note(
+                    &unchecked,
+                    &format!("before {node} went down"),
+                ));
+            }
+        }
+        Box::new(())
+    }
 }
 
 impl FinalityGuard {
-    /// Checks each view of `chain`, until the cluster ends.
-    pub(super) fn start(cluster: &Cluster, chain: &ObservationHandle<ChainObserver>) -> Self {
-        let guard = Self {
-            journal: cluster.journal().clone(),
-            recorded: Arc::default(),
-        };
-        let (own, mut snapshots) = (guard.clone(), chain.snapshots());
-        cluster.tasks().spawn_to_end("finality", async move {
-            while let Some(seen) = snapshots.changed().await {
-                own.check(&seen.snapshot);
-            }
-        });
-        guard
+    pub(super) fn new(journal: Journal) -> Self {
+        Self {
+            journal,
+            recorded: Mutex::default(),
+        }
     }
 
     fn check(&self, view: &ChainView) {
@@ -49,6 +64,32 @@ impl FinalityGuard {
 }
 
 impl ChainSession {
+    /// Checks each view, and one more before a node is taken down, until the cluster ends.
+    pub(super) fn guard_finality(&self) {
+        let hook = Arc::new(LastLook(self.clone()));
+        let weak = Arc::downgrade(&hook);
+        self.cluster().add_hook(weak);
+        let mut snapshots = self.chain().snapshots();
+        self.cluster().tasks().spawn_to_end("finality", async move {
+            while let Some(seen) = snapshots.changed().await {
+                hook.0.finality().check(&seen.snapshot);
+            }
+        });
+    }
+
+    /// [`ChainSession::check_finality`] at the end of a scenario. Shows and records a note for each node that could not be checked.
+    #[doc(hidden)]
+    pub async fn finish_finality(&self) {
+        let cluster = self.cluster();
+        // After an interruption, the scenario has no result.
+        let checked = self.waiter().interruptible(self.check_finality()).await;
+        for unchecked in checked.unwrap_or_default() {
+            let text = format!("note: {}", unchecked_note(&unchecked, "at the end"));
+            cluster.progress().note(&text);
+            cluster.journal().note(text);
+        }
+    }
+
     /// Polls once more before nodes go down, because the last action may have replaced a final block.
     /// That is a violation in the journal of the cluster, as at any other time.
     ///
@@ -75,6 +116,10 @@ impl ChainSession {
         }
         unchecked
     }
+}
+
+fn unchecked_note(node: &str, when: &str) -> String {
+    format!("the final blocks of {node} were not checked {when}")
 }
 
 /// When the data of `node` were last restored from a snapshot.

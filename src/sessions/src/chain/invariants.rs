@@ -1,25 +1,25 @@
 //! Invariants on the observed chain: states that no node may have for a time, or for a number of blocks.
 
-use std::time::Duration;
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
-use tokio::time::Instant;
 use trellis_chain::{ChainView, NodeView};
-use trellis_domain::Evidence;
+use trellis_domain::{Evidence, InvariantMonitor, Lapse, Sighting};
 use trellis_observation::WaitReason;
 
 use super::{
-    ChainSession, Witnesses, all_answer, describe_chain, waits::Condition, witnesses::Tally,
+    ChainSession, Witnesses, all_answer, describe_chain, session::POLL_WITHIN, waits::Condition,
+    witnesses::answering,
 };
-use crate::{Needs, StepError, StepResult};
-
-/// The longest time without a complete view. A busy machine misses a few polls, not this many.
-const GAP_MAX: Duration = Duration::from_secs(10);
+use crate::{Needs, StepError, StepResult, tally::Tally};
 
 impl ChainSession {
-    /// Checks for this `duration` that `breach` never holds. A view is complete if all nodes answer and `is_known` holds; the last one must be.
+    /// Checks that `breach` never holds, for this `duration` and until the next view without an unexplained gap. A view is complete if all nodes answer and `is_known` holds.
     ///
     /// # Errors
-    /// A breach, a last view that is incomplete, or 10 seconds without a complete one.
+    /// A breach, no complete view, or [too long](ChainSession::with_silence_max) a gap that no fault explains.
     pub async fn confirm_never(
         &self,
         invariant: &str,
@@ -36,11 +36,14 @@ impl ChainSession {
         let last = match ended.await? {
             Ok(view) => view,
             Err(error) if error.reason == WaitReason::Timeout => {
-                let last = self.waiter().interruptible(self.now()).await??;
-                if !guard.check(&last) && guard.failure.is_none() {
-                    guard.failure = Some(format!("cannot check {invariant}: {}", lack(&last)));
-                }
-                last
+                let mut is_over = |view: &ChainView| {
+                    !matches!(guard.check(view), Sighting::Unknown(_)) || guard.failure.is_some()
+                };
+                let goal = format!("the last answers, to check {invariant}");
+                let within = self.silence_max().saturating_add(POLL_WITHIN);
+                let mut no_stall = |_: &ChainView| None;
+                self.reach(&mut no_stall, Needs::Nothing, &goal, within, &mut is_over)
+                    .await?
             }
             Err(error) => return Err(StepError::new(self.describe_failure(&error))),
         };
@@ -63,7 +66,7 @@ impl ChainSession {
         let mut first = None;
         let mut is_over = |view: &ChainView| {
             // The highest node may be missing in an incomplete view, and its return would count as new blocks.
-            let is_complete = guard.check(view);
+            let is_complete = guard.check(view) == Sighting::True;
             let best = view.running().filter_map(NodeView::height).max();
             let best = best.filter(|_| is_complete);
             let grown = best.map(|best| best.saturating_sub(*first.get_or_insert(best)));
@@ -77,16 +80,15 @@ impl ChainSession {
     }
 }
 
-/// Checks one invariant on each view.
+/// Feeds the views of the chain to the invariant monitor.
 struct Guard<'a> {
     session: &'a ChainSession,
     invariant: &'a str,
     is_known: &'a (dyn Fn(&ChainView) -> bool + Sync),
     breach: Condition<'a>,
     tally: Tally,
-    /// The last complete view, or the last one whose gap a start explained.
-    covered_until: Instant,
-    failure: Option<String>,
+    monitor: InvariantMonitor,
+    failure: Option<Lapse>,
 }
 
 impl<'a> Guard<'a> {
@@ -103,45 +105,57 @@ impl<'a> Guard<'a> {
             is_known,
             breach,
             tally: Tally::begin(),
-            covered_until: Instant::now(),
+            monitor: InvariantMonitor::new(session.silence_max(), Instant::now()),
             failure: None,
         })
     }
 
-    /// Returns whether `view` is complete. A breach counts in an incomplete view too.
-    fn check(&mut self, view: &ChainView) -> bool {
-        let is_complete = all_answer(view) && (self.is_known)(view);
-        if is_complete {
-            self.tally.count(view);
+    fn check(&mut self, view: &ChainView) -> Sighting {
+        let sighting = self.sighting(view);
+        if sighting == Sighting::True {
+            self.tally.count(answering(view));
         }
-        if is_complete || self.session.cluster().has_pending_starts() {
-            self.covered_until = Instant::now();
+        if let Err(lapse) = self.monitor.advance(Instant::now(), sighting.clone()) {
+            self.failure = Some(lapse);
         }
-        let invariant = self.invariant;
+        sighting
+    }
+
+    /// A breach counts in an incomplete view too.
+    fn sighting(&mut self, view: &ChainView) -> Sighting {
         if (self.breach)(view) {
-            self.failure = Some(format!("{invariant} did not last"));
-        } else if self.covered_until.elapsed() > GAP_MAX {
-            let lack = lack(view);
-            self.failure = Some(format!("cannot check {invariant}: {lack} for {GAP_MAX:?}"));
+            return Sighting::False;
         }
-        is_complete
+        if all_answer(view) && (self.is_known)(view) {
+            return Sighting::True;
+        }
+        let mut expected = view.clone();
+        let nodes = Arc::make_mut(&mut expected.nodes);
+        for node in self.session.cluster().excuses().keys() {
+            nodes.remove(node.as_str());
+        }
+        let silent = nodes.values().filter(|it| it.observed && !it.is_running());
+        let silent: Vec<&str> = silent.map(|node| &*node.name).collect();
+        if !silent.is_empty() {
+            Sighting::silence_of(&silent.join(", "))
+        } else if (self.is_known)(&expected) {
+            Sighting::Excused
+        } else {
+            Sighting::Unknown("not all nodes served their blocks or mempools".to_owned())
+        }
     }
 
     fn conclude(self, last: &ChainView) -> StepResult<Evidence> {
-        if let Some(failure) = self.failure {
-            let seen = describe_chain(last);
-            return Err(StepError::new(format!("{failure}\n{seen}")));
-        }
-        let cluster = self.session.cluster();
-        self.tally.evidence(&Witnesses::All, last, cluster)
-    }
-}
-
-/// Why `view` is incomplete.
-fn lack(view: &ChainView) -> &'static str {
-    if all_answer(view) {
-        "not all nodes served their blocks or mempools"
-    } else {
-        "not all nodes answered"
+        let invariant = self.invariant;
+        let problem = match &self.failure {
+            Some(Lapse::Breach) => format!("{invariant} did not last"),
+            Some(gap) => format!("{gap}; expected {invariant}"),
+            None if self.monitor.was_true() => {
+                return Witnesses::All.evidence(&self.tally, last, self.session.cluster());
+            }
+            None => format!("the invariant was never seen to be true; expected {invariant}"),
+        };
+        let seen = describe_chain(last);
+        Err(StepError::new(format!("{problem}\n{seen}")))
     }
 }

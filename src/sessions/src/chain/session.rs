@@ -26,7 +26,9 @@ use crate::{StepError, StepResult, Waiter};
 /// The interval between two polls.
 const POLL_EVERY: Duration = Duration::from_millis(150);
 /// How long a poll may take: the sum of the observer's deadlines for a distant node.
-const POLL_WITHIN: Duration = Duration::from_secs(20);
+pub(super) const POLL_WITHIN: Duration = Duration::from_secs(20);
+/// How long an invariant may be unknown by default. A busy machine or a distant node misses a few polls, not this many.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// One client for each node, shared by all observers.
 type ChainSources = NodeSources<Arc<dyn ChainSource>, MakeSource>;
@@ -34,7 +36,11 @@ type MakeSource = Box<dyn Fn(&NodeHandle) -> Option<Arc<dyn ChainSource>> + Send
 
 /// The chain side of a running cluster. Cheap to clone; clones share it.
 #[derive(Clone)]
-pub struct ChainSession(Opaque<Inner>);
+pub struct ChainSession(
+    Opaque<Inner>,
+    /// How long the invariants of this handle may be unknown.
+    Duration,
+);
 
 struct Inner {
     deployment: Arc<dyn ChainDeployment>,
@@ -91,11 +97,11 @@ impl ChainSession {
             wallets,
             ..State::default()
         };
-        Self(Opaque::new(Inner {
+        let inner = Opaque::new(Inner {
             signer: deployment.wallets(&network),
             deployment,
             waiter: Waiter::of(&cluster),
-            finality: FinalityGuard::start(&cluster, &chain),
+            finality: FinalityGuard::new(cluster.journal().clone()),
             cluster,
             options,
             begun: chain.cursor(),
@@ -104,7 +110,20 @@ impl ChainSession {
             sources,
             selecting: tokio::sync::Mutex::default(),
             state: Mutex::new(state),
-        }))
+        });
+        let session = Self(inner, SILENCE_MAX);
+        session.guard_finality();
+        session
+    }
+
+    /// The same session, whose invariants may be unknown for `silence_max` instead of 10 seconds.
+    #[must_use]
+    pub fn with_silence_max(&self, silence_max: Duration) -> Self {
+        Self(self.0.clone(), silence_max)
+    }
+
+    pub(super) fn silence_max(&self) -> Duration {
+        self.1
     }
 
     /// The application of its nodes.

@@ -1,13 +1,10 @@
-//! Witnesses: the nodes whose answers a claim about the chain needs, and the count of these answers.
+//! Witnesses: the nodes whose answers a claim about the chain needs.
 
-use std::{collections::BTreeMap, sync::Arc};
-
-use tokio::time::Instant;
 use trellis_chain::{ChainView, NodeView};
 use trellis_domain::{Evidence, NodeName};
 use trellis_runtime::Cluster;
 
-use crate::{Needs, StepResult};
+use crate::{Needs, StepResult, tally::Tally};
 
 /// The nodes that must answer a poll before a claim is checked on its view.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,6 +43,26 @@ impl Witnesses {
         }
     }
 
+    /// The evidence of those that answered in `last`, the view that decided the claim.
+    pub(super) fn evidence(
+        &self,
+        tally: &Tally,
+        last: &ChainView,
+        cluster: &Cluster,
+    ) -> StepResult<Evidence> {
+        let asked = last.nodes.values();
+        let asked = asked.filter(|node| node.observed && self.include(&node.name));
+        let mut evidence = tally.evidence(asked.map(|it| (&*it.name, it.is_running())))?;
+        for node in cluster.inventory().snapshot().nodes() {
+            let name = node.name().as_str();
+            let was_asked = last.node(name).is_some_and(|node| node.observed);
+            if !was_asked && self.include(name) {
+                evidence = evidence.leaving_out(name, &node.state);
+            }
+        }
+        Ok(evidence)
+    }
+
     fn include(&self, node: &str) -> bool {
         match self {
             Self::All | Self::Any => true,
@@ -60,50 +77,7 @@ pub fn all_answer(view: &ChainView) -> bool {
     observed.clone().next().is_some() && observed.all(NodeView::is_running)
 }
 
-/// The answers on which a claim was checked.
-pub(super) struct Tally {
-    began: Instant,
-    answers: BTreeMap<Arc<str>, u64>,
-}
-
-impl Tally {
-    pub(super) fn begin() -> Self {
-        Self {
-            began: Instant::now(),
-            answers: BTreeMap::new(),
-        }
-    }
-
-    pub(super) fn count(&mut self, view: &ChainView) {
-        for node in view.running() {
-            *self.answers.entry(Arc::clone(&node.name)).or_default() += 1;
-        }
-    }
-
-    /// The evidence of the witnesses that answered in `last`, the view that decided the claim.
-    pub(super) fn evidence(
-        &self,
-        witnesses: &Witnesses,
-        last: &ChainView,
-        cluster: &Cluster,
-    ) -> StepResult<Evidence> {
-        let asked = last.nodes.values();
-        let asked = asked.filter(|node| node.observed && witnesses.include(&node.name));
-        let (answered, silent): (Vec<&NodeView>, Vec<&NodeView>) =
-            asked.partition(|node| node.is_running());
-        let names = answered.iter().map(|node| &node.name);
-        let samples = names.clone().filter_map(|name| self.answers.get(name));
-        let mut evidence = Evidence::new(names, samples.sum(), self.began.elapsed())?;
-        for node in silent {
-            evidence = evidence.leaving_out(&node.name, "no answer");
-        }
-        for node in cluster.inventory().snapshot().nodes() {
-            let name = node.name().as_str();
-            let was_asked = last.node(name).is_some_and(|node| node.observed);
-            if !was_asked && witnesses.include(name) {
-                evidence = evidence.leaving_out(name, &node.state);
-            }
-        }
-        Ok(evidence)
-    }
+/// The names of the nodes that answered in this view.
+pub(super) fn answering(view: &ChainView) -> impl Iterator<Item = &str> {
+    view.running().map(|node| &*node.name)
 }

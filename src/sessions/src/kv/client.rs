@@ -49,6 +49,13 @@ impl Client {
             reads_due: 0,
             own_key_due: Some(Instant::now()),
         };
+        if let Ok(node) = self.session.cluster().node(&self.node)
+            && node.state.is_running()
+        {
+            // The first operation tries again, and reports the error.
+            drop(port.connect(&node).await);
+        }
+        self.session.clients.connected.send_modify(|it| *it += 1);
         loop {
             if let Err(error) = self.operate(port, &mut memory).await {
                 return error.within(format!("client {} on {}", self.number, self.node));
@@ -63,6 +70,13 @@ impl Client {
                 "the history has reached its limit of {OPERATIONS_MAX} operations; use fewer clients or a shorter time"
             )));
         }
+        let node = self.session.cluster().node(&self.node)?;
+        if !node.state.is_down()
+            && let Err(error) = port.connect(&node).await
+        {
+            return self.pause_after(error).await;
+        }
+        // A start takes time, in which the node may have changed.
         let node = self.session.cluster().node(&self.node)?;
         let (shared, action) = self.choose(port, memory);
         let key = shared.map_or_else(|| self.session.next_key(), |it| self.keys[it].clone());
@@ -84,17 +98,25 @@ impl Client {
                     memory.seen[shared] = seen.value;
                 }
             }
-            Err(error @ KvError::Client(_)) => return Err(error.into()),
             Err(error) => {
-                clients.note_error(&self.node, &error);
                 if !matches!(action, Action::Read { .. }) {
                     memory.reads_due = READS_AFTER_ERROR;
                 }
-                sleep(RETRY_AFTER).await;
+                self.pause_after(error).await?;
             }
         }
         // A port may answer without ever waiting.
         tokio::task::coop::consume_budget().await;
+        Ok(())
+    }
+
+    /// Notes an error and pauses, unless the client cannot go on.
+    async fn pause_after(&self, error: KvError) -> StepResult {
+        if matches!(error, KvError::Client(_)) {
+            return Err(error.into());
+        }
+        self.session.clients.note_error(&self.node, &error);
+        sleep(RETRY_AFTER).await;
         Ok(())
     }
 

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use futures::FutureExt as _;
 use tokio::{
     sync::watch,
     time::{Instant, timeout},
@@ -29,6 +30,8 @@ pub(super) struct Clients {
     state: Mutex<State>,
     successes: watch::Sender<Successes>,
     values: AtomicU64,
+    /// The number of clients that have connected, or failed to, since the last start.
+    pub(super) connected: watch::Sender<usize>,
 }
 
 #[derive(Default)]
@@ -51,8 +54,26 @@ struct State {
 #[derive(Clone)]
 struct Layout {
     clients: usize,
-    nodes: Vec<NodeName>,
+    /// The number of nodes that share these clients. Each later one gets clients of its own.
+    nodes: usize,
     keys: Arc<[String]>,
+}
+
+impl Layout {
+    /// The numbers of the clients of the member with this index.
+    fn numbers(&self, index: usize) -> Vec<u32> {
+        let each = self.clients.div_ceil(self.nodes);
+        let indices = match index.checked_sub(self.nodes) {
+            None => (index..self.clients).step_by(self.nodes),
+            Some(later) => {
+                let first = self.clients + later * each;
+                (first..first + each).step_by(1)
+            }
+        };
+        let number =
+            |index: usize| u32::try_from(index + 1).expect("clients and nodes have limits");
+        indices.map(number).collect()
+    }
 }
 
 impl Clients {
@@ -120,7 +141,7 @@ impl KvSession {
         Ok(())
     }
 
-    /// Tries each kind of operation, and then starts clients that read and write `keys` shared keys, each through its own node.
+    /// Tries each kind of operation, and then starts clients that read and write `keys` shared keys, each through its own node. A node that joins later gets as many clients as the others have.
     ///
     /// # Errors
     /// Clients that run already, fewer clients than nodes, or an operation that does not work.
@@ -132,13 +153,10 @@ impl KvSession {
         if self.clients.state().running.is_some() {
             return Err(StepError::new("clients are running already"));
         }
-        let inventory = self.cluster().inventory().snapshot();
-        let nodes = inventory.nodes().filter(|it| self.port().is_replica(it));
-        let nodes: Vec<NodeName> = nodes.map(|node| node.name().clone()).collect();
-        if clients < nodes.len() {
+        let nodes = self.members().len().max(1);
+        if clients < nodes {
             return Err(StepError::new(format!(
-                "each of the {0} nodes needs a client; use at least {0} clients",
-                nodes.len()
+                "each of the {nodes} nodes needs a client; use at least {nodes} clients"
             )));
         }
         self.preflight().await?;
@@ -147,7 +165,15 @@ impl KvSession {
             nodes,
             keys: (0..keys).map(|_| self.next_key()).collect(),
         });
-        self.resume_clients()
+        self.clients.connected.send_replace(0);
+        self.resume_clients()?;
+        // A fault of the next step must not come before their drivers have started.
+        let (stop, mut connected) = (self.require_running()?, self.clients.connected.subscribe());
+        let all = async { drop(connected.wait_for(|count| *count >= clients).await) };
+        self.waiter()
+            .interruptible(stop.run_until_cancelled(all))
+            .await?;
+        Ok(())
     }
 
     /// Sets how long clients wait for an answer. The first client of each node waits longer while that node is paused.
@@ -168,35 +194,58 @@ impl KvSession {
             return Ok(());
         }
         let (stop, tracker) = (CancellationToken::new(), TaskTracker::new());
-        let nodes = layout.nodes.iter().cycle().take(layout.clients);
-        for (node, number) in nodes.zip(1..) {
-            let client = Client {
-                session: self.clone(),
-                number,
-                node: node.clone(),
-                is_patient: number as usize <= layout.nodes.len(),
-                keys: Arc::clone(&layout.keys),
-            };
-            let stop = stop.clone();
-            let work = async move {
-                if let Some(error) = stop.run_until_cancelled(client.run()).await {
-                    let journal = client.session.cluster().journal();
-                    journal.violated(error.to_string());
-                    // One report is enough.
-                    stop.cancel();
-                }
-            };
-            let tasks = self.cluster().tasks();
-            tasks.spawn(format!("client {number}"), tracker.track_future(work));
-        }
+        self.recorder.clients_started();
+        let serve = self
+            .clone()
+            .serve_members(layout, stop.clone(), tracker.clone());
+        let serve = stop.clone().run_until_cancelled_owned(serve).map(drop);
+        let tasks = self.cluster().tasks();
+        tasks.spawn("clients", tracker.track_future(serve));
         state.running = Some((stop, tracker));
         Ok(())
+    }
+
+    /// Starts the clients of each member, also of those that join later.
+    async fn serve_members(self, layout: Layout, stop: CancellationToken, tracker: TaskTracker) {
+        let mut changes = self.cluster().timeline().watch();
+        let mut served = 0;
+        loop {
+            for (index, node) in self.members().iter().enumerate().skip(served) {
+                for (number, turn) in layout.numbers(index).into_iter().zip(0_usize..) {
+                    let client = Client {
+                        session: self.clone(),
+                        number,
+                        node: node.clone(),
+                        is_patient: turn == 0,
+                        keys: Arc::clone(&layout.keys),
+                    };
+                    let work = tracker.track_future(work(client, stop.clone()));
+                    self.cluster()
+                        .tasks()
+                        .spawn(format!("client {number}"), work);
+                }
+                served = index + 1;
+            }
+            // The cluster owns the sender.
+            drop(changes.changed().await);
+        }
+    }
+
+    /// The members that hold keys, in the order in which they joined.
+    fn members(&self) -> Vec<NodeName> {
+        let view = self.cluster().timeline().view();
+        let nodes = view
+            .members()
+            .filter_map(|it| self.cluster().node(&it.name).ok());
+        let replicas = nodes.filter(|it| self.port().is_replica(it));
+        replicas.map(|it| it.name().clone()).collect()
     }
 
     /// Stops the clients at once, if any run. The outcome of their current operations is unknown.
     pub async fn stop_clients(&self) {
         let running = self.clients.state().running.take();
         if let Some((stop, tracker)) = running {
+            self.recorder.clients_stopped();
             stop.cancel();
             tracker.close();
             tracker.wait().await;
@@ -264,17 +313,10 @@ impl KvSession {
         }
     }
 
-    /// The running nodes with clients that no fault affects.
+    /// The members with clients that no fault affects.
     pub(super) fn healthy_nodes(&self) -> Vec<NodeName> {
-        let faults = self.cluster().network_faults().borrow().clone();
-        let layout = self.clients.state().layout.clone();
-        let mut nodes = layout.map(|it| it.nodes).unwrap_or_default();
-        nodes.retain(|name| {
-            self.cluster()
-                .node(name)
-                .is_ok_and(|it| it.state.is_running())
-                && !faults.iter().any(|fault| fault.nodes().contains(&name))
-        });
+        let (mut nodes, view) = (self.members(), self.cluster().timeline().view());
+        nodes.retain(|node| view.healthy().any(|it| it == node));
         nodes
     }
 
@@ -305,6 +347,16 @@ impl KvSession {
     }
 }
 
+/// Runs `client` until the stop. If it cannot go on, it fails the scenario and stops the others.
+async fn work(client: Client, stop: CancellationToken) {
+    if let Some(error) = stop.run_until_cancelled(client.run()).await {
+        let journal = client.session.cluster().journal();
+        journal.violated(error.to_string());
+        // One report is enough.
+        stop.cancel();
+    }
+}
+
 fn no_clients() -> StepError {
     StepError::new("there are no clients; start them first")
 }
@@ -313,9 +365,18 @@ fn no_clients() -> StepError {
 mod tests {
     use std::pin::pin;
 
-    use futures::FutureExt as _;
-
     use super::*;
+
+    #[test]
+    fn a_node_that_joins_gets_clients_with_new_numbers() {
+        let layout = Layout {
+            clients: 3,
+            nodes: 2,
+            keys: Arc::default(),
+        };
+        let numbers = [0, 1, 2, 3].map(|index| layout.numbers(index));
+        assert_eq!(numbers, [vec![1, 3], vec![2], vec![4, 5], vec![6, 7]]);
+    }
 
     #[test]
     fn each_wait_ends_at_its_own_count() {

@@ -9,15 +9,13 @@ use std::{
 
 use async_trait::async_trait;
 use futures::future::join_all;
-use tokio::time::timeout;
 use trellis_apps::{FileApp, KeyConnection, KeyError, NodeClient, ReplicaField, ReplicaState};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_observation::ObservedSource;
 
 use super::{KvError, KvFeature, MemberView, Read, ReplicaView, ReplicatedKv};
 
-/// The key that is read to see whether a node without a role answers.
-const PROBE_KEY: &str = "trellis-probe";
+/// How long a node without a role may take to show that it answers.
 const PROBE_WITHIN: Duration = Duration::from_secs(2);
 const NEEDS_RUST: &str = "a key-value port in Rust, since a file cannot change the voters";
 
@@ -58,13 +56,7 @@ impl FileKv {
         let client = self.client(node);
         if !self.app.file().has_leader() {
             let within = self.answer_within().unwrap_or(PROBE_WITHIN);
-            match timeout(within, client.read_key(PROBE_KEY, true)).await {
-                Err(_) => return Err(format!("no answer within {within:?}")),
-                Ok(Err(
-                    KeyError::NoAnswer(text) | KeyError::Driver(text) | KeyError::Other(text),
-                )) => return Err(text),
-                Ok(_) => {}
-            }
+            client.probe_keys(within).await?;
         }
         client.replica_state().await
     }
@@ -147,6 +139,18 @@ impl ReplicatedKv for FileKv {
             connection: KeyConnection::patient(),
             ..Self::of(&self.app)?
         }))
+    }
+
+    async fn connect(&self, node: &NodeHandle) -> Result<(), KvError> {
+        self.client(node).connect(None).await.map_err(Self::error)
+    }
+
+    fn request_group(&self, node: &NodeHandle) -> usize {
+        self.app.client(node).client_table().unwrap_or_default()
+    }
+
+    fn view_every(&self) -> Option<Duration> {
+        self.app.file().watch_every()
     }
 
     fn can_swap(&self) -> bool {

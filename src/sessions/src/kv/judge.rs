@@ -30,11 +30,11 @@ impl KvSession {
     /// # Errors
     /// As for these two.
     pub async fn confirm_nothing_lost(&self, within: Duration) -> StepResult<Evidence> {
+        let mut completed = self.confirm_writer_works().await;
         self.stop_writing().await;
-        if !self.had_clients() {
-            return self.confirm_everywhere(within).await;
+        if self.had_clients() {
+            completed = completed.and(self.complete_history(within).await);
         }
-        let completed = self.complete_history(within).await;
         // A lost write is certain with any amount of evidence.
         match self.confirm_everywhere(within).await {
             Err(lost) if !self.recorder.history().lost_writes().is_empty() => Err(lost),
@@ -125,12 +125,11 @@ impl KvSession {
 
     /// Lets the clients work until the history has no gap, and stops them.
     async fn complete_history(&self, within: Duration) -> StepResult {
-        // The task that follows them may not have seen the last step yet.
-        self.recorder.update_faults(self.cluster());
         // Earlier successes say nothing about a system that hangs by now.
         let since_us = self.recorder.now_us();
         let healthy = self.healthy_nodes();
         let healthy: Vec<&str> = healthy.iter().map(NodeName::as_str).collect();
+        self.recorder.history().set_claim(since_us, &healthy);
         let gap = || self.recorder.history().gap(since_us, &healthy);
         let is_open = || gap().is_some_and(|gap| !gap.is_permanent());
         let mut waited = Ok(());
@@ -170,11 +169,11 @@ impl KvSession {
         counts.map(|(node, it)| format!("{node}: {it}")).collect()
     }
 
-    /// The successful operations of the clients.
+    /// The successful operations of the clients that were judged.
     fn evidence(&self) -> StepResult<Evidence> {
         let history: &History = &self.recorder.history();
         let (served, silent): (Vec<_>, Vec<_>) = history
-            .counts_since(0)
+            .judged_counts()
             .into_iter()
             .partition(|(_, counts)| counts.successes() > 0);
         let mut evidence = Evidence::new(

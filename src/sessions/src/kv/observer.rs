@@ -33,7 +33,7 @@ impl ReplicaObserver {
     ) -> ObservationHandle<Self> {
         let config = ObservationConfig::default()
             .with_name("replicas")
-            .with_interval(POLL_EVERY);
+            .with_interval(port.view_every().unwrap_or(POLL_EVERY));
         let within = config.poll_timeout + port.answer_within().unwrap_or_default() * 2;
         let config = config.with_poll_timeout(within);
         let filter = Arc::clone(&port);

@@ -83,6 +83,26 @@ pub trait ReplicatedKv: Send + Sync + 'static {
         None
     }
 
+    /// Prepares operations on `node`, so that the time for that is not part of the first one. Must be cancel-safe, and quick if there is nothing to do.
+    #[doc(hidden)]
+    async fn connect(&self, node: &NodeHandle) -> Result<(), KvError> {
+        let _ = node;
+        Ok(())
+    }
+
+    /// A number that is equal for nodes that get the same requests.
+    #[doc(hidden)]
+    fn request_group(&self, node: &NodeHandle) -> usize {
+        let _ = node;
+        0
+    }
+
+    /// The interval between two views, if the application sets one.
+    #[doc(hidden)]
+    fn view_every(&self) -> Option<Duration> {
+        None
+    }
+
     /// Whether it implements [`ReplicatedKv::swap`].
     fn can_swap(&self) -> bool {
         false

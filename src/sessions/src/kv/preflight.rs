@@ -1,42 +1,46 @@
 //! The preflight of clients: shows that each operation does what it is taken for, before any verdict rests on it.
 
-use std::{sync::Mutex, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
 
+use futures::future::{BoxFuture, join_all};
 use tokio::time::timeout;
 use trellis_domain::NodeHandle;
 
-use super::{KvError, KvSession, Read};
+use super::{KvError, KvSession, Read, verify::shown};
 use crate::{Needs, StepError, StepResult};
 
 /// Much longer than an election.
 const PASSED_WITHIN: Duration = Duration::from_secs(15);
 const GOAL: &str = "the operations of the clients to work without faults";
+/// How often a node is asked that refuses an operation. It may only be shedding load.
+const TRIES_MAX: usize = 3;
+
+/// The last failure.
+struct Problem(Mutex<String>);
 
 impl KvSession {
-    /// Tries all operations on new keys, until one node gets them all right.
+    /// Tries all operations on new keys, until one node gets them all right. Then reads one of the keys locally, through each group of requests.
     pub(super) async fn preflight(&self) -> StepResult {
-        let problem = Mutex::new("no answer".to_owned());
-        let seen = || problem.lock().map(|it| it.clone()).unwrap_or_default();
-        let tries = async {
-            for turn in 0.. {
-                let Some(node) = self.leader_or(turn) else {
-                    return Err(StepError::new("no node is running"));
-                };
-                match self.try_operations(&node).await {
-                    Ok(()) => break,
-                    Err(error @ KvError::Client(_)) => return Err(error.into()),
-                    Err(error) => {
-                        _ = problem
-                            .lock()
-                            .map(|mut it| *it = format!("{node}: {error}"));
-                    }
-                }
-                self.await_leader().await;
+        self.connect().await?;
+        let problem = Problem(Mutex::new("no answer".to_owned()));
+        let tries = timeout(PASSED_WITHIN, async {
+            let (key, value) = self.until_operations_work(&problem).await?;
+            let running = self.running();
+            let groups: BTreeSet<_> = running
+                .iter()
+                .map(|it| self.port().request_group(it))
+                .collect();
+            for group in groups {
+                self.until_local_reads_work(group, &key, value, &problem)
+                    .await?;
             }
             Ok(())
-        };
-        let tries = timeout(PASSED_WITHIN, tries);
-        let waiter = self.waiter();
+        });
+        let (waiter, seen) = (self.waiter(), || problem.last());
         let passed = waiter.watched(Needs::AnyNode, GOAL, PASSED_WITHIN, &seen, tries);
         passed.await?.unwrap_or_else(|_| {
             Err(StepError::new(format!(
@@ -46,47 +50,142 @@ impl KvSession {
         })
     }
 
-    async fn try_operations(&self, node: &NodeHandle) -> Result<(), KvError> {
-        let (port, key) = (self.port(), self.next_key());
+    /// Connects to all nodes, which must work for one. The port sets the deadline.
+    ///
+    /// # Errors
+    /// The error of the last node; or an interruption.
+    #[doc(hidden)]
+    pub async fn connect(&self) -> StepResult {
+        let running = self.running();
+        let all: Vec<_> = running.iter().map(|it| self.port().connect(it)).collect();
+        let results = self.waiter().interruptible(join_all(all)).await?;
+        let any = results.into_iter().reduce(Result::or);
+        Ok(any.ok_or_else(no_node)??)
+    }
+
+    /// Returns a key with its value.
+    async fn until_operations_work(&self, problem: &Problem) -> StepResult<(String, &'static str)> {
+        let mut turn = 0;
+        loop {
+            let (node, key) = (self.leader_or(turn).ok_or_else(no_node)?, self.next_key());
+            match self.try_operations(&node, &key).await {
+                Ok(value) => return Ok((key, value)),
+                Err(error) => problem.note(&node, error)?,
+            }
+            self.await_leader().await;
+            turn += 1;
+        }
+    }
+
+    /// Asks the nodes of `group` in turn, since their own copies may get the value late.
+    async fn until_local_reads_work(
+        &self,
+        group: usize,
+        key: &str,
+        value: &str,
+        problem: &Problem,
+    ) -> StepResult {
+        let (unwritten, mut turn) = (self.next_key(), 0_usize);
+        loop {
+            let mut nodes = self.running();
+            nodes.retain(|it| self.port().request_group(it) == group);
+            let node = &nodes[turn.checked_rem(nodes.len()).ok_or_else(no_node)?];
+            let read = async {
+                self.expect_read(node, key, Read::Local, Some(value), "after its write")
+                    .await?;
+                self.expect_read(node, &unwritten, Read::Local, None, "without any write")
+                    .await
+            };
+            match read.await {
+                Ok(()) => return Ok(()),
+                Err(error) => {
+                    problem.note(format!("a local read (`local_read`) on {node}"), error)?;
+                }
+            }
+            self.await_leader().await;
+            turn += 1;
+        }
+    }
+
+    /// Returns the value that `key` has in the end.
+    async fn try_operations(&self, node: &NodeHandle, key: &str) -> Result<&'static str, KvError> {
+        let (port, read) = (self.port(), Read::Linearizable);
         for value in ["first", "second"] {
-            port.put(node, &key, value).await?;
-            self.expect_read(node, &key, Some(value), "after its write")
+            self.insist(|| port.put(node, key, value)).await?;
+            self.expect_read(node, key, read, Some(value), "after its write")
                 .await?;
         }
-        self.expect_read(node, &self.next_key(), None, "without any write")
+        self.expect_read(node, &self.next_key(), read, None, "without any write")
             .await?;
         if !port.can_swap() {
-            return Ok(());
+            return Ok("second");
         }
         for (old, is_equal, value) in [("first", false, "second"), ("second", true, "third")] {
-            if port.swap(node, &key, old, "third").await? != is_equal {
+            if self.insist(|| port.swap(node, key, old, "third")).await? != is_equal {
                 return Err(KvError::Other(format!(
                     "a compare-and-swap that expects {old:?} in a key with \"second\" returned {}",
                     !is_equal
                 )));
             }
-            self.expect_read(node, &key, Some(value), "after a compare-and-swap")
+            self.expect_read(node, key, read, Some(value), "after a compare-and-swap")
                 .await?;
         }
-        Ok(())
+        Ok("third")
     }
 
     async fn expect_read(
         &self,
         node: &NodeHandle,
         key: &str,
+        read: Read,
         expected: Option<&str>,
         when: &str,
     ) -> Result<(), KvError> {
-        let found = self.port().get(node, key, Read::Linearizable).await?;
+        let found = self.insist(|| self.port().get(node, key, read)).await?;
         if found.as_deref() == expected {
             return Ok(());
         }
-        let shown = |value: Option<&str>| value.map_or("nothing".into(), |it| format!("{it:?}"));
         Err(KvError::Other(format!(
             "{when}, {key} reads {}, not {}",
             shown(found.as_deref()),
             shown(expected)
         )))
     }
+
+    /// Repeats an operation that is refused, and so has had no effect.
+    async fn insist<'a, T>(
+        &self,
+        operation: impl Fn() -> BoxFuture<'a, Result<T, KvError>>,
+    ) -> Result<T, KvError> {
+        for _ in 1..TRIES_MAX {
+            match operation().await {
+                Err(KvError::NotLeader { .. }) => {}
+                result => return result,
+            }
+            self.await_leader().await;
+        }
+        operation().await
+    }
+}
+
+impl Problem {
+    /// Keeps `error`, or returns it if no further operation can succeed.
+    fn note(&self, place: impl std::fmt::Display, error: KvError) -> StepResult {
+        if matches!(error, KvError::Client(_)) {
+            return Err(error.into());
+        }
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = format!("{place}: {error}");
+        Ok(())
+    }
+
+    fn last(&self) -> String {
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
+    }
+}
+
+fn no_node() -> StepError {
+    StepError::new("no node is running")
 }

@@ -1,9 +1,9 @@
-//! The recorder: enters each operation, fault and change of leader of one cluster in its history.
+//! The recorder: enters each operation of one cluster in its history, and counts the changes of leader. The faults are those of the timeline.
 
 use std::{
-    collections::BTreeSet,
     fs::File,
     io::{self, BufWriter, Write as _},
+    ops::Range,
     path::Path,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
@@ -11,11 +11,11 @@ use std::{
     },
 };
 
-use trellis_consistency::{Action, History, Operation, Outcome, Ticket, Violation};
-use trellis_domain::{NodeHandle, NodeName, NodeState};
+use trellis_consistency::{Action, FaultSpan, History, Operation, Outcome, Ticket, Violation};
+use trellis_domain::NodeHandle;
 use trellis_observation::ObservationHandle;
 use trellis_report::{ClusterEvent, OperationRecord};
-use trellis_runtime::{Cluster, Journal};
+use trellis_runtime::{Cluster, FaultKind, Journal, Timeline, TimelineView};
 
 use super::{KvError, ReplicaObserver};
 
@@ -26,8 +26,11 @@ pub(super) struct Recorder(Arc<Inner>);
 struct Inner {
     history: Mutex<History>,
     journal: Journal,
-    /// The first start of a node is no fault.
-    were_ready: Mutex<BTreeSet<NodeName>>,
+    timeline: Timeline,
+    /// The version of the timeline whose faults the history has.
+    version: AtomicU64,
+    /// The times during which clients ran.
+    runs_us: Mutex<Vec<Range<u64>>>,
     leader_changes: AtomicU64,
     has_anomaly: AtomicBool,
 }
@@ -39,26 +42,41 @@ pub(super) struct Pending<'a> {
 }
 
 impl Recorder {
-    /// Starts following the faults and the leaders of `cluster`.
+    /// Starts following the leaders of `cluster`.
     pub(super) fn start(cluster: &Cluster, replicas: &ObservationHandle<ReplicaObserver>) -> Self {
         let recorder = Self(Arc::new(Inner {
             history: Mutex::default(),
             journal: cluster.journal().clone(),
-            were_ready: Mutex::default(),
+            timeline: cluster.timeline().clone(),
+            version: AtomicU64::default(),
+            runs_us: Mutex::default(),
             leader_changes: AtomicU64::default(),
             has_anomaly: AtomicBool::default(),
         }));
-        recorder.update_faults(cluster);
-        let faults = recorder.clone().follow_faults(cluster.clone());
-        cluster.tasks().spawn("faults of the history", faults);
         let leaders = recorder.clone().follow_leaders(replicas.clone());
         cluster.tasks().spawn("leaders of the history", leaders);
         recorder
     }
 
+    /// The history, with the faults so far.
     pub(super) fn history(&self) -> MutexGuard<'_, History> {
         let history = self.0.history.lock();
-        history.unwrap_or_else(PoisonError::into_inner)
+        let mut history = history.unwrap_or_else(PoisonError::into_inner);
+        let view = self.0.timeline.view();
+        if self.0.version.swap(view.version(), Ordering::Relaxed) != view.version() {
+            history.replace_faults(self.faults(&view));
+        }
+        history
+    }
+
+    pub(super) fn clients_started(&self) {
+        self.runs_us().push(self.now_us()..u64::MAX);
+    }
+
+    pub(super) fn clients_stopped(&self) {
+        if let Some(run) = self.runs_us().last_mut() {
+            run.end = self.now_us();
+        }
     }
 
     pub(super) fn now_us(&self) -> u64 {
@@ -105,40 +123,29 @@ impl Recorder {
     /// Writes the history to `path`. Blocks.
     pub(super) fn save(&self, path: &Path) -> io::Result<()> {
         let mut file = BufWriter::new(File::create(path)?);
-        for line in self.history().lines() {
-            writeln!(file, "{}", readable::masked(&line))?;
+        for line in self.history().masked_lines(readable::masked) {
+            writeln!(file, "{line}")?;
         }
         file.flush()
     }
 
-    /// Enters the faults that are active now.
-    pub(super) fn update_faults(&self, cluster: &Cluster) {
-        let were_ready = self.0.were_ready.lock();
-        let mut were_ready = were_ready.unwrap_or_else(PoisonError::into_inner);
-        let network = cluster.network_faults();
-        let mut active: Vec<String> = network.borrow().iter().map(ToString::to_string).collect();
-        for node in cluster.inventory().snapshot().nodes() {
-            let name = node.name();
-            match node.state {
-                NodeState::Running => drop(were_ready.insert(name.clone())),
-                NodeState::Paused => active.push(format!("pause of {name}")),
-                _ if were_ready.contains(name) => active.push(format!("downtime of {name}")),
-                _ => {}
-            }
-        }
-        self.history().set_faults(&active, self.now_us());
+    fn faults(&self, view: &TimelineView) -> Vec<FaultSpan> {
+        let runs_us = self.runs_us();
+        let faults = view.faults().iter().filter(|it| it.kind != FaultKind::Join);
+        let spans = faults.map(|it| {
+            let mut span = FaultSpan::new(it.to_string(), it.begin_us, it.end_us);
+            let covers = |run: &Range<u64>| {
+                run.contains(&it.begin_us) && it.end_us.is_some_and(|end_us| run.contains(&end_us))
+            };
+            span.has_clients = runs_us.iter().any(covers);
+            span
+        });
+        spans.collect()
     }
 
-    async fn follow_faults(self, cluster: Cluster) {
-        let (mut nodes, mut network) = (cluster.inventory().watch(), cluster.network_faults());
-        loop {
-            self.update_faults(&cluster);
-            tokio::select! {
-                Ok(()) = nodes.changed() => {}
-                Ok(()) = network.changed() => {}
-                else => return,
-            }
-        }
+    fn runs_us(&self) -> MutexGuard<'_, Vec<Range<u64>>> {
+        let runs_us = self.0.runs_us.lock();
+        runs_us.unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn follow_leaders(self, replicas: ObservationHandle<ReplicaObserver>) {

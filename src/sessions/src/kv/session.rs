@@ -22,7 +22,7 @@ use super::{
     recorder::Recorder,
     writer::{WriteCounts, Writer},
 };
-use crate::{Needs, StepError, StepResult, Waiter};
+use crate::{Needs, StepError, StepResult, Waiter, tally::Tally};
 
 /// How long a failed write waits for a leader before it is tried again.
 const LEADER_WITHIN: Duration = Duration::from_secs(2);
@@ -51,6 +51,7 @@ struct State {
     failed_writes: usize,
     last_error: Option<String>,
     writer: Option<Writer>,
+    may_keep_failing: bool,
 }
 
 impl KvSession {
@@ -144,13 +145,10 @@ impl KvSession {
         within: Duration,
         predicate: impl Fn(&ReplicaView) -> bool,
     ) -> StepResult<(ReplicaView, Result<Evidence, NoEvidence>)> {
-        let began = Instant::now();
-        let mut answers = BTreeMap::<NodeName, u64>::new();
-        let counts = &mut answers;
+        let mut tally = Tally::begin();
+        let counts = &mut tally;
         let wait = self.replicas.wait_from_now(goal, within, move |view| {
-            for node in view.answering() {
-                *counts.entry(node.clone()).or_default() += 1;
-            }
+            counts.count(view.answering().map(NodeName::as_str));
             predicate(view)
         });
         let seen = || self.latest().to_string();
@@ -158,11 +156,8 @@ impl KvSession {
             Ok(seen) => seen.snapshot.clone(),
             Err(error) => return Err(StepError::new(error.describe_with(ToString::to_string))),
         };
-        let samples = view.answering().map(|node| answers[node]).sum();
-        let evidence = Evidence::new(view.answering(), samples, began.elapsed()).map(|evidence| {
-            let silent = view.members.iter().filter(|(_, member)| !member.answers);
-            silent.fold(evidence, |it, (node, _)| it.leaving_out(node, "no answer"))
-        });
+        let asked = view.members.iter();
+        let evidence = tally.evidence(asked.map(|(node, it)| (node.as_str(), it.answers)));
         Ok((view, evidence))
     }
 
@@ -367,6 +362,16 @@ impl KvSession {
     pub async fn stop_writing(&self) -> Option<WriteCounts> {
         let writer = self.state().writer.take();
         Some(writer?.stop().await)
+    }
+
+    /// Declares that the background writer needs no success in the end.
+    #[doc(hidden)]
+    pub fn allow_lasting_failure(&self) {
+        self.state().may_keep_failing = true;
+    }
+
+    pub(super) fn may_keep_failing(&self) -> bool {
+        self.state().may_keep_failing
     }
 
     /// The counts of the background writer; `None` if there is none.

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use futures::{StreamExt as _, stream};
 use tokio::time::Instant;
 use trellis_consistency::{Action, Operation, Outcome, Violation};
 use trellis_domain::{Evidence, NodeHandle};
@@ -15,6 +15,10 @@ use crate::{Needs, StepError, StepResult};
 
 /// The number of concurrent reads.
 const CONCURRENT_READS_MAX: usize = 16;
+/// After the deadline, failed reads are still repeated until none has succeeded for this long. Otherwise one refusal would decide the last pass.
+const STALLED_AFTER: Duration = Duration::from_secs(2);
+/// Reading the leader may use up the time of a step, which is no fault of the replicas. They get this much of it back: enough for a poll.
+const RETURNED_MAX: Duration = Duration::from_secs(5);
 /// How many lost keys an error names.
 const LOST_SHOWN: usize = 5;
 
@@ -75,11 +79,15 @@ impl KvSession {
         let goal = format!("all {nodes} running nodes to have the same keys");
         let same = |view: &ReplicaView| view.members.len() == nodes && view.is_replicated();
         let left = deadline.saturating_duration_since(Instant::now());
+        let left = left.max(began.elapsed().min(RETURNED_MAX));
         self.wait_for(Needs::AnyNode, &goal, left, same).await?;
         // Otherwise only the reads themselves show whether a node has caught up.
         let has_caught_up = self.has(KvFeature::Leader) && self.has(KvFeature::Progress);
         loop {
-            match self.verify_running(Read::Local, &acknowledged).await {
+            match self
+                .verify_running(Read::Local, &acknowledged, deadline)
+                .await
+            {
                 Ok(nodes) => {
                     let count = acknowledged.keys.len();
                     return Ok((count, evidence(&nodes, count, began)?));
@@ -109,7 +117,8 @@ impl KvSession {
             let leader = self.verify_leader(&acknowledged, within).await;
             leader.map(|leader| vec![leader])
         } else {
-            self.verify_running(Read::Linearizable, &acknowledged).await
+            self.verify_running(Read::Linearizable, &acknowledged, began + within)
+                .await
         };
         let nodes = nodes.map_err(|failure| self.report(failure))?;
         evidence(&nodes, acknowledged.keys.len(), began)
@@ -143,6 +152,7 @@ impl KvSession {
         &self,
         read: Read,
         acknowledged: &Acknowledged,
+        deadline: Instant,
     ) -> Result<Vec<NodeHandle>, Failure> {
         let running = self.running();
         if running.is_empty() {
@@ -150,7 +160,11 @@ impl KvSession {
         }
         self.recorder.history().clear_final_reads();
         for node in &running {
-            match self.verify_node(node, read, acknowledged).await {
+            let is_gone = || !self.is_running(node);
+            match self
+                .verify_node(node, read, acknowledged, deadline, &is_gone)
+                .await
+            {
                 Err(Failure::Unread(error)) => {
                     return Err(error.within(format!("cannot read from {node}")).into());
                 }
@@ -171,7 +185,17 @@ impl KvSession {
             let left = deadline.saturating_duration_since(Instant::now());
             let leader = self.cluster().node(&self.leader(left).await?);
             let leader = leader.map_err(StepError::from)?;
-            let verified = self.verify_node(&leader, Read::Linearizable, acknowledged);
+            let is_gone = || {
+                let is_replaced = self.latest().leader.is_some_and(|it| it != *leader.name());
+                is_replaced || !self.is_running(&leader)
+            };
+            let verified = self.verify_node(
+                &leader,
+                Read::Linearizable,
+                acknowledged,
+                deadline,
+                &is_gone,
+            );
             match verified.await {
                 Err(Failure::Unread(error)) if Instant::now() >= deadline => {
                     return Err(Failure::Other(error.within(format!(
@@ -190,16 +214,11 @@ impl KvSession {
         node: &NodeHandle,
         read: Read,
         acknowledged: &Acknowledged,
+        deadline: Instant,
+        is_gone: &(dyn Fn() -> bool + Sync),
     ) -> Result<(), Failure> {
-        let reads = acknowledged.keys.iter().map(|key| async move {
-            let value = self.port().get(node, key, read).await?.map(Into::into);
-            let (node, action) = (node.name().as_str(), Action::Read { value });
-            let read = Operation::new(node, key, action, acknowledged.at_us);
-            Ok::<_, KvError>(read.ended(Outcome::Ok, self.recorder.now_us()))
-        });
-        let reads: Vec<_> = reads.collect();
-        let reads = stream::iter(reads).buffer_unordered(CONCURRENT_READS_MAX);
-        let reads = self.waiter().interruptible(reads.try_collect::<Vec<_>>());
+        let reads = self.read_keys(node, read, acknowledged, deadline, is_gone);
+        let reads = self.waiter().interruptible(reads);
         let reads = reads.await?.map_err(|it| Failure::Unread(it.into()))?;
         let mut history = self.recorder.history();
         history.add_final_reads(reads);
@@ -211,7 +230,7 @@ impl KvSession {
             let [write, read] = [0, 1].map(|index| &lost.operations[index]);
             let (found, value) = (read.action.value(), write.action.value());
             let value = value.unwrap_or_default();
-            format!("{} reads {found:?}, not {value:?}", read.key)
+            format!("{} reads {}, not {value:?}", read.key, shown(found))
         };
         let lines: Vec<String> = lost.iter().take(LOST_SHOWN).map(line).collect();
         let error = StepError::new(format!(
@@ -222,6 +241,56 @@ impl KvSession {
         ));
         Err(Failure::Lost(error, Box::new(first.clone())))
     }
+
+    /// Reads every key from one node. A key whose read fails is read again after the others, unless the node `is_gone`.
+    async fn read_keys(
+        &self,
+        node: &NodeHandle,
+        read: Read,
+        acknowledged: &Acknowledged,
+        deadline: Instant,
+        is_gone: &(dyn Fn() -> bool + Sync),
+    ) -> Result<Vec<Operation>, KvError> {
+        let (mut unread, mut reads) = (acknowledged.keys.clone(), Vec::new());
+        let mut give_up_at = deadline.max(Instant::now() + STALLED_AFTER);
+        loop {
+            let answers = stream::iter(std::mem::take(&mut unread)).map(|key| async move {
+                let value = self.port().get(node, &key, read).await;
+                (key, value)
+            });
+            let mut answers = answers.buffer_unordered(CONCURRENT_READS_MAX);
+            while let Some((key, value)) = answers.next().await {
+                match value {
+                    Ok(value) => {
+                        give_up_at = deadline.max(Instant::now() + STALLED_AFTER);
+                        let action = Action::Read {
+                            value: value.map(Into::into),
+                        };
+                        let read =
+                            Operation::new(node.name().as_str(), &key, action, acknowledged.at_us);
+                        reads.push(read.ended(Outcome::Ok, self.recorder.now_us()));
+                    }
+                    Err(error) if is_gone() || Instant::now() >= give_up_at => return Err(error),
+                    Err(_) => unread.push(key),
+                }
+            }
+            if unread.is_empty() {
+                return Ok(reads);
+            }
+            self.await_leader().await;
+        }
+    }
+
+    /// Whether the process behind `node` still runs.
+    fn is_running(&self, node: &NodeHandle) -> bool {
+        let now = self.cluster().node(node.name());
+        now.is_ok_and(|it| it.state.is_running() && it.incarnation == node.incarnation)
+    }
+}
+
+/// A value, or its absence, in a message.
+pub(super) fn shown(value: Option<&str>) -> String {
+    value.map_or_else(|| "nothing".to_owned(), |it| format!("{it:?}"))
 }
 
 /// The evidence of reading `keys` keys from each of `nodes`.

@@ -1,9 +1,15 @@
 //! The background writer: writes new keys, one after the other, until it is stopped.
 
+use std::time::Duration;
+
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::KvSession;
+use crate::StepResult;
+
+/// How long a cluster without faults may take to acknowledge one more write.
+const RECOVERED_WITHIN: Duration = Duration::from_secs(30);
 
 /// How many writes were acknowledged and how many failed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -42,6 +48,24 @@ impl Writer {
 }
 
 impl KvSession {
+    /// Waits for one more acknowledged write of the background writer. Needs none without a writer, while a fault is open, which may have taken the quorum, or after [`KvSession::allow_lasting_failure`].
+    ///
+    /// # Errors
+    /// No acknowledged write in time; or an interruption.
+    #[doc(hidden)]
+    pub async fn confirm_writer_works(&self) -> StepResult {
+        let is_excused =
+            self.may_keep_failing() || self.cluster().timeline().view().open().next().is_some();
+        let Some(mut counts) = self.write_counts().filter(|_| !is_excused) else {
+            return Ok(());
+        };
+        let before = counts.borrow().acknowledged;
+        let acknowledged = async { drop(counts.wait_for(|it| it.acknowledged > before).await) };
+        let goal = "a write of the background writer to succeed in the end";
+        self.complete_within(goal, RECOVERED_WITHIN, acknowledged)
+            .await
+    }
+
     /// Writes new keys, one after the other, until `stop` is cancelled; the current write is finished. After a failure it waits for a leader.
     pub async fn write_until(&self, stop: &CancellationToken, counts: &watch::Sender<WriteCounts>) {
         while !stop.is_cancelled() {

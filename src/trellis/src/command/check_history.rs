@@ -44,14 +44,25 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         0 => "not checked for lost writes: the history has no final reads".to_owned(),
         reads => format!("{} of {reads} final reads lack a write", lost.len()),
     });
+    if let unanswered @ 1.. = history.unanswered_final_reads() {
+        lines.push(format!(
+            "not checked: {unanswered} final reads without a result"
+        ));
+    }
     print_result(readable::text(&lines.join("\n")))?;
-    let problem = match history.gap(0, &[]) {
+    let problem = match history.stored_gap() {
         _ if !violations.is_empty() => "the history is not linearizable".to_owned(),
         _ if !lost.is_empty() => "acknowledged writes are lost".to_owned(),
         Some(gap) => gap.to_string(),
         None => {
-            let count = history.len();
-            return print_result(format!("the history of {count} operations is linearizable"));
+            let count = history.judged_len();
+            let rest = match history.len() - count {
+                0 => String::new(),
+                rest => format!("; {rest} more were not checked"),
+            };
+            return print_result(format!(
+                "the history of {count} operations is linearizable{rest}"
+            ));
         }
     };
     Err(Failure::new(FAILED, problem))

@@ -1,5 +1,6 @@
 //! `trellis explore`: runs a scenario with one seed after the other, and shrinks the random faults of the first failure.
 
+mod call;
 mod scenario;
 mod shrink;
 mod trial;
@@ -18,8 +19,9 @@ use futures::{StreamExt as _, stream::FuturesUnordered};
 use tokio_util::sync::CancellationToken;
 
 use self::{
+    call::Options,
     scenario::Template,
-    trial::{Trial, Trials},
+    trial::{Ended, Trials},
     verdict::Verdict,
 };
 use super::{
@@ -33,7 +35,7 @@ use super::{
 ///
 /// The scenario needs a step `I inject random ..`, and runs with one seed after the other.
 /// At the first failure, faults are removed and shortened for as long as the same failure remains.
-/// The result is a feature without random steps, beside the original. Ctrl-C keeps the best one so far.
+/// The result is a feature without random steps, beside the original, with the command that runs it. Ctrl-C keeps the best one so far.
 ///
 /// Exit code: 0 no failure was found, 1 one was found, 2 the scenario cannot be explored, 130 interrupted.
 #[derive(Debug, Args)]
@@ -65,13 +67,20 @@ pub(crate) struct Arguments {
 pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), Failure> {
     let template = Template::load(&arguments.feature)?;
     let out: PathBuf = state.settings()?.out.unwrap_or_else(|| OUT.into());
-    let options = [state.to_arguments(), arguments.options.clone()].concat();
+    let options = Options::resolve(state, &arguments.options)?;
     let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
     let jobs = arguments.jobs.map_or(cores.min(8), NonZeroUsize::get);
     block_on(async {
         let interrupt = CancellationToken::new();
         cancel_on_signal(interrupt.clone(), Arc::new(Console::new(false)))?;
-        let trials = Trials::new(template, &out, options, jobs, interrupt)?;
+        let trials = Trials::new(
+            template,
+            &out,
+            state.state.clone(),
+            options,
+            jobs,
+            interrupt,
+        )?;
         match search(&trials, arguments).await? {
             Some(found) => {
                 let result = shrink::shrink(&trials, found, arguments).await?;
@@ -88,7 +97,7 @@ pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), F
 }
 
 /// The first run that fails during or after its random faults.
-async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Trial>, Failure> {
+async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Ended>, Failure> {
     let (began, stop) = (Instant::now(), trials.interrupt.child_token());
     let first = arguments.seed.unwrap_or_else(|| fastrand::u32(..).into());
     let mut seeds = (0..).map(|index| first.wrapping_add(index));
@@ -134,7 +143,7 @@ async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Trial>,
     result.transpose()
 }
 
-fn found(mut trial: Trial, seconds: u64) -> Result<Trial, Failure> {
+fn found(mut trial: Ended, seconds: u64) -> Result<Ended, Failure> {
     let Verdict::Failed { report, .. } = trial.verdict.clone() else {
         return Err(Failure::new(INTERRUPTED, "a run was interrupted"));
     };

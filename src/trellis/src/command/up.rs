@@ -10,12 +10,8 @@ use trellis_apps::AppFile;
 use trellis_bootstrap::{Application, Progress as _};
 use trellis_domain::{AppName, ClusterName, KindCounts, ScenarioSpec};
 use trellis_manual::{UpClusters, UpOptions, UpRequest, UpSpec, up_with};
-use trellis_scenario::Monitoring;
-use trellis_sessions::{
-    ScenarioApp, StepResult,
-    chain::{ChainOptions, ChainSession, WalletRegistry},
-    kv::KvSession,
-};
+use trellis_scenario::{Observable, Observations};
+use trellis_sessions::{ScenarioApp, StepResult, chain::ChainOptions};
 use trellis_settings::RunSettings;
 
 use super::{
@@ -213,20 +209,13 @@ fn deploy(
         .clone()
         .or_else(|| fs::create_dir_all(OUT).ok().map(|()| OUT.into()));
     options.dependencies = app.dependencies()?;
-    // All of these run as tasks of the cluster, until it ends.
+    let mut parts = Observable::default();
+    if observes {
+        parts = Observable::of(&app);
+        parts.chain = deployment.map(|deployment| (deployment, chain));
+    }
     options.on_ready = Some(Box::new(move |cluster| {
-        Monitoring::start(cluster, &settings);
-        if let Some(kv) = app.kv.filter(|_| observes) {
-            KvSession::new(kv, cluster.clone());
-        }
-        if let Some(deployment) = deployment.filter(|_| observes) {
-            ChainSession::new(
-                deployment,
-                cluster.clone(),
-                chain,
-                WalletRegistry::default(),
-            );
-        }
+        Observations::start(cluster, parts, &settings);
     }));
     Ok((application, options))
 }

@@ -118,6 +118,24 @@ fn a_final_block_that_is_replaced_just_before_a_stop_fails_the_scenario() {
 }
 
 #[test]
+fn a_final_block_that_is_replaced_just_before_a_restart_as_another_kind_fails_the_scenario() {
+    if !has_anvil() {
+        return;
+    }
+    let trellis = trellis();
+    trellis.ok(&["init", "ethereum"]);
+    let file = fs::read_to_string(trellis.path("apps/ethereum.toml")).unwrap();
+    // Without its state, the new process cannot show what the old one did.
+    let kind =
+        "[kinds.forgetful]\nargs = ['--port', '{{ node.http.port }}', '--timestamp', '1700000000']";
+    trellis.write("apps/ethereum.toml", &format!("{file}\n{kind}"));
+    let restart = "And I restart NODE_1 as \"forgetful\"";
+    assert_steps(&trellis, &format!("{MINED}\n{restart}"), 0, &[]);
+    let steps = format!("{MINED}\nAnd I send rpc anvil_reorg [7, []] to NODE_1\n{restart}");
+    assert_steps(&trellis, &steps, 1, &[REPLACED]);
+}
+
+#[test]
 fn a_final_block_that_is_replaced_fails_the_scenario() {
     if !has_anvil() {
         return;

@@ -2,9 +2,12 @@
 
 use std::fs;
 
-use test_support::{machine::has_namespaces, trellis_command::TrellisCommand};
+use test_support::{
+    machine::has_namespaces,
+    trellis_command::{Printed, TrellisCommand},
+};
 
-use super::{SLEEPER, histories::copy, trellis, with_file};
+use super::{SLEEPER, histories::copy, texts_below, trellis, with_file};
 
 /// A node that ends by itself when it is resumed.
 const FRAGILE: &str = "program = 'sh'\nargs = ['-c', 'trap \"exit 3\" CONT; echo up; sleep 1000 & wait']\nready = ['log up']\n";
@@ -70,6 +73,28 @@ fn a_crash_is_shrunk_to_its_fault_and_the_result_fails() {
 }
 
 #[test]
+fn the_result_names_the_command_with_which_its_hit_rate_was_measured() {
+    let trellis = with_file(FRAGILE);
+    trellis.write("apps/default.toml", SLEEPER);
+    trellis.write(
+        "features/a.feature",
+        &format!("Feature: F\n@retry(2)\nScenario Outline: <a>\n{FAULTS}\nExamples:\n|a|\n|b\\nc|"),
+    );
+    let line = "explore features/a.feature --seed 1 -j 1 --shrink-for 0s --confirm 1 -- --keep";
+    let mut explore = trellis.command(&line.split(' ').collect::<Vec<_>>());
+    let printed: Printed = explore.env("TRELLIS_APP", "mine").output().unwrap().into();
+    printed.assert(1, &["Hit rate: 1 of 1 runs"]);
+    let (_, measured) = printed.err.rsplit_once("a failed run of it: ").unwrap();
+    let events = trellis.path(measured.trim()).join("events.ndjson");
+    assert!(texts_below(&events).contains("features/a-shrunk.feature"));
+    let feature = shrunk(&trellis, "a");
+    let mut lines = feature.lines();
+    let command = lines.find_map(|line| line.strip_prefix("# Run it with: trellis "));
+    let again = trellis.call(&command.unwrap().split(' ').collect::<Vec<_>>());
+    again.assert(1, &["ended by itself"]);
+}
+
+#[test]
 fn an_interruption_keeps_the_best_schedule_so_far() {
     let trellis = with_file(FRAGILE);
     trellis.write_scenario(FAULTS);
@@ -113,4 +138,6 @@ fn no_failure_is_a_result_only_if_scenarios_ran_with_faults() {
     trellis.write_scenario(FAULTS);
     let dry = trellis.call(&["explore", "features/a.feature", "--", "--dry-run"]);
     dry.assert(2, &["gave no verdict"]);
+    let retried = trellis.call(&["explore", "features/a.feature", "--", "--retry=2"]);
+    retried.assert(2, &["--retry=2 has no effect"]);
 }

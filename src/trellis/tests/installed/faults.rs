@@ -303,12 +303,10 @@ fn a_cut_excuses_failed_requests_and_a_delay_does_not() {
         return;
     };
     trellis.write("apps/caller.toml", CALLER);
-    // Only the first request succeeds.
-    let once = trellis.path("once");
-    let requests = format!(
-        "type = 'requests', request = 'run mkdir {}', per_second = 2",
-        once.display()
-    );
+    // During the run only the first request succeeds. The attempts in the end reach the eleventh, so the load recovers.
+    let script = "echo >>calls; calls=$(wc -l <calls); [ $calls = 1 ] || [ $calls -gt 10 ]";
+    trellis.write("request.sh", script);
+    let requests = "type = 'requests', request = 'run sh request.sh', per_second = 2";
     for (keys, code) in [
         ("fault = 'isolate'", 0),
         ("fault = 'delay', delay = '1ms'", 1),
@@ -320,7 +318,7 @@ fn a_cut_excuses_failed_requests_and_a_delay_does_not() {
         trellis
             .call(&["run", "faults.toml"])
             .assert(code, &["1 request"]);
-        fs::remove_dir(&once).unwrap();
+        fs::remove_file(trellis.path("calls")).unwrap();
     }
 }
 

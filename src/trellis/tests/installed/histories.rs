@@ -149,6 +149,25 @@ fn a_driver_makes_a_history_that_can_be_checked_again() {
 }
 
 #[test]
+fn a_history_can_be_checked_again_if_secrets_are_words_of_its_format() {
+    let Some(trellis) = with_driver("none") else {
+        return;
+    };
+    let words = ["node", "key", "read", "1"];
+    let secrets = words.map(|word| format!("secrets.s{word} = 'env(S{word})'\n"));
+    let file = fs::read_to_string(trellis.path("apps/mine.toml")).unwrap();
+    trellis.write("apps/mine.toml", &(secrets.concat() + &file));
+    trellis.write_scenario(JUDGED);
+    let mut run = trellis.command(&["test", "--keep"]);
+    let run = run.envs(words.map(|word| (format!("S{word}"), word)));
+    assert!(run.output().unwrap().status.success());
+    let text = fs::read_to_string(trellis.path(STORED)).unwrap();
+    assert!(text.contains(r#""key":"***"#) && !text.contains("c1-"));
+    let checked = trellis.call(&["check-history", STORED]);
+    checked.assert(0, &["is linearizable"]);
+}
+
+#[test]
 fn a_driver_that_is_wrong_fails_the_scenario() {
     for (mistake, expected) in [
         ("dies", "the driver broke"),

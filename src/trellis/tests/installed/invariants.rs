@@ -1,6 +1,6 @@
 //! Claims and invariants on nodes whose state is a file: what is unknown fails, and a pass shows its evidence.
 
-use test_support::trellis_command::TrellisCommand;
+use test_support::{machine::has_namespaces, trellis_command::TrellisCommand};
 
 use super::{SLEEPER, assert_steps, trellis};
 
@@ -104,6 +104,66 @@ fn the_limit_for_silence_can_be_set() {
     let steps = format!("Given nodes may be silent for 2 seconds\n{ONE_LEADER}\n{garbled}");
     let parts = ["(the limit is 2s)", "no usable answer from NODE_2"];
     assert_steps(&trellis, &steps, 1, &parts);
+}
+
+/// Runs `steps` after [`ONE_LEADER`], where NODE_1 leads, the nodes need `DB`, and they may be silent for 2 seconds.
+///
+/// A step such as `NODE_2 says role=leader` replaces the state of that node.
+fn assert_with_leader(steps: &[&str], code: i32, part: &str) {
+    let trellis = project();
+    let file = std::fs::read_to_string(trellis.path("apps/files.toml")).unwrap();
+    trellis.write("apps/files.toml", &format!("{file}needs.db = 'db.toml'"));
+    trellis.write("apps/db.toml", SLEEPER);
+    trellis.write("NODE_1", "role=leader");
+    let steps = steps.iter().map(|step| match step.split_once(" says ") {
+        Some((node, state)) => {
+            let path = trellis.path(node);
+            let path = path.display();
+            let script = format!("echo {state} >{path}.next; mv {path}.next {path}");
+            format!("When I run \"sh -c '{script}'\" on NODE_1")
+        }
+        None => format!("When {step}"),
+    });
+    let steps = steps.collect::<Vec<_>>().join("\n");
+    let given = "Given the application is \"files\"\nAnd nodes may be silent for 2 seconds";
+    let steps = format!("{given}\n{ONE_LEADER}\n{steps}");
+    assert_steps(&trellis, &steps, code, &[part]);
+}
+
+const GARBLED: &str = "NODE_2 says nothing";
+const PAST_THE_LIMIT: &str = "the cluster runs for 2.5 seconds";
+const UNEXCUSED: &str = "no usable answer from NODE_2, and no step or fault";
+
+#[test]
+fn a_stopped_dependency_excuses_silence_while_it_is_down() {
+    assert_with_leader(&["I kill DB", GARBLED, PAST_THE_LIMIT], 0, "1 passed");
+    assert_with_leader(&["I kill DB", GARBLED, "I start DB"], 1, UNEXCUSED);
+}
+
+#[test]
+fn a_full_disk_excuses_the_silence_of_its_node_while_it_is_full() {
+    if !has_namespaces() {
+        return;
+    }
+    let fill = "I fill the disk of NODE_2";
+    assert_with_leader(&[fill, GARBLED, PAST_THE_LIMIT], 0, "1 passed");
+    let make_room = "I make room on the disk of NODE_2";
+    assert_with_leader(&[fill, GARBLED, make_room], 1, UNEXCUSED);
+    assert_with_leader(&["I fill the disk of NODE_1", GARBLED], 1, UNEXCUSED);
+}
+
+#[test]
+fn a_fault_excuses_no_breach_in_the_last_step() {
+    let steps = ["I kill DB", "NODE_2 says role=leader"];
+    assert_with_leader(&steps, 1, "invariant violated");
+}
+
+#[test]
+fn a_node_that_joins_later_is_held_to_the_invariant() {
+    let join = "I start NODE_3";
+    assert_with_leader(&[join, "NODE_3 says role=leader"], 1, "invariant violated");
+    let silent = "no usable answer from NODE_3";
+    assert_with_leader(&["NODE_3 says nothing", join], 1, silent);
 }
 
 #[test]

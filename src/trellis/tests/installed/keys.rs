@@ -66,7 +66,12 @@ fn false_claims_fail() {
         1,
         "NODE_1 acknowledged a write",
     );
-    check(&[], r#"Then key "a" reads "" on NODE_1"#, 1, "reads None");
+    check(
+        &[],
+        r#"Then key "a" reads "" on NODE_1"#,
+        1,
+        "reads nothing",
+    );
     check(
         &[DETACHED],
         "Then the nodes agree on a leader within 3 seconds",

@@ -1,5 +1,6 @@
 //! The `trellis` command as users install it, in empty folders.
 
+mod answers;
 mod anvil;
 mod canned_chains;
 mod clusters;
@@ -21,15 +22,20 @@ mod output;
 mod page;
 mod phrases;
 mod platforms;
+mod processes;
 mod provisioning;
 mod requests;
+mod rough_store;
 mod schemas;
 mod selection;
 mod snapshots;
 mod subsets;
 mod systems;
 mod terminal;
+mod timeline;
 mod tls;
+mod unconsumed;
+mod upgrades;
 
 use std::{fs, path::Path};
 

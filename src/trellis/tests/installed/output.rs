@@ -21,6 +21,12 @@ fn call_with(trellis: &TrellisCommand, arguments: &[&str], token: &str) -> Print
 
 #[track_caller]
 fn assert_hidden(trellis: &TrellisCommand, printed: &Printed) {
+    assert_hides(trellis, printed, &["FRONT", "BACK"]);
+}
+
+#[track_caller]
+fn assert_hides(trellis: &TrellisCommand, printed: &Printed, parts: &[&str]) {
+    assert!(!parts.is_empty());
     let mut texts = vec![format!("{}{}", printed.out, printed.err)];
     let mut pending = vec![trellis.path("target/trellis/latest")];
     while let Some(path) = pending.pop() {
@@ -32,7 +38,7 @@ fn assert_hidden(trellis: &TrellisCommand, printed: &Printed) {
         }
     }
     for text in texts {
-        assert!(!text.contains("FRONT") && !text.contains("BACK"), "{text}");
+        assert!(!parts.iter().any(|part| text.contains(part)), "{text}");
     }
 }
 
@@ -106,7 +112,7 @@ fn a_secret_that_is_a_word_or_a_digit_of_the_formats_leaves_them_readable() {
     let app = format!("{SLEEPER}secrets = {{ token = 'env(TOKEN)' }}");
     trellis.write("apps/sleeper.toml", &app);
     trellis.write_scenario("Given a cluster of 1 node\nThen 1 node is running");
-    for token in ["1", "passed", "\"", "a.feature"] {
+    for token in ["1", "passed", "\"", "a.feature", "running"] {
         let printed = call_with(&trellis, &["test"], token);
         printed.assert(0, &["1 passed, 0 failed, 0 skipped"]);
         let history = call_with(&trellis, &["history", "--json"], token);
@@ -114,6 +120,48 @@ fn a_secret_that_is_a_word_or_a_digit_of_the_formats_leaves_them_readable() {
         let attempt = &history["attempts"][0];
         assert_eq!(attempt["scenario"], "features/a.feature:2", "{token}");
         assert_eq!(attempt["status"], "passed", "{token}");
+        let events = latest(&trellis, "events.ndjson");
+        assert!(events.contains(r#""state":"running""#), "{events}");
+    }
+}
+
+#[test]
+fn a_private_key_that_a_node_logs_stays_in_its_log() {
+    let pem = "-----BEGIN PRIVATE KEY-----\nFRONTxxxxxxxxBACK\n-----END PRIVATE KEY-----";
+    let copied = "files.own = { from = 'own.pem' }";
+    for (key, more) in [("{{ node.tls.key }}", ""), ("{{ node.files }}/own", copied)] {
+        let trellis = trellis();
+        let talker = SLEEPER.replace(
+            "echo up",
+            &format!("cat {key} | tee {{{{ app.dir }}}}/seen; echo; echo up"),
+        );
+        trellis.write("apps/talker.toml", &format!("{talker}{more}"));
+        trellis.write("apps/own.pem", pem);
+        trellis.write_scenario("Given a cluster of 1 node\nThen NODE_1 is stopped");
+        let printed = trellis.call(&["test"]);
+        printed.assert(1, &["is running, not stopped"]);
+        assert!(latest(&trellis, "run.html").contains("END PRIVATE KEY"));
+        let seen = fs::read_to_string(trellis.path("apps/seen")).unwrap();
+        let lines = seen
+            .lines()
+            .filter(|it| !it.starts_with('-') && it.len() > 8);
+        assert_hides(&trellis, &printed, &lines.collect::<Vec<_>>());
+    }
+}
+
+#[test]
+fn every_test_case_of_a_run_has_a_name_of_its_own() {
+    let trellis = trellis();
+    trellis.write("apps/sleeper.toml", SLEEPER);
+    for (file, title) in [("a", "S"), ("b", "S"), ("c", "")] {
+        let text = format!("Feature: F\nScenario: {title}\nGiven a cluster of 1 node");
+        trellis.write(&format!("features/{file}.feature"), &text);
+    }
+    trellis.ok(&["test"]);
+    let junit = latest(&trellis, "junit.xml");
+    for (file, name) in [("a", "S"), ("b", "S"), ("c", "line 2")] {
+        let case = format!(r#"name="{name}" classname="F (features/{file}.feature)""#);
+        assert!(junit.contains(&case), "{junit}");
     }
 }
 

@@ -38,7 +38,7 @@ fn steps(path: &Path) -> Vec<(String, bool)> {
         .unwrap()
         .to_str()
         .unwrap()
-        .contains("steps/src/chain");
+        .contains("steps/src/phrases/chain");
     let text = fs::read_to_string(path).unwrap();
     let phrases = text
         .lines()

@@ -22,6 +22,8 @@ fn a_filter_or_tag_that_matches_nothing_is_refused() {
         (&["qick"], "\"qick\""),
         (&["slow one", "qick"], "no scenario matches \"qick\""),
         (&["--skip", "one"], "--skip \"one\""),
+        (&["--skip", "slwo"], "--skip \"slwo\""),
+        (&["--retry-tag-filter", "not @slwo"], "did you mean @slow?"),
         (&["--ignored"], "--ignored"),
         (&["-t", "@slow or @qick"], "did you mean @quick?"),
     ] {
@@ -36,7 +38,8 @@ fn an_exclusion_or_an_alternative_in_another_file_may_match_nothing() {
     let trellis = project();
     for arguments in [
         &["-t", "not @wip"][..],
-        &["--skip", "wip"],
+        &["features/slow.feature", "--skip", "quick"],
+        &["--skip", "quick", "--retry-tag-filter", "@quick"],
         &["features/slow.feature", "-t", "@slow or @quick"],
     ] {
         trellis.ok(&[&["test", "--dry-run"], arguments].concat());

@@ -1,7 +1,7 @@
 //! The order of lines, and the status.
 
 use super::*;
-use crate::{ScenarioKey, harness::screen::tests::screen};
+use crate::{harness::screen::tests::screen, world::ScenarioKey};
 
 fn begin(board: &Board, line: usize) -> AttemptKey {
     let feature = "features/a.feature".into();

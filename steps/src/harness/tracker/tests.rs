@@ -3,8 +3,10 @@
 use std::sync::{Arc, atomic::AtomicU64};
 
 use async_trait::async_trait;
-use cucumber::event::{Retries, Source};
-use cucumber::gherkin::{Feature, GherkinEnv, Rule, Scenario};
+use cucumber::{
+    event::{Retries, Source},
+    gherkin::{Feature, GherkinEnv, Rule, Scenario},
+};
 use futures::FutureExt as _;
 use tempfile::TempDir;
 use tokio::sync::Semaphore;
@@ -14,12 +16,13 @@ use trellis_bootstrap::{
 };
 use trellis_domain::CapabilitySet;
 use trellis_runtime::RunRequest;
+use trellis_sessions::Program;
 use trellis_settings::Settings;
 
 use super::*;
 use crate::{
-    Program, Suite,
     harness::{board::Board, screen::Screen},
+    world::Suite,
 };
 
 struct NoDeployer;
@@ -70,12 +73,12 @@ impl Run {
             .unwrap();
         let cancel = CancellationToken::new();
         let suite = Suite {
-            apps: crate::apps::SuiteApps::default(),
+            apps: crate::world::SuiteApps::default(),
             run: Arc::clone(&run),
             providers: Vec::new(),
             budget: 1,
             permits: Arc::new(Semaphore::new(1)),
-            serial: crate::serial::SerialLock::default(),
+            serial: crate::world::SerialLock::default(),
             cancel: cancel.clone(),
             plans: HashMap::new(),
             settings: Arc::new(Settings::empty(|_| None)),

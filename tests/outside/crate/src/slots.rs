@@ -8,8 +8,8 @@ use std::{
 use futures::future::join_all;
 use serde::Deserialize;
 use trellis::{
-    DynError, Evidence, Extension, NodeHandle, NodeRef, NodeUrl, TrellisWorld, Verdict, Within,
-    async_trait,
+    DynError, Evidence, Extension, Fact, NodeHandle, NodeRef, NodeUrl, TrellisWorld, Verdict,
+    Within, async_trait,
     observation::{ObservationConfig, ObservationHandle, ObservedSource, Observer, PollFailure},
     scenario::Needs,
     then,
@@ -61,6 +61,16 @@ impl Observer for SlotObserver {
     }
 }
 
+/// The slots for the event log of the run, which keeps each change.
+fn facts(slots: &Slots) -> Vec<Fact> {
+    let known = slots
+        .iter()
+        .filter_map(|(node, slot)| Some((node, slot.as_ref().ok()?)));
+    known
+        .map(|(node, slot)| Fact::new("slot", Some(node), slot))
+        .collect()
+}
+
 /// The observation that all steps share. It ends with the cluster.
 struct Observed(ObservationHandle<SlotObserver>);
 
@@ -74,6 +84,7 @@ async fn reaches(world: &mut TrellisWorld, node: NodeRef, slot: u64, within: Wit
         let url = |node: &NodeHandle| Some(node.endpoint("http")?.url().clone());
         let config = ObservationConfig::default().with_interval(Duration::from_millis(200));
         let slots = world.cluster()?.observe(SlotObserver, url, config);
+        world.cluster()?.record(&slots, |slots, _| facts(slots));
         world.add_session(Observed(slots));
     }
     let Observed(slots) = world.session("slot")?;

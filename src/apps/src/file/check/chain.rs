@@ -4,10 +4,12 @@ use trellis_settings::suggest;
 
 use super::{Checked, Checker};
 use crate::{
-    ChainTable, Request,
-    chain::{BLOCK_KEYS, Finalized},
-    file::raw::{RawFile, RawFinalized, RawRequest, Spanned},
-    template,
+    data::template,
+    file::{
+        chain::{BLOCK_KEYS, ChainTable, Finalized},
+        raw::{RawFile, RawFinalized, RawRequest, Spanned},
+    },
+    request::Request,
 };
 
 const BLOCK_EXAMPLE: &str =
@@ -132,7 +134,7 @@ fn uses(request: &Request, names: &[&str]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::AppFile;
+    use crate::file::AppFile;
 
     const BLOCK: &str = "block = 'GET /{{ id }} | {parent, height}'";
 

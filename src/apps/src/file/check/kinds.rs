@@ -8,12 +8,14 @@ use trellis_settings::suggest;
 
 use super::{Checked, Checker};
 use crate::{
-    AppFile,
+    data::text::conceal_keys,
     file::{
+        AppFile,
         raw::{RawFile, Spanned},
         sample::{Neighbours, Outline},
+        tls::TlsSource,
+        written::Written,
     },
-    tls::TlsSource,
 };
 
 /// The keys that concern the whole cluster.
@@ -27,7 +29,9 @@ impl Checker<'_> {
         if let Some(after) = &raw.after {
             return Err(self.at(after.span(), "`after` belongs in a table [kinds.NAME]"));
         }
-        let kinds = self.merged(raw)?;
+        // Only the text shows whether a field is empty or absent.
+        let written: Table = self.text.parse().unwrap_or_default();
+        let kinds = self.merged(raw, &written)?;
         let outlines = kinds.iter();
         let outlines = outlines.map(|(kind, raw)| self.outline(raw, Some(kind)));
         let neighbours = Neighbours {
@@ -35,12 +39,14 @@ impl Checker<'_> {
             needs: self.needed_outlines(raw)?,
         };
         let mut app = self.check(raw, None, &neighbours)?;
+        app.written = Written::of(&written, None);
         let mut files = BTreeMap::new();
         for (kind, merged) in &kinds {
             let mut file = self.check(merged, Some(kind), &neighbours)?;
             file.after = self.after(kind, &kinds)?;
             let own = raw.kinds[kind.as_str()].get_ref();
             file.inherits = (own.program.is_none(), own.image.is_none());
+            file.written = Written::of(&written, Some(kind));
             files.insert(kind.clone(), file);
         }
         self.check_roles(raw, &kinds)?;
@@ -58,6 +64,11 @@ impl Checker<'_> {
         }
         let files = files.into_iter();
         app.kinds = files.map(|(kind, file)| (kind, Arc::new(file))).collect();
+        self.check_node_values(&app)?;
+        for secret in app.secrets() {
+            readable::conceal(&secret);
+        }
+        conceal_keys(self.text);
         Ok(app)
     }
 
@@ -87,13 +98,11 @@ impl Checker<'_> {
     }
 
     /// Each kind, with the fields that it inherits.
-    fn merged(&self, raw: &RawFile) -> Checked<BTreeMap<KindName, RawFile>> {
+    fn merged(&self, raw: &RawFile, written: &Table) -> Checked<BTreeMap<KindName, RawFile>> {
         let mut merged = BTreeMap::new();
         if raw.kinds.is_empty() {
             return Ok(merged);
         }
-        // Only the text shows whether a field is empty or absent.
-        let written: Table = self.text.parse().unwrap_or_default();
         for (name, kind) in &raw.kinds {
             let keys = written.get("kinds").and_then(|it| it.get(name)?.as_table());
             let keys = keys.cloned().unwrap_or_default();
@@ -141,6 +150,25 @@ impl Checker<'_> {
             }
         }
         Ok(earlier)
+    }
+
+    /// Refuses a value of a single node that replaces none, and that no template reads.
+    fn check_node_values(&self, app: &AppFile) -> Checked {
+        let files = || app.with_kinds().map(|(_, file)| file);
+        let known = || files().flat_map(|file| file.values.keys());
+        let is_used = |name: &String| {
+            known().any(|it| it == name) || files().any(|file| file.written.may_read_value(name))
+        };
+        for (node, values) in files().flat_map(|file| &file.node_values) {
+            if let Some(name) = values.keys().find(|name| !is_used(name)) {
+                let entry = self.text.find(&format!("nodes.{node}")).unwrap_or_default();
+                let span = self.span_of(&(entry..self.text.len()), name);
+                let message = format!("no template reads the value {name} of {node}");
+                let help = suggest(name, known().map(String::as_str));
+                return Err(self.at(span, message).with_help(help));
+            }
+        }
+        Ok(())
     }
 
     /// A role is one condition on all nodes that can have it.

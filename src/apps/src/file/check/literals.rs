@@ -15,7 +15,6 @@ static TAG: LazyLock<Regex> = LazyLock::new(|| {
 
 impl Checker<'_> {
     pub(super) fn refuse_templates(&self, raw: &RawFile) -> Checked {
-        let client = raw.client.iter().map(Spanned::get_ref);
         let texts = [
             ("`install`", raw.install.iter().collect::<Vec<_>>()),
             ("`needs`", raw.needs.values().collect()),
@@ -31,12 +30,6 @@ impl Checker<'_> {
             (
                 "`alarms`",
                 raw.alarms.fail.iter().chain(&raw.alarms.allow).collect(),
-            ),
-            (
-                "an error text",
-                client
-                    .flat_map(|it| it.refused.iter().chain(&it.no_quorum))
-                    .collect(),
             ),
         ];
         for (place, texts) in texts {

@@ -6,16 +6,16 @@ use trellis_bootstrap::Shutdown;
 
 use super::{Checked, Checker};
 use crate::{
-    Request,
-    application::render_words,
     file::{
-        InitCommand, program_path,
+        InitCommand,
+        placement::render_words,
+        program_path,
         raw::{RawFile, RawInit, RawRequest, Spanned, Text},
         sample::{Neighbours, Outline},
+        tls::{self, Identity, TlsSource},
         vocabulary::Scope,
     },
-    request::RequestKind,
-    tls::{self, Identity, TlsSource},
+    request::{Request, RequestKind},
 };
 
 /// Operators of a shell.
@@ -98,7 +98,7 @@ impl Checker<'_> {
 
     pub(super) fn setup(&self, raw: &RawFile) -> Checked<Vec<Request>> {
         let request = |entry: &Spanned<RawRequest>| {
-            let mut request = self.request(entry, None)?;
+            let mut request = self.request(entry, None)?.with_plain_jq();
             if request.templates()[0].contains(" has /") {
                 let error = self.at(entry.span(), "`has` is only for `ready`");
                 return Err(error.with_help("check the answer with a filter: `| .ok == true`"));
@@ -138,7 +138,7 @@ impl Checker<'_> {
             (None, None) => Ok(None),
             (Some(cert), Some(key)) => {
                 let (cert, key) = (read(cert)?, read(key)?);
-                Ok(Some(Identity { cert, key }))
+                Ok(Some(Identity::new(cert, key)))
             }
             (Some(one), None) | (None, Some(one)) => {
                 Err(self.at(one.span(), "a certificate and its key come together"))

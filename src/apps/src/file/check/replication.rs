@@ -1,21 +1,31 @@
 //! Validates the tables `[client]` and `[replica]`.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use super::{Checked, Checker};
 use crate::{
-    ReplicaField, Request, ValueRef,
-    file::raw::{RawClient, RawDriver, RawFile, RawRequest, Spanned, Text},
-    keys::{KeyAccess, KeyRequests},
-    template,
+    data::{template, value::ValueRef},
+    file::{
+        keys::{DriverCommand, KeyAccess, KeyRequests, Sign, Signs},
+        raw::{RawClient, RawDriver, RawFile, RawRequest, Spanned},
+        replica::ReplicaField,
+    },
+    request::Request,
 };
+
+/// The default of `client.driver.start_within`.
+const DRIVER_START_WITHIN: Duration = Duration::from_secs(30);
 
 impl Checker<'_> {
     pub(super) fn client(&self, table: &Spanned<RawClient>) -> Checked<KeyAccess> {
         let raw = table.get_ref();
         if let Some(driver) = &raw.driver {
-            let texts = raw.refused.iter().chain(&raw.no_quorum).map(Text::span);
-            return match raw.requests().map(Spanned::span).chain(texts).next() {
+            let others = raw.requests().map(Spanned::span);
+            let others = others.chain(raw.signs().map(Spanned::span));
+            return match others
+                .chain(raw.follow_redirects.iter().map(Spanned::span))
+                .next()
+            {
                 Some(span) => Err(self.at(span, "a [client] with a `driver` has no other keys")),
                 None => self.driver(driver),
             };
@@ -29,28 +39,52 @@ impl Checker<'_> {
             let request = raw.as_ref().map(|raw| self.key_request(raw, operands));
             request.transpose()
         };
-        Ok(KeyAccess::Requests(Box::new(KeyRequests {
+        let keys = KeyRequests {
             write: self.key_request(write, &["key", "value"])?,
             read: self.key_request(read, &["key"])?,
             local_read: optional(&raw.local_read, &["key"][..])?,
             cas: optional(&raw.cas, &["key", "value", "old"][..])?,
-            refused: self.error_texts(&raw.refused)?,
-            no_quorum: self.error_texts(&raw.no_quorum)?,
-        })))
+            signs: self.signs(raw)?,
+            follows_redirects: raw
+                .follow_redirects
+                .as_ref()
+                .is_some_and(|it| *it.get_ref()),
+        };
+        let requests = [Some(&keys.write), Some(&keys.read), keys.cas.as_ref()];
+        if let Some(key) = &raw.follow_redirects
+            && requests.iter().flatten().all(|it| it.port().is_none())
+        {
+            let error = self.at(key.span(), "commands have no redirects");
+            return Err(error.with_help("remove `follow_redirects`"));
+        }
+        Ok(KeyAccess::Requests(Box::new(keys)))
     }
 
     fn driver(&self, raw: &Spanned<RawDriver>) -> Checked<KeyAccess> {
-        let (text, has_cas) = match raw.get_ref() {
-            RawDriver::Short(command) => (command, false),
-            RawDriver::Long { command, cas } => (command, *cas),
+        let (text, has_cas, start_within) = match raw.get_ref() {
+            RawDriver::Short(command) => (command, false, None),
+            RawDriver::Long {
+                command,
+                cas,
+                start_within,
+            } => (command, *cas, *start_within),
         };
         let request = Spanned::new(raw.span(), RawRequest::Short(text.clone()));
-        let command = Box::new(self.key_request(&request, &[])?);
+        let command = self.key_request(&request, &[])?;
         if command.port().is_some() || command.filter.is_some() {
             let error = self.at(raw.span(), "a driver is a command without a filter");
             return Err(error.with_help("for example \"run ./client {{ node.client.address }}\""));
         }
-        Ok(KeyAccess::Driver { command, has_cas })
+        let start_within = start_within.unwrap_or(DRIVER_START_WITHIN);
+        if start_within.is_zero() {
+            let span = self.span_of(&raw.span(), "start_within");
+            return Err(self.at(span, "no driver starts within 0 seconds"));
+        }
+        Ok(KeyAccess::Driver(Box::new(DriverCommand {
+            command,
+            has_cas,
+            start_within,
+        })))
     }
 
     pub(super) fn replica(&self, raw: &RawFile) -> Checked<BTreeMap<ReplicaField, ValueRef>> {
@@ -91,7 +125,7 @@ impl Checker<'_> {
             .iter()
             .map(|name| ((*name).to_owned(), (*name).into()));
         checker.variables.extend(samples);
-        let mut request = checker.request(raw, None)?;
+        let mut request = checker.request(raw, None)?.with_plain_jq();
         request.escapes = true;
         let texts = request.templates().into_iter();
         let used: Vec<String> = texts
@@ -113,11 +147,35 @@ impl Checker<'_> {
         Ok(request)
     }
 
-    fn error_texts(&self, texts: &[Text]) -> Checked<Vec<String>> {
-        let text = |text: &Text| match text.get_ref().trim() {
-            "" => Err(self.at(text.span(), "an empty text would match every answer")),
-            _ => Ok(text.get_ref().clone()),
-        };
-        texts.iter().map(text).collect()
+    fn signs(&self, raw: &RawClient) -> Checked<Signs> {
+        if let (Some(first), None) = (raw.mismatch.first(), &raw.cas) {
+            return Err(self.at(first.span(), "`mismatch` needs `cas`"));
+        }
+        for (index, sign) in raw.signs().enumerate() {
+            let invalid = |message: &str| Err(self.at(sign.span(), message));
+            match sign.get_ref() {
+                Sign::Text(text) if text.trim().is_empty() => {
+                    return invalid("an empty text would match every answer");
+                }
+                Sign::Text(text) => self.literal(text, &sign.span(), "an error text")?,
+                Sign::Status(0 | 200..=299) => {
+                    return invalid("this status is a success; list a text of the answer");
+                }
+                status @ Sign::Status(_)
+                    if raw.signs().take(index).any(|it| it.get_ref() == status) =>
+                {
+                    return invalid(
+                        "this status is listed twice; tell the answers apart by a text",
+                    );
+                }
+                Sign::Status(_) => {}
+            }
+        }
+        let list = |signs: &[Spanned<Sign>]| signs.iter().map(|it| it.get_ref().clone()).collect();
+        Ok(Signs {
+            refused: list(&raw.refused),
+            no_quorum: list(&raw.no_quorum),
+            mismatch: list(&raw.mismatch),
+        })
     }
 }

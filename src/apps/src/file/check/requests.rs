@@ -1,26 +1,37 @@
 //! Validates requests, probes and conditions.
 
-use std::{collections::BTreeMap, ops::Range, time::Duration};
+use std::{
+    collections::BTreeMap,
+    ops::{Range, RangeInclusive},
+    time::Duration,
+};
 
 use trellis_settings::suggest;
 
 use super::{Checked, Checker};
 use crate::{
-    AppFile, Condition, Request, ValueRef,
-    claim::leader_condition,
-    escape::Escape,
+    data::{escape::Escape, value::ValueRef},
     file::{
+        AppFile,
+        kinds::leader_condition,
         raw::{RawFile, RawRequest, Spanned, Text},
+        ready::Ready,
         vocabulary::Scope,
     },
-    ready::Ready,
-    request::split_filter,
-    rpc,
+    request::{Request, RequestKind, condition::Condition, rpc, split_filter},
 };
+
+/// The values of `watch_every`. With a longer interval, an invariant would miss too much.
+const WATCH_INTERVALS: RangeInclusive<Duration> =
+    Duration::from_millis(10)..=Duration::from_secs(3);
 
 impl Checker<'_> {
     /// Checks the templates and the port of a request.
     fn check_request(&self, request: &Request, span: &Range<usize>) -> Checked {
+        if matches!(request.kind, RequestKind::Driver(_)) && !self.has_driver {
+            let error = self.at(span.clone(), "there is no driver to ask");
+            return Err(error.with_help("set `driver` in [client]"));
+        }
         for (index, text) in request.templates().into_iter().enumerate() {
             // Other users of the machine cannot read the input of a command.
             let is_command_line = request.port().is_none() && index == 0;
@@ -105,6 +116,10 @@ impl Checker<'_> {
                 text,
             } => {
                 let request = self.parse_request(request, &raw.span())?;
+                let has_more = body.is_some() || !headers.is_empty();
+                if has_more && matches!(request.kind, RequestKind::Driver(_)) {
+                    return Err(self.at(raw.span(), "a driver gets no body and no headers"));
+                }
                 if body.is_some() && request.has_params() {
                     let error = self.at(raw.span(), "the parameters are given twice");
                     return Err(error.with_help("the `body` of `rpc` is its parameters"));
@@ -120,6 +135,20 @@ impl Checker<'_> {
         }
         self.check_request(&request, &raw.span())?;
         Ok(request)
+    }
+
+    pub(super) fn watch_every(&self, raw: &RawFile) -> Checked<Option<Duration>> {
+        match raw.watch_every {
+            Some(every) if !WATCH_INTERVALS.contains(&every) => {
+                let (least, most) = WATCH_INTERVALS.into_inner();
+                let span = self.span_of(&(0..self.text.len()), "watch_every");
+                Err(self.at(
+                    span,
+                    format!("expected an interval from {least:?} to {most:?}"),
+                ))
+            }
+            every => Ok(every),
+        }
     }
 
     /// Named requests, in the order of the file.

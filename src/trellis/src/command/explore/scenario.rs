@@ -12,6 +12,9 @@ use trellis_scenario::Schedule;
 use crate::command::exit::Failure;
 
 const RANDOM: &str = "I inject random ";
+/// Only an example can put a line break into the text of a step, so a scenario with one stays an outline.
+const LINE_BREAK: &str = "<line break>";
+const LINE_BREAK_EXAMPLE: &str = "Examples:\n  | line break |\n  | \\n         |";
 
 /// One scenario with the steps of its backgrounds and the values of its example.
 pub(super) struct Template {
@@ -20,6 +23,7 @@ pub(super) struct Template {
     pub(super) line: usize,
     feature: String,
     name: String,
+    /// Without `@retry`, which would hide the failure.
     tags: Vec<String>,
     steps: Vec<Step>,
 }
@@ -58,12 +62,13 @@ impl Template {
                 ),
             });
         };
+        let tags = pickle.tags().map(|tag| tag.name.clone());
         Ok(Self {
             path: path.to_owned(),
             line: pickle.location().line,
             feature: pickle.feature.name.clone(),
-            name: pickle.name().into_owned(),
-            tags: pickle.tags().map(|tag| tag.name.clone()).collect(),
+            name: pickle.name().replace('\n', " "),
+            tags: tags.filter(|tag| !is_retry(tag)).collect(),
             steps: pickle.steps().map(|step| Step::of(&step)).collect(),
         })
     }
@@ -89,7 +94,9 @@ impl Template {
             .iter()
             .map(|it| format!("@{}", it.trim_start_matches('@')));
         add("  ", &tags.collect::<Vec<_>>().join(" "));
-        add("  ", &format!("Scenario: {}", self.name));
+        let is_outline = self.steps.iter().any(|step| step.text.contains('\n'));
+        let outline = if is_outline { " Outline" } else { "" };
+        add("  ", &format!("Scenario{outline}: {}", self.name));
         for step in &self.steps {
             if !step.text.starts_with(RANDOM) {
                 add("    ", &step.written);
@@ -102,8 +109,15 @@ impl Template {
                 steps => add("    ", &steps),
             }
         }
+        if is_outline {
+            add("    ", LINE_BREAK_EXAMPLE);
+        }
         text
     }
+}
+
+fn is_retry(tag: &str) -> bool {
+    tag.split(['(', '.']).next() == Some("@retry")
 }
 
 impl Step {
@@ -114,7 +128,8 @@ impl Step {
             StepType::Outcome => "Then",
             StepType::Unknown => "*",
         };
-        let mut lines = vec![format!("{keyword} {}", step.text())];
+        let text = step.text().replace('\n', LINE_BREAK);
+        let mut lines = vec![format!("{keyword} {text}")];
         for row in step.table() {
             let cell = |it: &str| {
                 it.replace('\\', r"\\")
@@ -178,6 +193,18 @@ Feature: F
         let written = template.with(&Schedule::default(), "a\nb");
         let expected = FEATURE.replace("I inject random kills for 9", "the cluster runs for 3");
         assert_eq!(steps(&written), steps(&expected), "{written}");
+    }
+
+    #[test]
+    fn a_line_break_of_an_example_is_kept_and_a_retry_is_not() {
+        let feature = FEATURE.replace("| 5 ", r"| 5\n6 ");
+        let feature = feature.replace("the end", "the end of <size>");
+        let retried = feature.replace("@slow", "@retry(2) @slow @retry");
+        let template = Template::parse("a".as_ref(), &retried, Some(17)).unwrap();
+        let written = template.with(&Schedule::default(), "");
+        let expected = feature.replace("I inject random kills for 9", "the cluster runs for 3");
+        assert_eq!(steps(&written), steps(&expected), "{written}");
+        assert!(written.contains(": 5 6 nodes\n"), "{written}");
     }
 
     #[test]

@@ -12,8 +12,10 @@ use tokio_util::sync::CancellationToken;
 use trellis_scenario::Schedule;
 
 use super::{
-    Arguments, counted,
-    trial::{Trial, Trials, cannot_write},
+    Arguments,
+    call::Call,
+    counted,
+    trial::{Ended, Trials, cannot_write},
     verdict::Verdict,
 };
 use crate::command::{console::print_progress, exit::Failure};
@@ -30,20 +32,28 @@ struct Test {
     hits: usize,
 }
 
+/// What is run repeatedly.
+#[derive(Clone, Copy)]
+enum Subject<'a> {
+    Candidate(&'a Schedule, Test),
+    /// The feature that was written, with the command in its comment.
+    Output,
+}
+
 struct Shrinker<'a> {
     trials: &'a Trials,
-    found: Trial,
+    found: Ended,
     kind: String,
     best: Schedule,
     /// The last run of `best` that failed.
-    example: Option<Trial>,
+    example: Option<Ended>,
     output: PathBuf,
 }
 
 /// Returns the last lines of the command.
 pub(super) async fn shrink(
     trials: &Trials,
-    found: Trial,
+    found: Ended,
     arguments: &Arguments,
 ) -> Result<String, Failure> {
     let Verdict::Failed { kind, .. } = found.verdict.clone() else {
@@ -77,7 +87,7 @@ pub(super) async fn shrink(
     }
     let rate = shrinker.measure(arguments.confirm.get()).await?;
     let comment = shrinker.save(&rate)?;
-    let example = shrinker.example.as_mut().and_then(Trial::keep);
+    let example = shrinker.example.as_mut().map(Ended::keep);
     let example = example.map(|it| format!("\na failed run of it: {}", it.display()));
     let (output, example) = (shrinker.output.display(), example.unwrap_or_default());
     Ok(format!("{comment}\nwritten to {output}{example}"))
@@ -99,7 +109,8 @@ impl Shrinker<'_> {
             else {
                 break;
             };
-            let (mut hits, runs) = self.repeat(&candidate, Some(test), test.runs, stop).await?;
+            let subject = Subject::Candidate(&candidate, test);
+            let (mut hits, runs) = self.repeat(subject, test.runs, stop).await?;
             if runs == 0 {
                 break;
             }
@@ -123,7 +134,7 @@ impl Shrinker<'_> {
         if !stop.is_cancelled() {
             print_progress(format_args!("measuring the hit rate with {runs} runs"));
         }
-        let (mut hits, runs) = self.repeat(&self.best, None, runs, stop).await?;
+        let (mut hits, runs) = self.repeat(Subject::Output, runs, stop).await?;
         let rate = match runs {
             0 => "not measured".to_owned(),
             _ => format!("{} of {runs} runs", hits.len()),
@@ -132,17 +143,24 @@ impl Shrinker<'_> {
         Ok(rate)
     }
 
-    /// The runs of `schedule` that fail in the same way, and the number of all that ended. A `test` ends when it is decided.
+    /// The runs that fail in the same way, and the number of all that ended. The test of a candidate ends when it is decided.
     async fn repeat(
         &self,
-        schedule: &Schedule,
-        test: Option<Test>,
+        subject: Subject<'_>,
         runs: usize,
         stop: &CancellationToken,
-    ) -> Result<(Vec<Trial>, usize), Failure> {
-        let stop = stop.child_token();
+    ) -> Result<(Vec<Ended>, usize), Failure> {
+        let stop = &stop.child_token();
         let due = (0..runs).take_while(|_| !stop.is_cancelled());
-        let trials = stream::iter(due).map(|_| self.trials.run_schedule(schedule, &stop));
+        let trials = stream::iter(due).map(|_| async move {
+            match subject {
+                Subject::Candidate(schedule, _) => {
+                    let seed = self.found.seed;
+                    self.trials.run_schedule(schedule, seed, stop).await
+                }
+                Subject::Output => self.trials.run(&self.replay(), stop).await,
+            }
+        });
         let mut trials = trials.buffer_unordered(self.trials.jobs);
         let (mut hits, mut ended, mut error) = (Vec::new(), 0, None);
         // All that have begun are awaited, so that they release their nodes.
@@ -159,25 +177,30 @@ impl Shrinker<'_> {
                 Err(failure) => error = error.or(Some(failure)),
             }
             let possible = hits.len() + runs - ended;
-            if error.is_some() || test.is_some_and(|it| hits.len() >= it.hits || possible < it.hits)
-            {
+            let is_decided = matches!(subject, Subject::Candidate(_, test) if hits.len() >= test.hits || possible < test.hits);
+            if error.is_some() || is_decided {
                 stop.cancel();
             }
         }
         error.map_or(Ok((hits, ended)), Err)
     }
 
+    fn replay(&self) -> Call<'_> {
+        self.trials.call(&self.output, self.found.seed)
+    }
+
     /// Replaces the feature with the best so far, and returns its comment.
     fn save(&self, rate: &str) -> Result<String, Failure> {
         let (template, found) = (&self.trials.template, &self.found);
         let comment = format!(
-            "Found in {}:{} with the seed {}: {}.\nShrunk from {} to {}. Hit rate: {rate}.",
+            "Found in {}:{} with the seed {}: {}.\nShrunk from {} to {}. Hit rate: {rate}.\nRun it with: {}",
             template.path.display(),
             template.line,
             found.seed,
             self.kind,
             counted(found.injected, "fault"),
             self.best.faults(),
+            self.replay(),
         );
         let fresh = self.output.with_extension("new");
         let text = template.with(&self.best, &readable::text(&comment));

@@ -3,7 +3,6 @@
 use std::{
     cell::Cell,
     env,
-    ffi::OsString,
     fs::{self, File},
     io,
     path::{Path, PathBuf},
@@ -16,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 use trellis_scenario::Schedule;
 
 use super::{
+    call::{Call, Options},
     scenario::Template,
     verdict::{Record, Verdict},
 };
@@ -26,20 +26,23 @@ pub(super) struct Trials {
     pub(super) template: Template,
     pub(super) jobs: usize,
     pub(super) interrupt: CancellationToken,
+    options: Options,
     folder: PathBuf,
-    options: Vec<OsString>,
+    /// The folder with the run ledgers, if the command line names it.
+    state: Option<PathBuf>,
     count: Cell<usize>,
 }
 
 /// A run that has ended. Dropping it removes its folder, unless that is kept.
-pub(super) struct Trial {
+pub(super) struct Ended {
     pub(super) seed: u64,
     pub(super) verdict: Verdict,
     /// The number of random faults that it has injected.
     pub(super) injected: usize,
     /// Those of them that began before its failure.
     pub(super) schedule: Schedule,
-    folder: Temporary,
+    folder: PathBuf,
+    removal: Temporary,
 }
 
 /// A file or a folder that is removed when this is dropped.
@@ -49,7 +52,8 @@ impl Trials {
     pub(super) fn new(
         template: Template,
         out: &Path,
-        options: Vec<OsString>,
+        state: Option<PathBuf>,
+        options: Options,
         jobs: usize,
         interrupt: CancellationToken,
     ) -> Result<Self, Failure> {
@@ -61,8 +65,9 @@ impl Trials {
             template,
             jobs,
             interrupt,
-            folder,
             options,
+            folder,
+            state,
             count: Cell::new(0),
         };
         // Found now, and not after the search.
@@ -75,20 +80,31 @@ impl Trials {
         &self,
         seed: u64,
         stop: &CancellationToken,
-    ) -> Result<Trial, Failure> {
+    ) -> Result<Ended, Failure> {
         let mut selected = self.template.path.clone().into_os_string();
         selected.push(format!(":{}", self.template.line));
-        self.run(selected.into(), seed, stop).await
+        self.run(&self.call(selected.as_ref(), seed), stop).await
     }
 
     /// Runs it with `schedule` in place of its random steps.
     pub(super) async fn run_schedule(
         &self,
         schedule: &Schedule,
+        seed: u64,
         stop: &CancellationToken,
-    ) -> Result<Trial, Failure> {
+    ) -> Result<Ended, Failure> {
         let file = self.write_feature(schedule)?;
-        self.run(file.0.clone().unwrap_or_default(), 0, stop).await
+        let path = file.0.as_deref().expect("it is not kept");
+        self.run(&self.call(path, seed), stop).await
+    }
+
+    pub(super) fn call<'a>(&'a self, feature: &'a Path, seed: u64) -> Call<'a> {
+        let options = &self.options;
+        Call {
+            options,
+            feature,
+            seed,
+        }
     }
 
     /// Beside the original, because steps may name files relative to their feature. Its extension keeps it out of other runs.
@@ -104,30 +120,22 @@ impl Trials {
         Ok(file)
     }
 
-    async fn run(
+    pub(super) async fn run(
         &self,
-        feature: PathBuf,
-        seed: u64,
+        call: &Call<'_>,
         stop: &CancellationToken,
-    ) -> Result<Trial, Failure> {
+    ) -> Result<Ended, Failure> {
         let path = self.folder.join(self.next_number().to_string());
-        let is_kept = self.options.iter().any(|it| it == "--keep");
-        let folder = Temporary(Some(path.clone()).filter(|_| !is_kept));
+        let is_kept = self.options.keep_all_runs();
+        let removal = Temporary(Some(path.clone()).filter(|_| !is_kept));
         let log = path.join("output.txt");
         let output = fs::create_dir(&path).and_then(|()| File::create(&log));
         let output = output.map_err(cannot_write(&log))?;
         let mut child = Command::new(env::current_exe()?)
-            .arg("test")
-            .args(&self.options)
-            .args([
-                "--retry",
-                "0",
-                "--missing",
-                "fail",
-                "--seed",
-                &seed.to_string(),
-            ])
-            .args(["--out".as_ref(), &*path, "--input".as_ref(), &*feature])
+            .args(call.arguments())
+            .args(["--missing", "fail", "--out"])
+            .arg(&path)
+            .envs(self.state.iter().map(|folder| ("TRELLIS_STATE", folder)))
             // The failure of a trial is no annotation.
             .env_remove("GITHUB_ACTIONS")
             .stdin(Stdio::null())
@@ -158,12 +166,13 @@ impl Trials {
             let text = format!("`trellis test` gave no verdict on one scenario ({status}):");
             Failure::usage(format!("{text}\n{}", printed.trim_end()))
         })?;
-        Ok(Trial {
-            seed,
+        Ok(Ended {
+            seed: call.seed,
             verdict: record.verdict,
             injected: record.injected,
             schedule: record.schedule,
-            folder,
+            folder: path,
+            removal,
         })
     }
 
@@ -179,10 +188,11 @@ impl Drop for Trials {
     }
 }
 
-impl Trial {
-    /// Keeps its run folder, and returns that the first time.
-    pub(super) fn keep(&mut self) -> Option<PathBuf> {
-        self.folder.0.take().map(|folder| folder.join("latest"))
+impl Ended {
+    /// Keeps its run folder, and returns that.
+    pub(super) fn keep(&mut self) -> PathBuf {
+        self.removal.0 = None;
+        self.folder.join("latest")
     }
 }
 

@@ -1,0 +1,224 @@
+//! jq filters, which transform answers. They run in a worker process.
+
+mod interpreter;
+mod selection;
+
+use std::{sync::Arc, time::Duration};
+
+use serde_json::Value;
+use tokio::{
+    sync::Semaphore,
+    task::spawn_blocking,
+    time::{Instant, timeout},
+};
+
+pub(crate) use interpreter::Interpreter;
+use selection::Selection;
+
+use crate::data::{
+    json,
+    text::TextForm,
+    worker::{self, DONE_WITHIN, Job, LARGE_STACK_TEXT_BYTES_MAX},
+};
+
+/// The number of workers that one filter uses at a time. An endless filter delays no other.
+const WORKERS_MAX: usize = 4;
+/// For each so many bytes of an answer, a filter has one more second.
+const BYTES_PER_SECOND: usize = 1 << 20;
+
+/// A valid filter.
+#[derive(Debug)]
+pub(crate) struct Filter {
+    code: String,
+    /// Whether the `length` of a key that does not exist is 0, as in jq, instead of making the result missing.
+    is_plain_jq: bool,
+    /// The same filter, if it only selects values.
+    pub(crate) selection: Option<Selection>,
+    workers: Arc<Semaphore>,
+    /// The queue of the answers to load, so that their wait for a worker is not part of the time of the filter.
+    pub(crate) turns: Semaphore,
+}
+
+impl Filter {
+    /// Checks a filter.
+    ///
+    /// # Errors
+    /// A jq syntax error, or a filter that is too long.
+    pub(crate) fn new(code: &str) -> Result<Self, String> {
+        if code.len() > LARGE_STACK_TEXT_BYTES_MAX {
+            return Err(format!(
+                "the jq filter is longer than the limit of {LARGE_STACK_TEXT_BYTES_MAX} bytes"
+            ));
+        }
+        let selection = Selection::parse(code);
+        if selection.is_none() {
+            let compiled = worker::on_large_stack(|| interpreter::compile(code, "").map(drop));
+            compiled.map_err(|problem| format!("cannot check the jq filter: {problem}"))??;
+        }
+        Ok(Self {
+            selection,
+            code: code.to_owned(),
+            is_plain_jq: false,
+            workers: Arc::new(Semaphore::new(WORKERS_MAX)),
+            turns: Semaphore::new(WORKERS_MAX),
+        })
+    }
+
+    /// The same filter, for which the `length` of a key that does not exist is 0.
+    pub(crate) fn as_plain_jq(&self) -> Self {
+        Self {
+            code: self.code.clone(),
+            is_plain_jq: true,
+            selection: Selection::parse(&self.code),
+            workers: Arc::clone(&self.workers),
+            turns: Semaphore::new(WORKERS_MAX),
+        }
+    }
+
+    /// The result for the answer `text`. No result is [`json::missing`], and so is each `null` that the answer does not have.
+    ///
+    /// # Errors
+    /// A runtime error of the filter, several results, or an exceeded limit.
+    pub(crate) async fn apply(
+        &self,
+        text: &str,
+        text_form: TextForm,
+        within: Duration,
+    ) -> Result<Value, String> {
+        let start = Instant::now();
+        let for_size = Duration::from_secs((text.len() / BYTES_PER_SECOND) as u64);
+        let within = within.saturating_add(for_size).min(DONE_WITHIN);
+        let permit = timeout(within, Arc::clone(&self.workers).acquire_owned()).await;
+        let permit = permit.map_err(|_| {
+            format!("it was busy with other answers for {within:.1?}; look for an endless loop")
+        })?;
+        let job = Job::Filter {
+            code: self.code.clone(),
+            text_form,
+            is_plain_jq: self.is_plain_jq,
+        };
+        let text = text.to_owned();
+        let result = spawn_blocking(move || {
+            let _permit = permit;
+            let left = within.saturating_sub(start.elapsed());
+            worker::run(&job, &text, left)
+        });
+        let result = result.await.map_err(|error| error.to_string())??;
+        json::parse_json(&result).map_err(|problem| format!("cannot read its result: {problem}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ANSWER: &str = r#"{"peers": [{"id": "a", "up": true}, {"id": "b", "up": false}], "leader": null, "wei": 18446744073709551617}"#;
+
+    async fn result(code: &str, within: Duration) -> Result<String, String> {
+        let filter = Filter::new(code)?;
+        let value = filter.apply(ANSWER, TextForm::String, within).await?;
+        Ok(json::shown(&value))
+    }
+
+    #[tokio::test]
+    async fn a_filter_transforms_an_answer() {
+        for (code, expected) in [
+            (".peers | length", "2"),
+            (".peers | {up: map(select(.up)) | length}", r#"{"up":1}"#),
+            (
+                ".peers | map({(.id): .up}) | add",
+                r#"{"a":true,"b":false}"#,
+            ),
+            (".peers[0].id | test(\"^a\")", "true"),
+            (".wei + 1", "18446744073709551618"),
+            (
+                r#"["0x14", "0XfF", "14", 1.5] | map(tonumber)"#,
+                "[20,255,14,1.5]",
+            ),
+            (
+                r#""0x10000000000000001" | tonumber"#,
+                "18446744073709551617",
+            ),
+            ("[1 / 0, 0 / 0]", "[+Inf,NaN]"),
+        ] {
+            assert_eq!(
+                result(code, DONE_WITHIN).await.as_deref(),
+                Ok(expected),
+                "{code}"
+            );
+        }
+    }
+
+    #[tokio::test]
+    async fn only_a_null_of_the_answer_is_a_value() {
+        for (code, expected) in [
+            (".leader", "null"),
+            (".leeder", "missing"),
+            ("empty", "missing"),
+            ("[.leader, .leeder]", "[null,missing]"),
+            ("{a: .leeder, b: .leader}", r#"{"a":missing,"b":null}"#),
+        ] {
+            assert_eq!(
+                result(code, DONE_WITHIN).await.as_deref(),
+                Ok(expected),
+                "{code}"
+            );
+        }
+    }
+
+    #[tokio::test]
+    async fn a_key_that_does_not_exist_has_no_length() {
+        for (code, expected) in [
+            (".peerz | length", "missing"),
+            (".peerz | length == 0", "missing"),
+            (".leader.peers | length", "missing"),
+            ("[.peers[].naem | length] | add", "missing"),
+            ("{a: (.leader | length), b: (.peerz | length)}", "missing"),
+            (".leader | length", "0"),
+            (".peerz // [] | length", "0"),
+            ("{a: (.leader | length), b: .leader}", r#"{"a":0,"b":null}"#),
+        ] {
+            let result = result(code, DONE_WITHIN).await;
+            assert_eq!(result.as_deref(), Ok(expected), "{code}");
+        }
+        let plain = Filter::new(".errors | length == 0").unwrap().as_plain_jq();
+        let result = plain.apply(ANSWER, TextForm::String, DONE_WITHIN).await;
+        assert_eq!(result, Ok(true.into()));
+    }
+
+    #[tokio::test]
+    async fn a_filter_that_fails_or_exceeds_a_limit_is_an_error() {
+        for (code, expected) in [
+            ("length(", "not a jq filter"),
+            ("lenth", "unknown lenth"),
+            (&"[".repeat(LARGE_STACK_TEXT_BYTES_MAX), "not a jq filter"),
+            (
+                &("-".repeat(LARGE_STACK_TEXT_BYTES_MAX - 1) + "x"),
+                "unknown x",
+            ),
+            (&".|".repeat(5_000), "8000 bytes"),
+            (".peers.id", "cannot index"),
+            ("error(\"\")", "\"\""),
+            (".peers[].up", "several results"),
+            ("repeat(1)", "several results"),
+            (r#"["1 2" | tonumber]"#, "as a number"),
+            (r#""0x1g" | tonumber"#, "as a number"),
+            ("halt", "halt"),
+            ("\"stop\" | halt_error", "halt"),
+            ("def deeper: [deeper]; deeper", "too deeply"),
+            ("reduce range(200) as $_ (0; [.])", "128 levels"),
+            ("\"x\" * 4000000000", "1024 MiB"),
+            ("\"x\" * 17000000", "16777216 bytes"),
+        ] {
+            let error = result(code, DONE_WITHIN).await.unwrap_err();
+            assert!(error.contains(expected), "{expected}: {error}");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_endless_filter_ends_at_the_deadline() {
+        let error = result("last(repeat(1))", Duration::from_millis(200)).await;
+        assert!(error.unwrap_err().contains("did not finish"));
+        assert_eq!(result("length", DONE_WITHIN).await.as_deref(), Ok("3"));
+    }
+}

@@ -1,0 +1,220 @@
+//! Compiles and runs jq filters. Running one is safe only in a worker process.
+
+use std::collections::{HashMap, hash_map::Entry};
+
+use jaq_core::{
+    Compiler, Ctx, Vars,
+    data::JustLut,
+    load::{self, Arena, File, Loader},
+};
+use jaq_json::{Num, Val, read};
+use serde_json::Value;
+
+use crate::data::{
+    json,
+    text::{BYTES_MAX, TextForm, parse_output, shortened},
+};
+
+/// Replaces each `null` of an answer, to see where the filter puts it.
+const REPORTED_NULL: &str = "\0null";
+/// The number of characters of an error, which may quote the whole answer.
+const SHOWN_CHARS_MAX: usize = 300;
+
+/// Replaces the `tonumber` of jaq, which reads only the `0` of `"0x14"`.
+const TO_NUMBER: &str = r#"
+def tonumber:
+  . as $text
+  | def invalid: error("cannot parse \($text | tojson) as a number");
+    def digit: if 48 <= . and . <= 57 then . - 48 elif 97 <= . and . <= 102 then . - 87 else invalid end;
+    if isnumber then .
+    elif isstring | not then invalid
+    elif length > 2 and (.[:2] | ascii_downcase) == "0x"
+    then reduce (.[2:] | ascii_downcase | explode[] | digit) as $digit (0; . * 16 + $digit)
+    else (try [fromjson] catch []) | if length == 1 and (.[0] | isnumber) then .[0] else invalid end
+    end;
+"#;
+
+/// Replaces `length`, which is 0 for the `null` of a misspelt key. The string is [`REPORTED_NULL`].
+const STRICT_LENGTH: &str = r#"
+def plain_length: length;
+def length: if . == null then error("null has no strict length") elif . == "\u0000null" then 0 else plain_length end;
+"#;
+/// The error of that definition.
+const NO_LENGTH: &str = "null has no strict length";
+
+type Compiled = jaq_core::Filter<JustLut<Val>>;
+
+/// The filters that a worker has compiled, by their code and further definitions.
+#[derive(Default)]
+pub(crate) struct Interpreter(HashMap<(String, &'static str), Compiled>);
+
+impl Interpreter {
+    /// The result of the filter `code` for the answer `text`, as JSON.
+    pub(crate) fn run(
+        &mut self,
+        code: &str,
+        text: &str,
+        form: TextForm,
+        is_plain_jq: bool,
+    ) -> Result<String, String> {
+        let input = input(text, form)?;
+        if !is_plain_jq && self.measures_missing_key(code, &input)? {
+            return Ok(json::missing().to_string());
+        }
+        let filter = self.compiled(code, "")?;
+        let Some(result) = only_result(filter, input.clone())? else {
+            return Ok(json::missing().to_string());
+        };
+        // jq gives null for a key that does not exist. A second run shows which nulls come from the answer.
+        let traced = (has_null(&result) && has_null(&input))
+            .then(|| only_result(filter, with_traced_nulls(&input)).ok()?)
+            .flatten();
+        let result = to_value(&result, traced.as_ref(), 0)?.to_string();
+        if result.len() > BYTES_MAX {
+            return Err(format!(
+                "its result is larger than the limit of {BYTES_MAX} bytes"
+            ));
+        }
+        Ok(result)
+    }
+
+    /// Whether the filter takes the `length` of a `null` that `input` does not have.
+    fn measures_missing_key(&mut self, code: &str, input: &Val) -> Result<bool, String> {
+        if !code.contains("length") {
+            return Ok(false);
+        }
+        let strict = self.compiled(code, STRICT_LENGTH)?;
+        let measures_null =
+            only_result(strict, input.clone()).is_err_and(|it| it.contains(NO_LENGTH));
+        Ok(measures_null && only_result(strict, with_traced_nulls(input)).is_err())
+    }
+
+    fn compiled(&mut self, code: &str, more: &'static str) -> Result<&Compiled, String> {
+        Ok(match self.0.entry((code.to_owned(), more)) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => entry.insert(compile(code, more)?),
+        })
+    }
+}
+
+/// Compiles `code` after the definitions in `more`.
+pub(super) fn compile(code: &str, more: &'static str) -> Result<Compiled, String> {
+    let definitions = jaq_core::defs()
+        .chain(jaq_std::defs())
+        .chain(jaq_json::defs())
+        .chain([TO_NUMBER, more].into_iter().flat_map(|text| {
+            load::parse(text, |it| it.defs()).expect("the definitions are valid")
+        }));
+    let functions = jaq_core::funs()
+        .chain(jaq_std::funs())
+        .chain(jaq_json::funs());
+    let arena = Arena::default();
+    let invalid = || format!("{code:?} is not a jq filter");
+    let modules = Loader::new(definitions)
+        .load(&arena, File { path: (), code })
+        .map_err(|_| invalid())?;
+    let compiler = Compiler::default().with_funs(functions);
+    compiler.compile(modules).map_err(|errors| {
+        let names = errors.into_iter().flat_map(|(_, errors)| errors);
+        let names: Vec<&str> = names.map(|(name, _)| name).collect();
+        format!("{}: unknown {}", invalid(), names.join(", "))
+    })
+}
+
+fn input(text: &str, form: TextForm) -> Result<Val, String> {
+    let parse = |json: &str| read::parse_single(json.as_bytes()).map_err(|error| error.to_string());
+    match form {
+        _ if json::check_syntax(text).is_ok() => parse(text),
+        TextForm::String => Ok(text.to_owned().into()),
+        TextForm::Table => parse(&json::json_text(&parse_output(text)?)),
+    }
+}
+
+fn only_result(filter: &Compiled, input: Val) -> Result<Option<Val>, String> {
+    let context = Ctx::<JustLut<Val>>::new(&filter.lut, Vars::new([]));
+    let mut results = filter.id.run((context, input)).map(|result| {
+        result.map_err(|exception| match exception.get_err() {
+            Ok(error) => {
+                readable::text(&shortened(&error.to_string(), SHOWN_CHARS_MAX)).into_owned()
+            }
+            Err(_) => "it called halt".to_owned(),
+        })
+    });
+    let first = results.next().transpose()?;
+    if first.is_some() && results.next().transpose()?.is_some() {
+        return Err("it gives several results; collect them in a list with [ .. ]".to_owned());
+    }
+    Ok(first)
+}
+
+fn has_null(value: &Val) -> bool {
+    match value {
+        Val::Arr(list) => list.iter().any(has_null),
+        Val::Obj(table) => table.values().any(has_null),
+        other => matches!(other, Val::Null),
+    }
+}
+
+fn with_traced_nulls(value: &Val) -> Val {
+    match value {
+        Val::Null => REPORTED_NULL.to_owned().into(),
+        Val::Arr(list) => list.iter().map(with_traced_nulls).collect(),
+        Val::Obj(table) => {
+            let entries = table.iter();
+            Val::obj(
+                entries
+                    .map(|(key, it)| (key.clone(), with_traced_nulls(it)))
+                    .collect(),
+            )
+        }
+        other => other.clone(),
+    }
+}
+
+/// `traced` is the same part of the result for the answer with traced nulls.
+fn to_value(value: &Val, traced: Option<&Val>, depth: usize) -> Result<Value, String> {
+    if depth > json::DEPTH_MAX {
+        return Err(json::too_deep());
+    }
+    Ok(match value {
+        Val::Null if traced.and_then(as_text).as_deref() == Some(REPORTED_NULL) => Value::Null,
+        Val::Null => json::missing(),
+        Val::Bool(value) => Value::Bool(*value),
+        Val::Num(Num::Float(it)) if *it == f64::INFINITY => json::number(json::INFINITY),
+        Val::Num(Num::Float(it)) if *it == f64::NEG_INFINITY => {
+            json::number(json::NEGATIVE_INFINITY)
+        }
+        Val::Num(number) => json::number(&number.to_string()),
+        Val::BStr(_) | Val::TStr(_) => as_text(value)
+            .ok_or("its result is not valid UTF-8")?
+            .into(),
+        Val::Arr(list) => {
+            let entries = list.iter().enumerate().map(|(index, entry)| {
+                let traced = match traced {
+                    Some(Val::Arr(traced)) => traced.get(index),
+                    _ => None,
+                };
+                to_value(entry, traced, depth + 1)
+            });
+            Value::Array(entries.collect::<Result<_, _>>()?)
+        }
+        Val::Obj(table) => {
+            let entries = table.iter().map(|(key, entry)| {
+                let traced = match traced {
+                    Some(Val::Obj(traced)) => traced.get(key),
+                    _ => None,
+                };
+                let key = as_text(key).ok_or("a key of its result is not a string")?;
+                Ok((key, to_value(entry, traced, depth + 1)?))
+            });
+            Value::Object(entries.collect::<Result<_, String>>()?)
+        }
+    })
+}
+
+fn as_text(value: &Val) -> Option<String> {
+    match value {
+        Val::BStr(bytes) | Val::TStr(bytes) => String::from_utf8(bytes.to_vec()).ok(),
+        _ => None,
+    }
+}

@@ -1,0 +1,136 @@
+//! Jinja templates.
+//!
+//! Unknown names are errors. Nothing is escaped here; see `escape`.
+
+pub(crate) mod limits;
+
+use std::{collections::BTreeMap, sync::LazyLock};
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use minijinja::{
+    AutoEscape, Environment, ErrorKind, UndefinedBehavior, Value, syntax::SyntaxConfig,
+};
+use trellis_bootstrap::DynError;
+
+/// The variables of a template.
+pub type Variables = BTreeMap<String, Value>;
+
+static ENGINE: LazyLock<Environment<'static>> = LazyLock::new(engine);
+
+pub(crate) fn engine() -> Environment<'static> {
+    let mut engine = Environment::new();
+    engine.set_undefined_behavior(UndefinedBehavior::Strict);
+    engine.set_auto_escape_callback(|_| AutoEscape::None);
+    let mut syntax = SyntaxConfig::builder();
+    syntax.keep_trailing_newline(true);
+    engine.set_syntax(syntax.build().expect("only the newline is changed"));
+    engine.set_debug(true);
+    engine.set_fuel(Some(limits::STEPS_MAX));
+    engine.add_filter("base64", |text: String| BASE64_STANDARD.encode(text));
+    engine.add_filter("tojson", |value: Value| {
+        to_json(value).map(Value::from_safe_string)
+    });
+    engine
+}
+
+pub(crate) fn to_json(value: Value) -> Result<String, minijinja::Error> {
+    let invalid = |detail: String| minijinja::Error::new(ErrorKind::InvalidOperation, detail);
+    if value.is_undefined() {
+        return Err(ErrorKind::UndefinedError.into());
+    }
+    serde_json::to_string(&value).map_err(|error| invalid(error.to_string()))
+}
+
+/// Renders `text` with `variables`.
+pub(crate) fn render(text: &str, variables: &Variables) -> Result<String, minijinja::Error> {
+    // Most texts are not templates.
+    if !text.contains('{') {
+        return Ok(text.to_owned());
+    }
+    render_with(&ENGINE, text, variables)
+}
+
+/// Renders within the limits of templates.
+pub(crate) fn render_with(
+    engine: &Environment<'_>,
+    text: &str,
+    variables: &Variables,
+) -> Result<String, minijinja::Error> {
+    limits::guarded(text, variables, || {
+        engine.render_str(text, Value::from(variables.clone()))
+    })
+}
+
+/// Like [`render`], with the expression and the reason as the error.
+pub(crate) fn rendered(text: &str, variables: &Variables) -> Result<String, DynError> {
+    render(text, variables).map_err(|error| explain(&error).into())
+}
+
+/// The free variables of `text`, with their attributes: `node.http.listen`.
+pub(crate) fn variables_in(text: &str) -> Result<Vec<String>, minijinja::Error> {
+    let names = limits::guarded(text, &Variables::new(), || {
+        Ok(ENGINE.template_from_str(text)?.undeclared_variables(true))
+    })?;
+    let globals: Vec<&str> = ENGINE.globals().map(|(name, _)| name).collect();
+    let mut names: Vec<String> = names
+        .into_iter()
+        .filter(|name| !globals.contains(&name.as_str()))
+        .collect();
+    names.sort();
+    Ok(names)
+}
+
+/// The expression and the reason of a template error.
+pub(crate) fn explain(error: &minijinja::Error) -> String {
+    let source = error.template_source().zip(error.range());
+    let expression = source.and_then(|(text, range)| text.get(range));
+    let problem = match error.detail() {
+        _ if error.kind() == ErrorKind::OutOfFuel => format!(
+            "the template needs more than {} steps; shorten its loops or its output",
+            limits::STEPS_MAX
+        ),
+        Some(detail) => detail.to_owned(),
+        None => error.kind().to_string(),
+    };
+    match expression {
+        Some(expression) => format!("`{expression}`: {problem}"),
+        None => problem,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unknown_names_are_errors_and_nothing_is_escaped() {
+        let names = Variables::from([
+            ("a".to_owned(), Value::from("<&>\"")),
+            (
+                "b".to_owned(),
+                Variables::from([("c".to_owned(), 1.into())]).into(),
+            ),
+        ]);
+        assert_eq!(render("{{ a }}{{ b.c }}\n", &names).unwrap(), "<&>\"1\n");
+        let error = render("x\n{{ b.d }}", &names).unwrap_err();
+        assert_eq!(error.line(), Some(2));
+        assert!(explain(&error).contains("b.d"), "{}", explain(&error));
+    }
+
+    #[test]
+    fn tojson_writes_any_value_as_json() {
+        let text = "{{ {'a': [true, none, 'b\"']} | tojson }}";
+        let json = render(text, &Variables::new()).unwrap();
+        assert_eq!(json, r#"{"a":[true,null,"b\""]}"#);
+        assert!(render("{{ a | tojson }}", &Variables::new()).is_err());
+    }
+
+    #[test]
+    fn free_variables_are_found_in_every_branch() {
+        let text = "{% for it in nodes %}{{ it.x }}{% endfor %}{% if cluster %}{{ node.http.url }}{% endif %}{{ range(3) }}";
+        assert_eq!(
+            variables_in(text).unwrap(),
+            ["cluster", "node.http.url", "nodes"]
+        );
+    }
+}

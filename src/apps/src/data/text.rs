@@ -1,0 +1,133 @@
+//! Texts that nodes and commands print: their limit, their values, and their form in messages.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::data::json::{self, JsonError};
+
+/// The size limit of an answer.
+pub(crate) const BYTES_MAX: usize = 16 << 20;
+
+/// The value of a text that is not JSON.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) enum TextForm {
+    /// The text as it is.
+    String,
+    /// A table if its lines are like `role:master`, else the trimmed text.
+    Table,
+}
+
+/// The first `chars_max` characters of `text`, with a mark if there are more.
+pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
+    match text.char_indices().nth(chars_max) {
+        Some((end, _)) => format!("{} ..", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// Parses a text as JSON, else as lines such as `role:master`, else as a string.
+pub(crate) fn parse_output(text: &str) -> Result<Value, String> {
+    match json::read(text) {
+        Ok(value) => Ok(value),
+        Err(JsonError::Unreadable(problem)) => Err(problem),
+        Err(JsonError::Syntax(_)) => parse_text(text),
+    }
+}
+
+pub(crate) fn parse_text(text: &str) -> Result<Value, String> {
+    let text = text.trim();
+    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+    let mut pairs = Vec::new();
+    for line in lines {
+        let is_metrics = line.starts_with("# TYPE ") || line.starts_with("# HELP ");
+        if line.starts_with('#') && !is_metrics {
+            continue;
+        }
+        match pair(line) {
+            None => return Ok(text.into()),
+            Some(_) if pairs.len() == json::VALUES_MAX => return Err(json::too_many_values()),
+            Some(pair) => pairs.push(pair),
+        }
+    }
+    match pairs[..] {
+        [] => Ok(text.into()),
+        // An address, a time or a URL.
+        [(key, value)] if !key.contains(char::is_alphabetic) || value.starts_with("//") => {
+            Ok(text.into())
+        }
+        _ => {
+            // The limits apply to the values of all lines together.
+            let values = pairs.iter().map(|(key, value)| match json::read(value) {
+                Err(JsonError::Syntax(_)) => {
+                    format!("{}:{}", Value::from(*key), Value::from(*value))
+                }
+                Err(JsonError::Unreadable(_)) if !value.starts_with(['[', '{']) => {
+                    format!("{}:{}", Value::from(*key), Value::from(*value))
+                }
+                _ => format!("{}:{value}", Value::from(*key)),
+            });
+            json::parse_json(&format!("{{{}}}", values.collect::<Vec<_>>().join(",")))
+        }
+    }
+}
+
+fn pair(line: &str) -> Option<(&str, &str)> {
+    let (key, value) = line.split_once([':', '=', '\t'])?;
+    let is_key = |c: char| c.is_alphanumeric() || "_.- ".contains(c);
+    (!key.is_empty() && key.chars().all(is_key)).then(|| (key.trim(), value.trim()))
+}
+
+/// A string without its quotes, other values as JSON, and nothing for `null`.
+pub(crate) fn as_text(value: Value) -> Option<String> {
+    match value {
+        Value::Null => None,
+        Value::String(text) => Some(text),
+        other if json::is_missing(&other) => None,
+        other => Some(json::json_text(&other)),
+    }
+}
+
+/// Keeps the private keys in `text` out of all messages. Call it where a key is made, read or received.
+pub(crate) fn conceal_keys(text: &str) {
+    static KEY: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"-----BEGIN [A-Z ]*PRIVATE KEY-----([^-]+)").expect("the expression is valid")
+    });
+    // Each answer passes here, and a search for groups is much slower.
+    if !KEY.is_match(text) {
+        return;
+    }
+    for key in KEY.captures_iter(text) {
+        // The line breaks may be those of a JSON string.
+        let lines = key[1].split("\\n").flat_map(str::split_whitespace);
+        lines
+            .filter(|line| line.len() >= 8)
+            .for_each(readable::conceal);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn output_is_parsed_as_json_or_pairs_or_text() {
+        assert_eq!(parse_output("{\"a\": 1}\n"), Ok(json!({"a": 1})));
+        let info = "# Replication\r\nrole:master\r\nconnected_slaves:2\r\nid:00ff\r\nos:A 'B'\r\nrev:12e4567\r\n";
+        let expected = json!({"role": "master", "connected_slaves": 2, "id": "00ff", "os": "A 'B'", "rev": "12e4567"});
+        assert_eq!(parse_output(info), Ok(expected));
+        for text in [
+            "PONG",
+            "a: 1\nand so on",
+            "10.0.0.1:8300",
+            "http://node/",
+            "# TYPE job:rate gauge\njob:rate 5",
+        ] {
+            assert_eq!(parse_output(&format!("{text}\n")), Ok(json!(text)));
+        }
+    }
+}

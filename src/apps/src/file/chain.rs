@@ -1,0 +1,92 @@
+//! The `[chain]` table.
+
+use std::sync::Arc;
+
+use crate::{file::AppFile, request::Request};
+
+/// The keys of a block.
+pub(crate) const BLOCK_KEYS: [&str; 4] = ["parent", "height", "slot", "transactions"];
+
+/// The `[chain]` table.
+#[derive(Debug, Clone)]
+pub struct ChainTable {
+    pub(crate) head: Request,
+    pub(crate) block: Request,
+    pub(crate) finalized: Option<Finalized>,
+    pub(crate) at_height: Option<Request>,
+    pub(crate) chain_id: Option<Request>,
+    pub(crate) syncing: Option<Request>,
+    pub(crate) peers: Option<Request>,
+    pub(crate) mine: Option<Request>,
+    /// Whether `mine` uses `count`.
+    pub(crate) mines_many: bool,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) enum Finalized {
+    Depth(u32),
+    Request(Box<Request>),
+}
+
+impl AppFile {
+    /// Its `[chain]` table.
+    pub fn chain(&self) -> Option<&Arc<ChainTable>> {
+        self.chain.as_ref()
+    }
+}
+
+impl ChainTable {
+    /// The highest depth of `finalized`. That many headers are kept for each node.
+    pub const DEPTH_MAX: u32 = 10_000;
+
+    /// Whether it has `finalized`.
+    pub fn has_finalized(&self) -> bool {
+        self.finalized.is_some()
+    }
+
+    /// The value of `finalized`, if that is a depth.
+    pub fn final_depth(&self) -> Option<u32> {
+        match self.finalized {
+            Some(Finalized::Depth(depth)) => Some(depth),
+            _ => None,
+        }
+    }
+
+    /// Whether it has `at_height`.
+    pub fn has_at_height(&self) -> bool {
+        self.at_height.is_some()
+    }
+
+    /// Whether it has `peers`.
+    pub fn has_peers(&self) -> bool {
+        self.peers.is_some()
+    }
+
+    /// Whether it has `mine`.
+    pub fn has_mine(&self) -> bool {
+        self.mine.is_some()
+    }
+
+    /// The names of the ports that its requests use.
+    pub fn ports(&self) -> impl Iterator<Item = &str> {
+        let optional = [
+            &self.at_height,
+            &self.chain_id,
+            &self.syncing,
+            &self.peers,
+            &self.mine,
+        ];
+        let requests = [&self.head, &self.block].into_iter();
+        let requests = requests.chain(optional.into_iter().flatten());
+        requests
+            .chain(self.final_request())
+            .filter_map(Request::port)
+    }
+
+    pub(crate) fn final_request(&self) -> Option<&Request> {
+        match &self.finalized {
+            Some(Finalized::Request(request)) => Some(request),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! The `[replica]` table.
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use crate::file::AppFile;
+
+/// A key of the `[replica]` table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum ReplicaField {
+    /// The id by which other nodes refer to this one.
+    Id,
+    /// The id of the leader that it follows.
+    Leader,
+    /// Its term.
+    Term,
+    /// The index of the last log entry that it applied.
+    Applied,
+    /// A value that is equal on nodes with equal data.
+    Digest,
+    /// The ids of all voters.
+    Voters,
+}
+
+impl AppFile {
+    /// Whether `[replica]` has this key.
+    pub fn reports(&self, field: ReplicaField) -> bool {
+        let mut files = self.with_kinds();
+        files.any(|(_, file)| file.replica.contains_key(&field))
+    }
+}

@@ -1,0 +1,13 @@
+//! Runs what an application file describes on its nodes: their files and commands, probes, requests and drivers.
+
+pub(crate) mod application;
+pub(crate) mod chain;
+pub(crate) mod client;
+pub(crate) mod cluster;
+pub(crate) mod driver;
+pub(crate) mod keys;
+pub(crate) mod log_scan;
+pub(crate) mod ready;
+pub(crate) mod replica;
+pub(crate) mod tether;
+pub(crate) mod tls;

@@ -1,0 +1,338 @@
+//! The [`Application`] that an application file describes.
+
+mod files;
+mod provision;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use futures::future::join_all;
+use minijinja::{Value, value::Serde};
+use opaque::Opaque;
+use reqwest::Client;
+use serde::Serialize;
+use trellis_bootstrap::{
+    Application, ArtifactFile, DynError, LogAlarms, NodeCommand, NodePlan, PeerPlan, PortAccess,
+    PortSpec, Probe, Provisioning, SelfDescription,
+};
+use trellis_domain::{
+    AppName, Capability, CapabilitySet, NetworkIdentity, NodeHandle, NodeName, PeerId,
+};
+use trellis_settings::TomlError;
+
+use crate::{
+    data::{
+        json::json_text,
+        template::{Variables, rendered},
+        value::ValueRef,
+    },
+    file::{AppFile, Content, placement::Folder, variables},
+    node::{
+        client::NodeClient,
+        cluster::{ClusterState, needed_variable, node_variable},
+    },
+};
+
+/// The deadline for an identity request.
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
+/// An application that a file describes. Cheap to clone.
+#[derive(Clone)]
+pub struct FileApp {
+    file: Opaque<Arc<AppFile>>,
+    http: Opaque<Client>,
+    has_custom_http: bool,
+    /// The folder with the logs of the nodes, once there is a cluster.
+    logs: Option<PathBuf>,
+    /// The access to the ports of managed nodes.
+    access: PortAccess,
+    /// Values that replace those of the file.
+    values: Variables,
+    cluster: Arc<ClusterState>,
+}
+
+impl FileApp {
+    /// Reads and checks `file`.
+    ///
+    /// # Errors
+    /// The first error in the file, with its line.
+    pub fn load(file: &Path) -> Result<Self, TomlError> {
+        Ok(Self::new(AppFile::load(file)?))
+    }
+
+    /// An application that is not described by a file, for requests to its port `http`.
+    pub fn without_file(name: AppName) -> Self {
+        Self::new(AppFile::without_file(name))
+    }
+
+    /// The application of a checked file.
+    pub fn new(mut file: AppFile) -> Self {
+        file.update_kinds();
+        let file = Opaque::new(Arc::new(file));
+        Self {
+            cluster: ClusterState::new(&file, Vec::new()),
+            file,
+            http: Opaque::new(node_http::client()),
+            has_custom_http: false,
+            logs: None,
+            access: PortAccess::Proxy,
+            values: Variables::new(),
+        }
+    }
+
+    /// Replaces the HTTP client, for example by one with other certificates.
+    #[must_use]
+    pub fn with_http(self, http: Client) -> Self {
+        Self {
+            http: Opaque::new(http),
+            has_custom_http: true,
+            ..self
+        }
+    }
+
+    /// The application file.
+    pub fn file(&self) -> &Arc<AppFile> {
+        &self.file
+    }
+
+    /// Adds the nodes of the applications in `needs`, by their names in the file.
+    #[must_use]
+    pub fn with_needs(&self, needed: impl IntoIterator<Item = (String, NodeHandle)>) -> Self {
+        Self {
+            cluster: ClusterState::new(&self.file, needed.into_iter().collect()),
+            ..self.clone()
+        }
+    }
+
+    /// Replaces an entry of `values` in the file, for applications that compute it in Rust.
+    #[must_use]
+    pub fn with_value(mut self, name: &str, value: impl Serialize) -> Self {
+        self.values
+            .insert(name.to_owned(), Value::from(Serde(value)));
+        self
+    }
+
+    /// The application for one cluster, whose nodes write their logs below `logs`.
+    #[must_use]
+    pub fn in_cluster(&self, logs: &Path, access: PortAccess) -> Self {
+        Self {
+            access,
+            logs: Some(logs.to_owned()),
+            cluster: ClusterState::new(&self.file, self.cluster.needs.clone()),
+            ..self.clone()
+        }
+    }
+
+    /// Renders a file that is the same for all nodes of `cluster`.
+    ///
+    /// # Errors
+    /// There is no such file, or it depends on the node.
+    pub fn shared_file(&self, path: &str, cluster: &str) -> Result<String, DynError> {
+        let mut variables = self.file.variables(None, &self.values);
+        variables.insert("cluster".to_owned(), Value::from(cluster));
+        match self.file.files.get(path) {
+            Some(Content::Template(text)) => rendered(text, &variables),
+            Some(Content::Bytes(bytes, _)) => Ok(String::from_utf8(bytes.clone())?),
+            None => Err(format!("the application {} has no such file", self.file.name).into()),
+        }
+    }
+
+    /// The client of `node`.
+    pub fn client(&self, node: &NodeHandle) -> NodeClient {
+        let cluster = node.context.get();
+        let cluster = cluster.unwrap_or_else(|| Arc::clone(&self.cluster));
+        let mut client = NodeClient::new(&self.file, cluster, &self.http, node);
+        client.has_custom_http = self.has_custom_http;
+        client
+    }
+
+    /// The file of the kind of a managed node.
+    fn file_of(&self, node: &NodeName) -> &Arc<AppFile> {
+        self.file.of_kind(self.cluster.traits(node).kind.as_ref())
+    }
+
+    /// The template variables of `node`. Without `has_outputs`, the `init` of other nodes may not have run yet.
+    fn variables(&self, node: &NodePlan, peers: &[PeerPlan], has_outputs: bool) -> Variables {
+        let file = self.file_of(&node.name);
+        let mut variables = file.variables(Some(&node.name), &self.values);
+        // A borrowed node may be known by one of its ports only.
+        let is_complete =
+            |it: &&PeerPlan| it.index.is_some() || it.addresses.len() == node.ports.len();
+        let peers = peers.iter().filter(is_complete);
+        let mut nodes: Vec<PeerPlan> = peers.cloned().chain([node.as_peer()]).collect();
+        nodes.sort_by_key(|node| (node.index.is_none(), node.index));
+        let nodes = nodes.iter().map(|peer| {
+            let mut traits = self.cluster.traits(&peer.name);
+            traits.outputs.retain(|_, _| has_outputs);
+            (traits.kind.clone(), variables::of_peer(peer, &traits))
+        });
+        variables.extend(variables::of_cluster(
+            &nodes.collect::<Vec<_>>(),
+            self.file.kinds(),
+        ));
+        let needs = self.cluster.needs.iter();
+        let needs = needs.map(|(name, node)| (name, needed_variable(node)));
+        let own = variables::of_plan(node, &self.cluster.traits(&node.name));
+        variables.insert("node".to_owned(), own);
+        variables.insert("cluster".to_owned(), Value::from(node.network.as_str()));
+        variables.insert("needs".to_owned(), variables::table(needs));
+        if self.logs.is_some() {
+            variables.extend(self.cluster.tls_variable());
+        }
+        variables
+    }
+
+    /// The variables with which the files of `node` were last rendered.
+    fn configured_variables(&self, node: &NodePlan) -> Variables {
+        let configured = self
+            .cluster
+            .with_node(&node.name, |it| it.configured.clone());
+        configured.map_or_else(
+            || self.variables(node, &[], true),
+            |(_, variables)| variables,
+        )
+    }
+
+    fn tls_files(&self, node: &NodePlan) -> Result<Vec<ArtifactFile>, DynError> {
+        // Without a cluster, the files are samples.
+        let tls = self.logs.as_ref().map(|_| self.cluster.tls());
+        let tls = tls.transpose()?.flatten();
+        tls.map_or(Ok(Vec::new()), |tls| tls.files_of(node))
+    }
+
+    async fn value_of(&self, node: &NodeHandle, value: &ValueRef) -> Result<String, DynError> {
+        let client = self.client(node);
+        let request = client.file.request_for(value)?;
+        let answer = client
+            .send(&request, &Variables::new(), ANSWER_WITHIN)
+            .await?;
+        match value.find(&answer.value) {
+            Some(serde_json::Value::String(text)) => Ok(text),
+            Some(other) => Ok(json_text(&other)),
+            None => Err(format!("{} returned no {value}: {answer}", request.text()).into()),
+        }
+    }
+}
+
+/// The template variable `nodes` for commands, with the addresses that the harness uses.
+pub fn nodes_variable<'a>(nodes: impl IntoIterator<Item = &'a NodeHandle>) -> Variables {
+    let nodes: Vec<Value> = nodes.into_iter().map(node_variable).collect();
+    Variables::from([("nodes".to_owned(), Value::from(nodes))])
+}
+
+#[async_trait]
+impl Application for FileApp {
+    fn name(&self) -> &AppName {
+        &self.file.name
+    }
+
+    fn capabilities(&self) -> CapabilitySet {
+        let all: CapabilitySet = Capability::ALL.into_iter().collect();
+        let mut files = self.file.with_kinds();
+        if files.any(|(_, file)| file.config_artifact().is_some()) {
+            all
+        } else {
+            all.without(Capability::ConfigPatch)
+        }
+    }
+
+    fn ports(&self) -> Vec<PortSpec> {
+        self.file.port_specs()
+    }
+
+    fn command(&self, node: &NodePlan) -> NodeCommand {
+        let file = self.file_of(&node.name);
+        let command = file.render_command(&self.configured_variables(node));
+        // `artifacts` has rendered it for this node before, and has reported an error.
+        command.unwrap_or_else(|_| NodeCommand {
+            program: file.program.clone(),
+            image: file.image.clone(),
+            ..NodeCommand::default()
+        })
+    }
+
+    fn artifacts(
+        &self,
+        node: &NodePlan,
+        peers: &[PeerPlan],
+    ) -> Result<Vec<ArtifactFile>, DynError> {
+        let file = self.file_of(&node.name);
+        file.check_secrets()?;
+        self.file.check_node_name(&node.name)?;
+        let variables = self.variables(node, peers, true);
+        let configured = Some((node.clone(), variables.clone()));
+        self.cluster
+            .with_node(&node.name, |node| node.configured = configured);
+        file.render_command(&variables)?;
+        let files = file.render_files(node, &variables, Folder::Files);
+        let tls = self.tls_files(node)?.into_iter().map(Ok);
+        files.into_iter().chain(tls).collect()
+    }
+
+    fn config_artifact(&self) -> Option<&str> {
+        self.file.config_artifact()
+    }
+
+    fn provisioning(&self) -> Option<Arc<dyn Provisioning>> {
+        Some(Arc::new(self.clone()))
+    }
+
+    fn log_alarms(&self) -> LogAlarms {
+        self.file.alarms.clone()
+    }
+
+    fn for_cluster(&self, logs: &Path, access: PortAccess) -> Option<Arc<dyn Application>> {
+        Some(Arc::new(self.in_cluster(logs, access)))
+    }
+
+    fn with_dependencies(&self, nodes: &[(String, NodeHandle)]) -> Option<Arc<dyn Application>> {
+        Some(Arc::new(self.with_needs(nodes.iter().cloned())))
+    }
+
+    async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
+        let client = self.client(node);
+        let variables = client.variables(&Variables::new());
+        let access = if node.is_managed() {
+            self.access
+        } else {
+            PortAccess::Proxy
+        };
+        let probes = client
+            .file
+            .ready
+            .iter()
+            .map(|ready| ready.probe(&client, &variables, self.logs.as_deref(), access));
+        let mut probes = join_all(probes).await.into_iter();
+        probes
+            .find(|probe| !matches!(probe, Ok(Probe::Ready)))
+            .unwrap_or(Ok(Probe::Ready))
+    }
+
+    async fn identify(&self, node: &NodeHandle) -> Result<SelfDescription, DynError> {
+        let file = self.file.of_kind(node.kind.as_ref());
+        let network = match &file.network_identity {
+            Some(value) => Some(self.value_of(node, value).await?),
+            None => None,
+        };
+        let peer_id = match &file.node_identity {
+            // A node id is unique only within its network.
+            Some(value) => {
+                let id = self.value_of(node, value).await?;
+                let network = network.iter().map(|network| format!("{network}/"));
+                Some(PeerId::new(network.collect::<String>() + &id))
+            }
+            None => None,
+        };
+        let network = NetworkIdentity {
+            network,
+            ..NetworkIdentity::default()
+        };
+        Ok(SelfDescription { peer_id, network })
+    }
+}

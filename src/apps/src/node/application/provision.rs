@@ -1,0 +1,249 @@
+//! The kinds, `init`, `setup` and `stop` of an application file.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use minijinja::{Value, value::Serde};
+use trellis_bootstrap::{
+    ArtifactFile, DynError, InitOutputs, InitRunner, InitStage, NodeCommand, NodePlan, NodeProfile,
+    PeerPlan, Provisioning, SharedInventory,
+};
+use trellis_domain::{KindName, NodeHandle, NodeName};
+
+use super::FileApp;
+use crate::{
+    data::{
+        escape, json,
+        template::{Variables, rendered},
+        text::{TextForm, as_text, conceal_keys},
+    },
+    file::{
+        AppFile, InitCommand,
+        placement::{Folder, render_words},
+        program_path,
+        ready::Ready,
+    },
+};
+
+/// The number of lines of a failed command's output in a message.
+const SHOWN_LINES_MAX: usize = 30;
+/// The time limit of a filter.
+const FILTERED_WITHIN: Duration = Duration::from_secs(10);
+
+#[async_trait]
+impl Provisioning for FileApp {
+    fn set_kind(&self, node: &NodeName, kind: Option<&KindName>) -> Result<(), DynError> {
+        kind.map(|kind| self.file.kind(kind)).transpose()?;
+        self.cluster
+            .with_node(node, |node| node.traits.kind = kind.cloned());
+        Ok(())
+    }
+
+    fn profile(&self, node: &NodeName) -> NodeProfile {
+        let file = self.file_of(node);
+        let mut profile = NodeProfile::default();
+        profile.kind = self.cluster.traits(node).kind;
+        profile.ports = file.port_specs();
+        profile.after.clone_from(&file.after);
+        profile.shutdown = file.shutdown;
+        profile.config_artifact = file.config_artifact().map(str::to_owned);
+        profile.alarms = file.alarms.clone();
+        profile
+    }
+
+    fn probe_within(&self) -> Option<Duration> {
+        let limits = self.file.with_kinds().map(|(_, file)| file.answer_within);
+        limits.max().flatten()
+    }
+
+    fn answers_when_not_ready(&self, node: &NodeHandle) -> bool {
+        let mut probes = self.file.of_kind(node.kind.as_ref()).ready.iter();
+        !probes.any(|it| matches!(it, Ready::Answers(request, _) if request.port().is_none()))
+    }
+
+    fn attach(&self, inventory: &SharedInventory) {
+        self.cluster.attach(inventory);
+    }
+
+    fn initializes(&self, node: &NodeName, stage: InitStage) -> bool {
+        !self.file_of(node).init_commands(stage).is_empty()
+    }
+
+    async fn initialize(
+        &self,
+        stage: InitStage,
+        node: &NodePlan,
+        peers: &[PeerPlan],
+        runner: &InitRunner<'_>,
+    ) -> Result<(), DynError> {
+        let file = self.file_of(&node.name);
+        file.check_secrets()?;
+        let is_early = stage == InitStage::BeforeConfiguration;
+        if is_early {
+            // Those of an earlier attempt to start the cluster.
+            self.cluster
+                .with_node(&node.name, |node| node.traits.outputs.clear());
+            let variables = self.variables(node, peers, false);
+            // Files that need an output come later.
+            let files = file.render_files(node, &variables, Folder::Files);
+            let files = files.into_iter().flatten().chain(self.tls_files(node)?);
+            runner.configure(&files.collect::<Vec<_>>()).await?;
+        }
+        for command in file.init_commands(stage) {
+            let variables = if is_early {
+                self.variables(node, peers, false)
+            } else {
+                self.configured_variables(node)
+            };
+            if let Some((name, value)) = run(file, command, &variables, runner).await? {
+                self.cluster
+                    .with_node(&node.name, |node| node.traits.outputs.insert(name, value));
+            }
+        }
+        Ok(())
+    }
+
+    fn inherit(&self, node: &NodeName, source: &NodeName) {
+        let outputs = self.cluster.traits(source).outputs;
+        self.cluster
+            .with_node(node, |node| node.traits.outputs = outputs);
+    }
+
+    fn outputs(&self, node: &NodeName) -> InitOutputs {
+        let outputs = self.cluster.traits(node).outputs.into_iter();
+        let as_json =
+            |(name, value): (String, Value)| Some((name, serde_json::to_value(value).ok()?));
+        outputs.filter_map(as_json).collect()
+    }
+
+    fn inherit_outputs(&self, node: &NodeName, outputs: &InitOutputs) {
+        let file = self.file_of(node);
+        let mut inherited = Variables::new();
+        for (name, value) in outputs {
+            let text = value
+                .as_str()
+                .map_or_else(|| value.to_string(), str::to_owned);
+            conceal_keys(&text);
+            if file.secret_outputs.contains(name) {
+                readable::conceal(&text);
+            }
+            inherited.insert(name.clone(), Value::from(Serde(value.clone())));
+        }
+        self.cluster
+            .with_node(node, |node| node.traits.outputs = inherited);
+        // As after a restart, the data has the results of the setup.
+        self.cluster.begin_setup(file.setup_origin);
+    }
+
+    fn data_files(&self, node: &NodePlan) -> Result<Vec<ArtifactFile>, DynError> {
+        let (file, variables) = (self.file_of(&node.name), self.configured_variables(node));
+        let files = file.render_files(node, &variables, Folder::Data);
+        files.into_iter().collect()
+    }
+
+    async fn set_up(&self, nodes: &[NodeHandle], within: Duration) -> Result<(), DynError> {
+        for node in nodes.iter().filter(|node| node.state.is_running()) {
+            let client = self.client(node);
+            // Kinds that inherit the list share it.
+            if !self.cluster.begin_setup(client.file.setup_origin) {
+                continue;
+            }
+            for request in &client.file.setup {
+                let variables = Variables::new();
+                let shown = format!("`{}` on {node}", client.rendered(request, &variables));
+                match client.send(request, &variables, within).await {
+                    Ok(answer) if request.confirms(&answer) => {}
+                    Ok(answer) => return Err(format!("{shown} returned {answer}").into()),
+                    Err(error) => {
+                        return Err(format!("{shown}: {}", readable::in_one_line(&error)).into());
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn access(&self) -> Option<String> {
+        let folder = self.cluster.tls().ok()??.folder.display();
+        Some(format!("the certificates for clients are in {folder}"))
+    }
+
+    fn release(&self) {
+        self.cluster.release();
+    }
+}
+
+/// Runs one command. Returns its output if that has a name.
+async fn run(
+    file: &AppFile,
+    command: &InitCommand,
+    variables: &Variables,
+    runner: &InitRunner<'_>,
+) -> Result<Option<(String, Value)>, DynError> {
+    let words = render_words(&command.text, variables)?;
+    let shown = format!("`{}`", escape::joined(&words));
+    let (program, args) = words.split_first().ok_or("a command of `init` is empty")?;
+    // Variables that need a later output are left out.
+    let env = file.env.iter();
+    let env = env.filter_map(|(name, text)| Some((name.clone(), rendered(text, variables).ok()?)));
+    let outcome = runner.run(NodeCommand {
+        program: Some(program_path(&file.folder, program)),
+        image: file.render_image(variables)?,
+        args: args.to_vec(),
+        env: env.collect(),
+    });
+    let outcome = outcome.await;
+    let outcome =
+        outcome.map_err(|error| format!("{shown}: {}", readable::in_one_line(&*error)))?;
+    conceal_keys(&outcome.output);
+    let failed = |problem: &str| {
+        let output = if command.is_secret {
+            "; its output is secret".to_owned()
+        } else {
+            shown_output(&outcome.output)
+        };
+        format!("{shown} {problem}{output}")
+    };
+    if let Some(failure) = &outcome.failure {
+        return Err(failed(&format!("failed: {failure}")).into());
+    }
+    let Some(name) = &command.name else {
+        return Ok(None);
+    };
+    let text = outcome.output.trim();
+    let value = match &command.filter {
+        None => text.into(),
+        Some(filter) => {
+            let value = filter.apply(text, TextForm::String, FILTERED_WITHIN).await;
+            value.map_err(|problem| match problem {
+                _ if command.is_secret => failed("has a filter that failed"),
+                problem => failed(&format!("has a filter that failed: {problem}")),
+            })?
+        }
+    };
+    let text = as_text(value.clone()).filter(|it| !it.is_empty() && !json::has_missing(&value));
+    let text = text.ok_or_else(|| failed(&format!("gave no value for {name}")))?;
+    if command.is_secret {
+        readable::conceal(&text);
+    }
+    // As text, a number keeps all its digits.
+    let is_composite = value.is_array() || value.is_object() && text.starts_with('{');
+    let value = if is_composite {
+        Value::from(Serde(value))
+    } else {
+        text.into()
+    };
+    Ok(Some((name.clone(), value)))
+}
+
+fn shown_output(output: &str) -> String {
+    let lines: Vec<&str> = output.trim_end().lines().collect();
+    if lines.is_empty() {
+        return "; it printed nothing".to_owned();
+    }
+    let last = lines[lines.len().saturating_sub(SHOWN_LINES_MAX)..].iter();
+    last.fold("; it printed:".to_owned(), |text, line| {
+        let line = crate::data::text::shortened(line, 500);
+        format!("{text}\n  | {}", readable::text(&line))
+    })
+}

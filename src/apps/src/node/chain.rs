@@ -1,0 +1,275 @@
+//! The requests of the `[chain]` table to one node.
+
+mod values;
+
+use std::{
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
+
+use node_http::RateLimit;
+use regex::{Captures, Regex};
+use reqwest::{StatusCode, header::HeaderMap};
+use serde_json::Value;
+use thiserror::Error;
+
+pub use self::values::ChainBlock;
+use crate::{
+    data::{json, template::Variables, text::shortened},
+    file::chain::ChainTable,
+    node::client::NodeClient,
+    request::{Request, answer::Received, error::RequestError},
+};
+
+/// The default time limit of a request.
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// More time for each mined block.
+const MINE_EACH: Duration = Duration::from_millis(50);
+const NOT_FOUND: i32 = 404;
+/// The code of JSON-RPC for a rate limit, which comes with the status 200.
+const LIMIT_EXCEEDED: i32 = -32005;
+/// The number of characters of an answer in an error.
+const SHOWN_CHARS_MAX: usize = 200;
+
+/// A tag that is only an operand.
+static OPERAND: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"\{\{ *(id|height|height_hex|count) *\}\}").expect("the expression is valid")
+});
+
+/// A failed request of the `[chain]` table.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum ChainError {
+    /// There was no usable answer.
+    #[error(transparent)]
+    Request(#[from] RequestError),
+    /// The node answered with an error.
+    #[error("the node answered with error {status}: {text}")]
+    Refused {
+        /// The code of JSON-RPC, the HTTP status, or the exit code.
+        status: i32,
+        /// The beginning of the answer.
+        text: String,
+    },
+    /// The node has asked for a pause, of which this much is left.
+    #[error("the node limits the rate of requests")]
+    RateLimited(Duration),
+    /// The result is not what the entry must give.
+    #[error("{0}")]
+    Unexpected(String),
+}
+
+type Asked<T> = Result<T, ChainError>;
+
+/// Sends the requests of a `[chain]` table to one node. Ids are texts as the node writes them.
+pub struct ChainClient {
+    client: NodeClient,
+    table: Arc<ChainTable>,
+    /// The time limit of a request, unless the file sets one.
+    within: Duration,
+}
+
+impl NodeClient {
+    /// Its client for the `[chain]` table; `None` if the file has none.
+    pub fn chain(mut self) -> Option<ChainClient> {
+        let table = Arc::clone(self.file.chain()?);
+        let endpoint = table.ports().find_map(|port| self.node().endpoint(port));
+        self.rate_limit = endpoint.map(|it| RateLimit::of(it.url().expose().as_str()));
+        Some(ChainClient {
+            client: self,
+            table,
+            within: ANSWER_WITHIN,
+        })
+    }
+}
+
+impl ChainClient {
+    /// The same client with another time limit for requests to which the file gives none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn answering_within(self, within: Duration) -> Self {
+        Self { within, ..self }
+    }
+
+    /// The table.
+    pub fn table(&self) -> &ChainTable {
+        &self.table
+    }
+
+    /// The id of the head.
+    pub async fn head(&self) -> Asked<String> {
+        let received = self.send(&self.table.head, &[], Duration::ZERO).await?;
+        let id = values::id(self.result(&self.table.head, &received).await?)?;
+        id.ok_or_else(|| {
+            let (status, text) = (received.answer.status, shown(&received));
+            ChainError::Unexpected(format!("no id in the answer {status}: {text}"))
+        })
+    }
+
+    /// The id of the last final block; `None` if there is none yet, or no request for it.
+    pub async fn finalized(&self) -> Asked<Option<String>> {
+        match self.table.final_request() {
+            Some(request) => values::id(self.ask(request, &[]).await?),
+            None => Ok(None),
+        }
+    }
+
+    /// The id of the block at `height` on the node's chain; `None` if there is none, or no request for it.
+    pub async fn at_height(&self, height: u64) -> Asked<Option<String>> {
+        let Some(request) = &self.table.at_height else {
+            return Ok(None);
+        };
+        let hex = format!("{height:#x}");
+        let operands = [("height", height.into()), ("height_hex", hex.into())];
+        values::id(self.ask(request, &operands).await?)
+    }
+
+    /// The block with this id; `None` if the node does not know it.
+    pub async fn block(&self, id: &[u8]) -> Asked<Option<ChainBlock>> {
+        let operands = [("id", hex::encode(id).into())];
+        ChainBlock::read(self.ask(&self.table.block, &operands).await?)
+    }
+
+    /// The name or number of its chain; `None` if it gives none, or there is no request for it.
+    #[doc(hidden)]
+    pub async fn chain_id(&self) -> Asked<Option<String>> {
+        let Some(request) = &self.table.chain_id else {
+            return Ok(None);
+        };
+        Ok(match self.ask(request, &[]).await? {
+            Value::Null => None,
+            Value::String(text) => Some(text),
+            other => Some(other.to_string()),
+        })
+    }
+
+    /// Whether the node downloads the chain; `false` without a request for it.
+    pub async fn is_syncing(&self) -> Asked<bool> {
+        let Some(request) = &self.table.syncing else {
+            return Ok(false);
+        };
+        let result = self.ask(request, &[]).await?;
+        result
+            .as_bool()
+            .ok_or_else(|| values::unexpected("true or false", &result))
+    }
+
+    /// The number of its peers; `None` without a request for it.
+    pub async fn peers(&self) -> Asked<Option<u64>> {
+        let Some(request) = &self.table.peers else {
+            return Ok(None);
+        };
+        values::number("a number", &self.ask(request, &[]).await?).map(Some)
+    }
+
+    /// Mines `blocks` blocks.
+    pub async fn mine(&self, blocks: u32) -> Asked<()> {
+        self.mine_with_answer(blocks).await.map(drop)
+    }
+
+    /// As [`ChainClient::mine`], and returns the beginning of the last answer.
+    #[doc(hidden)]
+    pub async fn mine_with_answer(&self, blocks: u32) -> Asked<Option<String>> {
+        let absent = || ChainError::Unexpected("the [chain] table has no `mine`".to_owned());
+        let request = self.table.mine.as_ref().ok_or_else(absent)?;
+        let (calls, count) = if self.table.mines_many {
+            (blocks.min(1), blocks)
+        } else {
+            (blocks, 1)
+        };
+        let mut answer = None;
+        for _ in 0..calls {
+            let operands = [("count", count.into())];
+            let received = self.send(request, &operands, MINE_EACH * count).await?;
+            answer = Some(shown(&received));
+            let refusal = refused(&received);
+            if !request.confirms(&received.read(request, ANSWER_WITHIN).await?) {
+                return Err(refusal);
+            }
+        }
+        Ok(answer)
+    }
+
+    async fn ask(&self, request: &Request, operands: &[(&str, minijinja::Value)]) -> Asked<Value> {
+        let received = self.send(request, operands, Duration::ZERO).await?;
+        self.result(request, &received).await
+    }
+
+    async fn send(
+        &self,
+        request: &Request,
+        operands: &[(&str, minijinja::Value)],
+        longer: Duration,
+    ) -> Asked<Received> {
+        if let Some(rate_limit) = &self.client.rate_limit {
+            rate_limit.turn().await.map_err(ChainError::RateLimited)?;
+        }
+        // Operands are digits, which need no escaping. Without other tags, nothing is left to render.
+        let operand = |found: &Captures<'_>| {
+            let operand = operands.iter().find(|(name, _)| *name == &found[1]);
+            operand.map_or_else(|| found[0].to_owned(), |(_, value)| value.to_string())
+        };
+        let request = request.with_templates(|text| {
+            if !text.contains("{%") {
+                *text = OPERAND.replace_all(text, operand).into_owned();
+            }
+        });
+        let variables = operands.iter();
+        let variables = variables.map(|(name, value)| ((*name).to_owned(), value.clone()));
+        let variables: Variables = variables.collect();
+        let sent =
+            self.client
+                .send_unfiltered(&request, &variables, self.within.saturating_add(longer));
+        let received = sent.await?;
+        if !received.answer.is_success {
+            if let Some(rate_limit) = &self.client.rate_limit
+                && received.answer.status == LIMIT_EXCEEDED
+            {
+                rate_limit.record(StatusCode::TOO_MANY_REQUESTS, &HeaderMap::new());
+            }
+            self.check_rate_limit()?;
+        }
+        Ok(received)
+    }
+
+    fn check_rate_limit(&self) -> Asked<()> {
+        let left = self
+            .client
+            .rate_limit
+            .as_ref()
+            .and_then(|it| it.remaining());
+        left.map_or(Ok(()), |left| Err(ChainError::RateLimited(left)))
+    }
+
+    /// The filtered answer; `null` if the node does not know what was asked for.
+    async fn result(&self, request: &Request, received: &Received) -> Asked<Value> {
+        let text = received.body().trim();
+        if received.answer.status == NOT_FOUND || received.answer.is_success && text == "null" {
+            return Ok(Value::Null);
+        }
+        if !received.answer.is_success {
+            return Err(refused(received));
+        }
+        let selection = request.filter.as_ref().and_then(|it| it.selection.as_ref());
+        if let Some(result) = selection.and_then(|it| it.apply(text)) {
+            return Ok(result);
+        }
+        let result = received.value(request, ANSWER_WITHIN).await?;
+        Ok(if json::is_missing(&result) {
+            Value::Null
+        } else {
+            result
+        })
+    }
+}
+
+fn refused(received: &Received) -> ChainError {
+    ChainError::Refused {
+        status: received.answer.status,
+        text: shown(received),
+    }
+}
+
+fn shown(received: &Received) -> String {
+    shortened(received.answer.text.trim(), SHOWN_CHARS_MAX)
+}

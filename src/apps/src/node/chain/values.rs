@@ -1,0 +1,144 @@
+//! The results of `[chain]` requests: ids, numbers and blocks.
+
+use serde_json::Value;
+
+use super::{Asked, ChainError};
+use crate::{data::json, file::chain::BLOCK_KEYS};
+
+/// The result of `chain.block`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ChainBlock {
+    /// The id of its parent; `None` for the first block.
+    pub parent: Option<String>,
+    /// Its height, or else its slot.
+    pub number: u64,
+    /// Whether `number` is a height.
+    pub has_height: bool,
+    /// The ids of its transactions, if the filter gives them.
+    pub transactions: Option<Vec<String>>,
+}
+
+impl ChainBlock {
+    /// `None` if the result or all of its values are `null`, as a filter gives them for an unknown block.
+    pub(super) fn read(result: Value) -> Asked<Option<Self>> {
+        let expected = "a table with `parent`, and `height` or `slot`";
+        let mut table = match result {
+            Value::Null => return Ok(None),
+            Value::Object(table) => table,
+            other => return Err(unexpected(expected, &other)),
+        };
+        if let Some(key) = table.keys().find(|key| !BLOCK_KEYS.contains(&key.as_str())) {
+            return Err(ChainError::Unexpected(format!(
+                "unknown key {key:?} in its result; expected {}",
+                BLOCK_KEYS.join(", ")
+            )));
+        }
+        table.retain(|_, value| !value.is_null() && !json::is_missing(value));
+        let (number, has_height) = match (table.get("height"), table.get("slot")) {
+            _ if table.is_empty() => return Ok(None),
+            (Some(height), _) => (number("a number as `height`", height)?, true),
+            (None, Some(slot)) => (number("a number as `slot`", slot)?, false),
+            (None, None) => return Err(unexpected(expected, &table.into())),
+        };
+        let parent = match table.remove("parent") {
+            Some(parent) => id(parent)?,
+            None if number <= 1 => None,
+            // A misspelt key must not make each block the first one.
+            None => return Err(unexpected(expected, &table.into())),
+        };
+        Ok(Some(Self {
+            parent,
+            number,
+            has_height,
+            transactions: table.remove("transactions").map(ids).transpose()?,
+        }))
+    }
+}
+
+/// An id; `None` for `null`, an empty text and zeros.
+pub(super) fn id(value: Value) -> Asked<Option<String>> {
+    match value {
+        Value::Null => Ok(None),
+        Value::String(text) => {
+            let digits = text.strip_prefix("0x").unwrap_or(&text);
+            Ok(digits.bytes().any(|digit| digit != b'0').then_some(text))
+        }
+        other => Err(unexpected("an id", &other)),
+    }
+}
+
+fn ids(value: Value) -> Asked<Vec<String>> {
+    let invalid = |value: &Value| unexpected("a list of ids as `transactions`", value);
+    let Value::Array(list) = value else {
+        return Err(invalid(&value));
+    };
+    let id = |value| match value {
+        Value::String(text) => Ok(text),
+        other => Err(invalid(&other)),
+    };
+    list.into_iter().map(id).collect()
+}
+
+/// A whole number, also as a text of decimal digits, or of hexadecimal ones after `0x`.
+pub(super) fn number(expected: &str, value: &Value) -> Asked<u64> {
+    let parse = |text: &str| match text.strip_prefix("0x") {
+        Some(digits) => u64::from_str_radix(digits, 16).ok(),
+        None => text.parse().ok(),
+    };
+    let number = value.as_str().map_or_else(|| value.as_u64(), parse);
+    number.ok_or_else(|| unexpected(expected, value))
+}
+
+pub(super) fn unexpected(expected: &str, value: &Value) -> ChainError {
+    let shown = json::shown_up_to(value, super::SHOWN_CHARS_MAX);
+    ChainError::Unexpected(format!("expected {expected}, but it gives {shown}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn blocks_have_numbers_in_any_notation_and_the_first_has_no_parent() {
+        for (result, expected) in [
+            (json!({"parent": "AB", "height": "0x14"}), Some((true, 20))),
+            (json!({"parent": "0xab", "slot": "14"}), Some((true, 14))),
+            (json!({"parent": "0x00", "height": 0}), Some((false, 0))),
+            (json!({"parent": "", "height": "500"}), Some((false, 500))),
+            (json!({"parent": null, "height": 0}), Some((false, 0))),
+            (json!({"parent": null, "height": json::missing()}), None),
+            (json!(null), None),
+        ] {
+            let block = ChainBlock::read(result).unwrap();
+            assert_eq!(block.map(|it| (it.parent.is_some(), it.number)), expected);
+        }
+    }
+
+    #[test]
+    fn a_mistake_in_the_filter_is_an_error() {
+        for (result, expected) in [
+            (
+                json!({"parent": null, "height": 7}),
+                "a table with `parent`",
+            ),
+            (
+                json!({"parent": "ab", "height": null}),
+                "`height` or `slot`",
+            ),
+            (
+                json!({"parent": "ab", "heigth": 7}),
+                "unknown key \"heigth\"",
+            ),
+            (json!({"parent": "ab", "height": -1}), "but it gives -1"),
+            (json!({"parent": 5, "height": 7}), "expected an id"),
+            (json!({"height": 0, "transactions": [{}]}), "a list of ids"),
+            (json!("ab"), "a table"),
+        ] {
+            let error = ChainBlock::read(result).unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! Sends HTTP requests to one node, and runs local commands against it.
+
+mod command;
+mod http;
+mod redirect;
+mod repeated;
+mod shown;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use futures::future::BoxFuture;
+use node_http::{Connections, RateLimit};
+use opaque::Opaque;
+use reqwest::Client;
+use tokio::time::timeout;
+use trellis_domain::NodeHandle;
+
+pub(super) use redirect::Unfollowed;
+pub use repeated::{RepeatedRequest, Unread};
+
+use crate::{
+    data::{
+        self,
+        escape::{self, Escape},
+        template::{self, Variables},
+    },
+    file::{AppFile, LEADER, tls::TlsSource},
+    node::{cluster::ClusterState, keys::KeyConnection},
+    request::{
+        Request, RequestKind,
+        answer::{Answer, Received},
+        error::RequestError,
+    },
+};
+
+/// A request or command whose templates are rendered for one node.
+enum Rendered {
+    Http(Box<reqwest::Request>),
+    /// With its input.
+    Command(String, Option<String>),
+    /// The name of a value of the driver.
+    Driver(String),
+}
+
+/// The client of one node.
+#[derive(Clone)]
+pub struct NodeClient {
+    node: NodeHandle,
+    /// The file of its kind.
+    pub(crate) file: Opaque<Arc<AppFile>>,
+    pub(super) cluster: Arc<ClusterState>,
+    http: Opaque<Client>,
+    /// Whether the user has given `http`, whose settings must then apply to each request.
+    pub(crate) has_custom_http: bool,
+    pub(crate) connection: Option<KeyConnection>,
+    /// Notes the pauses that the node asks for.
+    pub(crate) rate_limit: Option<Arc<RateLimit>>,
+}
+
+impl NodeClient {
+    /// The client of `node`, which runs the application of `file` in `cluster`.
+    pub(crate) fn new(
+        file: &Arc<AppFile>,
+        cluster: Arc<ClusterState>,
+        http: &Opaque<Client>,
+        node: &NodeHandle,
+    ) -> Self {
+        // Borrowed nodes do not know a generated authority.
+        let is_given = matches!(file.tls, Some(TlsSource::Given { .. }));
+        let tls = (is_given || node.is_managed()).then(|| cluster.tls().ok().flatten());
+        Self {
+            http: tls.flatten().map_or(http, |tls| &tls.http).clone(),
+            node: node.clone(),
+            file: Opaque::new(Arc::clone(file.of_kind(node.kind.as_ref()))),
+            cluster,
+            has_custom_http: false,
+            connection: None,
+            rate_limit: None,
+        }
+    }
+
+    /// Whether the kind of its node has `[client]` or `roles.leader`, and so counts in the steps about keys and leaders.
+    pub fn is_replica(&self) -> bool {
+        self.file.client.is_some() || self.file.roles.contains_key(LEADER)
+    }
+
+    /// `request` as it is sent to this node, for messages. The path of a request stays a template, because it may have a secret.
+    pub fn rendered(&self, request: &Request, variables: &Variables) -> String {
+        let request = self.own(request).unwrap_or(request);
+        let RequestKind::Command(command) = &request.kind else {
+            return request.text().to_owned();
+        };
+        let escape = escaping(request, Escape::Argument);
+        match escape.render(command, &self.variables(variables)) {
+            Ok(command) => format!("run {}", escape::joined(&escape::words(&command))),
+            Err(_) => request.text().to_owned(),
+        }
+    }
+
+    /// The program and the arguments of `command` for this node.
+    pub(crate) fn words(&self, command: &Request) -> Result<Vec<String>, String> {
+        let text = command.templates()[0];
+        let rendered = Escape::Argument.render(text, &self.variables(&Variables::new()));
+        let failed = |error| format!("cannot render {text:?}: {}", template::explain(&error));
+        Ok(escape::words(&rendered.map_err(failed)?))
+    }
+
+    /// The form of `request` for the kind of its node.
+    fn own<'a>(&self, request: &'a Request) -> Result<&'a Request, RequestError> {
+        let own = request.for_kind(self.node.kind.as_ref());
+        own.map_err(|name| RequestError::OtherKind(name.to_owned()))
+    }
+
+    /// The node as it was when the client was made.
+    pub fn node(&self) -> &NodeHandle {
+        &self.node
+    }
+
+    /// Sends `request`. Its templates can use `variables` in addition to those of the node.
+    ///
+    /// The node has the time `within` to answer, unless the file sets a limit for the request. A filter then has that time again, more for a large answer, and 10 seconds at most.
+    ///
+    /// # Errors
+    /// No answer in time, or one that cannot be read. An error status counts as an answer.
+    pub async fn send(
+        &self,
+        request: &Request,
+        variables: &Variables,
+        within: Duration,
+    ) -> Result<Answer, RequestError> {
+        let (answer, _) = self
+            .send_noting_redirect(request, variables, within)
+            .await?;
+        Ok(answer)
+    }
+
+    /// Like [`NodeClient::send`]; also returns whether the answer is that to a followed redirect.
+    ///
+    /// # Errors
+    /// No answer in time, or one that cannot be read.
+    pub async fn send_noting_redirect(
+        &self,
+        request: &Request,
+        variables: &Variables,
+        within: Duration,
+    ) -> Result<(Answer, bool), RequestError> {
+        let request = self.own(request)?;
+        let received = self.send_unfiltered(request, variables, within).await?;
+        let was_redirected = received.was_redirected;
+        Ok((received.read(request, within).await?, was_redirected))
+    }
+
+    /// The answer, before it is parsed or filtered.
+    pub(crate) async fn send_unfiltered(
+        &self,
+        request: &Request,
+        variables: &Variables,
+        within: Duration,
+    ) -> Result<Received, RequestError> {
+        let rendered = self.render(request, variables)?;
+        let connections = self.connection.as_ref().map(|it| &*it.http);
+        self.send_rendered(request, &rendered, connections, within)
+            .await
+    }
+
+    fn render(&self, request: &Request, variables: &Variables) -> Result<Rendered, RequestError> {
+        // Most requests have no template, and clients send thousands a second.
+        let all = OnceLock::new();
+        let render = |text: &str, escape: Escape| {
+            let escape = escaping(request, escape);
+            if let Some(text) = escape.insert_operands(text, variables) {
+                return Ok(text);
+            }
+            escape
+                .render(text, all.get_or_init(|| self.variables(variables)))
+                .map_err(|error| RequestError::Template {
+                    request: request.text().to_owned(),
+                    problem: template::explain(&error),
+                })
+        };
+        let command = match &request.kind {
+            RequestKind::Command(command) => command,
+            RequestKind::Driver(name) => return Ok(Rendered::Driver(name.clone())),
+            RequestKind::Http { .. } => {
+                return Ok(Rendered::Http(self.http_request(request, &render)?.into()));
+            }
+        };
+        let input = request.input.as_ref().map(|it| render(it, Escape::Nothing));
+        let input = input.transpose()?.map(|it| data::fill_text(&it));
+        Ok(Rendered::Command(render(command, Escape::Argument)?, input))
+    }
+
+    async fn send_rendered(
+        &self,
+        request: &Request,
+        rendered: &Rendered,
+        connections: Option<&Connections>,
+        within: Duration,
+    ) -> Result<Received, RequestError> {
+        let within = request.answer_within.unwrap_or(within);
+        // Boxed, because the futures are large: callers would copy them, and the compiler would check them again for each.
+        let answer: BoxFuture<_> = match rendered {
+            Rendered::Http(http) => Box::pin(self.fetch(request, http, connections)),
+            Rendered::Driver(name) => {
+                let watched: BoxFuture<_> = Box::pin(self.watch_by_driver(name, within));
+                return watched.await;
+            }
+            Rendered::Command(command, input) => {
+                Box::pin(command::run(command, input.clone(), &self.file.folder))
+            }
+        };
+        let answer = timeout(within, answer).await;
+        let received = answer.map_err(|_| RequestError::TimedOut(within))??;
+        if request.rpc.is_some() {
+            received.unwrap_rpc()
+        } else {
+            Ok(received)
+        }
+    }
+
+    pub(crate) fn variables(&self, more: &Variables) -> Variables {
+        let mut variables = self
+            .file
+            .variables(Some(self.node.name()), &Variables::new());
+        variables.extend(self.cluster.shared_variables());
+        variables.insert("node".to_owned(), self.cluster.node_variable(&self.node));
+        variables.extend(more.clone());
+        variables
+    }
+}
+
+fn escaping(request: &Request, escape: Escape) -> Escape {
+    if request.escapes {
+        escape
+    } else {
+        Escape::Nothing
+    }
+}

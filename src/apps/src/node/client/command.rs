@@ -1,0 +1,74 @@
+//! Runs a local command, and collects its output.
+
+use std::{path::Path, process::Stdio};
+
+use tokio::{
+    io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _},
+    process::Command,
+};
+
+use super::RequestError;
+use crate::{
+    data::{self, escape, text::BYTES_MAX},
+    file::program_path,
+    node::tether::Tether,
+    request::answer::Received,
+};
+
+/// Runs a rendered command. Program paths are relative to `folder`. If the call is cancelled, the command is killed with its children.
+pub(super) async fn run(
+    command: &str,
+    input: Option<String>,
+    folder: &Path,
+) -> Result<Received, RequestError> {
+    let words = escape::words(command);
+    let Some((program, arguments)) = words.split_first() else {
+        return Err(RequestError::InvalidCommand(data::fill_text(command)));
+    };
+    let mut child = Command::new(program_path(folder, program))
+        .args(arguments)
+        .stdin(input.as_ref().map_or_else(Stdio::null, |_| Stdio::piped()))
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .process_group(0)
+        .kill_on_drop(true)
+        .spawn()
+        .map_err(failed(program))?;
+    let tether = Tether::new(&child).map_err(failed(program))?;
+    let output = read(child.stdout.take().expect("it is piped"), program);
+    let errors = read(child.stderr.take().expect("it is piped"), program);
+    let pipe = child.stdin.take();
+    let written = async move {
+        if let Some((mut pipe, input)) = pipe.zip(input) {
+            // A program may end without reading all of it; its status and output tell.
+            let _ = pipe.write_all(input.as_bytes()).await;
+        }
+        Ok(())
+    };
+    let (output, errors, ()) = tokio::try_join!(output, errors, written)?;
+    let status = child.wait().await.map_err(failed(program))?;
+    tether.detach();
+    Ok(Received::of_command(status, &output, &errors))
+}
+
+async fn read(pipe: impl AsyncRead + Unpin, program: &str) -> Result<Vec<u8>, RequestError> {
+    let mut bytes = Vec::new();
+    let mut pipe = pipe.take(BYTES_MAX as u64 + 1);
+    pipe.read_to_end(&mut bytes)
+        .await
+        .map_err(failed(program))?;
+    if bytes.len() > BYTES_MAX {
+        return Err(RequestError::OutputTooLarge {
+            program: program.to_owned(),
+            bytes_max: BYTES_MAX,
+        });
+    }
+    Ok(bytes)
+}
+
+fn failed(program: &str) -> impl FnOnce(std::io::Error) -> RequestError {
+    move |source| RequestError::Program {
+        program: program.to_owned(),
+        source,
+    }
+}

@@ -1,0 +1,190 @@
+//! What an application keeps for one cluster: kinds, outputs of `init`, and certificates.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+};
+
+use minijinja::Value;
+use opaque::Opaque;
+use trellis_bootstrap::{DynError, NodePlan, SharedInventory};
+use trellis_domain::{ClusterContext, Endpoint, NodeHandle, NodeInventory, NodeName};
+
+use crate::{
+    data::template::Variables,
+    file::{
+        AppFile, tls,
+        variables::{self, Traits},
+    },
+    node::{driver::Drivers, tls::ClusterTls},
+};
+
+/// The state of one cluster. The handles of its nodes link to it.
+pub(crate) struct ClusterState {
+    file: Opaque<Arc<AppFile>>,
+    /// The nodes of the applications in `needs`, by their names in the file.
+    pub(crate) needs: Vec<(String, NodeHandle)>,
+    nodes: Mutex<BTreeMap<NodeName, NodeState>>,
+    inventory: Mutex<Option<SharedInventory>>,
+    /// The variables that all requests share, and the inventory that they were made from.
+    shared: Mutex<Option<(Arc<NodeInventory>, Variables)>>,
+    /// The lists of `setup` that have run, by their positions in the file.
+    setups: Mutex<BTreeSet<Option<usize>>>,
+    tls: OnceLock<Result<ClusterTls, String>>,
+    /// The drivers that answer watches.
+    pub(crate) drivers: Drivers,
+    /// The keys and values of the writes whose value looks like a refusal or like a missing key.
+    lookalikes: Mutex<BTreeSet<(String, String)>>,
+}
+
+/// The state of a managed node.
+#[derive(Clone, Default)]
+pub(crate) struct NodeState {
+    pub(crate) traits: Traits,
+    /// Its plan and the variables with which its files were last rendered; its command uses the same.
+    pub(crate) configured: Option<(NodePlan, Variables)>,
+}
+
+impl ClusterState {
+    pub(crate) fn new(file: &Arc<AppFile>, needs: Vec<(String, NodeHandle)>) -> Arc<Self> {
+        Arc::new(Self {
+            file: Opaque::new(Arc::clone(file)),
+            needs,
+            nodes: Mutex::default(),
+            inventory: Mutex::default(),
+            shared: Mutex::default(),
+            setups: Mutex::default(),
+            tls: OnceLock::new(),
+            drivers: Drivers::default(),
+            lookalikes: Mutex::default(),
+        })
+    }
+
+    /// Links the nodes of `inventory` to this state.
+    pub(crate) fn attach(self: &Arc<Self>, inventory: &SharedInventory) {
+        let linked = inventory.update(|nodes| {
+            nodes.set_context(ClusterContext::of(self));
+            Ok::<_, std::convert::Infallible>(())
+        });
+        let Ok(()) = linked;
+        // An earlier attempt to start the cluster may have set them.
+        *lock(&self.inventory) = Some(inventory.clone());
+        lock(&self.setups).clear();
+    }
+
+    /// Whether this is the first call for a list of `setup`.
+    pub(crate) fn begin_setup(&self, origin: Option<usize>) -> bool {
+        lock(&self.setups).insert(origin)
+    }
+
+    /// Reads or changes the state of `node`.
+    pub(crate) fn with_node<T>(
+        &self,
+        node: &NodeName,
+        work: impl FnOnce(&mut NodeState) -> T,
+    ) -> T {
+        work(lock(&self.nodes).entry(node.clone()).or_default())
+    }
+
+    pub(crate) fn traits(&self, node: &NodeName) -> Traits {
+        self.with_node(node, |node| node.traits.clone())
+    }
+
+    /// Its certificates, if the application uses TLS. They are made at the first call.
+    pub(crate) fn tls(&self) -> Result<Option<&ClusterTls>, DynError> {
+        let Some(source) = &self.file.tls else {
+            return Ok(None);
+        };
+        let tls = self.tls.get_or_init(|| {
+            ClusterTls::new(source)
+                .map_err(|error| format!("cannot prepare the certificates: {error}"))
+        });
+        Ok(Some(tls.as_ref().map_err(Clone::clone)?))
+    }
+
+    /// Its nodes as they are now, once it has started.
+    pub(crate) fn inventory(&self) -> Option<Arc<NodeInventory>> {
+        lock(&self.inventory)
+            .as_ref()
+            .map(SharedInventory::snapshot)
+    }
+
+    pub(crate) fn lookalikes(&self) -> MutexGuard<'_, BTreeSet<(String, String)>> {
+        lock(&self.lookalikes)
+    }
+
+    pub(crate) fn release(&self) {
+        self.drivers.end();
+        if let Some(Ok(tls)) = self.tls.get() {
+            tls.release();
+        }
+    }
+
+    /// `tls` in templates: the files of the harness.
+    pub(crate) fn tls_variable(&self) -> Option<(String, Value)> {
+        let tls = self.tls().ok()??;
+        Some(("tls".to_owned(), tls::paths(&tls.folder)))
+    }
+
+    /// `node` in requests and commands, with the addresses that the harness uses.
+    pub(crate) fn node_variable(&self, node: &NodeHandle) -> Value {
+        self.with_node(node.name(), |state| {
+            let plan = state.configured.as_ref().map(|(plan, _)| plan);
+            let plan = plan.filter(|_| node.is_managed());
+            let traits = Traits {
+                kind: node.kind.clone(),
+                outputs: state.traits.outputs.clone(),
+            };
+            variables::of_running(node, plan, &traits, Endpoint::address)
+        })
+    }
+
+    /// The variables of requests and commands that are the same for all nodes.
+    pub(crate) fn shared_variables(&self) -> Variables {
+        let Some(inventory) = self.inventory() else {
+            return self.tls_variable().into_iter().collect();
+        };
+        let mut shared = lock(&self.shared);
+        if let Some((source, variables)) = &*shared
+            && Arc::ptr_eq(source, &inventory)
+        {
+            return variables.clone();
+        }
+        let nodes = inventory.nodes();
+        let nodes: Vec<_> = nodes
+            .map(|it| (it.kind.clone(), self.node_variable(it)))
+            .collect();
+        let mut variables = variables::of_cluster(&nodes, self.file.kinds());
+        let needs = self
+            .needs
+            .iter()
+            .map(|(name, node)| (name, node_variable(node)));
+        variables.insert("needs".to_owned(), variables::table(needs));
+        variables.extend(self.tls_variable());
+        let states = lock(&self.nodes);
+        let mut plans = states.values().filter_map(|it| it.configured.as_ref());
+        let cluster = plans.next().map(|(plan, _)| plan.network.as_str().into());
+        variables.extend(cluster.map(|name| ("cluster".to_owned(), name)));
+        *shared = Some((inventory, variables.clone()));
+        variables
+    }
+}
+
+/// A node of any cluster, with the addresses that the harness uses.
+pub(crate) fn node_variable(node: &NodeHandle) -> Value {
+    match node.context.get::<ClusterState>() {
+        Some(cluster) => cluster.node_variable(node),
+        None => variables::of_running(node, None, &Traits::default(), Endpoint::address),
+    }
+}
+
+/// An entry of `needs`, with the addresses that other nodes use.
+pub(crate) fn needed_variable(node: &NodeHandle) -> Value {
+    let cluster = node.context.get::<ClusterState>();
+    let traits = cluster.map(|it| it.traits(node.name())).unwrap_or_default();
+    variables::of_running(node, None, &traits, Endpoint::peer_address)
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,68 @@
+//! Drivers: programs that keep a connection to a node, and perform the operations that they read as JSON lines.
+//!
+//! A new driver first gets an operation that changes nothing. Its answer ends the start, which has a deadline of its own.
+
+mod pool;
+mod process;
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+pub(crate) use self::{pool::Drivers, process::Reply};
+use self::{pool::Lease, process::Launch};
+use crate::{
+    file::keys::{DriverCommand, KeyAccess},
+    node::{client::NodeClient, keys::KeyError},
+    request::{answer::Received, error::RequestError},
+};
+
+impl NodeClient {
+    /// The command of its driver, if the kind of its node has one.
+    pub(super) fn driver(&self) -> Option<&DriverCommand> {
+        match self.file.client.as_ref()? {
+            KeyAccess::Driver(driver) => Some(driver),
+            KeyAccess::Requests(_) => None,
+        }
+    }
+
+    /// A driver of `drivers` that has started. A new one gets the operation `first`.
+    ///
+    /// Cancel-safe: a driver that is starting goes on, for a later call.
+    pub(super) async fn lease_driver(
+        &self,
+        drivers: &Drivers,
+        first: Value,
+        within: Duration,
+    ) -> Result<Lease, KeyError> {
+        let missing = || KeyError::Driver("the application file has no `client.driver`".to_owned());
+        let driver = self.driver().ok_or_else(missing)?;
+        let launch = Launch {
+            words: self.words(&driver.command).map_err(KeyError::Driver)?,
+            folder: &self.file.folder,
+            first,
+            start_within: driver.start_within,
+        };
+        drivers.lease(&launch, within).await
+    }
+
+    /// Asks the driver for the value `name`. A poll does not wait for a start beyond its own limit.
+    pub(super) async fn watch_by_driver(
+        &self,
+        name: &str,
+        within: Duration,
+    ) -> Result<Received, RequestError> {
+        let failed = |error: KeyError| RequestError::Driver(error.to_string());
+        let watch = json!({ "op": "watch", "name": name });
+        let lease = self
+            .lease_driver(&self.cluster.drivers, watch.clone(), within)
+            .await;
+        let reply = timeout(within, lease.map_err(failed)?.ask(&watch)).await;
+        let reply = reply.map_err(|_| RequestError::TimedOut(within))?;
+        Ok(match reply.map_err(failed)? {
+            Reply::Ok(result) => Received::of_driver(true, result.get().to_owned()),
+            Reply::Failed(text) | Reply::Unknown(text) => Received::of_driver(false, text),
+        })
+    }
+}

@@ -1,0 +1,336 @@
+//! Writes and reads of keys, by the `[client]` table of an application file.
+
+mod classify;
+
+use std::{sync::Arc, time::Duration};
+
+use node_http::Connections;
+use serde_json::{Value, json};
+use thiserror::Error;
+use tokio::time::timeout;
+
+use self::classify::{Class, Content, Doubt, Operation, Said, classify};
+use crate::{
+    data::{escape::OPERANDS, template::Variables, text::shortened},
+    file::keys::{DriverCommand, KeyAccess, KeyRequests},
+    node::{
+        client::{NodeClient, Unfollowed},
+        driver::{Drivers, Reply},
+    },
+    request::{Request, answer::Received},
+};
+
+/// Longer than stores usually try to commit a write, so that their own error arrives.
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// The limit for callers that have one of their own.
+const PATIENT_WITHIN: Duration = Duration::from_hours(24);
+/// The key that is read to see whether a node or a new driver answers.
+const PROBE_KEY: &str = "trellis-probe";
+const SHOWN_CHARS_MAX: usize = 200;
+
+/// What one user of `[client]` keeps between its operations. Clones share it.
+#[derive(Clone, Default)]
+pub struct KeyConnection {
+    drivers: Drivers,
+    pub(crate) http: Arc<Connections>,
+    is_patient: bool,
+}
+
+impl KeyConnection {
+    /// A connection for a caller with a time limit of its own. Only a limit in the file still applies.
+    pub fn patient() -> Self {
+        Self {
+            is_patient: true,
+            ..Self::default()
+        }
+    }
+
+    fn answer_within(&self) -> Duration {
+        if self.is_patient {
+            PATIENT_WITHIN
+        } else {
+            ANSWER_WITHIN
+        }
+    }
+}
+
+/// A failed write or read.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum KeyError {
+    /// The answer is listed in `client.refused`, or redirects to a node.
+    #[error("{0}")]
+    Refused(String),
+    /// The answer is listed in `client.no_quorum`.
+    #[error("{0}")]
+    NoQuorum(String),
+    /// There was no answer.
+    #[error("{0}")]
+    NoAnswer(String),
+    /// The driver has ended, or its answer is invalid.
+    #[error("{0}")]
+    Driver(String),
+    /// Any other failure.
+    #[error("{0}")]
+    Other(String),
+}
+
+/// An operation with its operands.
+#[derive(Clone, Copy)]
+enum Call<'a> {
+    Write {
+        key: &'a str,
+        value: &'a str,
+    },
+    Read {
+        key: &'a str,
+        is_local: bool,
+    },
+    Swap {
+        key: &'a str,
+        old: &'a str,
+        value: &'a str,
+    },
+}
+
+const PROBE: Call<'_> = Call::Read {
+    key: PROBE_KEY,
+    is_local: true,
+};
+
+impl NodeClient {
+    /// The same client, with `connection` for the operations on keys. Without one, each of them starts a driver.
+    #[must_use]
+    pub fn through(mut self, connection: &KeyConnection) -> Self {
+        self.connection = Some(connection.clone());
+        self
+    }
+
+    /// Writes a key by `client.write`.
+    ///
+    /// # Errors
+    /// The write was not acknowledged.
+    pub async fn write_key(&self, key: &str, value: &str) -> Result<(), KeyError> {
+        self.perform(Call::Write { key, value }).await.map(drop)
+    }
+
+    /// Reads a key by `client.read`, or with `is_local` by `client.local_read` if the file has it.
+    ///
+    /// # Errors
+    /// The answer shows neither a value nor its absence.
+    pub async fn read_key(&self, key: &str, is_local: bool) -> Result<Option<String>, KeyError> {
+        let value = self.perform(Call::Read { key, is_local }).await?;
+        Ok(value.as_str().map(str::to_owned))
+    }
+
+    /// Sets a key to `value` if it has the value `old`, by `client.cas`. Returns whether it had.
+    ///
+    /// # Errors
+    /// The answer is not a boolean, 1 or 0, and not listed in `client.mismatch`.
+    pub async fn swap_key(&self, key: &str, old: &str, value: &str) -> Result<bool, KeyError> {
+        Ok(self.perform(Call::Swap { key, old, value }).await? == true)
+    }
+
+    /// Waits until its connection has a driver that has started, if the file has one. Cancel-safe.
+    ///
+    /// # Errors
+    /// The driver is broken, or has not answered `within` this time or its own limit.
+    #[doc(hidden)]
+    pub async fn connect(&self, within: Option<Duration>) -> Result<(), KeyError> {
+        if let (Some(connection), Some(_)) = (&self.connection, self.driver()) {
+            let within = within.unwrap_or(PATIENT_WITHIN);
+            let lease = self.lease_driver(&connection.drivers, PROBE.to_json(), within);
+            lease.await?.release();
+        }
+        Ok(())
+    }
+
+    /// Checks that the node answers a local read, even if it refuses it.
+    ///
+    /// # Errors
+    /// Why it does not `within` this time.
+    #[doc(hidden)]
+    pub async fn probe_keys(&self, within: Duration) -> Result<(), String> {
+        self.connect(Some(within))
+            .await
+            .map_err(|it| it.to_string())?;
+        match timeout(within, self.perform(PROBE)).await {
+            Ok(Ok(_) | Err(KeyError::Refused(_) | KeyError::NoQuorum(_))) => Ok(()),
+            Ok(Err(error)) => Err(error.to_string()),
+            Err(_) => Err(format!("no answer within {within:?}")),
+        }
+    }
+
+    /// A number that is equal for nodes with the same `[client]` table.
+    #[doc(hidden)]
+    pub fn client_table(&self) -> Option<usize> {
+        self.file.client_origin
+    }
+
+    /// The value of `call`, as [`Class::Value`] has it; `null` for a missing key.
+    async fn perform(&self, call: Call<'_>) -> Result<Value, KeyError> {
+        match &self.file.client {
+            Some(KeyAccess::Requests(keys)) => self.by_request(keys, call).await,
+            Some(KeyAccess::Driver(driver)) => self.by_driver(driver, call).await,
+            None => Err(KeyError::Other(
+                "the application file has no [client] table".to_owned(),
+            )),
+        }
+    }
+
+    async fn by_driver(&self, driver: &DriverCommand, call: Call<'_>) -> Result<Value, KeyError> {
+        let connection = self.connection.clone().unwrap_or_default();
+        let (within, operation) = (connection.answer_within(), call.to_json());
+        let free_within = driver.start_within.saturating_add(within);
+        let lease = self.lease_driver(&connection.drivers, PROBE.to_json(), free_within);
+        let reply = timeout(within, lease.await?.ask(&operation)).await;
+        let late = |_| KeyError::NoAnswer(format!("no answer within {within:?}"));
+        let reply = reply.map_err(late)??;
+        let text = || match &reply {
+            Reply::Ok(result) => shortened(result.get(), SHOWN_CHARS_MAX),
+            Reply::Failed(text) | Reply::Unknown(text) => text.clone(),
+        };
+        match classify(call.operation(), Said::Driver(&reply)) {
+            Class::Value(value) => Ok(value),
+            Class::Missing => Ok(Value::Null),
+            Class::Refused => Err(KeyError::Refused(text())),
+            Class::Unknown(Doubt::Expected(expected)) => Err(KeyError::Driver(format!(
+                "the driver answered {operation} with the result {}; expected {expected}",
+                text()
+            ))),
+            Class::Unknown(_) => Err(KeyError::NoAnswer(text())),
+        }
+    }
+
+    async fn by_request(&self, keys: &KeyRequests, call: Call<'_>) -> Result<Value, KeyError> {
+        let (request, operands) = (call.request(keys)?, call.operands());
+        let (Call::Write { key, .. } | Call::Read { key, .. } | Call::Swap { key, .. }) = call;
+        let entry = |value: &str| (key.to_owned(), value.to_owned());
+        if let Call::Write { value, .. } | Call::Swap { value, .. } = call
+            && (keys.signs.occur_in(value) || matches!(value, "" | "null"))
+        {
+            self.cluster.lookalikes().insert(entry(value));
+        }
+        // Another node cannot show this one's own copy.
+        let is_own_copy =
+            matches!(call, Call::Read { is_local: true, .. }) && keys.local_read.is_some();
+        let follows = keys.follows_redirects && !is_own_copy;
+        let received = self.send_key(request, &operands, follows).await?;
+        let (content, problem) = match content(request, &received).await {
+            Ok(content) => (content, String::new()),
+            Err(problem) => (Content::Nothing, format!("; its filter failed: {problem}")),
+        };
+        let said = Said::Node {
+            answer: &received.answer,
+            content,
+            signs: &keys.signs,
+            was_written: &|value| self.cluster.lookalikes().contains(&entry(value)),
+        };
+        let class = classify(call.operation(), said);
+        let text = |more: &str| {
+            let request = self.rendered(request, &operands);
+            format!("{request} returned {}{more}", received.answer)
+        };
+        Err(match (class, self.unfollowed(request, &received)) {
+            (Class::Value(value), _) => return Ok(value),
+            (Class::Missing, _) => return Ok(Value::Null),
+            (Class::Refused, _) => KeyError::Refused(text("")),
+            (Class::Unknown(Doubt::NoQuorum), _) => KeyError::NoQuorum(text("")),
+            (Class::Unknown(Doubt::LikeMissing), _) => KeyError::Other(text(
+                "; that may be the value that was written, or a missing key, so write another value, or give the read `text = true`",
+            )),
+            (_, Some(Unfollowed::Node(node))) if keys.follows_redirects => KeyError::Refused(text(
+                &format!("; its redirect to {node} cannot be followed"),
+            )),
+            (_, Some(Unfollowed::Node(node))) => KeyError::Other(text(&format!(
+                "; it redirects to {node}, so set `follow_redirects = true` in [client], or list the status in `refused`"
+            ))),
+            (_, Some(Unfollowed::Elsewhere(address))) => KeyError::Other(text(&format!(
+                "; it redirects to {address}, which is not this port of a node of the cluster"
+            ))),
+            _ if call.operation() == Operation::Swap && !received.answer.is_success => {
+                KeyError::Other(text(
+                    "; if that means another value, list its status or a text in `mismatch`",
+                ))
+            }
+            _ => KeyError::Other(text(&problem)),
+        })
+    }
+
+    async fn send_key(
+        &self,
+        request: &Request,
+        operands: &Variables,
+        follows_redirects: bool,
+    ) -> Result<Received, KeyError> {
+        let connection = self.connection.as_ref();
+        let within = connection.map_or(ANSWER_WITHIN, KeyConnection::answer_within);
+        let sent = match self.send_unfiltered(request, operands, within).await {
+            Ok(received) if follows_redirects && received.location.is_some() => {
+                Box::pin(self.follow_redirects(request, operands, within, received)).await
+            }
+            sent => sent,
+        };
+        sent.map_err(|error| KeyError::NoAnswer(readable::in_one_line(&error)))
+    }
+}
+
+impl Call<'_> {
+    fn operation(self) -> Operation {
+        match self {
+            Self::Write { .. } => Operation::Write,
+            Self::Read { .. } => Operation::Read,
+            Self::Swap { .. } => Operation::Swap,
+        }
+    }
+
+    fn request(self, keys: &KeyRequests) -> Result<&Request, KeyError> {
+        let missing = || KeyError::Other("the [client] table has no `cas`".to_owned());
+        match self {
+            Self::Write { .. } => Ok(&keys.write),
+            Self::Read { is_local, .. } => Ok(keys
+                .local_read
+                .as_ref()
+                .filter(|_| is_local)
+                .unwrap_or(&keys.read)),
+            Self::Swap { .. } => keys.cas.as_ref().ok_or_else(missing),
+        }
+    }
+
+    /// The variables `key`, `value` and `old`, as far as it has them.
+    fn operands(self) -> Variables {
+        let texts: &[&str] = match self {
+            Self::Write { key, value } => &[key, value],
+            Self::Read { key, .. } => &[key],
+            Self::Swap { key, old, value } => &[key, value, old],
+        };
+        // `collect` would sort them first.
+        let mut operands = Variables::new();
+        for (name, text) in OPERANDS.iter().zip(texts) {
+            operands.insert((*name).to_owned(), (*text).into());
+        }
+        operands
+    }
+
+    /// Its line for a driver.
+    fn to_json(self) -> Value {
+        match self {
+            Self::Write { key, value } => json!({ "op": "write", "key": key, "value": value }),
+            Self::Read { key, is_local } => json!({ "op": "read", "key": key, "local": is_local }),
+            Self::Swap { key, old, value } => {
+                json!({ "op": "cas", "key": key, "old": old, "value": value })
+            }
+        }
+    }
+}
+
+/// The part of `received` that has the result of `request`, or the error of its filter.
+async fn content<'a>(request: &Request, received: &'a Received) -> Result<Content<'a>, String> {
+    let (body, form) = (received.body(), received.form_for(request));
+    Ok(match &request.filter {
+        _ if !received.answer.is_success => Content::Nothing,
+        Some(filter) => Content::Filtered(filter.apply(body, form, ANSWER_WITHIN).await?),
+        None if request.is_text => Content::Text(body),
+        None => Content::Plain(body),
+    })
+}

@@ -1,0 +1,129 @@
+//! The replication state of a node, by `roles.leader` and the `[replica]` table of an application file.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use futures::future::try_join_all;
+use serde_json::Value;
+
+use crate::{
+    data::{json, template::Variables, text::as_text, value::ValueRef},
+    file::{LEADER, kinds::leader_condition, replica::ReplicaField},
+    node::client::NodeClient,
+};
+
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
+/// The answers of one node. Values that the file does not define are `None`.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct ReplicaState {
+    /// Whether it meets `roles.leader`.
+    pub leads: bool,
+    /// Its id; by default its name.
+    pub id: String,
+    /// The id of the leader that it follows.
+    pub leader: Option<String>,
+    /// Its term.
+    pub term: Option<u64>,
+    /// The index of the last log entry that it applied.
+    pub applied: Option<u64>,
+    /// The digest of its data.
+    pub digest: Option<String>,
+    /// The ids of the voters.
+    pub voters: Option<BTreeSet<String>>,
+    /// The values that nodes may omit while there is no leader, and whether this node reported each.
+    pub optional: BTreeMap<String, bool>,
+}
+
+impl NodeClient {
+    /// Polls the node once.
+    ///
+    /// # Errors
+    /// No answer, or one without a required value.
+    pub async fn replica_state(&self) -> Result<ReplicaState, String> {
+        let name = self.node().name();
+        let role = self.file.roles.get(LEADER);
+        let role = role.and_then(|role| leader_condition(name.as_str(), role));
+        let values = self
+            .file
+            .replica
+            .values()
+            .chain(role.as_ref().map(|role| &role.value));
+        let answers = self.answers(values.collect()).await?;
+        let find =
+            |value: &ValueRef| value.find(answers.get(&self.file.request_for(value).ok()?.key())?);
+        let mut state = ReplicaState {
+            id: name.to_string(),
+            ..ReplicaState::default()
+        };
+        if let Some(role) = &role {
+            let found = find(&role.value);
+            state.leads = role.holds(found.as_ref());
+            state
+                .optional
+                .insert(role.value.to_string(), found.is_some());
+        }
+        for (field, value) in &self.file.replica {
+            let found = find(value).unwrap_or_default();
+            let invalid = |expected: &str| match &found {
+                Value::Null => format!("{value} is missing"),
+                found => format!("{value} is {}, not {expected}", json::shown(found)),
+            };
+            let text = as_text(found.clone()).ok_or_else(|| invalid("a value"));
+            let number = || text.clone()?.parse().map_err(|_| invalid("a whole number"));
+            match field {
+                ReplicaField::Id => state.id = text?,
+                ReplicaField::Leader => {
+                    state.optional.insert(value.to_string(), text.is_ok());
+                    state.leader = text.ok();
+                }
+                ReplicaField::Term => state.term = Some(number()?),
+                ReplicaField::Applied => state.applied = Some(number()?),
+                // A filter gives null for a misspelt field, on all nodes alike.
+                ReplicaField::Digest if has_null(&found) => {
+                    return Err(invalid("a digest without null"));
+                }
+                ReplicaField::Digest => state.digest = Some(text?),
+                ReplicaField::Voters => {
+                    let ids = found
+                        .as_array()
+                        .and_then(|ids| ids.iter().cloned().map(as_text).collect());
+                    state.voters = Some(ids.ok_or_else(|| invalid("a list of ids"))?);
+                }
+            }
+        }
+        Ok(state)
+    }
+
+    /// The answers that contain `values`, by the keys of their requests. Each request is sent once.
+    async fn answers(&self, values: Vec<&ValueRef>) -> Result<BTreeMap<String, Value>, String> {
+        let mut requests = BTreeMap::new();
+        for value in values {
+            let request = self.file.request_for(value)?;
+            requests.insert(request.key(), request);
+        }
+        let answers = requests.into_iter().map(|(key, request)| async move {
+            match self.send(&request, &Variables::new(), ANSWER_WITHIN).await {
+                Ok(answer) if answer.is_success => Ok((key, answer.value)),
+                Ok(answer) => Err(format!(
+                    "{} returned {answer}",
+                    self.rendered(&request, &Variables::new())
+                )),
+                Err(error) => Err(readable::in_one_line(&error)),
+            }
+        });
+        Ok(try_join_all(answers).await?.into_iter().collect())
+    }
+}
+
+fn has_null(value: &Value) -> bool {
+    match value {
+        _ if json::is_missing(value) => true,
+        Value::Array(values) => values.iter().any(has_null),
+        Value::Object(fields) => fields.values().any(has_null),
+        other => other.is_null(),
+    }
+}

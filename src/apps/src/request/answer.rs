@@ -1,0 +1,282 @@
+//! Answers: how the bytes of a response or of a command's output become a value.
+
+use std::{
+    fmt::{self, Write as _},
+    process::ExitStatus,
+    time::Duration,
+};
+
+use encoding_rs::{Encoding, UTF_8};
+use reqwest::StatusCode;
+use serde::de::IgnoredAny;
+use serde_json::Value;
+use url::Url;
+
+use crate::{
+    data::{
+        json::{self, JsonError},
+        text::{TextForm, conceal_keys, parse_output, parse_text, shortened},
+    },
+    request::{
+        Request,
+        error::RequestError,
+        rpc::{self, Reply},
+    },
+};
+
+/// The number of characters of an answer in a message.
+const SHOWN_CHARS_MAX: usize = 4_000;
+/// The same for one that should be JSON-RPC, and may be a whole page.
+const RPC_CHARS_MAX: usize = 200;
+
+/// The response of a node, or the output of a command.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Answer {
+    /// The status of the response, the code of an error of JSON-RPC, or the exit code.
+    pub status: i32,
+    /// Whether that is a success.
+    pub is_success: bool,
+    /// The answer as JSON; a table for lines such as `role:master`, a string for other text.
+    ///
+    /// A number that 64 bits would round is a table with a reserved key, and so is a `null` of a filter that the node did not report.
+    /// [`ValueRef::find`](crate::ValueRef::find), [`is_same`](crate::is_same) and [`json_text`](crate::json_text) understand both.
+    pub value: Value,
+    /// The decoded body, or stdout followed by stderr.
+    pub text: String,
+}
+
+/// An answer before it is parsed or filtered.
+pub(crate) struct Received {
+    /// Its value is not set yet.
+    pub(crate) answer: Answer,
+    text_form: TextForm,
+    pub(crate) was_redirected: bool,
+    /// The target of a redirect with 307 or 308 that was not followed.
+    pub(crate) location: Option<Url>,
+    /// The length of the text without stderr.
+    length: usize,
+    /// Why the text is not what the node meant.
+    problem: Option<String>,
+    is_declared_json: bool,
+}
+
+impl Received {
+    pub(crate) fn of_response(
+        status: StatusCode,
+        content_type: &str,
+        body: &[u8],
+        was_redirected: bool,
+    ) -> Self {
+        let content_type = content_type.to_ascii_lowercase();
+        let mut parts = content_type.split(';').map(str::trim);
+        let is_declared_json = parts
+            .next()
+            .is_some_and(|it| it.ends_with("/json") || it.ends_with("+json"));
+        let charset = parts.find_map(|part| part.strip_prefix("charset="));
+        let charset = charset.and_then(|it| Encoding::for_label(it.trim_matches('"').as_bytes()));
+        let (text, problem) = decode(body, charset.unwrap_or(UTF_8));
+        Self {
+            length: text.len(),
+            answer: Answer::unread(status.as_u16().into(), status.is_success(), text),
+            text_form: TextForm::String,
+            was_redirected,
+            location: None,
+            problem,
+            is_declared_json,
+        }
+    }
+
+    pub(crate) fn of_command(status: ExitStatus, output: &[u8], errors: &[u8]) -> Self {
+        let (output, problem) = decode(output, UTF_8);
+        // There is no code after a signal.
+        let code = status.code().unwrap_or(-1);
+        Self {
+            length: output.len(),
+            answer: Answer::unread(code, status.success(), output + &escaped_utf8(errors)),
+            text_form: TextForm::Table,
+            was_redirected: false,
+            location: None,
+            problem,
+            is_declared_json: false,
+        }
+    }
+
+    /// The JSON that a driver reports, or the reason of its failure. The status is that of a command.
+    pub(crate) fn of_driver(is_success: bool, text: String) -> Self {
+        Self {
+            length: text.len(),
+            answer: Answer::unread((!is_success).into(), is_success, text),
+            text_form: TextForm::String,
+            was_redirected: false,
+            location: None,
+            problem: None,
+            is_declared_json: false,
+        }
+    }
+
+    /// The answer to a call of JSON-RPC: its `result`, or a failure with the code of its `error` as the status.
+    pub(crate) fn unwrap_rpc(mut self) -> Result<Self, RequestError> {
+        match rpc::reply(self.body()) {
+            Some(Reply::Result(result)) => {
+                self.answer.text = result.to_owned();
+                self.length = self.answer.text.len();
+            }
+            Some(Reply::Error(code)) => {
+                (self.answer.status, self.answer.is_success) = (code, false);
+                // The filter is for a result.
+                self.problem = Some("it is an error".to_owned());
+            }
+            None if self.answer.is_success => {
+                let text = shortened(self.body().trim(), RPC_CHARS_MAX);
+                return Err(RequestError::Unreadable {
+                    status: self.answer.status,
+                    problem: format!("it is not an answer of JSON-RPC: {text:?}"),
+                });
+            }
+            None => {}
+        }
+        Ok(self)
+    }
+
+    /// The body, or stdout.
+    pub(crate) fn body(&self) -> &str {
+        &self.answer.text[..self.length]
+    }
+
+    /// The input of the filter of `request`, if the text is not JSON.
+    pub(crate) fn form_for(&self, request: &Request) -> TextForm {
+        if request.is_text {
+            TextForm::String
+        } else {
+            self.text_form
+        }
+    }
+
+    /// Whether it is a success that `request` would accept, as far as that shows without building its value.
+    pub(crate) fn is_plain_success(&self, request: &Request) -> bool {
+        let is_broken = || self.is_declared_json && is_broken_json(self.body());
+        self.answer.is_success && self.problem.is_none() && request.filter.is_none() && !is_broken()
+    }
+
+    /// Parses or filters the text. An error status is an answer even if that fails.
+    pub(crate) async fn read(
+        self,
+        request: &Request,
+        within: Duration,
+    ) -> Result<Answer, RequestError> {
+        match self.value(request, within).await {
+            Ok(value) => Ok(Answer {
+                value,
+                ..self.answer
+            }),
+            Err(error) if self.answer.is_success => Err(error),
+            Err(_) => Ok(Answer {
+                value: parse_output(self.body()).unwrap_or_else(|_| self.body().into()),
+                ..self.answer
+            }),
+        }
+    }
+
+    pub(crate) async fn value(
+        &self,
+        request: &Request,
+        within: Duration,
+    ) -> Result<Value, RequestError> {
+        let unreadable = |problem| RequestError::Unreadable {
+            status: self.answer.status,
+            problem,
+        };
+        if let Some(problem) = &self.problem {
+            return Err(unreadable(problem.clone()));
+        }
+        if let Some(filter) = &request.filter {
+            let form = self.form_for(request);
+            let filtered = filter.apply(self.body(), form, within).await;
+            return filtered.map_err(|problem| RequestError::Filter {
+                request: request.text().to_owned(),
+                problem,
+            });
+        }
+        let text = self.body();
+        if request.is_text {
+            return Ok(text.trim().into());
+        }
+        match json::read(text) {
+            Ok(value) => Ok(value),
+            Err(JsonError::Unreadable(problem)) => Err(unreadable(problem)),
+            Err(JsonError::Syntax(error)) if self.is_declared_json && is_broken_json(text) => {
+                Err(unreadable(format!("it is not valid JSON: {error}")))
+            }
+            Err(_) if request.is_for_metrics => Ok(text.into()),
+            Err(_) => parse_text(text).map_err(unreadable),
+        }
+    }
+}
+
+impl Answer {
+    /// Whether the text is an error of JSON-RPC, whatever the status.
+    #[doc(hidden)]
+    pub fn is_rpc_error(&self) -> bool {
+        rpc::is_error(&self.text)
+    }
+
+    fn unread(status: i32, is_success: bool, text: String) -> Self {
+        conceal_keys(&text);
+        Self {
+            status,
+            is_success,
+            value: Value::Null,
+            text,
+        }
+    }
+}
+
+/// The status and the shortened body.
+impl fmt::Display for Answer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let value = &self.value;
+        // A filter may have dropped the text of an error.
+        if !self.is_success || value.is_null() || value.is_string() || json::has_missing(value) {
+            let text = shortened(self.text.trim(), SHOWN_CHARS_MAX);
+            return write!(f, "{}: {}", self.status, readable::text(&text));
+        }
+        write!(
+            f,
+            "{}: {}",
+            self.status,
+            json::shown_up_to(value, SHOWN_CHARS_MAX)
+        )
+    }
+}
+
+/// Whether it begins a list or table that is invalid. Lines of JSON and words such as `OK` are text.
+fn is_broken_json(text: &str) -> bool {
+    let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
+    text.trim_start().starts_with(['{', '[']) && values.next().is_some_and(|it| it.is_err())
+}
+
+/// The text of `bytes`, and why it cannot be used. A byte order mark overrides the `declared` encoding.
+fn decode(bytes: &[u8], declared: &'static Encoding) -> (String, Option<String>) {
+    let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or((declared, 0));
+    let bytes = &bytes[mark..];
+    let (text, is_invalid) = encoding.decode_without_bom_handling(bytes);
+    if !is_invalid {
+        return (text.into_owned(), None);
+    }
+    // Binary data is a text that no value is read from; damaged JSON would lose its values.
+    let is_json = json::check_syntax(&text).is_ok();
+    let problem = is_json.then(|| format!("it is not valid {}", encoding.name()));
+    (escaped_utf8(bytes), problem)
+}
+
+/// Writes invalid bytes as `\xff`, so that different bytes give different texts.
+fn escaped_utf8(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(chunk.valid());
+        for byte in chunk.invalid() {
+            let _ = write!(text, "\\x{byte:02x}");
+        }
+    }
+    text
+}

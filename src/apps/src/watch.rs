@@ -1,0 +1,307 @@
+//! Waits until a claim is true, or checks that it stays true.
+//!
+//! The `sampler` polls each node at its own pace. For each claim, a `timeline` keeps the answers of each node.
+//! A result that rests on several nodes needs a `confirmation`. A [`Guard`] feeds the `invariant` monitor.
+//! Pollers and guards are tasks of a `host`.
+
+pub(crate) mod claim;
+mod confirmation;
+mod guard;
+mod host;
+mod invariant;
+pub(crate) mod logs;
+mod members;
+pub(crate) mod quantifier;
+mod sampler;
+#[cfg(test)]
+mod tests;
+mod timeline;
+pub(crate) mod view;
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use thiserror::Error;
+use tokio::time::timeout;
+use trellis_bootstrap::SharedInventory;
+use trellis_domain::{Evidence, NodeName};
+
+use self::{
+    confirmation::{Confirmation, Confirmed},
+    members::Membership,
+    sampler::Feed,
+    timeline::Timelines,
+};
+pub use self::{guard::Guard, host::WatchHost, members::Excuse};
+pub(crate) use self::{
+    host::Standalone,
+    members::{Members, Presence},
+    sampler::{POLL_EVERY, Sampler},
+};
+use crate::{
+    node::application::FileApp,
+    watch::{
+        claim::{Claim, Truth},
+        view::{ANSWER_WITHIN, Reading, ValuesView},
+    },
+};
+
+/// How long an invariant may be unknown by default, if no step or fault explains it.
+pub const SILENCE_MAX: Duration = Duration::from_secs(5);
+/// The number of requests in a check: one in progress, a fresh one, and its confirmation.
+const CHECK_REQUESTS: u32 = 3;
+
+/// A claim that did not become true, or did not stay true.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[error("{problem} {claim}; last seen: {seen}")]
+pub struct Unmet {
+    /// `waited 10s for`
+    problem: String,
+    claim: String,
+    /// The values of all nodes.
+    seen: String,
+}
+
+impl Unmet {
+    fn of(problem: &str, timelines: &Timelines<'_>) -> Self {
+        Self::with(format!("{problem}; expected"), timelines)
+    }
+
+    /// `words` precede the claim, after the reason why it is unknown, if it is.
+    fn doubting(words: &str, timelines: &Timelines<'_>) -> Self {
+        let doubt = timelines.doubt().map(|doubt| format!("{doubt}; "));
+        Self::with(format!("{}{words}", doubt.unwrap_or_default()), timelines)
+    }
+
+    fn with(problem: String, timelines: &Timelines<'_>) -> Self {
+        Self {
+            problem,
+            claim: timelines.claim().to_string(),
+            seen: timelines.describe(),
+        }
+    }
+}
+
+/// A claim that was seen to be true.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Proof {
+    /// The answers for which it is true.
+    pub view: Arc<ValuesView>,
+    /// The observations that led to them.
+    pub evidence: Evidence,
+}
+
+/// Evaluates claims on the nodes of a cluster, which it polls only while a claim needs them. Cheap to clone.
+#[derive(Clone)]
+pub struct Watcher {
+    sampler: Sampler,
+    membership: Option<Arc<Membership>>,
+}
+
+impl Watcher {
+    /// Watches the nodes of `inventory`, which run `app`. It knows their states, but no other faults.
+    pub fn of(app: FileApp, inventory: SharedInventory) -> Self {
+        Self::hosted(app, inventory, Arc::new(Standalone))
+    }
+
+    /// The same with the tasks and the faults of `host`.
+    #[doc(hidden)]
+    pub fn hosted(app: FileApp, inventory: SharedInventory, host: Arc<dyn WatchHost>) -> Self {
+        let membership = Arc::new(Membership::new(app, inventory, Arc::clone(&host)));
+        let source = Arc::clone(&membership);
+        Self {
+            sampler: Sampler::new(Box::new(move || Some(source.current())), host),
+            membership: Some(membership),
+        }
+    }
+
+    pub(crate) fn on(sampler: Sampler) -> Self {
+        Self {
+            sampler,
+            membership: None,
+        }
+    }
+
+    /// Explains the silence of `node` during an operation that its cluster does not know of.
+    pub fn excuse(&self, node: &NodeName) -> Option<Excuse> {
+        Some(self.membership.clone()?.excuse(node.clone()))
+    }
+
+    /// The last values of `readings`, a line for each node.
+    pub fn describe(&self, readings: &[Reading]) -> String {
+        let mut view = self.sampler.latest();
+        view.nodes.retain(|_, node| node.oldest(readings).is_some());
+        if view.nodes.is_empty() {
+            return "nothing yet".to_owned();
+        }
+        view.describe(readings)
+    }
+
+    /// Like [`Watcher::prove`], without the evidence.
+    pub async fn check(&self, claim: &mut Claim) -> Result<Arc<ValuesView>, Unmet> {
+        Ok(self.prove(claim).await?.view)
+    }
+
+    /// Like [`Watcher::prove_within`], without the evidence.
+    pub async fn wait_until(
+        &self,
+        claim: &mut Claim,
+        within: Duration,
+    ) -> Result<Arc<ValuesView>, Unmet> {
+        Ok(self.prove_within(claim, within).await?.view)
+    }
+
+    /// Evaluates the claim on fresh answers.
+    ///
+    /// # Errors
+    /// A claim that is false or unknown.
+    pub async fn prove(&self, claim: &mut Claim) -> Result<Proof, Unmet> {
+        let mut refutation = Confirmation::of(Truth::False);
+        let is_lost = |timelines: &Timelines<'_>, feed: &Following, now| {
+            if timelines.asked().any(|(_, node)| node.latest.is_none()) {
+                return false;
+            }
+            let refuted = feed.confirms(&mut refutation, timelines, now);
+            refuted || matches!(timelines.latest(), Truth::Unknown(_))
+        };
+        let slowest = claim.readings().iter().map(|it| it.answer_within).max();
+        let within = slowest.unwrap_or_default().max(ANSWER_WITHIN);
+        self.search(
+            claim,
+            within.saturating_mul(CHECK_REQUESTS),
+            "expected",
+            is_lost,
+        )
+        .await
+    }
+
+    /// Waits until fresh answers show the claim to be true.
+    ///
+    /// # Errors
+    /// The claim, the time, and the values of all nodes.
+    ///
+    /// # Cancel safety
+    /// Dropping it loses nothing.
+    pub async fn prove_within(&self, claim: &mut Claim, within: Duration) -> Result<Proof, Unmet> {
+        claim.let_commands_take(within);
+        let waited = format!("waited {within:?} for");
+        self.search(claim, within, &waited, |_, _, _| false).await
+    }
+
+    /// Follows the nodes until the claim is true, `within` has passed, or it `is_lost`.
+    async fn search(
+        &self,
+        claim: &mut Claim,
+        within: Duration,
+        failure: &str,
+        mut is_lost: impl FnMut(&Timelines<'_>, &Following, Instant) -> bool,
+    ) -> Result<Proof, Unmet> {
+        let begun = Instant::now();
+        let mut feed = Following::new(self.sampler.subscribe(claim));
+        let mut timelines = Timelines::new(claim, begun);
+        let mut proof = Confirmation::of(Truth::True);
+        let mut is_last_poll_due = timelines.claim().watch_every > POLL_EVERY;
+        loop {
+            let left = within.saturating_sub(begun.elapsed());
+            // The next regular poll may come after the deadline. This loop turns at least once in `POLL_EVERY`.
+            if is_last_poll_due && left <= 2 * POLL_EVERY {
+                is_last_poll_due = false;
+                feed.ask_again();
+            }
+            // A result from before the deadline may be confirmed after it. The requests for that have deadlines of their own.
+            let now = match timeout(left, feed.advance(&mut timelines)).await {
+                Ok(now) => now,
+                Err(_) if proof.is_pending_since(begun + within) => {
+                    feed.advance(&mut timelines).await
+                }
+                Err(_) => break,
+            };
+            if feed.confirms(&mut proof, &timelines, now)
+                && let Ok(evidence) = timelines.evidence(now)
+            {
+                let view = Arc::new(timelines.view());
+                return Ok(Proof { view, evidence });
+            }
+            let is_late = now - begun > within && !proof.is_pending_since(begun + within);
+            if is_late || is_lost(&timelines, &feed, now) {
+                break;
+            }
+        }
+        Err(Unmet::doubting(failure, &timelines))
+    }
+
+    /// Checks a claim until the guard is dropped. It may be unknown for [`SILENCE_MAX`].
+    pub fn guard(&self, claim: Claim) -> Guard {
+        self.guard_with(claim, SILENCE_MAX)
+    }
+
+    /// The same with another limit for the time in which it is unknown.
+    pub fn guard_with(&self, claim: Claim, silence_max: Duration) -> Guard {
+        Guard::start(&self.sampler, claim, silence_max)
+    }
+}
+
+/// Applies a feed to timelines.
+struct Following {
+    feed: Feed,
+    /// The members that the timelines have.
+    members: Option<Arc<Members>>,
+}
+
+impl Following {
+    fn new(feed: Feed) -> Self {
+        Self {
+            feed,
+            members: None,
+        }
+    }
+
+    /// Applies the next sample and any change of the members, and returns the time up to which the timelines are complete.
+    ///
+    /// Cancel-safe.
+    async fn advance(&mut self, timelines: &mut Timelines<'_>) -> Instant {
+        let (members, sample) = self.feed.next().await;
+        // Time that samples spend in the queue is no gap.
+        let queued = sample.as_ref().filter(|_| self.feed.has_backlog());
+        let now = queued.map_or_else(Instant::now, |sample| sample.answered);
+        let known = self.members.replace(Arc::clone(&members));
+        if !known.is_some_and(|known| Arc::ptr_eq(&known, &members)) {
+            let other_kind = Presence::Absent("of another kind".to_owned());
+            let members = members.0.iter().filter_map(|(name, (client, presence))| {
+                let presence = match client.node() {
+                    node if timelines.claim().concerns_kind_of(node) => presence,
+                    _ if timelines.has(name) => &other_kind,
+                    _ => return None,
+                };
+                Some((name, client.node().incarnation, presence))
+            });
+            let members = members.collect::<Vec<_>>().into_iter();
+            timelines.set_members(members, now);
+        }
+        if let Some(sample) = sample {
+            timelines.record(sample);
+        }
+        now
+    }
+
+    fn ask_again(&self) {
+        self.feed.ask_again();
+    }
+
+    /// Advances `confirmation`, and asks the nodes again if it needs that.
+    fn confirms(
+        &self,
+        confirmation: &mut Confirmation,
+        timelines: &Timelines<'_>,
+        now: Instant,
+    ) -> bool {
+        let confirmed = confirmation.advance(timelines, now);
+        if confirmed == Confirmed::AskAgain {
+            self.ask_again();
+        }
+        confirmed == Confirmed::Yes
+    }
+}

@@ -1,0 +1,268 @@
+//! Claims: statements about the values of several nodes.
+//!
+//! A value is unknown if its node is silent, its answer unreadable, or its type wrong. A claim is true or false only if unknown values cannot change the result.
+
+mod evaluate;
+mod reported;
+#[cfg(test)]
+pub(crate) mod tests;
+
+use std::{collections::BTreeMap, fmt, time::Duration};
+
+use bigdecimal::BigDecimal;
+use serde_json::Value;
+use trellis_domain::{KindName, NodeHandle, NodeName};
+
+pub(crate) use self::{
+    evaluate::{Finding, Reason, Truth},
+    reported::Reported,
+};
+use crate::{
+    data::{template::Variables, value::ValueRef},
+    file::{AppFile, LEADER, kinds::leader_condition},
+    request::{Request, condition::Condition},
+    watch::{
+        quantifier::Quantifier,
+        view::{NodeAnswers, Reading, ValuesView},
+    },
+};
+
+/// A statement about the values of nodes. Comparisons over time keep state between polls.
+#[derive(Debug)]
+pub struct Claim {
+    text: String,
+    kind: Kind,
+    readings: Vec<Reading>,
+    /// How many nodes the cluster has, stopped ones included.
+    pub(crate) cluster: usize,
+    /// The kinds of the nodes that it is about; `None` for all nodes.
+    pub(crate) kinds: Option<Vec<Option<KindName>>>,
+    excepted: Option<NodeName>,
+    pub(crate) reported: Reported,
+    /// The longest `watch_every` of its nodes; zero if they have none.
+    pub(crate) watch_every: Duration,
+    /// The first or highest value of each node, with its incarnation, for comparisons over time.
+    baselines: BTreeMap<NodeName, (u32, BigDecimal)>,
+}
+
+#[derive(Debug)]
+enum Kind {
+    /// One condition for each reading.
+    Has(Quantifier, Vec<Condition>),
+    /// Nodes meet the condition of a role, a template that can use `node.name`.
+    Role(Quantifier, String),
+    /// The expected status; `None` accepts any success.
+    Answers(Quantifier, Option<i32>),
+    Compares(Comparison),
+}
+
+/// A comparison of one value across all nodes.
+#[derive(Debug, Clone)]
+pub enum Comparison {
+    /// All values are equal.
+    Same,
+    /// No two values are equal.
+    Different,
+    /// The maximum difference between the highest and the lowest value.
+    Within(usize),
+    /// The expected sum.
+    AddsUpTo(usize),
+    /// The minimum increase since the first poll.
+    RisesBy(usize, Quantifier),
+    /// The value never decreases. A metric may reset when its node restarts.
+    NeverFalls,
+}
+
+impl Claim {
+    fn new(text: String, kind: Kind, readings: Vec<Reading>, cluster: usize) -> Self {
+        Self {
+            text,
+            kind,
+            readings,
+            cluster,
+            kinds: None,
+            excepted: None,
+            reported: Reported::default(),
+            watch_every: Duration::ZERO,
+            baselines: BTreeMap::new(),
+        }
+    }
+
+    /// `nodes` have all `conditions` at the same time.
+    ///
+    /// # Errors
+    /// A value that the application does not watch.
+    pub fn has(
+        file: &AppFile,
+        nodes: Quantifier,
+        conditions: Vec<Condition>,
+        cluster: usize,
+    ) -> Result<Self, String> {
+        let shown: Vec<String> = conditions.iter().map(ToString::to_string).collect();
+        let values = conditions
+            .iter()
+            .map(|condition| reading(file, &condition.value));
+        let readings = values.collect::<Result<_, _>>()?;
+        let text = format!("{nodes} to have {}", shown.join(" and "));
+        let kind = Kind::Has(nodes, conditions);
+        Ok(Self::new(text, kind, readings, cluster))
+    }
+
+    /// Exactly one node meets `roles.leader`; `None` if the file does not define that role.
+    pub fn leads(file: &AppFile) -> Option<Self> {
+        let mut claim = Self::role(file, LEADER, Quantifier::Exactly(1))?;
+        if let Kind::Role(_, template) = &claim.kind {
+            claim.text = format!("one node to lead ({template})");
+        }
+        Some(claim)
+    }
+
+    /// `nodes` have `role`, among those whose kind defines it; `None` if none does. [`Claim::leader_in`] finds the first of them.
+    pub fn role(file: &AppFile, role: &str, nodes: Quantifier) -> Option<Self> {
+        let files = file.with_kinds();
+        let defining = files.filter_map(|(kind, it)| Some((kind.cloned(), it.roles.get(role)?)));
+        let (kinds, templates): (Vec<_>, Vec<_>) = defining.unzip();
+        let template = (*templates.first()?).clone();
+        // The template was validated with the file, and refers to the same value for every node.
+        let condition = leader_condition("NODE_1", &template)?;
+        let text = format!("{nodes} to have the role {role} ({template})");
+        let readings = vec![reading(file, &condition.value).ok()?];
+        Some(Self {
+            kinds: Some(kinds),
+            ..Self::new(text, Kind::Role(nodes, template), readings, 0)
+        })
+    }
+
+    /// The same claim about the nodes of `kind` only, if there is one.
+    #[must_use]
+    pub fn among(self, kind: Option<KindName>) -> Self {
+        let Some(kind) = kind else { return self };
+        Self {
+            text: format!("{}, among the {kind} nodes", self.text),
+            kinds: Some(vec![Some(kind)]),
+            // It grows to the number of those nodes.
+            cluster: 0,
+            ..self
+        }
+    }
+
+    /// The same claim about all nodes but `node`.
+    #[must_use]
+    pub fn without(self, node: NodeName) -> Self {
+        let excepted = Some(node);
+        Self { excepted, ..self }
+    }
+
+    /// `nodes` answer `request` with `status`, or with any success.
+    pub fn answers(
+        nodes: Quantifier,
+        request: Request,
+        variables: Variables,
+        status: Option<i32>,
+        cluster: usize,
+    ) -> Self {
+        let text = match status {
+            Some(status) => format!("{nodes} to answer {} with {status}", request.text()),
+            None => format!("{:?} to succeed on {nodes}", request.text()),
+        };
+        let request = match status {
+            Some(status) => request.expecting(status),
+            None => request,
+        };
+        let reading = Reading::new(request, variables, None);
+        Self::new(text, Kind::Answers(nodes, status), vec![reading], cluster)
+    }
+
+    /// Compares `value` between nodes, or with earlier polls.
+    ///
+    /// # Errors
+    /// A value that the application does not watch.
+    pub fn compares(
+        file: &AppFile,
+        value: &ValueRef,
+        comparison: Comparison,
+        cluster: usize,
+    ) -> Result<Self, String> {
+        let text = match &comparison {
+            Comparison::Same => format!("the nodes to agree on {value}"),
+            Comparison::Different => format!("every node to have a different {value}"),
+            Comparison::Within(max) => format!("{value} to differ by at most {max} between nodes"),
+            Comparison::AddsUpTo(sum) => format!("{value} to add up to {sum} over all nodes"),
+            Comparison::RisesBy(by, nodes) => format!("{value} to rise by {by} on {nodes}"),
+            Comparison::NeverFalls => format!("{value} never to fall on any node"),
+        };
+        let kind = Kind::Compares(comparison);
+        Ok(Self::new(text, kind, vec![reading(file, value)?], cluster))
+    }
+
+    /// The values that it reads from each node.
+    pub fn readings(&self) -> &[Reading] {
+        &self.readings
+    }
+
+    /// The node that it is about, if it is a single one.
+    pub fn node(&self) -> Option<&NodeName> {
+        match &self.kind {
+            Kind::Has(Quantifier::Node(name), _)
+            | Kind::Answers(Quantifier::Node(name), _)
+            | Kind::Role(Quantifier::Node(name), _)
+            | Kind::Compares(Comparison::RisesBy(_, Quantifier::Node(name))) => Some(name),
+            _ => None,
+        }
+    }
+
+    /// Whether it is about `node`.
+    pub(crate) fn concerns(&self, node: &NodeName) -> bool {
+        self.node().is_none_or(|only| only == node) && self.excepted.as_ref() != Some(node)
+    }
+
+    /// Whether it is about the nodes of the kind of `node`.
+    pub(crate) fn concerns_kind_of(&self, node: &NodeHandle) -> bool {
+        self.kinds.as_ref().is_none_or(|it| it.contains(&node.kind))
+    }
+
+    /// Whether it is about the success of commands, which are not repeated for a confirmation.
+    pub(crate) fn runs_commands(&self) -> bool {
+        matches!(self.kind, Kind::Answers(..)) && self.readings[0].request.port().is_none()
+    }
+
+    /// Gives a command that must succeed the whole time of the wait.
+    pub(crate) fn let_commands_take(&mut self, within: Duration) {
+        if self.runs_commands() {
+            self.readings[0].answer_within = within;
+        }
+    }
+
+    /// The node that leads in `view`.
+    pub fn leader_in(&self, view: &ValuesView) -> Option<NodeName> {
+        let Kind::Role(_, template) = &self.kind else {
+            return None;
+        };
+        let mut nodes = view.nodes.iter();
+        let leader = nodes.find(|(name, node)| self.is_leader(template, name, node) == Some(true));
+        leader.map(|(name, _)| name.clone())
+    }
+
+    fn is_leader(&self, template: &str, name: &NodeName, node: &NodeAnswers) -> Option<bool> {
+        let found = node.read(&self.readings[0]).ok()?;
+        let condition = leader_condition(name.as_str(), template)?;
+        condition.test(found.as_ref()).ok()
+    }
+
+    /// The value that `node` has in `view`.
+    pub fn value_of(&self, node: &NodeName, view: &ValuesView) -> Option<Value> {
+        view.nodes.get(node)?.read(&self.readings[0]).ok()?
+    }
+}
+
+/// The claim as a goal, for "waited 10s for ..".
+impl fmt::Display for Claim {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+fn reading(file: &AppFile, value: &ValueRef) -> Result<Reading, String> {
+    let (request, value) = (file.request_for(value)?, Some(value.clone()));
+    Ok(Reading::new(request, Variables::new(), value))
+}

@@ -1,0 +1,145 @@
+//! Guards: tasks that run the invariant monitor on the samples of a cluster.
+
+use std::{
+    fmt,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use tokio::sync::{mpsc, oneshot, watch};
+use trellis_domain::Evidence;
+
+use super::{
+    Following, Unmet, host::Task, invariant::Invariant, sampler::Sampler, timeline::Timelines,
+};
+use crate::watch::claim::Claim;
+
+/// The number of checkpoints that can wait for the monitor; further callers wait for room.
+const CHECKPOINTS_MAX: usize = 64;
+
+/// A claim that must stay true. Clones share it; it is checked until the last one is dropped.
+#[derive(Clone)]
+pub struct Guard(Arc<Monitor>);
+
+struct Monitor {
+    text: String,
+    failure: watch::Receiver<Option<Unmet>>,
+    checkpoints: mpsc::Sender<Reply>,
+    _task: Task,
+}
+
+/// Gets the evidence at a checkpoint, or why there is none.
+type Reply = oneshot::Sender<Result<Evidence, Unmet>>;
+
+impl Guard {
+    pub(super) fn start(sampler: &Sampler, mut claim: Claim, silence_max: Duration) -> Self {
+        let text = claim.to_string();
+        let begun = Instant::now();
+        let feed = Following::new(sampler.subscribe(&mut claim));
+        let (failed, failure) = watch::channel(None);
+        let (checkpoints, requests) = mpsc::channel(CHECKPOINTS_MAX);
+        let task = Task::spawn(sampler.host(), format!("checking {text}"), async move {
+            let timelines = Timelines::new(&mut claim, begun);
+            let invariant = Invariant::new(timelines, silence_max, begun);
+            failed.send_replace(Some(monitor(invariant, feed, requests).await));
+        });
+        Self(Arc::new(Monitor {
+            text,
+            failure,
+            checkpoints,
+            _task: task,
+        }))
+    }
+
+    /// Waits until the claim is false, or has been unknown for too long, and returns the values of the nodes. The end of the cluster is no breach.
+    pub async fn breached(&mut self) -> Unmet {
+        match self.verdict().await {
+            Some(breach) => breach,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Waits for `duration`, and then for fresh answers.
+    ///
+    /// # Errors
+    /// A breach, a gap, or, where `must_be_seen`, a claim that was never seen to be true.
+    pub async fn hold(&mut self, duration: Duration, must_be_seen: bool) -> Result<(), Unmet> {
+        match self.checkpoint_after(duration).await? {
+            Err(unseen) if must_be_seen => Err(unseen),
+            _ => Ok(()),
+        }
+    }
+
+    /// Waits for `duration`, and then for fresh answers. Returns the evidence since the guard began.
+    ///
+    /// # Errors
+    /// A breach, a gap, or a claim that was never seen to be true.
+    pub async fn prove(&self, duration: Duration) -> Result<Evidence, Unmet> {
+        self.checkpoint_after(duration).await?
+    }
+
+    /// The outer error is a failure of the invariant; the inner one is a lack of evidence so far.
+    async fn checkpoint_after(&self, duration: Duration) -> Result<Result<Evidence, Unmet>, Unmet> {
+        if let Ok(failure) = tokio::time::timeout(duration, self.failure()).await {
+            return Err(failure);
+        }
+        let (reply, answer) = oneshot::channel();
+        // A monitor that has failed drops the reply.
+        let _ = self.0.checkpoints.send(reply).await;
+        match answer.await {
+            Ok(evidence) => Ok(evidence),
+            Err(_) => Err(self.failure().await),
+        }
+    }
+
+    /// `None` if the monitor has ended without a failure: with its cluster, or by a panic, which its host reports.
+    async fn verdict(&self) -> Option<Unmet> {
+        let mut failure = self.0.failure.clone();
+        let failure = failure.wait_for(Option::is_some).await;
+        failure.ok()?.clone()
+    }
+
+    async fn failure(&self) -> Unmet {
+        self.verdict().await.unwrap_or_else(|| Unmet {
+            problem: "the invariant monitor has ended; expected".to_owned(),
+            claim: self.0.text.clone(),
+            seen: "nothing".to_owned(),
+        })
+    }
+}
+
+/// The claim.
+impl fmt::Display for Guard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.text)
+    }
+}
+
+/// Runs until the invariant fails.
+async fn monitor(
+    mut invariant: Invariant<'_>,
+    mut feed: Following,
+    mut requests: mpsc::Receiver<Reply>,
+) -> Unmet {
+    let mut checkpoints: Vec<(Instant, Reply)> = Vec::new();
+    loop {
+        let now = tokio::select! {
+            now = feed.advance(&mut invariant.timelines) => now,
+            Some(reply) = requests.recv() => {
+                checkpoints.push((Instant::now(), reply));
+                feed.ask_again();
+                continue;
+            }
+        };
+        match invariant.advance(now) {
+            Ok(true) => feed.ask_again(),
+            Ok(false) => {}
+            Err(problem) => return Unmet::of(&problem, &invariant.timelines),
+        }
+        let reached = checkpoints.extract_if(.., |(time, _)| invariant.is_covered_since(*time));
+        for (_, reply) in reached {
+            let evidence = invariant.evidence(now);
+            let _ = reply.send(evidence.map_err(|why| Unmet::of(&why, &invariant.timelines)));
+        }
+    }
+}

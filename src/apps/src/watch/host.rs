@@ -1,0 +1,52 @@
+//! The host of a watcher: the cluster that owns its tasks and knows its faults.
+
+use std::collections::BTreeMap;
+
+use futures::{
+    FutureExt as _,
+    future::{AbortHandle, BoxFuture, abortable},
+};
+use trellis_domain::NodeName;
+
+/// What a [`Watcher`](super::Watcher) needs from a running cluster.
+pub trait WatchHost: Send + Sync + 'static {
+    /// Runs `task` in the background.
+    fn spawn(&self, name: String, task: BoxFuture<'static, ()>);
+
+    /// The nodes that may be silent now, each with the fault that explains it.
+    fn excuses(&self) -> BTreeMap<NodeName, String>;
+}
+
+/// The host of a watcher without a cluster.
+pub(crate) struct Standalone;
+
+impl WatchHost for Standalone {
+    fn spawn(&self, _: String, task: BoxFuture<'static, ()>) {
+        tokio::spawn(task);
+    }
+
+    fn excuses(&self) -> BTreeMap<NodeName, String> {
+        BTreeMap::new()
+    }
+}
+
+/// A task of a host. Dropping it ends the task.
+pub(super) struct Task(AbortHandle);
+
+impl Task {
+    pub(super) fn spawn(
+        host: &dyn WatchHost,
+        name: String,
+        work: impl Future<Output = ()> + Send + 'static,
+    ) -> Self {
+        let (work, handle) = abortable(work);
+        host.spawn(name, work.map(drop).boxed());
+        Self(handle)
+    }
+}
+
+impl Drop for Task {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}

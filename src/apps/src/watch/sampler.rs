@@ -1,0 +1,279 @@
+//! The sampler: polls each node at its own pace, and hands the results to all claims that need them.
+//!
+//! A request is sent once for each node, regardless of the number of claims. It ends with the last [`Feed`] that needs it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    time::{Duration, Instant},
+};
+
+use tokio::{
+    sync::{Notify, Semaphore, mpsc},
+    time::timeout,
+};
+use trellis_domain::{KindName, NodeName};
+
+use super::{
+    host::{Task, WatchHost},
+    members::{Members, MembersSource},
+};
+use crate::{
+    node::client::NodeClient,
+    watch::{
+        claim::{Claim, Reported},
+        view::{Reading, Sample, ValuesView},
+    },
+};
+
+/// The interval between two requests to a node.
+pub(crate) const POLL_EVERY: Duration = Duration::from_millis(200);
+/// The number of commands that run at the same time.
+const COMMANDS_MAX: usize = 64;
+/// The number of samples that wait for a claim. It does not see those beyond, which counts as silence.
+const BACKLOG_MAX: usize = 16_384;
+
+/// Polls the nodes of one cluster. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Sampler(Arc<Shared>);
+
+struct Shared {
+    source: MembersSource,
+    host: Arc<dyn WatchHost>,
+    state: Mutex<State>,
+    reported: Reported,
+    commands: Arc<Semaphore>,
+}
+
+#[derive(Default)]
+struct State {
+    members: Option<Arc<Members>>,
+    next_id: u64,
+    subscribers: BTreeMap<u64, Subscriber>,
+    pollers: BTreeMap<PollerKey, Poller>,
+    latest: ValuesView,
+}
+
+struct Subscriber {
+    /// The only node that it asks.
+    node: Option<NodeName>,
+    /// The only kinds that it asks.
+    kinds: Option<Vec<Option<KindName>>>,
+    readings: Vec<Reading>,
+    inbox: mpsc::Sender<Sample>,
+}
+
+/// A node, and the key of a reading.
+type PollerKey = (NodeName, Arc<str>);
+
+/// The task that repeats one request to one node.
+struct Poller {
+    client: NodeClient,
+    ask_now: Arc<Notify>,
+    _task: Task,
+}
+
+impl Subscriber {
+    fn needs(&self, node: &NodeName, key: &str) -> bool {
+        self.node.as_ref().is_none_or(|only| only == node)
+            && self.readings.iter().any(|reading| *reading.key == *key)
+    }
+}
+
+impl Sampler {
+    pub(crate) fn new(source: MembersSource, host: Arc<dyn WatchHost>) -> Self {
+        Self(Arc::new(Shared {
+            source,
+            host,
+            state: Mutex::default(),
+            reported: Reported::default(),
+            commands: Arc::new(Semaphore::new(COMMANDS_MAX)),
+        }))
+    }
+
+    pub(super) fn host(&self) -> &dyn WatchHost {
+        &*self.0.host
+    }
+
+    /// Begins to poll for `claim`, with a request to each of its nodes at once.
+    pub(super) fn subscribe(&self, claim: &mut Claim) -> Feed {
+        claim.reported = self.0.reported.clone();
+        let (sender, inbox) = mpsc::channel(BACKLOG_MAX);
+        let subscriber = Subscriber {
+            node: claim.node().cloned(),
+            kinds: claim.kinds.clone(),
+            readings: claim.readings().to_vec(),
+            inbox: sender,
+        };
+        let begun = Instant::now();
+        let mut state = self.state();
+        state.next_id += 1;
+        let id = state.next_id;
+        state.subscribers.insert(id, subscriber);
+        state.ask_now(id);
+        state.members = (self.0.source)();
+        let clients = state.members.iter().flat_map(|it| it.0.values());
+        let intervals = clients.filter_map(|(client, _)| client.file.watch_every);
+        claim.watch_every = intervals.max().unwrap_or_default();
+        self.adjust_pollers(&mut state);
+        Feed {
+            sampler: self.clone(),
+            id,
+            begun,
+            inbox,
+        }
+    }
+
+    /// The latest answers of the nodes that are polled.
+    pub(crate) fn latest(&self) -> ValuesView {
+        self.state().latest.clone()
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The members as they are now; the pollers follow a change.
+    fn members(&self) -> Option<Arc<Members>> {
+        let mut state = self.state();
+        let members = (self.0.source)()?;
+        let known = state.members.replace(Arc::clone(&members));
+        if !known.is_some_and(|known| Arc::ptr_eq(&known, &members)) {
+            self.adjust_pollers(&mut state);
+        }
+        Some(members)
+    }
+
+    /// Starts the pollers that are needed, and ends the others.
+    fn adjust_pollers(&self, state: &mut State) {
+        let members = state.members.clone().unwrap_or_default();
+        let mut needed = BTreeSet::new();
+        for (name, client) in members.polled() {
+            let kind = &client.node().kind;
+            let subscribers = state.subscribers.values();
+            let subscribers =
+                subscribers.filter(|it| it.kinds.as_ref().is_none_or(|it| it.contains(kind)));
+            let readings = subscribers.flat_map(|subscriber| {
+                let readings = subscriber.readings.iter();
+                readings.filter(|reading| subscriber.needs(name, &reading.key))
+            });
+            for reading in readings {
+                let key = (name.clone(), Arc::clone(&reading.key));
+                let poller = state.pollers.get(&key);
+                if !poller.is_some_and(|poller| is_same_process(&poller.client, client)) {
+                    let poller = self.start_poller(client.clone(), reading.clone());
+                    state.pollers.insert(key.clone(), poller);
+                }
+                needed.insert(key);
+            }
+        }
+        state.pollers.retain(|key, _| needed.contains(key));
+        state.latest.nodes.retain(|name, node| {
+            let is_needed = |key: &Arc<str>| needed.contains(&(name.clone(), Arc::clone(key)));
+            node.answers.retain(|key, _| is_needed(key));
+            !node.answers.is_empty()
+        });
+    }
+
+    fn start_poller(&self, client: NodeClient, reading: Reading) -> Poller {
+        let ask_now = Arc::new(Notify::new());
+        let shared = Arc::downgrade(&self.0);
+        let name = format!("polling {} on {}", reading.label, client.node().name());
+        let work = poll(shared, client.clone(), reading, Arc::clone(&ask_now));
+        Poller {
+            client,
+            ask_now,
+            _task: Task::spawn(self.host(), name, work),
+        }
+    }
+}
+
+impl State {
+    /// Repeats the requests of a subscriber at once, or as soon as they are answered.
+    fn ask_now(&self, id: u64) {
+        for ((node, key), poller) in &self.pollers {
+            if self.subscribers[&id].needs(node, key) {
+                poller.ask_now.notify_one();
+            }
+        }
+    }
+
+    fn publish(&mut self, sample: Sample) {
+        let subscribers = self.subscribers.values();
+        for subscriber in subscribers.filter(|it| it.needs(&sample.node, &sample.key)) {
+            let _ = subscriber.inbox.try_send(sample.clone());
+        }
+        let node = self.latest.nodes.entry(sample.node.clone()).or_default();
+        node.record(sample);
+    }
+}
+
+fn is_same_process(one: &NodeClient, other: &NodeClient) -> bool {
+    let (one, other) = (one.node(), other.node());
+    (one.incarnation, &one.endpoints, &one.kind)
+        == (other.incarnation, &other.endpoints, &other.kind)
+}
+
+async fn poll(shared: Weak<Shared>, client: NodeClient, reading: Reading, ask_now: Arc<Notify>) {
+    while let Some(sampler) = shared.upgrade().map(Sampler) {
+        let turn = match reading.request.port() {
+            Some(_) => None,
+            None => sampler.0.commands.acquire().await.ok(),
+        };
+        let asked = Instant::now();
+        let answer = client.send(&reading.request, &reading.variables, reading.answer_within);
+        let answer = answer.await.map(Arc::new);
+        drop(turn);
+        sampler.state().publish(Sample {
+            node: client.node().name().clone(),
+            incarnation: client.node().incarnation,
+            key: Arc::clone(&reading.key),
+            asked,
+            answered: Instant::now(),
+            answer: answer.map_err(|error| readable::in_one_line(&error)),
+        });
+        let every = client.file.watch_every.unwrap_or(POLL_EVERY);
+        let rest = every.saturating_sub(asked.elapsed());
+        let _ = timeout(rest, ask_now.notified()).await;
+    }
+}
+
+/// The samples for one claim.
+pub(super) struct Feed {
+    sampler: Sampler,
+    id: u64,
+    begun: Instant,
+    inbox: mpsc::Receiver<Sample>,
+}
+
+impl Feed {
+    /// The next sample that was requested after the feed began, and the members as they are now. There is no sample if none arrives within a polling interval.
+    ///
+    /// Cancel-safe.
+    pub(super) async fn next(&mut self) -> (Arc<Members>, Option<Sample>) {
+        loop {
+            let sample = timeout(POLL_EVERY, self.inbox.recv()).await.ok().flatten();
+            if let Some(members) = self.sampler.members() {
+                return (members, sample.filter(|sample| sample.asked >= self.begun));
+            }
+        }
+    }
+
+    /// Whether samples are waiting.
+    pub(super) fn has_backlog(&self) -> bool {
+        !self.inbox.is_empty()
+    }
+
+    /// Asks all nodes again without waiting for the interval.
+    pub(super) fn ask_again(&self) {
+        self.sampler.state().ask_now(self.id);
+    }
+}
+
+impl Drop for Feed {
+    fn drop(&mut self) {
+        let mut state = self.sampler.state();
+        state.subscribers.remove(&self.id);
+        self.sampler.adjust_pollers(&mut state);
+    }
+}

@@ -1,0 +1,211 @@
+//! The latest answers of nodes.
+
+use std::{
+    collections::BTreeMap,
+    fmt::Write as _,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use serde_json::Value;
+use trellis_domain::NodeName;
+
+use crate::{
+    data::{json, metrics, template::Variables, text::shortened, value::ValueRef},
+    request::{Request, answer::Answer},
+};
+
+/// How long a node may take to answer a poll, unless its file sets another limit.
+pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+/// The number of characters of a value in a message.
+const SHOWN_CHARS_MAX: usize = 300;
+
+/// The answers of all running nodes.
+#[derive(Debug, Clone, Default)]
+pub struct ValuesView {
+    pub(crate) nodes: BTreeMap<NodeName, NodeAnswers>,
+}
+
+/// The answers of one node.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct NodeAnswers {
+    /// The number of starts of the node.
+    pub(crate) incarnation: u32,
+    /// By the key of the reading.
+    pub(crate) answers: BTreeMap<Arc<str>, LastResult>,
+}
+
+/// The result of one request to one node.
+#[derive(Debug, Clone)]
+pub(crate) struct Sample {
+    pub(crate) node: NodeName,
+    pub(crate) incarnation: u32,
+    /// The key of the reading.
+    pub(crate) key: Arc<str>,
+    pub(crate) asked: Instant,
+    pub(crate) answered: Instant,
+    pub(crate) answer: Result<Arc<Answer>, String>,
+}
+
+/// The latest result of one request to one node.
+#[derive(Debug, Clone)]
+pub(crate) struct LastResult {
+    asked: Instant,
+    answered: Instant,
+    /// The last answer and its time, possibly from an earlier request.
+    answer: Option<(Arc<Answer>, Instant)>,
+    /// The error of the latest request.
+    error: Option<String>,
+}
+
+/// The node gave no successful and readable answer, so its value is unknown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct NoAnswer;
+
+/// A value that a claim reads from each node.
+#[derive(Debug, Clone)]
+pub struct Reading {
+    pub(crate) request: Request,
+    /// The variables of its templates.
+    pub(crate) variables: Variables,
+    /// The value; `None` if only the status matters.
+    pub(crate) value: Option<ValueRef>,
+    /// The same for readings that can share their requests.
+    pub(crate) key: Arc<str>,
+    /// Its name in messages.
+    pub(crate) label: String,
+    pub(crate) answer_within: Duration,
+}
+
+impl Reading {
+    pub(crate) fn new(request: Request, variables: Variables, value: Option<ValueRef>) -> Self {
+        let label = value.as_ref().map(ToString::to_string);
+        Self {
+            key: format!("{} {variables:?}", request.key()).into(),
+            label: label.unwrap_or_else(|| request.text().to_owned()),
+            answer_within: request.longest_limit().unwrap_or(ANSWER_WITHIN),
+            request,
+            variables,
+            value,
+        }
+    }
+
+    /// Whether `answer` has neither fields nor metrics, and so says nothing about the one that it looks for.
+    fn cannot_read(&self, answer: &Answer) -> bool {
+        match &self.value {
+            Some(ValueRef::Metric { .. }) => !metrics::has_any(&answer.text),
+            Some(ValueRef::Watched { pointer, .. }) => {
+                let has_fields = answer.value.is_object() || answer.value.is_array();
+                !has_fields && !matches!(pointer.as_str(), "" | "/")
+            }
+            None => false,
+        }
+    }
+}
+
+impl NodeAnswers {
+    pub(crate) fn of_incarnation(incarnation: u32) -> Self {
+        Self {
+            incarnation,
+            answers: BTreeMap::new(),
+        }
+    }
+
+    /// Replaces the result of a request.
+    pub(crate) fn record(&mut self, sample: Sample) {
+        let before = self.answers.remove(&sample.key);
+        let (answer, error) = match sample.answer {
+            Ok(answer) => (Some((answer, sample.answered)), None),
+            Err(error) => (before.and_then(|before| before.answer), Some(error)),
+        };
+        let result = LastResult {
+            asked: sample.asked,
+            answered: sample.answered,
+            answer,
+            error,
+        };
+        self.incarnation = sample.incarnation;
+        self.answers.insert(sample.key, result);
+    }
+
+    /// The earliest request and the earliest result among the latest ones for `readings`; `None` if one has no result yet.
+    pub(crate) fn oldest(&self, readings: &[Reading]) -> Option<(Instant, Instant)> {
+        let results = readings.iter().map(|it| self.answers.get(&it.key));
+        let results: Vec<&LastResult> = results.collect::<Option<_>>()?;
+        let asked = results.iter().map(|it| it.asked).min()?;
+        Some((asked, results.iter().map(|it| it.answered).min()?))
+    }
+
+    /// The answer to the latest request, if there was one.
+    pub(crate) fn answer(&self, reading: &Reading) -> Option<&Answer> {
+        let result = self.answers.get(&reading.key)?;
+        let (answer, _) = result.answer.as_ref().filter(|_| result.error.is_none())?;
+        Some(answer)
+    }
+
+    /// The value in the node's answer, if it has one.
+    ///
+    /// # Errors
+    /// No answer, an error status, or an answer without fields.
+    pub(crate) fn read(&self, reading: &Reading) -> Result<Option<Value>, NoAnswer> {
+        let answer = self
+            .answer(reading)
+            .filter(|answer| answer.is_success && !reading.cannot_read(answer))
+            .ok_or(NoAnswer)?;
+        Ok(reading.value.as_ref().and_then(|it| it.find(&answer.value)))
+    }
+
+    /// The value and its age, for messages.
+    fn description(&self, reading: &Reading) -> String {
+        let label = &reading.label;
+        let Some(result) = self.answers.get(&reading.key) else {
+            return format!("no answer yet for {label}");
+        };
+        let before = result.answer.as_ref().map(|(answer, at)| {
+            let value = reading
+                .value
+                .as_ref()
+                .map(|value| value.find(&answer.value));
+            let description = match value {
+                Some(Some(value)) if answer.is_success => {
+                    json::shown_up_to(&value, SHOWN_CHARS_MAX)
+                }
+                Some(None) if answer.is_success && reading.cannot_read(answer) => {
+                    format!("not readable in the answer {answer}")
+                }
+                Some(None) if answer.is_success => "missing".to_owned(),
+                Some(_) => format!("unknown in the failed answer {answer}"),
+                None => answer.to_string(),
+            };
+            (
+                shortened(&description, SHOWN_CHARS_MAX),
+                at.elapsed().as_secs_f64(),
+            )
+        });
+        match (&result.error, before) {
+            (None, Some((value, age))) => format!("{label} is {value} ({age:.1} s ago)"),
+            (Some(error), Some((value, age))) => {
+                format!("{error}; {label} was {value} {age:.1} s ago")
+            }
+            (error, None) => error.clone().unwrap_or_else(|| "no answer".to_owned()),
+        }
+    }
+}
+
+impl ValuesView {
+    /// The values of `readings`, one line for each node.
+    pub fn describe(&self, readings: &[Reading]) -> String {
+        if self.nodes.is_empty() {
+            return "no node is running".to_owned();
+        }
+        let mut text = String::new();
+        for (name, node) in &self.nodes {
+            let description: Vec<String> = readings
+                .iter()
+                .map(|reading| node.description(reading))
+                .collect();
+            let _ = write!(text, "\n  {name}: {}", description.join(", "));
+        }
+        text
+    }
+}

@@ -1,0 +1,166 @@
+//! The timeline: the members and the faults of a cluster and its dependencies.
+//!
+//! Operations write it before they return. Histories, workloads and invariants read it, and keep no copy.
+
+mod view;
+
+use std::{sync::Arc, time::Instant};
+
+use tokio::sync::watch;
+use trellis_bootstrap::SharedInventory;
+use trellis_domain::{NodeName, Operation};
+use trellis_network::NetworkFault;
+use trellis_report::Fact;
+
+pub use view::{FaultKind, FaultPeriod, Member, TimelineView};
+
+use crate::Journal;
+
+/// The timeline of a cluster. Cheap to clone; clones share it, and so do the clusters of its dependencies.
+///
+/// Its times are those of the [`Journal`]: microseconds since the attempt began.
+#[derive(Debug, Clone)]
+pub struct Timeline {
+    journal: Journal,
+    view: watch::Sender<Arc<TimelineView>>,
+    /// Whether the nodes that are entered through this handle belong to a dependency.
+    is_dependency: bool,
+}
+
+/// A fault whose operation is under way. Dropping it ends the fault.
+pub(crate) struct Injection<'a> {
+    timeline: &'a Timeline,
+    fault: Option<usize>,
+}
+
+impl Timeline {
+    /// An empty timeline with the clock of `journal`.
+    pub fn new(journal: &Journal) -> Self {
+        Self {
+            journal: journal.clone(),
+            view: watch::Sender::default(),
+            is_dependency: false,
+        }
+    }
+
+    /// Its current content.
+    pub fn view(&self) -> Arc<TimelineView> {
+        Arc::clone(&self.view.borrow())
+    }
+
+    /// Watches its changes; `wait_for` also checks the current content.
+    pub fn watch(&self) -> watch::Receiver<Arc<TimelineView>> {
+        self.view.subscribe()
+    }
+
+    /// The current time.
+    pub fn now_us(&self) -> u64 {
+        self.time_us(Instant::now())
+    }
+
+    /// The time of `instant`.
+    pub fn time_us(&self, instant: impl Into<Instant>) -> u64 {
+        let elapsed = instant
+            .into()
+            .saturating_duration_since(self.journal.began());
+        u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX)
+    }
+
+    /// The handle for the cluster of a dependency.
+    pub(crate) fn for_dependency(&self) -> Self {
+        Self {
+            is_dependency: true,
+            ..self.clone()
+        }
+    }
+
+    /// Enters the states of the nodes.
+    pub(crate) fn follow(&self, inventory: &SharedInventory) {
+        // Read under the lock, so that concurrent calls cannot enter older states after newer ones.
+        self.change(|view, now_us| {
+            for node in inventory.snapshot().nodes() {
+                view.enter_state(node.name(), &node.state, self.is_dependency, now_us);
+            }
+        });
+    }
+
+    /// Opens the fault that `operation` causes, if any: a node refuses requests long before its stop is complete.
+    pub(crate) fn begin(&self, operation: Operation, node: &NodeName) -> Injection<'_> {
+        let kind = match operation {
+            Operation::Stop | Operation::Kill => Some(FaultKind::Downtime),
+            Operation::Pause => Some(FaultKind::Pause),
+            _ => None,
+        };
+        let announce = |kind| {
+            self.change(|view, now_us| view.announce(kind, node, self.is_dependency, now_us))
+        };
+        Injection {
+            timeline: self,
+            fault: kind.and_then(announce),
+        }
+    }
+
+    /// Opens or ends a fault that the state of its node does not show.
+    pub(crate) fn set(&self, kind: FaultKind, node: &NodeName, is_open: bool) {
+        self.change(|view, now_us| view.set(kind, node, self.is_dependency, is_open, now_us));
+        if kind == FaultKind::FullDisk {
+            self.report("disk", Some(node), |it| {
+                it.kind == kind && it.nodes.contains(node)
+            });
+        }
+    }
+
+    /// Opens those of `faults` that are new.
+    pub(crate) fn open_links(&self, faults: &[NetworkFault]) {
+        self.change(|view, now_us| view.open_links(faults, now_us));
+    }
+
+    /// Ends the faults of links that are not among `faults`.
+    pub(crate) fn keep_links(&self, faults: &[NetworkFault]) {
+        self.change(|view, now_us| view.keep_links(faults, now_us));
+        self.report("network", None, |it| it.kind.is_of_links());
+    }
+
+    /// Writes the selected open faults to the event log, from which reports draw them.
+    fn report(
+        &self,
+        kind: &str,
+        node: Option<&NodeName>,
+        is_selected: impl Fn(&FaultPeriod) -> bool,
+    ) {
+        self.journal.observe(|| {
+            let view = self.view();
+            let open = view.open().filter(|it| is_selected(it));
+            let names: Vec<String> = open.map(ToString::to_string).collect();
+            let shown = (!names.is_empty()).then(|| names.join("; "));
+            let value = serde_json::json!({ "faults": shown });
+            vec![Fact::new(kind, node.map(NodeName::as_str), value)]
+        });
+    }
+
+    fn change<T>(&self, change: impl FnOnce(&mut TimelineView, u64) -> T) -> T {
+        let mut result = None;
+        self.view.send_if_modified(|view| {
+            let before = view.version();
+            result = Some(change(Arc::make_mut(view), self.now_us()));
+            view.version() != before
+        });
+        result.expect("send_if_modified calls its closure once")
+    }
+}
+
+impl Injection<'_> {
+    /// The operation has succeeded, so the fault lasts until its node runs again.
+    pub(crate) fn succeeded(mut self) {
+        self.fault = None;
+    }
+}
+
+impl Drop for Injection<'_> {
+    fn drop(&mut self) {
+        if let Some(fault) = self.fault {
+            self.timeline
+                .change(|view, now_us| view.withdraw(fault, now_us));
+        }
+    }
+}

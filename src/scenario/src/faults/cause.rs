@@ -1,0 +1,61 @@
+//! The one way in which schedulers cause faults: inject, keep, confirm, heal.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use trellis_runtime::{Fault, OperationError};
+
+use crate::{Context, StepResult};
+
+/// Faults that begin together.
+pub(super) struct Stage {
+    pub(super) faults: Vec<Box<dyn Fault>>,
+    /// The time until the next stage, or until all faults are healed.
+    pub(super) lasting: Duration,
+    /// Whether the next stage ends its faults, as a kill ends a pause of the same node.
+    pub(super) is_ended_by_next: bool,
+}
+
+/// Injects each stage and keeps it with `wait`. Then it confirms all faults and heals them, confirmed or not.
+///
+/// They are healed at the same time, because a node may need the others to become ready.
+///
+/// # Errors
+/// A failed operation or wait, or a fault without an effect.
+pub(super) async fn cause<W: Future<Output = StepResult>>(
+    context: &Context,
+    stages: Vec<Stage>,
+    wait: impl Fn(Duration) -> W,
+) -> StepResult {
+    let cluster = &context.cluster;
+    let mut active = Vec::new();
+    for stage in stages {
+        all(join_all(stage.faults.iter().map(|it| it.inject(cluster))).await)?;
+        wait(stage.lasting).await?;
+        if stage.is_ended_by_next {
+            confirm(context, &stage.faults).await?;
+        } else {
+            active.extend(stage.faults);
+        }
+    }
+    let confirmed = confirm(context, &active).await;
+    all(join_all(active.iter().map(|it| it.heal(cluster))).await)?;
+    Ok(confirmed?)
+}
+
+/// An interrupted run has no result, so it needs no confirmation.
+async fn confirm(context: &Context, faults: &[Box<dyn Fault>]) -> Result<(), OperationError> {
+    let confirmed = join_all(faults.iter().map(|it| it.confirm(&context.cluster)));
+    let confirmed = context.interrupt.run_until_cancelled(confirmed).await;
+    all(confirmed.unwrap_or_default())
+}
+
+/// Fails with all failures among `results`.
+fn all(results: Vec<Result<(), OperationError>>) -> Result<(), OperationError> {
+    let mut failures: Vec<_> = results.into_iter().filter_map(Result::err).collect();
+    match failures.len() {
+        0 => Ok(()),
+        1 => Err(failures.remove(0)),
+        _ => Err(OperationError::Several(failures)),
+    }
+}

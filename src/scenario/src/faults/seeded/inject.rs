@@ -1,0 +1,193 @@
+//! Injects a schedule into a running cluster, with the same operations as its steps.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use serde::{Deserialize, Serialize};
+use trellis_domain::{NodeHandle, NodeName, NodeState};
+use trellis_network::NetworkFault;
+use trellis_report::Fact;
+use trellis_runtime::{Cluster, Fault};
+
+use super::{FaultKind, LEADER_WITHIN, Planned, Role, Round, Schedule, Victims};
+use crate::{
+    Context, Needs, StepError, StepResult, Waiter,
+    faults::cause::{Stage, cause},
+    kv::KvFeature,
+};
+
+/// A round as it was injected, with the roles that its victims had. It is the value of an observed event.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct RecordedRound {
+    /// Such as `3 of 7`.
+    position: String,
+    round: Round,
+}
+
+impl RecordedRound {
+    /// The kind of its event.
+    pub const KIND: &str = "random_faults";
+}
+
+impl FromIterator<RecordedRound> for Schedule {
+    fn from_iter<I: IntoIterator<Item = RecordedRound>>(rounds: I) -> Self {
+        let rounds = rounds.into_iter().map(|it| it.round).collect();
+        Self { rounds }
+    }
+}
+
+impl Schedule {
+    /// The schedule for the seed and the managed nodes of `context`. `source` counts the earlier random faults of the scenario.
+    ///
+    /// # Errors
+    /// As for [`Schedule::check`]; or too few nodes.
+    pub fn draw(
+        context: &Context,
+        source: usize,
+        kinds: &[FaultKind],
+        duration: Duration,
+    ) -> StepResult<Self> {
+        Self::check(kinds, duration).map_err(StepError::new)?;
+        let nodes = managed(&context.cluster, |_| true);
+        if nodes.len() <= usize::from(kinds.contains(&FaultKind::Partitions)) {
+            return Err(StepError::new(format!(
+                "the scenario starts too few nodes ({}); partitions need 2, and other random faults 1",
+                nodes.len()
+            )));
+        }
+        // A borrowed node may have a role, and is never changed.
+        let is_all_managed = context.cluster.inventory().snapshot().nodes().count() == nodes.len();
+        let kv = context.kv.as_ref();
+        let kv = kv.filter(|kv| is_all_managed && kv.has(KvFeature::Leader));
+        let roles: &[Role] = match kv.map_or(0, |kv| kv.running().len()) {
+            0 | 1 => &[],
+            _ => &[Role::Leader, Role::Leader, Role::Follower],
+        };
+        let random = context.random(&format_args!("random faults {source}"));
+        let victims = Victims { nodes, roles };
+        Ok(Self::expand(random, source, kinds, duration, &victims))
+    }
+
+    /// Injects its rounds until the context is stopped. Each round that has begun is healed. Returns the number of these rounds.
+    ///
+    /// # Errors
+    /// Another fault that is not healed, a failed operation, or a fault without an effect.
+    pub async fn inject(&self, context: &Context) -> StepResult<usize> {
+        for (index, round) in self.rounds.iter().enumerate() {
+            let position = format!("{} of {}", index + 1, self.rounds.len());
+            let injected = round.inject(context, &position).await;
+            if !injected.map_err(|error| error.within(format!("round {position}")))? {
+                return Ok(index);
+            }
+        }
+        Ok(self.rounds.len())
+    }
+}
+
+impl Round {
+    /// Returns whether it began before the context was stopped.
+    async fn inject(&self, context: &Context, position: &str) -> StepResult<bool> {
+        let cluster = &context.cluster;
+        let goal = format!("round {position} of the random faults");
+        wait(context, &goal, Duration::from_millis(self.quiet_ms)).await?;
+        let nodes = managed(cluster, |_| true);
+        let lease = context.arbiter.all_of(&nodes);
+        let Some(_lease) = context.stop.run_until_cancelled(lease).await else {
+            return Ok(false);
+        };
+        require_health(cluster)?;
+        let round = self.resolved(context).await?;
+        let recorded = RecordedRound {
+            position: position.to_owned(),
+            round: round.clone(),
+        };
+        let fact = Fact::new(RecordedRound::KIND, None, recorded);
+        cluster.journal().observe(|| vec![fact]);
+        let end = format!("the end of {goal}");
+        cause(context, round.stages(&nodes), |it| wait(context, &end, it)).await?;
+        Ok(true)
+    }
+
+    /// Its faults in a cluster of these nodes.
+    fn stages(&self, all: &[NodeName]) -> Vec<Stage> {
+        let stages = self.faults.iter().enumerate().map(|(index, fault)| {
+            // The holder of a role may be the victim of the next fault, too.
+            let next = self.faults.get(index + 1);
+            let next = next.filter(|next| next.nodes == fault.nodes);
+            Stage {
+                faults: vec![fault.fault(all)],
+                lasting: Duration::from_millis(fault.lasting_ms),
+                is_ended_by_next: next.is_some_and(|next| fault.kind.is_ended_by(next.kind)),
+            }
+        });
+        stages.collect()
+    }
+
+    /// The same round with the node that has the role of its first victim, and with the role of each victim.
+    async fn resolved(&self, context: &Context) -> StepResult<Self> {
+        let mut round = self.clone();
+        let Some(kv) = context.kv.as_ref() else {
+            return Ok(round);
+        };
+        let leader = match self.role() {
+            Some(_) => Some(kv.leader(LEADER_WITHIN).await?),
+            None => kv.latest().leader,
+        };
+        let replicas = kv.running();
+        let role_of = |node: &NodeName| match leader.as_ref()? {
+            leader if leader == node => Some(Role::Leader),
+            _ => replicas
+                .iter()
+                .find(|it| it.name() == node)
+                .map(|_| Role::Follower),
+        };
+        if let Some(role) = self.role() {
+            let mut names = replicas.iter().map(NodeHandle::name);
+            let holder = names.find(|node| role_of(node) == Some(role));
+            let holder = holder.ok_or_else(|| StepError::new("no running node has the role"))?;
+            round.faults[0].nodes = vec![holder.clone()];
+        }
+        for fault in &mut round.faults {
+            fault.role = role_of(&fault.nodes[0]).filter(|_| fault.nodes.len() == 1);
+        }
+        Ok(round)
+    }
+}
+
+impl Planned {
+    fn fault(&self, all: &[NodeName]) -> Box<dyn Fault> {
+        if !self.is_split() {
+            return self.kind.of(self.nodes[0].clone());
+        }
+        let is_named = |node: &NodeName| self.nodes.contains(node);
+        let halves: (BTreeSet<_>, _) = all.iter().cloned().partition(is_named);
+        Box::new(NetworkFault::Partition(vec![halves.0, halves.1]))
+    }
+}
+
+/// The printed steps that heal a round would end the faults of other steps too.
+fn require_health(cluster: &Cluster) -> StepResult {
+    let active = cluster.network_faults().borrow().first().cloned();
+    let problem = match (managed(cluster, |it| !it.is_running()).first(), active) {
+        (Some(node), _) => format!("{node} is {}", cluster.node(node)?.state),
+        (None, Some(fault)) => format!("the {fault} is active"),
+        (None, None) => return Ok(()),
+    };
+    let text = format!("random faults need a healthy cluster, but {problem}");
+    Err(StepError::new(text))
+}
+
+/// Ends early when the context is stopped.
+async fn wait(context: &Context, goal: &str, duration: Duration) -> StepResult {
+    let cluster = &context.cluster;
+    let seen = || format!("{} nodes are running", cluster.running().len());
+    let (waiter, pause) = (Waiter::of(cluster), context.pause(duration));
+    let waited = waiter.watched(Needs::Nothing, goal, duration, seen, pause);
+    waited.await.map(drop)
+}
+
+fn managed(cluster: &Cluster, is_wanted: fn(&NodeState) -> bool) -> Vec<NodeName> {
+    let inventory = cluster.inventory().snapshot();
+    let nodes = inventory.nodes();
+    let nodes = nodes.filter(|node| node.is_managed() && is_wanted(&node.state));
+    nodes.map(|node| node.name().clone()).collect()
+}

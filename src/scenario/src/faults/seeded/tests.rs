@@ -1,0 +1,104 @@
+//! Properties of schedules for many seeds, and their steps.
+
+use super::*;
+
+const ALL: [FaultKind; 4] = [
+    FaultKind::Kills,
+    FaultKind::Pauses,
+    FaultKind::Partitions,
+    FaultKind::Restarts,
+];
+
+fn schedule(seed: u64, nodes: usize, seconds: u64) -> Schedule {
+    let victims = Victims {
+        nodes: (1..=nodes)
+            .map(|it| format!("N{it}").parse().unwrap())
+            .collect(),
+        roles: &[Role::Leader, Role::Follower],
+    };
+    let (random, duration) = (fastrand::Rng::with_seed(seed), Duration::from_secs(seconds));
+    Schedule::expand(random, 0, &ALL, duration, &victims)
+}
+
+#[test]
+fn a_seed_gives_one_schedule_that_fills_its_time_and_has_every_kind() {
+    for seed in 0..100 {
+        let drawn = schedule(seed, 5, 60);
+        assert_eq!(drawn, schedule(seed, 5, 60));
+        assert_ne!(drawn, schedule(seed + 1, 5, 60));
+        assert!((60..70).contains(&drawn.duration().as_secs()));
+        let short = schedule(seed, 2, 1);
+        let faults = || short.rounds.iter().flat_map(|round| &round.faults);
+        assert!(ALL.iter().all(|kind| faults().any(|it| it.kind == *kind)));
+    }
+}
+
+#[test]
+fn no_round_does_the_same_to_one_node_twice() {
+    let rounds = schedule(1, 3, 10_000).rounds;
+    let pairs: Vec<&Round> = rounds.iter().filter(|it| it.faults.len() == 2).collect();
+    assert!(pairs.len() > 100);
+    for round in pairs {
+        let [first, second] = [0, 1].map(|index| &round.faults[index]);
+        assert!(first.kind <= second.kind && second.kind != FaultKind::Partitions);
+        assert_ne!(first.nodes, second.nodes);
+        assert!(round.healing().len() == 2 || round.role().is_none());
+    }
+}
+
+#[test]
+fn a_round_prints_as_steps() {
+    let fault = |kind, node: &str| Planned {
+        kind,
+        nodes: vec![node.parse().unwrap()],
+        role: Some(Role::Leader),
+        lasting_ms: 1_500,
+    };
+    let round = Round {
+        source: 0,
+        quiet_ms: 2_000,
+        faults: vec![
+            fault(FaultKind::Partitions, "A"),
+            fault(FaultKind::Kills, "B"),
+        ],
+    };
+    let expected = r#"When the cluster runs for 2 s
+And a leader is agreed on within 60 s
+And I isolate the leader
+And the cluster runs for 1.5 s
+And I kill "B"
+And the cluster runs for 1.5 s
+And I heal the network
+And I start the stopped nodes
+"#;
+    assert_eq!(round.to_string(), expected);
+}
+
+#[test]
+fn reductions_end_at_the_faults_that_matter() {
+    for seed in 0..50 {
+        let mut best = schedule(seed, 3, 120);
+        let has = |it: &Schedule, word| it.to_string().contains(word);
+        let fails = |it: &Schedule| has(it, "I isolate") && has(it, "I kill");
+        let simpler = |it: &Schedule| [it.with_fewer_faults(), it.with_shorter_waits()].concat();
+        while let Some(next) = simpler(&best).into_iter().find(fails) {
+            best = next;
+        }
+        assert_eq!(best.faults(), 2, "{best}");
+        assert!(best.duration() <= Duration::from_secs(2), "{best}");
+    }
+}
+
+/// Users store seeds. The file was written by a release, for 4 nodes without roles.
+#[test]
+fn a_stored_seed_prints_the_same_schedule() {
+    let victims = Victims {
+        nodes: (1..=4)
+            .map(|it| format!("NODE_{it}").parse().unwrap())
+            .collect(),
+        roles: &[],
+    };
+    let random = crate::workload::random_of(7, "random faults 0");
+    let drawn = Schedule::expand(random, 0, &ALL, Duration::from_mins(1), &victims);
+    assert_eq!(drawn.to_string(), include_str!("seed-7.txt"));
+}

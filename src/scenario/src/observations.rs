@@ -1,0 +1,117 @@
+//! Observations: the one place that starts and finishes everything that watches a cluster.
+
+use std::{path::PathBuf, sync::Arc};
+
+use trellis_apps::FileApp;
+use trellis_runtime::Cluster;
+use trellis_settings::RunSettings;
+
+use crate::{
+    Context, Monitoring, NodeValues, ScenarioApp,
+    chain::{ChainDeployment, ChainOptions, ChainSession, WalletRegistry},
+    kv::{KvSession, ReplicatedKv},
+};
+
+/// The parts of a cluster that its application lets Trellis observe.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Observable {
+    /// The file with its watched values. Without one, nodes are queried at their port `http`.
+    pub file: Option<FileApp>,
+    /// Its key-value port.
+    pub kv: Option<Arc<dyn ReplicatedKv>>,
+    /// The deployment of its chain, and the options that this was made with.
+    pub chain: Option<(Arc<dyn ChainDeployment>, ChainOptions)>,
+    /// The names of the wallets on that chain.
+    pub wallets: WalletRegistry,
+}
+
+impl Observable {
+    /// The values and keys of `app`. Its chain is observable only when it is deployed.
+    pub fn of(app: &ScenarioApp) -> Self {
+        Self {
+            file: app.file.clone(),
+            kv: app.kv.clone(),
+            ..Self::default()
+        }
+    }
+}
+
+/// The handles of everything that watches one cluster. Cheap to clone; clones share the observers.
+///
+/// The observers are tasks of the cluster, so they run until it ends, whether or not this is kept.
+#[derive(Clone)]
+pub struct Observations {
+    values: NodeValues,
+    kv: Option<KvSession>,
+    chain: Option<ChainSession>,
+    monitoring: Monitoring,
+}
+
+impl Observations {
+    /// Starts to observe `parts` of `cluster`, and the monitoring that `settings` ask for.
+    pub fn start(cluster: &Cluster, parts: Observable, settings: &RunSettings) -> Self {
+        let without_file = || FileApp::without_file(cluster.app().name().clone());
+        // Hooks run in this order, so that invariants get the last look at a node.
+        let chain = parts.chain.map(|(deployment, options)| {
+            ChainSession::new(deployment, cluster.clone(), options, parts.wallets)
+        });
+        Self {
+            values: NodeValues::new(parts.file.unwrap_or_else(without_file), cluster),
+            kv: parts.kv.map(|port| KvSession::new(port, cluster.clone())),
+            chain,
+            monitoring: Monitoring::start(cluster, settings),
+        }
+    }
+
+    /// Uses sessions that the caller has started in place of its own.
+    #[doc(hidden)]
+    pub fn set_sessions(&mut self, kv: Option<KvSession>, chain: Option<ChainSession>) {
+        (self.kv, self.chain) = (kv, chain);
+    }
+
+    /// The clients and watched values of the nodes.
+    pub fn values(&self) -> &NodeValues {
+        &self.values
+    }
+
+    /// The replicas and the history of their keys, if the application has a key-value port.
+    pub fn kv(&self) -> Option<&KvSession> {
+        self.kv.as_ref()
+    }
+
+    /// The chain, if the application has one.
+    pub fn chain(&self) -> Option<&ChainSession> {
+        self.chain.as_ref()
+    }
+
+    /// The metrics and the dashboard.
+    pub fn monitoring(&self) -> &Monitoring {
+        &self.monitoring
+    }
+
+    /// A new context for workloads and expectations that use these observers.
+    pub fn context(&self, seed: u64) -> Context {
+        let cluster = self.values.cluster().clone();
+        let context = Context::new(cluster, self.kv.clone(), self.chain.clone(), seed);
+        let mut context = context.with_values(self.values.clone());
+        context.monitoring = self.monitoring.clone();
+        context
+    }
+
+    /// Takes the last look while the nodes still run: stops the clients, writes their history to `history`, and checks the background writer and the final blocks of a scenario that `has_passed` so far.
+    ///
+    /// Whatever fails the scenario is an incident in the journal. Returns the link to the dashboard, if there is one.
+    pub async fn finish(&self, history: PathBuf, has_passed: bool) -> Option<String> {
+        if let Some(kv) = &self.kv {
+            if has_passed && let Err(error) = kv.confirm_writer_works().await {
+                kv.cluster().journal().violated(error.to_string());
+            }
+            kv.save_history(history).await;
+        }
+        if let Some(chain) = self.chain.as_ref().filter(|_| has_passed) {
+            chain.finish_finality().await;
+        }
+        self.monitoring.note_dashboard()
+    }
+}

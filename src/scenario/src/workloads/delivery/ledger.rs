@@ -1,0 +1,298 @@
+//! The outcomes of a workload with their nodes and times, and the rules by which faults explain them.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use trellis_domain::NodeName;
+use trellis_runtime::{FaultKind, FaultPeriod, TimelineView};
+
+use super::{FAILOVER, Recovery};
+use crate::latency::micros;
+
+/// How long a fault explains failures after its end; the other nodes may still have to notice that.
+const RECOVERY: Duration = Duration::from_secs(1);
+/// For how long all requests must have failed to be an outage, and no shedding of load.
+const TOTAL_OUTAGE: Duration = Duration::from_secs(2);
+/// The precision of the times of failures. It also covers the time in which an exit is detected.
+const BUCKET_US: u64 = 100_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Ledger {
+    began_us: u64,
+    succeeded: u64,
+    /// The begin of the latest success, of any node and of each.
+    success_us: Option<u64>,
+    successes_us: BTreeMap<NodeName, u64>,
+    last_failure_us: u64,
+    /// By the bucket of their begin, and their node.
+    failures: BTreeMap<(u64, Option<NodeName>), Failures>,
+}
+
+#[derive(Debug, Default)]
+struct Failures {
+    amount: u64,
+    until_us: u64,
+}
+
+impl Ledger {
+    pub(super) fn new(began_us: u64) -> Self {
+        Self {
+            began_us,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn succeed(&mut self, node: Option<&NodeName>, amount: u64, since_us: u64) {
+        self.succeeded += amount;
+        self.success_us = self.success_us.max(Some(since_us));
+        let Some(node) = node else { return };
+        if let Some(latest_us) = self.successes_us.get_mut(node) {
+            *latest_us = since_us.max(*latest_us);
+        } else {
+            self.successes_us.insert(node.clone(), since_us);
+        }
+    }
+
+    pub(super) fn fail(
+        &mut self,
+        node: Option<&NodeName>,
+        amount: u64,
+        since_us: u64,
+        until_us: u64,
+    ) {
+        self.last_failure_us = self.last_failure_us.max(until_us);
+        let key = (since_us - since_us % BUCKET_US, node.cloned());
+        let failures = self.failures.entry(key).or_default();
+        failures.amount += amount;
+        failures.until_us = failures.until_us.max(until_us);
+    }
+
+    pub(super) fn succeeded(&self) -> u64 {
+        self.succeeded
+    }
+
+    pub(super) fn last_failure_us(&self) -> u64 {
+        self.last_failure_us
+    }
+
+    /// The amount of the failures that no fault explains.
+    pub(super) fn unexplained(&self, view: &TimelineView, may_keep_failing: bool) -> u64 {
+        let failures = self.unexplained_failures(view, may_keep_failing);
+        failures.map(|(_, failures)| failures.amount).sum()
+    }
+
+    /// A node that cannot be tried in the end, and had failed for long before its fault began; with the length of that outage. `None` stands for all nodes.
+    pub(super) fn hidden_outage(
+        &self,
+        view: &TimelineView,
+    ) -> Option<(Option<&NodeName>, Duration)> {
+        let outage = |node: Option<&NodeName>, success_us: u64| {
+            let failures = self.unexplained_failures(view, false);
+            let failures = failures.filter(|((since_us, failed), _)| {
+                *since_us > success_us && (node.is_none() || node == failed.as_ref())
+            });
+            let spans = failures.map(|((since_us, _), it)| (*since_us, it.until_us));
+            let span = spans.reduce(|all, next| (all.0, all.1.max(next.1)));
+            Duration::from_micros(span.map_or(0, |(from_us, to_us)| to_us - from_us))
+        };
+        if able(view).next().is_none() {
+            let length = outage(None, self.success_us.unwrap_or(0));
+            let ends = view.faults().iter().filter_map(|it| it.end_us);
+            let has_recovered = self.success_us >= ends.max();
+            if length >= TOTAL_OUTAGE || !(has_recovered || length.is_zero()) {
+                return Some((None, length));
+            }
+        }
+        let faulty = self.successes_us.iter();
+        let faulty = faulty.filter(|(node, _)| view.open().any(|it| it.affects(node)));
+        let mut outages = faulty.map(|(node, at_us)| (Some(node), outage(Some(node), *at_us)));
+        outages.find(|(_, length)| *length >= FAILOVER)
+    }
+
+    /// Nodes depend on each other, so a fault explains failures of all of them until shortly after its end.
+    /// One that has not ended does so only for the nodes that it affects; the others must work again after a failover.
+    fn unexplained_failures(
+        &self,
+        view: &TimelineView,
+        may_keep_failing: bool,
+    ) -> impl Iterator<Item = (&(u64, Option<NodeName>), &Failures)> {
+        let is_out = able(view).next().is_none();
+        let explains = move |fault: &FaultPeriod, node: Option<&NodeName>, since_us: u64| {
+            // A slow or lossy link should still carry the load.
+            fault.kind != FaultKind::Impairment
+                && (fault.end_us.is_some()
+                    || may_keep_failing
+                    || node.map_or(is_out, |node| fault.affects(node))
+                    || since_us <= fault.begin_us + micros(FAILOVER))
+        };
+        let failures = self.failures.iter();
+        failures.filter(move |((since_us, node), failures)| {
+            let from_us = since_us.saturating_sub(micros(RECOVERY));
+            let mut faults = view.during(from_us, failures.until_us + BUCKET_US);
+            !faults.any(|fault| explains(fault, node.as_ref(), *since_us))
+        })
+    }
+
+    /// Of the faults that the workload has met, the one that began or ended last.
+    pub(super) fn last_fault<'a>(&self, view: &'a TimelineView) -> Option<&'a FaultPeriod> {
+        let faults = view.during(self.began_us, u64::MAX);
+        let faults = faults.filter(|it| it.kind != FaultKind::Join);
+        faults.max_by_key(|it| it.changed_us())
+    }
+
+    /// The nodes that lack a success in the end; `None` stands for any node.
+    pub(super) fn missing(&self, view: &TimelineView, recovery: Recovery) -> Vec<Option<NodeName>> {
+        let fault = self.last_fault(view);
+        let from_us = fault.map_or(0, FaultPeriod::changed_us);
+        let from_us = Some(from_us.max(recovery.from_us));
+        let is_cut = |node| (view.open()).any(|it| it.kind == FaultKind::Cut && it.affects(node));
+        let mut healthy: Vec<&NodeName> = able(view).filter(|node| !is_cut(*node)).collect();
+        if recovery.is_of_each_node && fault.is_some() && !healthy.is_empty() {
+            healthy.retain(|node| self.successes_us.get(*node).copied() < from_us);
+            return healthy.into_iter().cloned().map(Some).collect();
+        }
+        // A partition names all nodes, and one of its sides should work.
+        let is_missing = able(view).next().is_some() && self.success_us < from_us;
+        is_missing.then_some(None).into_iter().collect()
+    }
+}
+
+/// The members whose process, disk and dependencies have no fault.
+fn able(view: &TimelineView) -> impl Iterator<Item = &NodeName> {
+    let names = view.members().map(|it| &it.name);
+    names.filter(|node| !(view.open()).any(|it| !it.kind.is_of_links() && it.affects(node)))
+}
+
+#[cfg(test)]
+mod tests {
+    use trellis_domain::NodeState;
+
+    use super::*;
+
+    const SECOND: u64 = 1_000_000;
+
+    fn name(name: &str) -> NodeName {
+        name.parse().unwrap()
+    }
+
+    /// The nodes A, B and C, and a fault from second 10 on. `DB` is a dependency.
+    fn view(kind: FaultKind, nodes: &[&str], end_s: Option<u64>) -> TimelineView {
+        let mut view = TimelineView::default();
+        for node in ["A", "B", "C"] {
+            view.enter_state(&name(node), &NodeState::Running, false, 0);
+        }
+        for node in nodes {
+            view.set(kind, &name(node), *node == "DB", true, 10 * SECOND);
+            if let Some(end_s) = end_s {
+                view.set(kind, &name(node), *node == "DB", false, end_s * SECOND);
+            }
+        }
+        view
+    }
+
+    #[test]
+    fn a_fault_explains_what_it_can_while_it_lasts() {
+        use FaultKind::{Cut, Downtime, FullDisk, Impairment};
+        for (kind, nodes, end_s, failed, (since_s, until_s), is_explained) in [
+            (Downtime, &["A"][..], Some(50), Some("B"), (9, 9), false),
+            (Downtime, &["A"], Some(50), Some("B"), (9, 10), true),
+            (Downtime, &["A"], Some(50), Some("B"), (51, 60), true),
+            (Downtime, &["A"], Some(50), Some("A"), (52, 52), false),
+            (Downtime, &["A"], None, Some("B"), (25, 25), true),
+            (Downtime, &["A"], None, Some("B"), (26, 26), false),
+            (Downtime, &["A"], None, None, (26, 26), false),
+            (Downtime, &["A", "B", "C"], None, None, (99, 99), true),
+            (Downtime, &["DB"], None, Some("B"), (99, 99), true),
+            (FullDisk, &["A"], None, Some("A"), (99, 99), true),
+            (Cut, &["A"], None, Some("B"), (99, 99), false),
+            (Impairment, &["A"], None, Some("A"), (11, 11), false),
+        ] {
+            let (view, mut ledger) = (view(kind, nodes, end_s), Ledger::new(0));
+            let node = failed.map(name);
+            ledger.fail(node.as_ref(), 7, since_s * SECOND, until_s * SECOND);
+            let expected = if is_explained { 0 } else { 7 };
+            let case = format!("{kind} {nodes:?} {end_s:?} {failed:?} {since_s}");
+            assert_eq!(ledger.unexplained(&view, false), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_declaration_lets_an_open_fault_explain_failures_everywhere() {
+        let mut ledger = Ledger::new(0);
+        ledger.fail(Some(&name("B")), 1, SECOND, SECOND);
+        ledger.fail(Some(&name("B")), 10, 99 * SECOND, 99 * SECOND);
+        let view = view(FaultKind::Downtime, &["A"], None);
+        assert_eq!(ledger.unexplained(&view, true), 1);
+    }
+
+    #[test]
+    fn a_late_fault_hides_no_outage_from_before_it() {
+        for (down, (first_s, last_s), expected) in [
+            (&["A"][..], (2, 20), Some("A")),
+            (&["A"], (2, 10), None),
+            (&["B"], (2, 20), None),
+            (&["A", "B", "C"], (25, 28), Some("all")),
+            (&["DB"], (25, 28), Some("all")),
+            (&["DB"], (28, 28), None),
+            (&["DB"], (30, 60), None),
+        ] {
+            let (mut view, mut ledger) = (view(FaultKind::Downtime, &[], None), Ledger::new(0));
+            for node in down {
+                view.set(
+                    FaultKind::Downtime,
+                    &name(node),
+                    *node == "DB",
+                    true,
+                    30 * SECOND,
+                );
+            }
+            ledger.succeed(Some(&name("A")), 1, SECOND);
+            for second in first_s..=last_s {
+                ledger.fail(Some(&name("A")), 1, second * SECOND, second * SECOND);
+            }
+            let outage = ledger.hidden_outage(&view);
+            let node = outage.map(|(node, _)| node.map_or("all", NodeName::as_str));
+            assert_eq!(node, expected, "{down:?} {first_s} {last_s}");
+        }
+    }
+
+    #[test]
+    fn a_short_outage_counts_if_nothing_succeeded_since_an_earlier_fault() {
+        for (success_s, is_outage) in [(9, true), (12, false)] {
+            let (mut view, mut ledger) =
+                (view(FaultKind::Downtime, &["A"], Some(11)), Ledger::new(0));
+            view.set(FaultKind::Downtime, &name("DB"), true, true, 15 * SECOND);
+            ledger.succeed(None, 1, success_s * SECOND);
+            ledger.fail(None, 1, 13 * SECOND, 14 * SECOND);
+            assert_eq!(ledger.hidden_outage(&view).is_some(), is_outage);
+        }
+    }
+
+    #[test]
+    fn each_healthy_node_needs_a_success_after_the_last_fault() {
+        use FaultKind::{Cut, Downtime, Join};
+        let mut ledger = Ledger::new(0);
+        ledger.succeed(Some(&name("B")), 1, 9 * SECOND);
+        ledger.succeed(Some(&name("C")), 1, 11 * SECOND);
+        for (kind, nodes, end_s, from_s, expected) in [
+            (Downtime, &["A"][..], None, 0, "B"),
+            (Downtime, &["A"], None, 12, "B C"),
+            (Downtime, &["A"], Some(12), 0, "A B C"),
+            (Downtime, &["DB"], None, 12, ""),
+            (Cut, &["A", "B", "C"], None, 0, ""),
+            (Cut, &["A", "B", "C"], None, 12, "any"),
+            (Join, &["A"], Some(12), 0, ""),
+            (Downtime, &[], None, 12, "any"),
+        ] {
+            let recovery = Recovery {
+                is_of_each_node: true,
+                ..Recovery::since(from_s * SECOND)
+            };
+            let missing = ledger.missing(&view(kind, nodes, end_s), recovery);
+            let names = missing
+                .iter()
+                .map(|it| it.as_ref().map_or("any", NodeName::as_str));
+            let names: Vec<&str> = names.collect();
+            assert_eq!(names.join(" "), expected, "{kind} {nodes:?} {from_s}");
+        }
+    }
+}

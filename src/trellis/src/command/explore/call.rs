@@ -1,0 +1,113 @@
+//! The call of `trellis test` that a trial is. The same words are run and printed.
+
+use std::{
+    ffi::{OsStr, OsString},
+    fmt,
+    path::Path,
+};
+
+use readable::NodeUrl;
+use trellis_settings::RunSettings;
+
+use crate::command::{StateArguments, exit::Failure};
+
+/// Options of `trellis test` that would have no effect on a trial, each with the reason.
+const REFUSED: [(&str, &str); 3] = [
+    ("--retry", "each run has one attempt"),
+    ("--repeat", "each run has one attempt"),
+    ("--seed", "write it before `--`"),
+];
+
+/// The options that all trials have, including those that variables stand for.
+pub(super) struct Options(Vec<OsString>);
+
+/// One attempt of one scenario.
+pub(super) struct Call<'a> {
+    pub(super) options: &'a Options,
+    /// A file with one scenario, or `FILE:LINE`.
+    pub(super) feature: &'a Path,
+    pub(super) seed: u64,
+}
+
+impl Options {
+    pub(super) fn resolve(state: &StateArguments, given: &[OsString]) -> Result<Self, Failure> {
+        for word in given.iter().map(|it| it.to_string_lossy()) {
+            if let Some((_, why)) = REFUSED.iter().find(|(it, _)| word.starts_with(it)) {
+                let text = format!("{word} has no effect on the runs of `trellis explore`: {why}");
+                return Err(Failure::usage(text));
+            }
+        }
+        let variables = RunSettings::from_environment()?;
+        let mut words = Vec::new();
+        for (option, value) in [
+            ("--config", state.config.clone().map(OsString::from)),
+            ("--app", variables.app.map(OsString::from)),
+            ("--on", variables.on.map(OsString::from)),
+        ] {
+            words.extend(value.into_iter().flat_map(|value| [option.into(), value]));
+        }
+        let images = variables.build_images;
+        words.extend(images.map(|it| format!("--build-images={it}").into()));
+        words.extend_from_slice(given);
+        Ok(Self(words))
+    }
+
+    pub(super) fn keep_all_runs(&self) -> bool {
+        self.0
+            .iter()
+            .any(|it| it == "--keep" || it == "--keep=true")
+    }
+}
+
+impl Call<'_> {
+    /// The arguments of the command.
+    pub(super) fn arguments(&self) -> Vec<OsString> {
+        let mut words = vec!["test".into()];
+        words.extend_from_slice(&self.options.0);
+        // Unlike `--retry 0`, this also overrides the tag `@retry(2)`.
+        let own = ["--repeat", "1", "--seed", &self.seed.to_string(), "--input"];
+        words.extend(own.map(OsString::from));
+        words.push(self.feature.into());
+        words
+    }
+}
+
+/// The line for a shell.
+impl fmt::Display for Call<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let words: Vec<String> = self.arguments().iter().map(|it| shown(it)).collect();
+        write!(f, "trellis {}", words.join(" "))
+    }
+}
+
+/// A word for a shell. An address loses its keys, because the line is written into a feature.
+fn shown(word: &OsStr) -> String {
+    let word = word.to_string_lossy();
+    let option = word.find('=').filter(|_| word.starts_with("--"));
+    let (option, value) = word.split_at(option.map_or(0, |at| at + 1));
+    let value = match value.parse::<NodeUrl>() {
+        Ok(url) if value.contains("://") => url.to_string(),
+        _ => value.to_owned(),
+    };
+    let quoted = shlex::try_quote(&value).expect("an argument has no NUL");
+    format!("{option}{}", readable::line(&quoted))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_printed_line_is_quoted_and_has_no_password() {
+        let options = ["--apps", "my apps", "--publish=nats://me:hunter2@host"];
+        let call = Call {
+            options: &Options(options.map(OsString::from).into()),
+            feature: "a.feature".as_ref(),
+            seed: 7,
+        };
+        assert_eq!(
+            call.to_string(),
+            "trellis test --apps 'my apps' --publish='nats://***@host' --repeat 1 --seed 7 --input a.feature"
+        );
+    }
+}

@@ -1,0 +1,60 @@
+//! Processes that end from outside, and those that commands start.
+
+use std::{
+    fs, thread,
+    time::{Duration, Instant},
+};
+
+use test_support::trellis_command::is_alive;
+
+use super::{SLEEPER, with_file};
+
+#[track_caller]
+fn eventually(goal: &str, is_true: impl Fn() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while !is_true() {
+        assert!(Instant::now() < deadline, "waited for {goal}");
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
+#[test]
+fn a_node_that_was_just_killed_is_not_running() {
+    let trellis = with_file(&SLEEPER.replace("echo up", "echo $$ >{{ node.data }}/pid; echo up"));
+    trellis.write_scenario(
+        r#"Given a cluster of 1 node
+        When I run "sh -c 'read pid <$0/pid; kill -9 $pid' {{ node.data }}" on NODE_1
+        Then NODE_1 is running"#,
+    );
+    let printed = trellis.call(&["test", "--repeat", "6", "-c", "1"]);
+    printed.assert(1, &["ended by itself"]);
+    let events = fs::read_to_string(trellis.path("target/trellis/latest/events.ndjson")).unwrap();
+    let steps = events
+        .lines()
+        .filter(|it| it.contains(r#""text":"NODE_1 is running""#));
+    let passed = steps
+        .clone()
+        .filter(|it| it.contains(r#""status":"passed""#));
+    assert!(steps.count() > 0, "{events}");
+    assert_eq!(passed.count(), 0, "{events}");
+}
+
+#[test]
+fn a_command_and_its_children_end_with_the_harness() {
+    for signal in ["INT", "KILL"] {
+        let trellis = with_file(SLEEPER);
+        trellis.write_scenario(
+            r#"Given a cluster of 1 node
+            When I run "sh -c 'sleep 100 >/dev/null 2>&1 & echo $! >earlier'" on NODE_1
+            And I run "sh -c 'sleep 100 & echo $(cat earlier) $$ $! >new; mv new pids; wait'" on NODE_1"#,
+        );
+        let run = trellis.start(&["test"]);
+        eventually("the command", || trellis.path("pids").exists());
+        let pids = fs::read_to_string(trellis.path("pids")).unwrap();
+        let alive = || pids.split_whitespace().filter(|pid| is_alive(pid)).count();
+        assert_eq!(alive(), 3);
+        run.signal(signal);
+        run.wait();
+        eventually(&format!("the end after {signal}"), || alive() == 0);
+    }
+}

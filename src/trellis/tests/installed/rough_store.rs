@@ -1,0 +1,137 @@
+//! The verdicts on `fixtures/rough-store`: it passes under random faults, and each of its planted bugs is found.
+//!
+//! `TRELLIS_TEST_ROUNDS=30` sets the runs of the correct store; each bug gets a third as many.
+//! The seeds count up from `TRELLIS_TEST_SEED`.
+
+use std::{env, fs, iter, path::Path, sync::Mutex, thread};
+
+use test_support::{
+    machine::{has, has_namespaces},
+    trellis_command::Printed,
+};
+
+use super::trellis;
+
+/// Its schedule is short, and restarts only some of the nodes.
+const FIRST_SEED: usize = 9;
+const CORRECT: &str = "none";
+/// Each bug, and the failures that count as finding it: all parts of one of these lists.
+const BUGS: &[(&str, &[&[&str]])] = &[
+    (
+        "no-recovery",
+        &[
+            &["too little evidence"],
+            &["cannot read from"],
+            &["to read all keys from a leader"],
+        ],
+    ),
+    ("stale-read", &[&["the history shows a stale read"]]),
+    (
+        "lost-write",
+        &[
+            &["the history shows a lost write"],
+            &["the history shows a stale read"],
+        ],
+    ),
+    ("non-atomic-swap", &[&["the history shows", ": swap "]]),
+    (
+        "empty-joiner",
+        &[&["the history shows a stale read", "on NODE_4: read"]],
+    ),
+    ("applied-refusal", &[&["the history shows a refused write"]]),
+];
+
+#[test]
+fn the_correct_store_always_passes_and_each_bug_is_found_in_nine_of_ten_runs() {
+    if !has(&["python3", "--version"], "apt-get install python3") || !has_namespaces() {
+        return;
+    }
+    let rounds = number("TRELLIS_TEST_ROUNDS").unwrap_or(1);
+    assert!(rounds > 0, "TRELLIS_TEST_ROUNDS must be at least 1");
+    let seeds = |count| (number("TRELLIS_TEST_SEED").unwrap_or(FIRST_SEED)..).take(count);
+    let with_bugs =
+        seeds(rounds.div_ceil(3)).flat_map(|seed| BUGS.iter().map(move |it| (it.0, seed)));
+    let runs = run_side_by_side(with_bugs.chain(seeds(rounds).map(|seed| (CORRECT, seed))));
+
+    let mut missed = Vec::new();
+    for &(bug, failures) in [(CORRECT, &[][..])].iter().chain(BUGS) {
+        let (right, wrong): (Vec<_>, Vec<_>) = runs
+            .iter()
+            .filter(|run| run.bug == bug)
+            .partition(|run| run.ended_with(failures));
+        for Run { seed, printed, .. } in &wrong {
+            println!(
+                "wrong verdict on bug {bug} with --seed {seed}:\n{}{}",
+                printed.out, printed.err
+            );
+        }
+        let all = right.len() + wrong.len();
+        println!("bug {bug}: {} of {all} verdicts are right", right.len());
+        if wrong.len() > if bug == CORRECT { 0 } else { all / 10 } {
+            missed.push(bug);
+        }
+    }
+    assert!(missed.is_empty(), "too many wrong verdicts on {missed:?}");
+}
+
+/// The number in a variable, if that is set.
+fn number(variable: &str) -> Option<usize> {
+    env::var(variable).ok().map(|text| {
+        let number = text.parse();
+        number.unwrap_or_else(|_| panic!("{variable} is {text:?}; expected a number"))
+    })
+}
+
+/// Runs as many at one time as one round has.
+fn run_side_by_side(due: impl Iterator<Item = (&'static str, usize)> + Send) -> Vec<Run> {
+    let due = Mutex::new(due);
+    let next = || due.lock().unwrap().next();
+    let work = || -> Vec<Run> {
+        iter::from_fn(next)
+            .map(|(bug, seed)| Run::new(bug, seed))
+            .collect()
+    };
+    thread::scope(|scope| {
+        let workers: Vec<_> = (0..=BUGS.len()).map(|_| scope.spawn(work)).collect();
+        workers
+            .into_iter()
+            .flat_map(|it| it.join().unwrap())
+            .collect()
+    })
+}
+
+struct Run {
+    bug: &'static str,
+    seed: usize,
+    printed: Printed,
+}
+
+impl Run {
+    fn new(bug: &'static str, seed: usize) -> Self {
+        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/rough-store");
+        let read = |file| fs::read_to_string(fixture.join(file)).unwrap();
+        let trellis = trellis();
+        let program = format!("{:?}", env!("CARGO_BIN_EXE_trellis"));
+        for (file, from, to) in [
+            ("apps/rough-store.toml", "\"trellis\"", program),
+            ("features/faults.feature", "\"none\"", format!("{bug:?}")),
+        ] {
+            trellis.write(file, &read(file).replacen(from, &to, 1));
+        }
+        trellis.write("apps/driver.py", &read("apps/driver.py"));
+        let printed = trellis.call(&["test", "--seed", &seed.to_string()]);
+        trellis.assert_clean();
+        Self { bug, seed, printed }
+    }
+
+    /// Whether it failed with one of `failures`, or passed if there are none.
+    fn ended_with(&self, failures: &[&[&str]]) -> bool {
+        let Printed { code, out, err } = &self.printed;
+        let text = format!("{out}{err}");
+        if failures.is_empty() {
+            return *code == Some(0) && text.contains("1 passed, 0 failed, 0 skipped");
+        }
+        let is_printed = |parts: &&[&str]| parts.iter().all(|part| text.contains(part));
+        *code == Some(1) && failures.iter().any(is_printed)
+    }
+}

@@ -1,0 +1,105 @@
+//! Kinds and roles in a plan: refuses those that the application does not have, and upgrades that it cannot apply.
+
+use std::sync::Arc;
+
+use cucumber::gherkin::Step;
+use trellis_apps::{AppFile, Quantifier};
+use trellis_domain::{KindName, NodeName};
+use trellis_settings::suggest;
+
+use super::Planner;
+use crate::{
+    phrase::{KindEffect, NodeRef, RoleRef},
+    phrases::cluster::kinds::{KindList, KindRef},
+    world::Definition,
+};
+
+impl Planner<'_> {
+    /// Checks the kinds among the `values` of a step, and notes their missing programs.
+    pub(super) fn check_kinds(&mut self, phrase: &Definition, values: &[String], step: &Step) {
+        for (parameter, value) in phrase.parameters().zip(values) {
+            let kinds = match parameter {
+                "node_kind" => match value.parse() {
+                    Ok(KindRef(kind)) => vec![kind],
+                    Err(error) => return self.problem(step, error.to_string(), None),
+                },
+                "node_kinds" => {
+                    let counts = value.parse::<KindList>().into_iter();
+                    counts
+                        .flat_map(|it| it.0.kinds().cloned().collect::<Vec<_>>())
+                        .collect()
+                }
+                "nodes" => Quantifier::split_kind(value).1.into_iter().collect(),
+                _ => Vec::new(),
+            };
+            for kind in kinds {
+                self.use_kind(&kind, step);
+            }
+        }
+    }
+
+    /// Follows the kinds of the nodes.
+    pub(super) fn plan_kinds(&mut self, effect: KindEffect, step: &Step) {
+        let kind_of = |node: &NodeName| self.kinds.get(node).cloned().flatten();
+        let is_certain = self.managed.iter().all(|it| self.kinds.contains_key(it));
+        let (nodes, to) = match effect {
+            KindEffect::Founds(kinds) => {
+                let kinds = kinds.into_iter().map(|(node, kind)| (node, Some(kind)));
+                return self.kinds.extend(kinds);
+            }
+            KindEffect::Starts(NodeRef::Named(node), to)
+                if kind_of(&node).is_none_or(|kind| kind == to) =>
+            {
+                // A new node, or a plain start.
+                self.kinds.insert(node, Some(to));
+                return;
+            }
+            KindEffect::Starts(NodeRef::Named(node), to)
+            | KindEffect::Upgrades(NodeRef::Named(node), to) => (vec![node], to),
+            KindEffect::UpgradesAll(from, to) if is_certain => {
+                let nodes = self.managed.iter().cloned();
+                let nodes = nodes.filter(|node| from.is_none() || kind_of(node) == from);
+                (nodes.collect(), to)
+            }
+            _ => return self.kinds.clear(),
+        };
+        let from = nodes.into_iter();
+        let from = from.filter_map(|node| self.kinds.insert(node, Some(to.clone())));
+        let from: Vec<Option<KindName>> = from.collect();
+        let file = self.app_file().filter(|file| file.kind(&to).is_ok());
+        if let Some(Err(error)) = file.map(|file| file.check_upgrade(&from, &to))
+            && !self.uncertain
+        {
+            self.problem(step, error, None);
+        }
+    }
+
+    /// Refuses a word that is neither a role nor a kind.
+    pub(super) fn check_role(&mut self, role: &RoleRef, step: &Step) {
+        let Some(file) = self.app_file() else { return };
+        let known = || file.roles().chain(file.kinds().map(KindName::as_str));
+        if known().all(|known| known != role.word) {
+            let (app, word) = (&file.name, role.word);
+            let message = format!("the application {app} has no role or kind {word:?}");
+            self.problem(step, message, Some(suggest(word, known())));
+        }
+    }
+
+    fn use_kind(&mut self, kind: &KindName, step: &Step) {
+        self.uses_kinds = true;
+        if let Some(Err(error)) = self.app_file().map(|file| file.kind(kind).map(drop)) {
+            return self.problem(step, error, None);
+        }
+        let app = self.app_facts().and_then(|app| app.registered.as_ref());
+        let missing = app.and_then(|app| app.missing_of_kinds.get(kind).cloned());
+        for program in missing.into_iter().flatten() {
+            if !self.lacks.contains(&program) {
+                self.lacks.push(program);
+            }
+        }
+    }
+
+    pub(super) fn app_file(&self) -> Option<Arc<AppFile>> {
+        Some(self.app_facts()?.registered.as_ref()?.file())
+    }
+}

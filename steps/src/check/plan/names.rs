@@ -1,0 +1,74 @@
+//! Names in a plan: finds wallets, heights, blocks and transactions that are used before a step names them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cucumber::gherkin::Step;
+use trellis_domain::NodeName;
+use trellis_sessions::chain::{AccountRef, NamedWallet, WalletRegistry};
+
+use super::Planner;
+use crate::phrase::Recorded;
+
+/// The names that the steps of a scenario have given so far.
+#[derive(Default)]
+pub(super) struct Names {
+    wallets: WalletRegistry,
+    recorded: BTreeMap<Recorded, BTreeSet<String>>,
+}
+
+impl Planner<'_> {
+    /// Adds a wallet of the node `home`.
+    pub(super) fn open_wallet(&mut self, name: String, account: u64, home: NodeName, step: &Step) {
+        let wallet = NamedWallet {
+            name,
+            account: AccountRef::Index(account),
+            home,
+        };
+        if let Err(error) = self.names.wallets.add(wallet) {
+            self.problem(step, error.to_string(), None);
+        }
+    }
+
+    /// Refuses an unknown wallet.
+    pub(super) fn use_wallet(&mut self, name: &str, step: &Step) {
+        if self.uncertain || self.borrowed.is_attached() {
+            return;
+        }
+        if let Err(error) = self.names.wallets.get(name, &self.known_nodes()) {
+            self.problem(step, error.to_string(), None);
+        }
+    }
+
+    pub(super) fn record(&mut self, kind: Recorded, name: String) {
+        self.names.recorded.entry(kind).or_default().insert(name);
+    }
+
+    /// Refuses a prefix that no earlier transaction has.
+    pub(super) fn recall_prefix(&mut self, prefix: &str, step: &Step) {
+        let mut known = self
+            .names
+            .recorded
+            .get(&Recorded::Transaction)
+            .into_iter()
+            .flatten();
+        if !known.any(|name| name.starts_with(prefix)) {
+            self.recall(Recorded::Transaction, &format!("{prefix}.."), step);
+        }
+    }
+
+    /// Refuses a name that no earlier step has recorded.
+    pub(super) fn recall(&mut self, kind: Recorded, name: &str, step: &Step) {
+        let known = self.names.recorded.get(&kind);
+        if self.uncertain || known.is_some_and(|known| known.contains(name)) {
+            return;
+        }
+        let known: Vec<&str> = known.into_iter().flatten().map(String::as_str).collect();
+        let known = if known.is_empty() {
+            "none".to_owned()
+        } else {
+            known.join(", ")
+        };
+        let message = format!("unknown {kind} {name:?}; known: {known}");
+        self.problem(step, message, None);
+    }
+}

@@ -1,0 +1,146 @@
+//! Managed nodes in a plan: their names, their state, and the operations that they support.
+
+use cucumber::gherkin::Step;
+use trellis_bootstrap::PlannedOperation;
+use trellis_domain::{CapabilitySet, NodeName, Operation, Refusal, SourcesError, UnknownNode};
+
+use super::{Planner, names::Names};
+use crate::{phrase::NodeRef, world::ALREADY_RUNNING};
+
+impl Planner<'_> {
+    /// Forgets a cluster whose nodes are all down, since another one is declared.
+    pub(super) fn replace_cluster(&mut self, step: &Step) {
+        if self.managed.is_empty() {
+            return;
+        }
+        if !self.managed.is_subset(&self.down) && !self.uncertain {
+            return self.problem(step, ALREADY_RUNNING.to_owned(), None);
+        }
+        self.plan.nodes_max = self.plan.nodes_max.max(self.managed.len());
+        self.plan.nodes.append(&mut self.managed);
+        self.down.clear();
+        self.names = Names::default();
+        self.described = None;
+    }
+
+    /// Adds a managed node.
+    pub(super) fn declare(&mut self, name: NodeName, step: &Step) {
+        if self.knows(&name) {
+            return self.problem(step, SourcesError::DuplicateName(name).to_string(), None);
+        }
+        if let Some(Err(error)) = self.app_file().map(|file| file.check_node_name(&name)) {
+            self.problem(step, error, None);
+        }
+        self.kinds.insert(name.clone(), None);
+        self.managed.insert(name);
+    }
+
+    pub(super) fn mention(&mut self, node: &NodeRef, step: &Step) {
+        if node.is_isolated() {
+            return self.check_isolated(step);
+        }
+        if let Some(role) = node.role() {
+            return self.check_role(&role, step);
+        }
+        let Some(name) = node.name() else {
+            return self.check_leaders(step);
+        };
+        if self.uncertain || self.borrowed.is_attached() || self.knows(name) {
+            return;
+        }
+        let unknown = UnknownNode {
+            name: name.as_str().to_owned(),
+            known: self.known_nodes(),
+        };
+        self.problem(step, unknown.to_string(), None);
+    }
+
+    pub(super) fn operate_on_all(&mut self, operation: Operation, step: &Step) {
+        self.plan.faults.add(operation);
+        self.require_managed(operation, step);
+        if let Some(message) = self.incapable(operation, "the managed nodes") {
+            self.problem(step, message, None);
+        }
+        for node in self.managed.clone() {
+            self.plan_operation(node, operation, step);
+        }
+    }
+
+    pub(super) fn operate(&mut self, operation: Operation, node: &NodeRef, step: &Step) {
+        if self.plan_fault(operation, node, step) {
+            return;
+        }
+        self.mention(node, step);
+        let Some(name) = node.name() else {
+            let refused = self.refused_for_all(operation, node);
+            if let Some(message) = refused.or_else(|| self.incapable(operation, &node.to_string()))
+            {
+                self.problem(step, message, None);
+            }
+            return;
+        };
+        if let Some(refusal) = self.refusal(operation, name) {
+            self.problem(step, refusal.to_string(), None);
+        }
+        self.plan_operation(name.clone(), operation, step);
+    }
+
+    /// Why `operation` on a known node would be refused, with the same message as at run time.
+    fn refusal(&self, operation: Operation, name: &NodeName) -> Option<Refusal> {
+        let (node, needs) = (name.clone(), operation.capability());
+        if self.is_borrowed(name) {
+            return self.refusal_of_borrowed(operation, name);
+        }
+        let has = self.capabilities()?;
+        (!has.contains(needs)).then_some(Refusal::Incapable {
+            node,
+            operation,
+            needs,
+            has,
+        })
+    }
+
+    /// Why `operation` cannot be done to managed nodes that the step calls `nodes`.
+    pub(super) fn incapable(&self, operation: Operation, nodes: &str) -> Option<String> {
+        let (needs, has) = (operation.capability(), self.capabilities()?);
+        (!has.contains(needs)).then(|| {
+            format!("cannot {operation} {nodes}: it would need the capability {needs}, and they have {has}")
+        })
+    }
+
+    /// The capabilities of managed nodes.
+    fn capabilities(&self) -> Option<CapabilitySet> {
+        let described = self.described.as_ref();
+        let backend = described.map(|described| described.deployer.capabilities());
+        let of_app = self.capabilities_of_app()?;
+        Some(of_app.intersection(backend.unwrap_or(self.facts.backend)))
+    }
+
+    pub(super) fn capabilities_of_app(&self) -> Option<CapabilitySet> {
+        self.app_facts().map(|app| app.capabilities)
+    }
+
+    pub(super) fn known_nodes(&self) -> Vec<NodeName> {
+        let known = self.managed.iter().chain(self.borrowed.names());
+        known.cloned().collect()
+    }
+
+    pub(super) fn knows(&self, name: &NodeName) -> bool {
+        self.managed.contains(name) || self.borrowed.has(name)
+    }
+
+    fn plan_operation(&mut self, node: NodeName, operation: Operation, step: &Step) {
+        match operation {
+            Operation::Stop | Operation::Kill => self.down.extend([node.clone()]),
+            Operation::Start | Operation::Restart => self.down.retain(|down| *down != node),
+            _ => {}
+        }
+        let path = self.target.key().feature;
+        let step = format!("{}:{}: {}", path.display(), step.position.line, step.value);
+        self.plan.operations.push(PlannedOperation {
+            node,
+            operation,
+            step,
+        });
+    }
+}

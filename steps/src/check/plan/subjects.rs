@@ -1,0 +1,81 @@
+//! Subjects in a plan: refuses steps that the application of the scenario does not support, such as key-value steps on a chain.
+
+use cucumber::gherkin::Step;
+use trellis_sessions::kv::KvFeature;
+
+use super::Planner;
+use crate::{
+    check::AppFacts,
+    phrase::{KEY_VALUE, Reads, unsupported},
+    world::{Definition, SuiteApp},
+};
+
+impl Planner<'_> {
+    /// Refuses a step whose subject the application does not support.
+    pub(super) fn check_subjects(&mut self, definition: &Definition, step: &Step) {
+        for subject in definition.subjects() {
+            self.check_subject(subject, step);
+        }
+        self.check_app(|app| definition.lacking_in(app), step);
+    }
+
+    /// The same for a step that calls a node by its role.
+    pub(super) fn check_leaders(&mut self, step: &Step) {
+        self.check_subject(KEY_VALUE, step);
+        self.check_app(|app| app.lacking_kv(&[KvFeature::Leader]), step);
+    }
+
+    fn check_app(&mut self, lacking: impl FnOnce(&SuiteApp) -> Option<String>, step: &Step) {
+        let app = self.app_facts().and_then(|app| app.registered.as_ref());
+        if let Some(message) = app.and_then(lacking) {
+            self.problem(step, message, None);
+        }
+    }
+
+    /// Refuses a value or a request that the application does not have.
+    pub(super) fn check_reads(&mut self, reads: &Reads, step: &Step) {
+        self.check_app(|app| reads.missing_in(&app.file()), step);
+    }
+
+    fn check_subject(&mut self, subject: &'static str, step: &Step) {
+        let Some(app) = self.app_facts() else {
+            return;
+        };
+        if app.subjects.contains(&subject) {
+            return;
+        }
+        let message = unsupported(&app.name, subject);
+        let supporting = self.facts.apps.iter();
+        let supporting = supporting.filter(|app| app.subjects.contains(&subject));
+        let names: Vec<&str> = supporting.map(|app| app.name.as_str()).collect();
+        let help = match names[..] {
+            [] => "no application of this suite supports them".to_owned(),
+            _ => format!(
+                "choose another one with `the application is \"..\"`; these support them: {}",
+                names.join(", ")
+            ),
+        };
+        let has_file = app
+            .registered
+            .as_ref()
+            .is_some_and(|app| app.inner.file.is_some());
+        let help = if has_file && subject == KEY_VALUE {
+            "add `roles.leader` or a [client] table to its file".to_owned()
+        } else {
+            help
+        };
+        self.problem(step, message, Some(help));
+    }
+
+    /// The scenario's application, if the suite has it.
+    pub(super) fn app_facts(&self) -> Option<&AppFacts> {
+        let mut apps = self.facts.apps.iter();
+        let described = self.described.as_ref().map(|described| &described.app);
+        match self.app.as_ref().or(described) {
+            Some(wanted) => apps.find(|app| app.name == *wanted),
+            None => apps
+                .next()
+                .filter(|app| !app.registered.as_ref().is_some_and(|app| app.must_be_named)),
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! Describes the step definitions of this program to Cucumber's tools: to editors, and in the events of a run.
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    ops::Range,
+    ptr,
+};
+
+use cucumber::codegen::inventory;
+use regex::Regex;
+use trellis_report::{Event, StepDefinition, StepMatch};
+
+use crate::{
+    phrase::{ParameterType, compile},
+    world::{Definition, Definitions, Found, ScenarioRef},
+};
+
+const HEADER: &str = "\
+// The phrases of the trellis command, for editors. This file is not compiled.
+// `trellis init --editor` replaces it; `trellis steps` explains the phrases.
+";
+
+/// A Rust file with all parameter types and phrases of this program, in the form that Cucumber's language service reads.
+pub fn editor_glue() -> String {
+    // The service undoes only the escape of the backslash. It reads `\"` as a regular expression does.
+    let doubled = |text: &str| text.replace('\\', "\\\\");
+    let parameter = |it: &ParameterType| {
+        let regex = doubled(it.regex).replace('"', "\\\"");
+        format!(
+            "#[param(name = \"{}\", regex = \"{regex}\")]\nstruct Parameter;\n",
+            it.name
+        )
+    };
+    let step = |definition: &Definition| {
+        let (key, pattern) = if has_exact_expression(definition) {
+            ("expr", definition.expression.clone())
+        } else {
+            ("regex", portable(definition.regex()))
+        };
+        let pattern = doubled(&pattern);
+        let literal = if pattern.contains('"') {
+            format!("r#\"{pattern}\"#")
+        } else {
+            format!("\"{pattern}\"")
+        };
+        format!("#[given({key} = {literal})]\nfn step() {{}}\n")
+    };
+    // Sorted, so that the file changes only with the phrases.
+    let parameters = inventory::iter::<ParameterType>.into_iter();
+    let parameters: BTreeSet<String> = parameters.map(parameter).collect();
+    let steps: BTreeSet<String> = Definitions::get().all().map(step).collect();
+    let items = [HEADER.to_owned()]
+        .into_iter()
+        .chain(parameters)
+        .chain(steps);
+    items.collect::<Vec<_>>().join("\n")
+}
+
+/// Makes the events that say which definitions the steps of a run match.
+#[derive(Default)]
+pub(crate) struct StepMatcher {
+    /// The definitions that have an event; the index is the id.
+    defined: Vec<&'static Definition>,
+    /// By the text of the step.
+    known: HashMap<String, Option<StepMatch>>,
+}
+
+impl StepMatcher {
+    /// Adds the event of `scenario`, after those of definitions that no earlier scenario used.
+    pub(crate) fn describe(&mut self, scenario: ScenarioRef<'_>, events: &mut Vec<Event>) {
+        let mut steps = Vec::new();
+        for (_, step) in scenario.steps() {
+            if !self.known.contains_key(&step.value) {
+                let found = self.find(&step.value, events);
+                self.known.insert(step.value.clone(), found);
+            }
+            steps.push(self.known[&step.value].clone());
+        }
+        let key = scenario.key();
+        let file = key.feature.display().to_string();
+        events.push(Event::steps_matched(file, key.line, steps));
+    }
+
+    fn find(&mut self, text: &str, events: &mut Vec<Event>) -> Option<StepMatch> {
+        let Found::One(definition, _) = Definitions::get().find(text) else {
+            return None;
+        };
+        let id = self.defined.iter().position(|it| ptr::eq(*it, definition));
+        let mut found = StepMatch::default();
+        found.definition = id.unwrap_or(self.defined.len());
+        found.text_bytes = text.len();
+        found.arguments = arguments(definition.regex(), text);
+        if id.is_none() {
+            self.defined.push(definition);
+            events.push(Event::StepDefined(recorded(found.definition, definition)));
+        }
+        Some(found)
+    }
+}
+
+fn recorded(id: usize, definition: &Definition) -> StepDefinition {
+    let mut recorded = StepDefinition::default();
+    recorded.id = id;
+    // A test shows that shipped expressions are exact, which spares each run their compilation.
+    recorded.is_regex = !definition.is_shipped() && !has_exact_expression(definition);
+    recorded.pattern = if recorded.is_regex {
+        portable(definition.regex())
+    } else {
+        definition.expression.clone()
+    };
+    definition.location.path.clone_into(&mut recorded.file);
+    recorded.line = definition.location.line as usize;
+    recorded
+}
+
+/// Whether tools can use its expression: it is not a regular expression, and its parameter types are registered.
+fn has_exact_expression(definition: &Definition) -> bool {
+    compile(&definition.expression).is_some_and(|it| it.as_str() == definition.regex().as_str())
+}
+
+/// `regex` for JavaScript, with the anchor by which tools tell it from an expression.
+fn portable(regex: &Regex) -> String {
+    let names = regex.capture_names().flatten();
+    let pattern = names.fold(regex.as_str().to_owned(), |pattern, name| {
+        pattern.replace(&format!("(?P<{name}>"), "(")
+    });
+    if pattern.starts_with('^') || pattern.ends_with('$') {
+        pattern
+    } else {
+        format!("^.*?(?:{pattern}).*$")
+    }
+}
+
+/// The outermost groups that match in `text`.
+fn arguments(regex: &Regex, text: &str) -> Vec<Range<usize>> {
+    let mut arguments: Vec<Range<usize>> = Vec::new();
+    let captures = regex.captures(text);
+    for group in captures.iter().flat_map(|it| it.iter().skip(1)).flatten() {
+        if arguments
+            .last()
+            .is_none_or(|last| last.end <= group.start())
+        {
+            arguments.push(group.range());
+        }
+    }
+    arguments
+}

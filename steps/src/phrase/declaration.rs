@@ -1,0 +1,143 @@
+//! Declarations: everything that the check and the listings know about a shipped phrase.
+//!
+//! Each file with steps has one [`declare!`], with an entry for each step under its exact expression. Nothing is derived from the words of a phrase, or from its path.
+
+use trellis_sessions::{chain::ChainFeature, kv::KvFeature};
+
+use super::{
+    effect::{EffectsFn, StepArguments},
+    own_effect::OwnEffect,
+    topic::Topic,
+};
+
+/// Declares the phrases of a file. The first expression has what they have in common; each entry adds calls of [`Declaration`] to it.
+///
+/// ```text
+/// declare! {
+///     Topic::Faults.phrase();
+///     "I fill the disk of {node}" => effects(limits).counts_as(&[FILL]),
+///     "I make room on the disk of {node}" => effects(limits).companions(&[(Earlier, FILL)]),
+/// }
+/// ```
+macro_rules! declare {
+    ($common:expr; $($expression:literal $(=> $($method:ident($($argument:expr),*)).+)?),+ $(,)?) => {
+        ::cucumber::codegen::submit! {
+            $crate::phrase::Declarations(const {
+                &[$(($expression, $common $($(.$method($($argument),*))+)?)),+]
+            })
+        }
+    };
+}
+
+pub(crate) use declare;
+
+/// Step expressions with their declarations.
+pub(crate) struct Declarations(pub(crate) &'static [(&'static str, Declaration)]);
+
+cucumber::codegen::collect!(Declarations);
+
+/// The properties of a shipped phrase.
+pub(crate) struct Declaration {
+    pub(crate) topic: Topic,
+    /// A subject that the application must support besides that of the topic.
+    pub(crate) subject: Option<&'static str>,
+    pub(crate) kv_features: &'static [KvFeature],
+    pub(crate) chain_features: &'static [ChainFeature],
+    pub(crate) effects: Option<EffectsFn>,
+    pub(crate) own_effect: Option<OwnEffectFn>,
+    /// The steps without which it has no effect.
+    pub(crate) companions: &'static [(Position, Companion)],
+    pub(crate) counts_as: &'static [Companion],
+    pub(crate) accepts_dependencies: bool,
+    /// The table or doc string of its example.
+    pub(crate) example_data: Option<&'static str>,
+}
+
+/// Returns an effect of a step, or the message for a malformed argument.
+pub(crate) type OwnEffectFn = fn(&StepArguments) -> Result<OwnEffect, String>;
+
+/// A group of phrases, one of which another phrase needs. It has their beginnings, for messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Companion(pub(crate) &'static [&'static str]);
+
+/// Where a companion must be.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Position {
+    Earlier,
+    Later,
+    Anywhere,
+}
+
+impl Topic {
+    /// A phrase of this topic that needs nothing else, and only mentions the nodes that it names.
+    pub(crate) const fn phrase(self) -> Declaration {
+        Declaration {
+            topic: self,
+            subject: None,
+            kv_features: &[],
+            chain_features: &[],
+            effects: None,
+            own_effect: None,
+            companions: &[],
+            counts_as: &[],
+            accepts_dependencies: false,
+            example_data: None,
+        }
+    }
+}
+
+impl Declaration {
+    /// It needs an application that supports this subject.
+    pub(crate) const fn needs_subject(mut self, subject: &'static str) -> Self {
+        self.subject = Some(subject);
+        self
+    }
+
+    /// It needs these features of a key-value store.
+    pub(crate) const fn needs_kv(mut self, features: &'static [KvFeature]) -> Self {
+        self.kv_features = features;
+        self
+    }
+
+    /// It needs these features of a chain.
+    pub(crate) const fn needs_chain(mut self, features: &'static [ChainFeature]) -> Self {
+        self.chain_features = features;
+        self
+    }
+
+    /// Its effects, or the message for a malformed argument.
+    pub(crate) const fn effects(mut self, effects: EffectsFn) -> Self {
+        self.effects = Some(effects);
+        self
+    }
+
+    /// An effect that follows those.
+    pub(crate) const fn also(mut self, effect: OwnEffectFn) -> Self {
+        self.own_effect = Some(effect);
+        self
+    }
+
+    /// It needs each of these in its scenario.
+    pub(crate) const fn companions(mut self, needed: &'static [(Position, Companion)]) -> Self {
+        self.companions = needed;
+        self
+    }
+
+    /// It is each of these companions.
+    pub(crate) const fn counts_as(mut self, companions: &'static [Companion]) -> Self {
+        self.counts_as = companions;
+        self
+    }
+
+    /// Its first parameter may be the node of an application in `needs`.
+    pub(crate) const fn on_dependencies(mut self) -> Self {
+        self.accepts_dependencies = true;
+        self
+    }
+
+    /// The table or doc string of its example, for a phrase that ends in a colon.
+    pub(crate) const fn example(mut self, data: &'static str) -> Self {
+        self.example_data = Some(data);
+        self
+    }
+}

@@ -1,0 +1,28 @@
+//! The values and requests that phrases use.
+
+use trellis_apps::{AppFile, ValueRef};
+
+/// A value or request of a phrase, which the check looks up in the application file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Reads {
+    /// A value of nodes.
+    Value(ValueRef),
+    /// A request, by its text or its name.
+    Request(String),
+    /// The same, sent repeatedly.
+    Repeated(String),
+    /// The names of nodes and ports in a command.
+    Command(String),
+}
+
+impl Reads {
+    /// Why `file` does not have it.
+    pub(crate) fn missing_in(&self, file: &AppFile) -> Option<String> {
+        match self {
+            Self::Value(value) => file.request_for(value).err(),
+            Self::Request(request) => file.request(request).err(),
+            Self::Repeated(request) => file.repeatable_request(request).err(),
+            Self::Command(command) => file.check_command(command).err(),
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! Chain steps: phrases about nodes that keep one chain, for every application with a [`ChainApp`](trellis_sessions::chain::ChainApp).
+
+mod branches;
+mod declared;
+mod faucet;
+mod genesis;
+mod manual_control;
+mod mining;
+mod network;
+mod nodes;
+mod public;
+mod records;
+mod starting;
+mod transactions;
+mod wallets;
+mod workloads;
+
+use trellis_sessions::{StepResult, chain::ChainSession};
+
+use crate::world::TrellisWorld;
+
+pub(crate) use declared::Declared;
+pub(crate) use public::rough::read as read_roughness;
+pub(crate) use starting::await_online;
+
+/// The chain, with the silence that earlier steps allow its invariants.
+fn chain_for_invariant(world: &TrellisWorld) -> StepResult<ChainSession> {
+    let (chain, allowed) = (world.chain()?, world.attempt.steps.silence_max);
+    Ok(allowed.map_or_else(|| chain.clone(), |it| chain.with_silence_max(it)))
+}

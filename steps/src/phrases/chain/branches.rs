@@ -1,0 +1,197 @@
+//! Branches: phrases about the blocks on each node's chain, and about reorgs.
+
+use std::time::{Duration, Instant};
+
+use cucumber::{then, when};
+use trellis_chain::{BlockRef, ChainView, NodeView, Reorg};
+use trellis_domain::{Evidence, NodeName};
+use trellis_sessions::{
+    Needs, StepResult,
+    chain::{ChainFeature, Witnesses, describe_reorg},
+};
+
+use super::records::{chain_records, recorded_block};
+use crate::{
+    phrase::{Effect, NodeRef, Recorded, StepArguments, Topic, Within, declare},
+    world::{TrellisWorld, Verdict},
+};
+
+/// How long a node may take to have a block that can be recorded.
+const RECORDED_WITHIN: Duration = Duration::from_secs(30);
+
+/// The effects of a phrase that names a node and then a recorded block.
+fn recalls_block(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    Ok(vec![
+        Effect::Mentions(step.get(0)?),
+        Effect::Recalls(Recorded::Block, step.get(1)?),
+    ])
+}
+
+/// The effects of a phrase that names a node and then the name for its block.
+fn records_block(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    Ok(vec![
+        Effect::Mentions(step.get(0)?),
+        Effect::Records(Recorded::Block, step.get(1)?),
+    ])
+}
+
+declare! {
+    Topic::Chains.phrase();
+    "I record the tip of {node} as {string}" => effects(records_block),
+    "I record the LIB of {node} as {string}" => needs_chain(&[ChainFeature::Finality]).effects(records_block),
+    "{node} has the recorded block {string} on its chain in {duration}" => effects(recalls_block),
+    "{node} has not the recorded block {string} on its chain" => effects(recalls_block),
+    "a reorg of at least {int} blocks was seen in {duration}",
+    "{node} leaves the recorded block {string} in a reorg of at least {int} blocks in {duration}" => effects(recalls_block),
+    "{node} and {node} are on branches of at least {int} blocks in {duration}",
+}
+
+/// Records the head of the node under this name, for later steps. Waits for at most 30 seconds while the head is the genesis block, which every node has.
+#[when(expr = "I record the tip of {node} as {string}")]
+async fn record_tip(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
+    record(world, &node, label, NodeView::current_head).await
+}
+
+/// Records the last irreversible block (LIB) of the node under this name, for later steps. Waits for at most 30 seconds while that is the genesis block, which every node has.
+#[when(expr = "I record the LIB of {node} as {string}")]
+async fn record_lib(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
+    record(world, &node, label, NodeView::current_final).await
+}
+
+async fn record(
+    world: &mut TrellisWorld,
+    node: &NodeRef,
+    label: String,
+    block: fn(&NodeView) -> Option<BlockRef>,
+) -> StepResult {
+    let name = &world.resolve(node).await?;
+    let goal = format!("{name} to have a block for the name {label:?}");
+    let mut found = None;
+    let chain = world.chain()?;
+    let wait = chain.wait_for(Needs::node(name), &goal, RECORDED_WITHIN, |view| {
+        let node = view.node(name.as_str());
+        found = node.and_then(block).filter(|block| block.height > 0);
+        found.is_some()
+    });
+    wait.await?;
+    let found = found.expect("the wait ends when a block is found");
+    world
+        .attempt
+        .journal
+        .note(format!("{label:?} is block {found} of {name}"));
+    chain_records(world)?.blocks.insert(label, found);
+    Ok(())
+}
+
+/// Waits until the recorded block, which may be from any node, is on the chain of this node.
+#[then(expr = "{node} has the recorded block {string} on its chain in {duration}")]
+async fn has_recorded(
+    world: &mut TrellisWorld,
+    node: NodeRef,
+    label: String,
+    within: Within,
+) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let block = recorded_block(world, &label)?;
+    let goal = format!("{name} to have {label:?}, block {block}, on its chain");
+    let has_block = |view: &ChainView| is_on_chain(view, &name, &block) == Some(true);
+    let chain = world.chain()?;
+    let found = chain.confirm(Witnesses::node(&name), &goal, *within, has_block);
+    world.passed(found.await?)
+}
+
+/// Fails if the recorded block is on the current chain of the node, or if that is unknown.
+#[then(expr = "{node} has not the recorded block {string} on its chain")]
+async fn has_not_recorded(world: &mut TrellisWorld, node: NodeRef, label: String) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let block = recorded_block(world, &label)?;
+    let problem = |view: &ChainView| match is_on_chain(view, &name, &block) {
+        Some(false) => None,
+        Some(true) => Some(format!(
+            "{label:?}, block {block}, is on the chain of {name}"
+        )),
+        None => Some(format!(
+            "it is unknown whether {label:?}, block {block}, is on the chain of {name}"
+        )),
+    };
+    let checked = world.chain()?.confirm_now(Witnesses::node(&name), problem);
+    world.passed(checked.await?)
+}
+
+/// Whether `block` is on the chain of the node; `None` while its chain is unknown.
+fn is_on_chain(view: &ChainView, name: &NodeName, block: &BlockRef) -> Option<bool> {
+    let head = view.node(name.as_str())?.current_head()?;
+    view.graph.is_on_chain_of(&block.id, &head.id)
+}
+
+/// Waits until a node has left this many blocks or more for another branch. Earlier reorgs of the cluster count; a node that was behind and caught up has left none.
+#[then(expr = "a reorg of at least {int} blocks was seen in {duration}")]
+async fn reorg_seen(world: &mut TrellisWorld, blocks: u64, within: Within) -> Verdict {
+    let goal = format!("a reorg of {blocks} blocks or more");
+    await_reorg(world, &goal, within, &|reorg| reorg.depth() >= blocks).await
+}
+
+async fn await_reorg(
+    world: &TrellisWorld,
+    goal: &str,
+    within: Within,
+    predicate: &(dyn Fn(&Reorg) -> bool + Sync),
+) -> Verdict {
+    let begun = Instant::now();
+    let reorg = world
+        .chain()?
+        .wait_for_reorg(goal, *within, predicate)
+        .await?;
+    world.attempt.journal.note(describe_reorg(&reorg));
+    // A reorg is two answers of its node: the heads before and after.
+    world.passed(Evidence::new([reorg.node], 2, begun.elapsed())?)
+}
+
+/// Waits until the node has left the recorded block for another branch, and at least this many blocks with it. Earlier reorgs count.
+#[then(
+    expr = "{node} leaves the recorded block {string} in a reorg of at least {int} blocks in {duration}"
+)]
+async fn leaves_recorded(
+    world: &mut TrellisWorld,
+    node: NodeRef,
+    label: String,
+    blocks: u64,
+    within: Within,
+) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let block = recorded_block(world, &label)?;
+    let goal =
+        format!("{name} to leave {label:?}, block {block}, in a reorg of {blocks} blocks or more");
+    let has_left = |reorg: &Reorg| {
+        *reorg.node == *name.as_str()
+            && reorg.depth() >= blocks
+            && reorg.blocks_out.contains(&block.id)
+    };
+    await_reorg(world, &goal, within, &has_left).await
+}
+
+/// Waits until the two nodes are on different branches: neither head is on the chain of the other node, and the fork is at least this many blocks below the higher head.
+#[then(expr = "{node} and {node} are on branches of at least {int} blocks in {duration}")]
+async fn on_branches(
+    world: &mut TrellisWorld,
+    one: NodeRef,
+    other: NodeRef,
+    blocks: u64,
+    within: Within,
+) -> Verdict {
+    let (one, other) = (world.resolve(&one).await?, world.resolve(&other).await?);
+    let goal = format!("{one} and {other} to be on branches of {blocks} blocks");
+    let both = Witnesses::Each(vec![one.clone(), other.clone()]);
+    let forked = |view: &ChainView| {
+        let head = |name: &NodeName| view.node(name.as_str())?.current_head();
+        let Some((left, right)) = head(&one).zip(head(&other)) else {
+            return false;
+        };
+        let common = view.graph.common_ancestor(&left.id, &right.id);
+        common.is_some_and(|common| {
+            let depths = [left, right].map(|head| head.height - common.height);
+            depths.into_iter().min() > Some(0) && depths.into_iter().max() >= Some(blocks)
+        })
+    };
+    world.passed(world.chain()?.confirm(both, &goal, *within, forked).await?)
+}

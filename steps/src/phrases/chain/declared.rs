@@ -1,0 +1,302 @@
+//! Declared scenarios: phrases that describe a topology, a load and expectations, which one step runs.
+
+use std::{sync::Arc, time::Duration};
+
+use cucumber::{given, then, when};
+use trellis_domain::{Evidence, NodeName};
+use trellis_report::ClusterEvent;
+use trellis_scenario::{
+    Convergence, Liveness, Load, Plan, Transfers,
+    chain::{ChainApp, ChainOptions},
+};
+use trellis_sessions::{StepError, StepResult, chain::ChainFeature};
+
+use crate::{
+    phrase::{ChainEffect, Companion, Effect, OwnEffectFn, Position, Topic, declare},
+    world::{Draft, Extension, TrellisWorld, Verdict},
+};
+
+/// The longest time without a new block that counts as liveness.
+const BLOCK_WITHIN: Duration = Duration::from_secs(30);
+/// How long all nodes may take to be on one chain after the transactions.
+const CONVERGED_WITHIN: Duration = Duration::from_mins(1);
+/// The seed of declared scenarios.
+const SEED: u64 = 1;
+/// How many blocks a node may be behind by default.
+const LAG: u64 = 5;
+
+fn founds(nodes: usize) -> Result<Vec<Effect>, String> {
+    match nodes {
+        0 => Err("a topology has at least one node".to_owned()),
+        nodes => Ok(vec![Effect::Founds(Draft::checked_names(nodes)?)]),
+    }
+}
+
+const DECLARES_NODES: OwnEffectFn = |step| {
+    let counts = [0, 1].map(|position| step.get(position).unwrap_or(0));
+    Ok(ChainEffect::DeclaresNodes(counts.into_iter().fold(0, usize::saturating_add)).into())
+};
+const DECLARES_TRANSFERS: OwnEffectFn =
+    |step| Ok(ChainEffect::DeclaresTransfers(step.get(1).ok()).into());
+
+const TOPOLOGY: Companion = Companion(&["topology has"]);
+const RATE: Companion = Companion(&["transactions rate is"]);
+const LIVENESS: Companion = Companion(&["expect consensus liveness"]);
+const RUN: Companion = Companion(&["run scenario"]);
+const VERDICT: Companion = Companion(&["scenario should succeed"]);
+
+declare! {
+    Topic::Chains.phrase();
+    "deployer is {string}" => companions(&[(Position::Later, RUN)]),
+    "we have a CLI deployer specified",
+    "topology has {int} validators" =>
+        counts_as(&[TOPOLOGY])
+        .companions(&[(Position::Later, RUN)])
+        .effects(|step| founds(step.get(0)?))
+        .also(DECLARES_NODES),
+    "topology has {int} validators and {int} executors" =>
+        counts_as(&[TOPOLOGY])
+        .companions(&[(Position::Later, RUN)])
+        .effects(|step| {
+            founds(step.get::<usize>(0)?.saturating_add(step.get(1)?))
+        })
+        .also(DECLARES_NODES),
+    "run duration is {int} seconds" => companions(&[(Position::Later, RUN)]),
+    "wallets total funds is {int} split across {int} users" =>
+        companions(&[(Position::Later, RUN), (Position::Anywhere, RATE)])
+        .also(DECLARES_TRANSFERS),
+    "transactions rate is {int} per block" =>
+        needs_chain(&[ChainFeature::Wallets])
+        .counts_as(&[RATE])
+        .companions(&[(Position::Later, RUN)])
+        .also(DECLARES_TRANSFERS),
+    "transactions rate is {int} per block using {int} users" =>
+        needs_chain(&[ChainFeature::Wallets])
+        .counts_as(&[RATE])
+        .companions(&[(Position::Later, RUN)])
+        .also(DECLARES_TRANSFERS),
+    "expect consensus liveness" => counts_as(&[LIVENESS]).companions(&[(Position::Later, RUN), (Position::Later, VERDICT)]),
+    "consensus liveness lag allowance is {int}" => companions(&[(Position::Later, RUN), (Position::Anywhere, LIVENESS)]),
+    "run scenario" =>
+        counts_as(&[RUN])
+        .companions(&[(Position::Earlier, TOPOLOGY)])
+        .also(|_| Ok(ChainEffect::RunsDeclared.into())),
+    "scenario should succeed" => counts_as(&[VERDICT]).companions(&[(Position::Earlier, RUN)]),
+}
+
+/// A scenario that is declared by phrases, and its result.
+#[derive(Clone, Default)]
+pub(crate) struct Declared {
+    nodes: usize,
+    /// How many of the nodes, the last ones, are executors.
+    executors: usize,
+    run_for: Duration,
+    funds: Option<u64>,
+    users: Option<u64>,
+    per_block: u32,
+    expects_liveness: bool,
+    lag: Option<u64>,
+    /// The observations on which it succeeded.
+    evidence: Option<Evidence>,
+}
+
+impl Extension for Declared {}
+
+/// Names the deployer of a declared scenario. It has no effect: `--on` chooses the backend of a run.
+#[given(expr = "deployer is {string}")]
+fn deployer(world: &mut TrellisWorld, name: String) {
+    note_deployer(world, &format!("the deployer {name:?}"));
+}
+
+/// Has no effect: `--on` chooses the backend of a run.
+#[given(expr = "we have a CLI deployer specified")]
+fn cli_deployer(world: &mut TrellisWorld) {
+    note_deployer(world, "the CLI deployer");
+}
+
+fn note_deployer(world: &TrellisWorld, deployer: &str) {
+    let backend = world.suite.run.backend();
+    world.no_effect(
+        deployer,
+        &format!("--on chooses the backend, which is {backend}"),
+    );
+}
+
+/// Declares a scenario with this many nodes, which are connected through the first one.
+#[given(expr = "topology has {int} validators")]
+fn validators(world: &mut TrellisWorld, nodes: usize) {
+    let declared = world.extension_mut::<Declared>();
+    (declared.nodes, declared.executors) = (nodes, 0);
+}
+
+/// The same with this many more nodes. They have the kinds `validator` and `executor`, where the application file has those.
+#[given(expr = "topology has {int} validators and {int} executors")]
+fn validators_and_executors(world: &mut TrellisWorld, validators: usize, executors: usize) {
+    let declared = world.extension_mut::<Declared>();
+    (declared.nodes, declared.executors) = (validators + executors, executors);
+}
+
+/// Sets how long the transactions of a declared scenario are sent.
+#[given(expr = "run duration is {int} seconds")]
+fn run_duration(world: &mut TrellisWorld, seconds: u64) {
+    world.extension_mut::<Declared>().run_for = Duration::from_secs(seconds);
+}
+
+/// Sets the wallets of a declared scenario and their total funds in the genesis block. Each wallet has 10 outputs, or fewer if that block has a limit.
+#[given(expr = "wallets total funds is {int} split across {int} users")]
+fn total_funds(world: &mut TrellisWorld, funds: u64, users: u64) -> StepResult {
+    let declared = world.extension_mut::<Declared>();
+    let each = funds.checked_div(users);
+    declared.funds = Some(each.ok_or_else(|| StepError::new("there are no users"))?);
+    declared.users = Some(users);
+    Ok(())
+}
+
+/// Makes a declared scenario send this many transactions after each block.
+#[given(expr = "transactions rate is {int} per block")]
+fn rate(world: &mut TrellisWorld, per_block: u32) {
+    world.extension_mut::<Declared>().per_block = per_block;
+}
+
+/// The same between this many wallets.
+#[given(expr = "transactions rate is {int} per block using {int} users")]
+fn rate_of_users(world: &mut TrellisWorld, per_block: u32, users: u64) {
+    let declared = world.extension_mut::<Declared>();
+    declared.per_block = per_block;
+    declared.users = Some(users);
+}
+
+/// Makes a declared scenario fail if there is no new block for 30 seconds, or if a node is more than 5 blocks behind in the end. Needs `run scenario` and `scenario should succeed` after it.
+#[given(expr = "expect consensus liveness")]
+fn expect_liveness(world: &mut TrellisWorld) {
+    world.extension_mut::<Declared>().expects_liveness = true;
+}
+
+/// Sets how many blocks a node may be behind in the end.
+#[given(expr = "consensus liveness lag allowance is {int}")]
+fn lag_allowance(world: &mut TrellisWorld, blocks: u64) {
+    world.extension_mut::<Declared>().lag = Some(blocks);
+}
+
+/// Starts the nodes of the declared scenario, runs it, and fails with all of its failures.
+#[when(expr = "run scenario")]
+async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
+    let declared = world.extension_mut::<Declared>().clone();
+    let names: Vec<NodeName> = Draft::names(declared.nodes).collect();
+    let Some(first) = names.first() else {
+        return Err(StepError::new(
+            "the scenario has no nodes; add the step `topology has 3 validators` first",
+        ));
+    };
+    let load = declared.load();
+    let options = world.draft()?.chain.clone();
+    let plan = declared.planned(options, world.app()?.chain());
+    if !plan.mistakes.is_empty() {
+        return Err(StepError::new(plan.mistakes.join("\n")));
+    }
+    let file = world.app()?.file();
+    let draft = world.draft()?;
+    draft.chain = plan.chain;
+    for (index, name) in names.iter().enumerate() {
+        let is_executor = index + declared.executors >= names.len();
+        let kind = if is_executor { "executor" } else { "validator" };
+        let kind = file.kinds().find(|known| known.as_str() == kind);
+        draft
+            .kinds
+            .extend(kind.map(|it| (name.clone(), it.clone())));
+    }
+    for name in &names[1..] {
+        draft
+            .connections
+            .insert(name.clone(), [first.clone()].into());
+    }
+    world.boot(names).await?;
+    let context = world.observations()?.context(SEED);
+    let began = world.attempt.journal.entries().last().map(|entry| entry.at);
+    let failures = world.interruptible(load.run(&Arc::new(context))).await?;
+    if !failures.is_empty() {
+        let failures: Vec<String> = failures.iter().map(ToString::to_string).collect();
+        return Err(StepError::new(failures.join("\n")));
+    }
+    let evidence = evidence_since(world, began).await?;
+    world.extension_mut::<Declared>().evidence = Some(evidence);
+    Ok(())
+}
+
+/// The evidence of the expectations that passed after `began`. Without any, the scenario only claims that its nodes still answer.
+async fn evidence_since(world: &TrellisWorld, began: Option<Duration>) -> StepResult<Evidence> {
+    let entries = world.attempt.journal.entries().into_iter();
+    let entries = entries.filter(|entry| Some(entry.at) > began);
+    let passed = entries.filter_map(|entry| match entry.event {
+        ClusterEvent::Passed { evidence, .. } => Some(evidence),
+        _ => None,
+    });
+    if let Some(evidence) = passed.reduce(Evidence::and) {
+        return Ok(evidence);
+    }
+    let view = world.interruptible(world.chain()?.now()).await??;
+    let nodes = view.nodes.values();
+    let answered = nodes.filter(|node| node.observed && node.failing.is_none());
+    let names: Vec<&str> = answered.map(|node| &*node.name).collect();
+    let evidence = Evidence::new(&names, names.len() as u64, Duration::ZERO)?;
+    Ok(world.cluster()?.with_left_out(evidence))
+}
+
+/// Passes with the evidence of the declared scenario, which `run scenario` must have run.
+#[then(expr = "scenario should succeed")]
+fn succeeded(world: &mut TrellisWorld) -> Verdict {
+    let evidence = world.extension_mut::<Declared>().evidence.clone();
+    world.passed(
+        evidence.ok_or_else(|| {
+            StepError::new("no scenario was run; add the step `run scenario` first")
+        })?,
+    )
+}
+
+impl Declared {
+    /// For the check, which needs only what changes the options.
+    pub(crate) fn set_nodes(&mut self, nodes: usize) {
+        self.nodes = nodes;
+    }
+
+    /// Likewise.
+    pub(crate) fn add_transfers(&mut self, users: Option<u64>) {
+        self.users = users.or(self.users);
+        self.per_block = 1;
+    }
+
+    /// The plan of its load on a chain of `app`.
+    pub(crate) fn planned(&self, options: ChainOptions, app: Option<&dyn ChainApp>) -> Plan {
+        let nodes = Draft::checked_names(self.nodes).unwrap_or_default();
+        let mut plan = Plan::new(nodes, options, false, true);
+        if let Some(app) = app {
+            plan.genesis_outputs_max = app.genesis_outputs_max(self.nodes);
+        }
+        self.load().plan(&mut plan);
+        plan
+    }
+
+    fn load(&self) -> Load {
+        let mut load = Load {
+            run_for: self.run_for,
+            ..Load::default()
+        };
+        if self.per_block > 0 {
+            let mut transfers = Transfers::per_block(self.per_block);
+            if let Some(funds) = self.funds {
+                transfers = transfers.funded_with(funds);
+            }
+            if let Some(users) = self.users {
+                transfers = transfers.between(users);
+            }
+            load.workloads.push(Arc::new(transfers));
+        }
+        if self.expects_liveness {
+            let converged = Convergence::to(self.lag.unwrap_or(LAG), CONVERGED_WITHIN);
+            load.expectations
+                .push(Arc::new(Liveness::blocks_every(BLOCK_WITHIN)));
+            load.expectations.push(Arc::new(converged));
+        }
+        load
+    }
+}

@@ -1,0 +1,133 @@
+//! Faucets: phrases that request funds for wallets over HTTP.
+
+use std::time::Duration;
+
+use cucumber::{given, when};
+use trellis_domain::{Credential, Endpoint, Secret};
+use trellis_sessions::{
+    StepError, StepResult,
+    chain::{ChainApp, ChainFeature},
+};
+
+use super::wallets::Wallets;
+use crate::{
+    phrase::{FAUCET, Topic, declare},
+    world::{Extension, TrellisWorld},
+};
+
+/// How long a request may take.
+const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+
+declare! {
+    Topic::Chains.phrase().needs_subject(FAUCET);
+    "I have a faucet with URL {string} username {string} and password {string}",
+    "I have a faucet with URL {string}",
+    "I request {int} rounds of faucet funds for wallet {string}" =>
+        needs_chain(&[ChainFeature::Wallets])
+        .effects(|step| step.wallets(&[1])),
+    "I request {int} rounds of faucet funds for all wallets" => needs_chain(&[ChainFeature::Wallets]),
+    "I request {int} rounds of faucet funds for all user wallets" => needs_chain(&[ChainFeature::Wallets]),
+    "I request {int} rounds of faucet funds for all funding wallets" => needs_chain(&[ChainFeature::Wallets]),
+}
+
+/// The faucet of the scenario.
+#[derive(Debug, Clone)]
+pub(super) struct FaucetEndpoint {
+    endpoint: Endpoint,
+    credential: Option<Credential>,
+}
+
+impl Extension for FaucetEndpoint {}
+
+/// Sets the URL of the faucet, with a user and a password. `env(NAME)` reads an environment variable; the password must be one.
+#[given(expr = "I have a faucet with URL {string} username {string} and password {string}")]
+fn faucet_with_user(
+    world: &mut TrellisWorld,
+    url: String,
+    user: String,
+    password: String,
+) -> StepResult {
+    let settings = &world.suite.settings;
+    let password: Secret = settings.cell(&password)?.into_secret("password")?;
+    let credential = Credential::Basic {
+        user: settings.cell(&user)?.text().to_owned(),
+        password,
+    };
+    let faucet = FaucetEndpoint {
+        endpoint: endpoint(settings.cell(&url)?.text())?,
+        credential: Some(credential),
+    };
+    world.add_extension(faucet);
+    Ok(())
+}
+
+/// Sets the URL of a faucet that needs no user. `env(NAME)` reads an environment variable.
+#[given(expr = "I have a faucet with URL {string}")]
+fn faucet(world: &mut TrellisWorld, url: String) -> StepResult {
+    let faucet = FaucetEndpoint {
+        endpoint: endpoint(world.suite.settings.cell(&url)?.text())?,
+        credential: None,
+    };
+    world.add_extension(faucet);
+    Ok(())
+}
+
+/// A URL that may be printed; one with a password is refused.
+fn endpoint(url: &str) -> StepResult<Endpoint> {
+    let name = "faucet".parse().expect("faucet is an endpoint name");
+    Ok(Endpoint::new(name, url)?)
+}
+
+/// Requests funds for the wallet this many times, one after the other. Each request has 30 seconds; a refusal fails the step with the message of the faucet.
+#[when(expr = "I request {int} rounds of faucet funds for wallet {string}")]
+async fn fund(world: &mut TrellisWorld, rounds: usize, name: String) -> StepResult {
+    request(world, rounds, Wallets::Named(name)).await
+}
+
+/// Requests funds this many times for each wallet, including those of nodes.
+#[when(expr = "I request {int} rounds of faucet funds for all wallets")]
+async fn fund_all(world: &mut TrellisWorld, rounds: usize) -> StepResult {
+    request(world, rounds, Wallets::All).await
+}
+
+/// Requests funds this many times for each named wallet.
+#[when(expr = "I request {int} rounds of faucet funds for all user wallets")]
+async fn fund_users(world: &mut TrellisWorld, rounds: usize) -> StepResult {
+    request(world, rounds, Wallets::User).await
+}
+
+/// Requests funds this many times for the funding wallet of each node.
+#[when(expr = "I request {int} rounds of faucet funds for all funding wallets")]
+async fn fund_nodes(world: &mut TrellisWorld, rounds: usize) -> StepResult {
+    request(world, rounds, Wallets::Funding).await
+}
+
+async fn request(world: &TrellisWorld, rounds: usize, wallets: Wallets) -> StepResult {
+    let wallets = wallets.open(world).await?;
+    let Some(endpoint) = world.extension::<FaucetEndpoint>() else {
+        return Err(StepError::new(
+            "there is no faucet; add the step `I have a faucet with URL ..` first",
+        ));
+    };
+    let faucet = world.app()?.chain().and_then(ChainApp::faucet);
+    let Some(faucet) = faucet else {
+        return Err(StepError::new("the application has no faucets"));
+    };
+    let url = endpoint.endpoint.url();
+    for round in 1..=rounds {
+        for wallet in &wallets {
+            let name = &wallet.wallet.name;
+            let request = faucet.request(url, endpoint.credential.as_ref(), &wallet.owner);
+            let request = tokio::time::timeout(ANSWER_WITHIN, request);
+            let context = format!("round {round} of {rounds}, the faucet at {url} for {name}");
+            let late = |_| {
+                Err(StepError::new(format!(
+                    "no answer within {ANSWER_WITHIN:?}"
+                )))
+            };
+            let funded = world.interruptible(request).await?.unwrap_or_else(late);
+            funded.map_err(|error| error.within(context))?;
+        }
+    }
+    Ok(())
+}

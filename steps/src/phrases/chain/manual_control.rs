@@ -1,0 +1,149 @@
+//! Manual control: phrases that run the commands which a user appends to a file.
+
+mod command;
+
+use std::{env, path::PathBuf, time::Duration};
+
+use cucumber::when;
+use tokio::time::{Instant, timeout};
+use trellis_chain::Wallet;
+use trellis_scenario::CommandFile;
+use trellis_sessions::{Program, StepError, StepResult};
+
+use self::command::Command;
+use super::{
+    wallets::{await_wallet, log_wallets},
+    workloads::{DONE_WITHIN, perform},
+};
+use crate::{
+    phrase::{Effect, SnapshotEffect, Topic, Within, declare},
+    world::{Extension, TrellisWorld},
+};
+
+/// The variable with the path of the file.
+const VARIABLE: &str = "CUCUMBER_MANUAL_COMMAND_FILE";
+
+declare! {
+    Topic::Chains.phrase();
+    "I perform manual control of transactions for all wallets for {duration}" =>
+        effects(|_| Ok(needs_file()))
+        .also(|_| Ok(SnapshotEffect::Unknown.into())),
+    "I perform manual control of transactions for all wallets no time-out" =>
+        effects(|_| Ok(needs_file()))
+        .also(|_| Ok(SnapshotEffect::Unknown.into())),
+}
+
+/// The command file of earlier steps, whose commands must not run again.
+#[derive(Default)]
+struct Continued(Option<CommandFile>);
+
+impl Extension for Continued {}
+
+fn path() -> Option<PathBuf> {
+    env::var_os(VARIABLE)
+        .filter(|path| !path.is_empty())
+        .map(PathBuf::from)
+}
+
+fn needs_file() -> Vec<Effect> {
+    let lacks = || Effect::Lacks(Program::named("a command file", format!("set {VARIABLE}")));
+    path().is_none().then(lacks).into_iter().collect()
+}
+
+/// Runs the [commands](../how-to/chains.md#control-a-scenario-by-hand) in the file that `CUCUMBER_MANUAL_COMMAND_FILE` names, until `STOP` or the end of the time. A command that fails is reported, and fails the step at its end; so does a line that has not run by then, such as an invalid one that was not corrected. A later step continues after the commands that ran.
+#[when(expr = "I perform manual control of transactions for all wallets for {duration}")]
+async fn control_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
+    control(world, *duration).await
+}
+
+/// The same until `STOP`.
+#[when(expr = "I perform manual control of transactions for all wallets no time-out")]
+async fn control_until_stopped(world: &mut TrellisWorld) -> StepResult {
+    control(world, Duration::MAX).await
+}
+
+async fn control(world: &mut TrellisWorld, duration: Duration) -> StepResult {
+    let path = path().ok_or_else(|| StepError::new(format!("set {VARIABLE}")))?;
+    let earlier = world.extension_mut::<Continued>().0.take();
+    let mut file = earlier.unwrap_or_else(|| CommandFile::new(path.clone()));
+    let path = path.display();
+    world.report(&format!("waiting for commands in {path}"));
+    let (begun, mut failures, mut stopped_at) = (Instant::now(), Vec::new(), usize::MAX);
+    while let Some(left) = duration.checked_sub(begun.elapsed())
+        && let Ok(next) = world.interruptible(timeout(left, file.next())).await?
+    {
+        let (number, line) = match next {
+            Ok(next) => next,
+            Err(error) => {
+                failures.push(format!("cannot continue with {path}: {error}"));
+                break;
+            }
+        };
+        let command_line = format!("{path}:{number}: {line}");
+        let result = match line.parse() {
+            Ok(Command::Stop) => {
+                stopped_at = number;
+                break;
+            }
+            Ok(command) => run(world, command).await.map(|()| "done".to_owned()),
+            Err(problem) => {
+                file.reject(&line);
+                Ok(format!("invalid: {problem}; correct or remove this line"))
+            }
+        };
+        let text = result.unwrap_or_else(|error| {
+            failures.push(format!("{command_line}: {error}"));
+            format!("failed: {error}")
+        });
+        world.report(&format!("{command_line}: {text}"));
+    }
+    let remaining = file.remaining().await;
+    let remaining =
+        remaining.map_err(|error| StepError::from(error).within(format!("cannot read {path}")))?;
+    for (number, line) in remaining.iter().filter(|(number, _)| *number < stopped_at) {
+        let why = match line.parse() {
+            Ok(Command::Stop) => break,
+            Ok(_) => "the step ended before it".to_owned(),
+            Err(problem) => problem,
+        };
+        failures.push(format!("{path}:{number}: {line}: not run: {why}"));
+    }
+    world.extension_mut::<Continued>().0 = Some(file);
+    if failures.is_empty() {
+        return Ok(());
+    }
+    Err(StepError::new(failures.join("\n")))
+}
+
+async fn run(world: &mut TrellisWorld, command: Command) -> StepResult {
+    match command {
+        Command::Stop => Ok(()),
+        Command::Step(text) => world.run(&format!("When {text}")).await,
+        Command::Balance(wallets) => log_wallets(world, &wallets.open(world).await?).await,
+        Command::ClearEncumbrances(wallets) => {
+            for wallet in wallets.open(world).await? {
+                world.chain()?.clear_encumbrances(&wallet).await?;
+            }
+            Ok(())
+        }
+        Command::Verify {
+            wallet,
+            state,
+            outputs,
+            value,
+            within,
+        } => {
+            let goal = format!("{outputs} {state} outputs and {value} LGO");
+            let holds = |wallet: &Wallet| {
+                let (count, sum) = state.of(wallet);
+                outputs.holds(count) && value.holds(sum)
+            };
+            await_wallet(world, &wallet, &goal, within, &holds)
+                .await
+                .map(drop)
+        }
+        Command::Continuous(wallets, cycle, cycles) => {
+            perform(world, wallets, cycle, cycles, DONE_WITHIN).await
+        }
+    }
+}

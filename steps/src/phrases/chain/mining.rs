@@ -1,0 +1,81 @@
+//! Mining: phrases that mine blocks, on chains whose nodes do so on request.
+
+use std::time::Duration;
+
+use cucumber::when;
+use trellis_chain::{ChainView, NodeView};
+use trellis_domain::Operation;
+use trellis_sessions::{Needs, StepError, StepResult, chain::ChainFeature};
+
+use crate::{
+    phrase::{NodeRef, Topic, declare},
+    world::TrellisWorld,
+};
+
+/// How long a node may take to show the blocks that it has agreed to mine.
+const SHOWN_WITHIN: Duration = Duration::from_secs(10);
+
+declare! {
+    Topic::Chains.phrase();
+    "I mine {int} blocks on {node}" => needs_chain(&[ChainFeature::Mining]).effects(|step| step.does(Operation::Submit, 1)),
+    "I mine {int} blocks on {node} for wallet {string}" =>
+        needs_chain(&[ChainFeature::Wallets, ChainFeature::Mining])
+        .effects(|step| {
+            Ok([step.does(Operation::Submit, 1)?, step.wallets(&[2])?].concat())
+        }),
+}
+
+/// Makes the node mine this many blocks on top of its head, one after the other, and fails unless it has them within 10 seconds. Its funding wallet gets the reward, if the chain has wallets. Only for chains whose nodes make blocks on request.
+#[when(expr = "I mine {int} blocks on {node}")]
+async fn mine(world: &mut TrellisWorld, blocks: u32, node: NodeRef) -> StepResult {
+    mine_on(world, blocks, &node, None).await
+}
+
+/// As `I mine {int} blocks on {node}`, but this wallet gets the reward. A chain may need more blocks before a reward can be spent.
+#[when(expr = "I mine {int} blocks on {node} for wallet {string}")]
+async fn mine_for(
+    world: &mut TrellisWorld,
+    blocks: u32,
+    node: NodeRef,
+    wallet: String,
+) -> StepResult {
+    mine_on(world, blocks, &node, Some(&wallet)).await
+}
+
+async fn mine_on(
+    world: &TrellisWorld,
+    blocks: u32,
+    node: &NodeRef,
+    wallet: Option<&str>,
+) -> StepResult {
+    let name = world.resolve(node).await?;
+    let chain = world.chain()?;
+    let miner = chain.cluster().node(&name)?;
+    if !miner.state.is_running() {
+        return Err(StepError::new(format!("{name} is {}", miner.state)));
+    }
+    let owner = match wallet {
+        Some(wallet) => super::wallets::wallet(world, wallet).await?.owner,
+        None => world.interruptible(chain.miner(&name)).await??,
+    };
+    let source = chain.source(&miner)?;
+    let mined = async {
+        let wanted = source.head().await?.height.saturating_add(blocks.into());
+        let mined = chain.deployment().mine_with_answer(&miner, blocks, &owner);
+        let answer = mined.await?;
+        StepResult::Ok((wanted, answer, source.head().await?.height >= wanted))
+    };
+    let (wanted, answer, is_there) = world.interruptible(mined).await??;
+    if is_there {
+        // The next step may replace these blocks, which shows only if they were observed. A failed poll does not undo them.
+        return world.interruptible(chain.now()).await.map(drop);
+    }
+    let goal = format!("{name} to have the mined blocks, up to height {wanted}");
+    let has_them =
+        |view: &ChainView| view.node(name.as_str()).and_then(NodeView::height) >= Some(wanted);
+    let shown = chain.wait_for(Needs::node(&name), &goal, SHOWN_WITHIN, has_them);
+    shown.await.map_err(|error| match answer {
+        Some(answer) => error.within(format!("{name} answered `mine` with {answer}")),
+        None => error,
+    })
+}

@@ -1,0 +1,307 @@
+//! Heights and finality: phrases about heights, convergence, finality and peers.
+
+use std::{
+    fmt::Write as _,
+    time::{Duration, Instant},
+};
+
+use cucumber::{then, when};
+use trellis_chain::{ChainView, Mode, NodeView};
+use trellis_domain::{Evidence, NodeName};
+use trellis_sessions::{
+    Needs, StepError, StepResult,
+    chain::{BlockStall, ChainFeature, ChainSession, Witnesses, describe_chain, describe_peers},
+};
+
+use super::records::{chain_records, recorded_height};
+use crate::{
+    phrase::{Effect, NodeRef, Recorded, Topic, Within, declare},
+    phrases::values::invariants::INVARIANT,
+    world::{TrellisWorld, Verdict},
+};
+
+declare! {
+    Topic::Chains.phrase();
+    "{node} has at least {int} peers within {duration}" => needs_chain(&[ChainFeature::Peers]),
+    "I wait for all nodes to be responsive in {duration}",
+    "{node} is at height {int} in {duration}",
+    "{node} alone reaches height {int} in {duration}",
+    "{node} is exactly at height {int}",
+    "{node} is online in {duration}",
+    "{node} is bootstrapping in {duration}",
+    "I record {node} height as {string}" => effects(|step| Ok(vec![
+        Effect::Mentions(step.get(0)?),
+        Effect::Records(Recorded::Height, step.get(1)?),
+    ])),
+    "{node} reaches {int} blocks beyond recorded height {string} in {duration}" => effects(|step| Ok(vec![
+        Effect::Mentions(step.get(0)?),
+        Effect::Recalls(Recorded::Height, step.get(2)?),
+    ])),
+    "all nodes converged to within {int} blocks in {duration}",
+    "all nodes have at least {int} blocks and converged to within {int} blocks in {duration}",
+    "all nodes agree on LIB in {duration}" => needs_chain(&[ChainFeature::Finality]),
+    "all nodes share the same LIB at or above height {int} in {duration}" => needs_chain(&[ChainFeature::Finality]),
+    "I query cryptarchia info for all nodes",
+    "the configured genesis time has not passed for {int} seconds" => counts_as(&[INVARIANT]),
+    "{node} has its LIB at or above height {int}" => needs_chain(&[ChainFeature::Finality]),
+}
+
+/// Waits until the node is connected to this many peers.
+#[then(expr = "{node} has at least {int} peers within {duration}")]
+async fn has_peers(
+    world: &mut TrellisWorld,
+    node: NodeRef,
+    least: usize,
+    within: Within,
+) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let goal = format!("{name} to have {least} peers");
+    let peers = world.chain()?.peers();
+    let (begun, mut answers) = (Instant::now(), 0);
+    let wait = peers.wait_from_now(goal.clone(), *within, |view| {
+        let answer = view.get(name.as_str()).and_then(|it| it.as_ref().ok());
+        answers += u64::from(answer.is_some());
+        answer.is_some_and(|found| found.count >= least)
+    });
+    let seen = || {
+        let latest = peers.latest();
+        latest.map_or_else(String::new, |seen| describe_peers(&seen.snapshot))
+    };
+    let waited = world
+        .watched(Needs::node(&name), &goal, *within, seen, wait)
+        .await?;
+    waited.map_err(|error| StepError::new(error.describe_with(describe_peers)))?;
+    world.passed(Evidence::new([name], answers, begun.elapsed())?)
+}
+
+/// Waits until all running nodes answer one poll. Nodes that start in the background must come up within the same time.
+#[then(expr = "I wait for all nodes to be responsive in {duration}")]
+async fn all_responsive(world: &mut TrellisWorld, within: Within) -> Verdict {
+    let begun = Instant::now();
+    super::starting::await_starting(world, *within).await?;
+    let left = within.saturating_sub(begun.elapsed());
+    let chain = world.chain()?;
+    let answered = chain.confirm(Witnesses::All, "all nodes to answer", left, |_| true);
+    world.passed(answered.await?)
+}
+
+/// Waits until the chain of the node has at least this height.
+#[then(expr = "{node} is at height {int} in {duration}")]
+async fn at_height(
+    world: &mut TrellisWorld,
+    node: NodeRef,
+    height: u64,
+    within: Within,
+) -> Verdict {
+    let name = world.resolve(&node).await?;
+    await_height(world, &name, height, within).await
+}
+
+/// The same as `{node} is at height {int} in {duration}`, which needs no other node either.
+#[then(expr = "{node} alone reaches height {int} in {duration}")]
+async fn alone_at_height(
+    world: &mut TrellisWorld,
+    node: NodeRef,
+    height: u64,
+    within: Within,
+) -> Verdict {
+    at_height(world, node, height, within).await
+}
+
+async fn await_height(
+    world: &TrellisWorld,
+    name: &NodeName,
+    height: u64,
+    within: Within,
+) -> Verdict {
+    let goal = format!("{name} to be at height {height} or more");
+    let chain = world.chain()?;
+    let mut stall = BlockStall::detect(chain).await;
+    let stall = |view: &ChainView| stall.as_mut()?.reason(height, view);
+    let reached = |view: &ChainView| height_of(view, name).is_some_and(|found| found >= height);
+    let reached = chain.confirm_unless(stall, Witnesses::node(name), &goal, *within, reached);
+    world.passed(reached.await?)
+}
+
+fn height_of(view: &ChainView, name: &NodeName) -> Option<u64> {
+    let node = view.node(name.as_str())?;
+    node.is_running().then(|| node.height()).flatten()
+}
+
+/// The height of a node in a fresh poll.
+async fn height_now(world: &TrellisWorld, name: &NodeName) -> StepResult<u64> {
+    let view = world.chain()?.now().await?;
+    height_of(&view, name).ok_or_else(|| {
+        let seen = describe_chain(&view);
+        StepError::new(format!("the height of {name} is unknown\n{seen}"))
+    })
+}
+
+/// Fails unless the chain of the node has exactly this height now; it does not wait.
+#[then(expr = "{node} is exactly at height {int}")]
+async fn exactly_at_height(world: &mut TrellisWorld, node: NodeRef, height: u64) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let problem = |view: &ChainView| match height_of(view, &name) {
+        Some(found) if found == height => None,
+        Some(found) => Some(format!("{name} is at height {found}, not {height}")),
+        None => Some(format!("the height of {name} is unknown")),
+    };
+    let checked = world.chain()?.confirm_now(Witnesses::node(&name), problem);
+    world.passed(checked.await?)
+}
+
+/// Waits until the node takes part in the chain: it has downloaded the chain, and makes and finalises blocks.
+#[then(expr = "{node} is online in {duration}")]
+async fn is_online(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
+    let name = world.resolve(&node).await?;
+    world.passed(await_mode(world.chain()?, &name, &Mode::Online, *within).await?)
+}
+
+/// Waits until the node reports that it does not take part in the chain yet: it downloads the chain, or waits after the download.
+#[then(expr = "{node} is bootstrapping in {duration}")]
+async fn is_bootstrapping(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
+    let name = world.resolve(&node).await?;
+    world.passed(await_mode(world.chain()?, &name, &Mode::Bootstrapping, *within).await?)
+}
+
+pub(super) async fn await_mode(
+    chain: &ChainSession,
+    name: &NodeName,
+    mode: &Mode,
+    within: Duration,
+) -> StepResult<Evidence> {
+    let goal = format!("{name} to be {mode}");
+    let has_mode =
+        |view: &ChainView| view.node(name.as_str()).and_then(NodeView::mode) == Some(mode);
+    chain
+        .confirm(Witnesses::node(name), &goal, within, has_mode)
+        .await
+}
+
+/// Records the current height of the node under this name, for later steps.
+#[when(expr = "I record {node} height as {string}")]
+async fn record_height(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
+    let name = world.resolve(&node).await?;
+    let height = height_now(world, &name).await?;
+    chain_records(world)?.heights.insert(label, height);
+    Ok(())
+}
+
+/// Waits until the chain of the node is this many blocks higher than the recorded height, which may be from any node.
+#[then(expr = "{node} reaches {int} blocks beyond recorded height {string} in {duration}")]
+async fn beyond_recorded(
+    world: &mut TrellisWorld,
+    node: NodeRef,
+    blocks: u64,
+    label: String,
+    within: Within,
+) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let height = recorded_height(world, &label)?;
+    await_height(world, &name, height.saturating_add(blocks), within).await
+}
+
+/// Waits until the heads of all running nodes are on one chain, by ancestry, and none is more than this many blocks behind the highest. All running nodes must answer.
+#[then(expr = "all nodes converged to within {int} blocks in {duration}")]
+async fn converged(world: &mut TrellisWorld, blocks: u64, within: Within) -> Verdict {
+    let goal = format!("all nodes to be on one chain within {blocks} blocks");
+    let chain = world.chain()?;
+    let converged = chain.confirm(Witnesses::All, &goal, *within, |view| {
+        view.converged(blocks)
+    });
+    world.passed(converged.await?)
+}
+
+/// Waits until both hold at the same time: the chain of every running node has at least this many blocks above genesis, and all are on one chain, as in `all nodes converged to within {int} blocks in {duration}`.
+#[then(
+    expr = "all nodes have at least {int} blocks and converged to within {int} blocks in {duration}"
+)]
+async fn high_and_converged(
+    world: &mut TrellisWorld,
+    height: u64,
+    blocks: u64,
+    within: Within,
+) -> Verdict {
+    let goal =
+        format!("all nodes to have {height} blocks and to be on one chain within {blocks} blocks");
+    let chain = world.chain()?;
+    let mut stall = BlockStall::detect(chain).await;
+    let stall = |view: &ChainView| stall.as_mut()?.reason(height, view);
+    let reached = |view: &ChainView| {
+        let is_high = |node: &NodeView| node.height().is_some_and(|found| found >= height);
+        view.running().all(is_high) && view.converged(blocks)
+    };
+    let reached = chain.confirm_unless(stall, Witnesses::All, &goal, *within, reached);
+    world.passed(reached.await?)
+}
+
+/// Waits until all running nodes have the same last irreversible block (LIB), and it is not the genesis block.
+#[then(expr = "all nodes agree on LIB in {duration}")]
+async fn agree_on_lib(world: &mut TrellisWorld, within: Within) -> Verdict {
+    await_lib(world, 1, within).await
+}
+
+/// Waits until all running nodes have the same last irreversible block (LIB), and it has at least this height.
+#[then(expr = "all nodes share the same LIB at or above height {int} in {duration}")]
+async fn share_lib(world: &mut TrellisWorld, height: u64, within: Within) -> Verdict {
+    await_lib(world, height, within).await
+}
+
+async fn await_lib(world: &TrellisWorld, height: u64, within: Within) -> Verdict {
+    let goal = format!("all nodes to have the same LIB at height {height} or more");
+    let shared = |view: &ChainView| {
+        let shared = view.shared_final();
+        shared.is_some_and(|shared| shared.height >= height)
+    };
+    let chain = world.chain()?;
+    world.passed(
+        chain
+            .confirm(Witnesses::All, &goal, *within, shared)
+            .await?,
+    )
+}
+
+/// Prints and records the chain of every running node, as it is observed and as the nodes report it.
+#[when(expr = "I query cryptarchia info for all nodes")]
+async fn query_info(world: &mut TrellisWorld) -> StepResult {
+    let chain = world.chain()?;
+    chain.check_all_observed()?;
+    let view = chain.now().await?;
+    let mut text = describe_chain(&view);
+    for node in chain.cluster().running() {
+        let info = chain.deployment().chain_info(&node);
+        let info = world.interruptible(info).await??;
+        write!(text, "\n  {} reports {info}", node.name())?;
+    }
+    world.report(&text);
+    Ok(())
+}
+
+/// Checks for this many seconds that the genesis time has not passed and no node makes a block.
+#[then(expr = "the configured genesis time has not passed for {int} seconds")]
+async fn genesis_not_passed(world: &mut TrellisWorld, seconds: u64) -> Verdict {
+    let within = Duration::from_secs(seconds);
+    let begun = |view: &ChainView| {
+        let mut nodes = view.running();
+        nodes.any(|node| node.mode() != Some(&Mode::Waiting) || node.height() > Some(0))
+    };
+    let what = format!("{seconds} seconds before the genesis time");
+    let chain = super::chain_for_invariant(world)?;
+    world.passed(chain.confirm_never(&what, within, |_| true, begun).await?)
+}
+
+/// Fails unless the last irreversible block of the node has at least this height; it does not wait.
+#[then(expr = "{node} has its LIB at or above height {int}")]
+async fn lib_of(world: &mut TrellisWorld, node: NodeRef, height: u64) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let last = |view: &ChainView| view.node(name.as_str())?.current_final();
+    let problem = |view: &ChainView| match last(view) {
+        Some(last) if last.height >= height => None,
+        Some(last) => Some(format!(
+            "the LIB of {name} is {last}, below height {height}"
+        )),
+        None => Some(format!("the LIB of {name} is unknown")),
+    };
+    let checked = world.chain()?.confirm_now(Witnesses::node(&name), problem);
+    world.passed(checked.await?)
+}

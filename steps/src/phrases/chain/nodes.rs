@@ -1,0 +1,335 @@
+//! Chain nodes: phrases that start nodes of a chain with wallets and peers, and connect or separate them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Instant,
+};
+
+use cucumber::{gherkin::Step, given, then, when};
+use trellis_domain::{ManagedNode, NodeHandle, NodeName, Operation};
+use trellis_report::ClusterEvent;
+use trellis_sessions::{
+    StepError, StepResult,
+    chain::{AccountRef, ChainFeature, NamedWallet},
+};
+
+use super::{
+    starting::{await_online, start_connected, start_in_background, start_timed},
+    transactions::{NODE_NAMES, node_names},
+};
+use crate::{
+    phrase::{Effect, NodeRef, SnapshotEffect, StepArguments, Topic, cell, declare, rows_of},
+    phrases::lifecycle::start_nodes,
+    world::{TrellisWorld, Verdict},
+};
+
+const WALLETS: [&str; 4] = ["node_name", "account_index", "wallet_name", "connected_to"];
+
+/// The effects of a phrase that starts the node which it names first.
+fn starts(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    let name = step.node_name(0)?;
+    Ok(vec![
+        Effect::Starts(name.clone()),
+        Effect::Does(Operation::Start, NodeRef::Named(name)),
+    ])
+}
+
+/// The effects of a phrase that starts a node and then names its peers.
+fn starts_with_peers<const PEERS: usize>(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    let mut effects: Vec<Effect> = (1..=PEERS)
+        .map(|peer| step.get(peer).map(Effect::Mentions))
+        .collect::<Result<_, _>>()?;
+    effects.extend(starts(step)?);
+    Ok(effects)
+}
+
+fn starts_with_wallets(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    let rows = wallet_nodes(step)?;
+    let nodes = connections(&rows).into_iter().map(|(name, peers)| {
+        let connected_to = Some(peers.into_iter().collect());
+        ManagedNode {
+            connected_to,
+            ..ManagedNode::new(name)
+        }
+    });
+    let mut effects = vec![Effect::StartsAll(nodes.collect())];
+    for row in rows {
+        if let Some(account) = row.account {
+            effects.push(Effect::OpensWallet(row.wallet, account, row.name));
+        }
+    }
+    Ok(effects)
+}
+
+/// The peers of each node, merged from all its rows.
+fn connections(rows: &[WalletNode]) -> BTreeMap<NodeName, BTreeSet<NodeName>> {
+    let mut connected: BTreeMap<NodeName, BTreeSet<NodeName>> = BTreeMap::new();
+    for row in rows {
+        let peers = connected.entry(row.name.clone()).or_default();
+        peers.extend(row.connected_to.iter().cloned());
+    }
+    connected
+}
+
+declare! {
+    Topic::Chains.phrase();
+    "I immediate start {node}" => effects(starts),
+    "I start {node} to be ready between {int} and {int} seconds" => effects(starts),
+    "I start peer {node} connected to {node}" => effects(starts_with_peers::<1>),
+    "I start peer {node} connected to {node} and {node}" => effects(starts_with_peers::<2>),
+    "I immediate start peer {node} connected to {node}" => effects(starts_with_peers::<1>),
+    "I immediate start peer {node} connected to {node} and {node}" => effects(starts_with_peers::<2>),
+    "I start peer {node} connected to {node} to be ready between {int} and {int} seconds" =>
+        effects(starts_with_peers::<1>),
+    "I start peer {node} connected to {node} and {node} to be ready between {int} and {int} seconds" =>
+        effects(starts_with_peers::<2>),
+    "I start nodes with wallet resources:" =>
+        effects(starts_with_wallets)
+        .example("| node_name | account_index | wallet_name | connected_to |\n| NODE_1    | 1             | ALICE       |              |"),
+    "these nodes and the others refuse each other as peers:" =>
+        needs_chain(&[ChainFeature::RefusingPeers])
+        .effects(|step| {
+            let nodes = node_names(step)?;
+            let submits = |node| Effect::Does(Operation::Submit, NodeRef::Named(node));
+            Ok(nodes.into_iter().map(submits).collect())
+        })
+        .example(NODE_NAMES),
+    "all nodes accept each other as peers again" => needs_chain(&[ChainFeature::RefusingPeers]),
+    "I connect {node} to {node} at runtime" =>
+        needs_chain(&[ChainFeature::Dialing])
+        .effects(|step| Ok(vec![
+            Effect::Does(Operation::Submit, step.get(0)?),
+            Effect::Mentions(step.get(1)?),
+        ])),
+    "I create a snapshot {string} of all nodes" =>
+        effects(|_| Ok(vec![Effect::DoesToAll(Operation::SaveData)]))
+        .also(|step| Ok(SnapshotEffect::Takes(step.get(0)?, None).into())),
+    "I will create a snapshot {string} of all nodes when stopping" =>
+        effects(|_| {
+            Ok(vec![Effect::DoesToAll(Operation::SaveData)])
+        })
+        .also(|step| Ok(SnapshotEffect::TakesWhenStopping(step.get(0)?).into())),
+    "I will initialize started nodes from snapshot {string} source {node}" =>
+        effects(|_| Ok(Vec::new()))
+        .also(|step| Ok(SnapshotEffect::Initializes(step.get(0)?, step.node_name(1)?).into())),
+}
+
+/// A row of a table of nodes with wallets.
+struct WalletNode {
+    name: NodeName,
+    account: Option<u64>,
+    wallet: String,
+    connected_to: BTreeSet<NodeName>,
+}
+
+/// The rows of the table; a node has one row for each of its wallets.
+fn wallet_nodes(step: &Step) -> Result<Vec<WalletNode>, String> {
+    let row = |[name, account, wallet, connected]: &[String; 4]| {
+        let peers = connected
+            .split(',')
+            .map(str::trim)
+            .filter(|peer| !peer.is_empty());
+        let peers = peers.map(|peer| cell(WALLETS[3], peer));
+        let account = Some(account.as_str()).filter(|account| !account.is_empty());
+        Ok(WalletNode {
+            name: cell(WALLETS[0], name)?,
+            account: account
+                .map(|account| cell(WALLETS[1], account))
+                .transpose()?,
+            wallet: wallet.clone(),
+            connected_to: peers.collect::<Result<_, String>>()?,
+        })
+    };
+    rows_of(step, WALLETS)?.iter().map(row).collect()
+}
+
+/// Starts a node in the background. The first node of a cluster is awaited until it answers. A node that does not come up fails the next step that waits for all nodes, and the scenario. The scenario also fails if the node misses the deadline of `all peers must be mode online after startup in {duration}`.
+#[when(expr = "I immediate start {node}")]
+async fn start_at_once(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
+    start_in_background(world, &node, &[]).await
+}
+
+/// Starts a node and waits until it is ready. Fails when that takes less than the first number of seconds or more than the second.
+#[then(expr = "I start {node} to be ready between {int} and {int} seconds")]
+async fn start_between(world: &mut TrellisWorld, node: NodeRef, least: u64, most: u64) -> Verdict {
+    start_timed(world, &node, &[], least, most).await
+}
+
+/// Starts a node with one peer, and waits until it is ready.
+#[when(expr = "I start peer {node} connected to {node}")]
+async fn start_peer(world: &mut TrellisWorld, node: NodeRef, peer: NodeRef) -> StepResult {
+    start_connected(world, &node, &[peer]).await
+}
+
+/// Starts a node with two peers, and waits until it is ready.
+#[when(expr = "I start peer {node} connected to {node} and {node}")]
+async fn start_peer_of_two(
+    world: &mut TrellisWorld,
+    node: NodeRef,
+    one: NodeRef,
+    other: NodeRef,
+) -> StepResult {
+    start_connected(world, &node, &[one, other]).await
+}
+
+/// Starts a node with one peer in the background.
+#[when(expr = "I immediate start peer {node} connected to {node}")]
+async fn start_peer_at_once(world: &mut TrellisWorld, node: NodeRef, peer: NodeRef) -> StepResult {
+    start_in_background(world, &node, &[peer]).await
+}
+
+/// Starts a node with two peers in the background.
+#[when(expr = "I immediate start peer {node} connected to {node} and {node}")]
+async fn start_peer_of_two_at_once(
+    world: &mut TrellisWorld,
+    node: NodeRef,
+    one: NodeRef,
+    other: NodeRef,
+) -> StepResult {
+    start_in_background(world, &node, &[one, other]).await
+}
+
+/// Starts a node with one peer, and waits until it is ready. Fails if that takes less or more than these seconds.
+#[then(
+    expr = "I start peer {node} connected to {node} to be ready between {int} and {int} seconds"
+)]
+async fn start_peer_between(
+    world: &mut TrellisWorld,
+    node: NodeRef,
+    peer: NodeRef,
+    least: u64,
+    most: u64,
+) -> Verdict {
+    start_timed(world, &node, &[peer], least, most).await
+}
+
+/// Starts a node with two peers, and waits until it is ready. Fails if that takes less or more than these seconds.
+#[then(
+    expr = "I start peer {node} connected to {node} and {node} to be ready between {int} and {int} seconds"
+)]
+async fn start_peer_of_two_between(
+    world: &mut TrellisWorld,
+    node: NodeRef,
+    one: NodeRef,
+    other: NodeRef,
+    least: u64,
+    most: u64,
+) -> Verdict {
+    start_timed(world, &node, &[one, other], least, most).await
+}
+
+/// Starts the nodes in a table with the columns `node_name`, `account_index`, `wallet_name` and `connected_to` (comma-separated names; empty means none after a declared capacity, and otherwise all), and waits until all are ready. Each node starts after its peers, and otherwise concurrently. A stopped node restarts with its data; a running one fails the step. Each row also defines a wallet of the node, unless `account_index` is empty. A node may have several rows.
+#[when(expr = "I start nodes with wallet resources:")]
+async fn start_with_wallets(world: &mut TrellisWorld, step: &Step) -> StepResult {
+    let nodes = wallet_nodes(step).map_err(StepError::new)?;
+    let connected = connections(&nodes);
+    for node in &nodes {
+        if let Some(account) = node.account {
+            let wallet = NamedWallet {
+                name: node.wallet.clone(),
+                account: AccountRef::Index(account),
+                home: node.name.clone(),
+            };
+            world.with_wallets(|wallets| wallets.add(wallet))?;
+        }
+    }
+    let names: Vec<NodeName> = connected.keys().cloned().collect();
+    world.draft.connections.extend(connected);
+    start_nodes(world, &names).await?;
+    for name in &names {
+        await_online(world, name).await?;
+    }
+    Ok(())
+}
+
+/// Splits the running nodes into two groups: those in the table with the column `node_name`, and all others. The nodes of one group drop and refuse those of the other as peers, until `all nodes accept each other as peers again`.
+#[given(expr = "these nodes and the others refuse each other as peers:")]
+async fn split(world: &mut TrellisWorld, step: &Step) -> StepResult {
+    let names = node_names(step).map_err(StepError::new)?;
+    let chain = world.chain()?;
+    let running = chain.cluster().running();
+    let (ones, others): (Vec<NodeHandle>, Vec<NodeHandle>) = running
+        .into_iter()
+        .partition(|node| names.contains(node.name()));
+    if ones.is_empty() || others.is_empty() {
+        return Err(StepError::new("one of the two groups has no running node"));
+    }
+    for (side, opposite) in [(&ones, &others), (&others, &ones)] {
+        let refused: Vec<&str> = opposite.iter().map(|node| node.name().as_str()).collect();
+        let result = format!("refuses {} as peers", refused.join(", "));
+        for node in side {
+            let refusal = chain.deployment().refuse_peers(node, opposite);
+            change_peers(world, "split", node.name(), &result, refusal).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Ends every refusal of peers; the nodes connect to each other as before.
+#[given(expr = "all nodes accept each other as peers again")]
+async fn join_again(world: &mut TrellisWorld) -> StepResult {
+    let chain = world.chain()?;
+    for node in chain.cluster().running() {
+        let acceptance = chain.deployment().refuse_peers(&node, &[]);
+        change_peers(
+            world,
+            "rejoin",
+            node.name(),
+            "accepts all peers",
+            acceptance,
+        )
+        .await?;
+    }
+    Ok(())
+}
+
+/// Makes a running node connect to the address of another one.
+#[when(expr = "I connect {node} to {node} at runtime")]
+async fn connect(world: &mut TrellisWorld, node: NodeRef, to: NodeRef) -> StepResult {
+    let (node, to) = (world.resolve(&node).await?, world.resolve(&to).await?);
+    let chain = world.chain()?;
+    let cluster = chain.cluster();
+    let address = chain.deployment().peer_address(&cluster.node(&to)?)?;
+    let source = chain.source(&cluster.node(&node)?)?;
+    let connect = async { Ok(source.connect(&address).await?) };
+    change_peers(world, "connect", &node, &format!("to {to}"), connect).await
+}
+
+/// Awaits a `change` of the peers of `node`, and records it as an operation.
+async fn change_peers(
+    world: &TrellisWorld,
+    operation: &str,
+    node: &NodeName,
+    result: &str,
+    change: impl Future<Output = StepResult>,
+) -> StepResult {
+    let begun = Instant::now();
+    world.interruptible(change).await??;
+    world.attempt.journal.record(ClusterEvent::Operation {
+        operation: operation.to_owned(),
+        node: node.clone(),
+        duration_us: u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX),
+        result: result.to_owned(),
+    });
+    Ok(())
+}
+
+/// Saves the data folders of all managed nodes under one label. Running nodes are stopped before and started again afterwards, all at the same time.
+#[when(expr = "I create a snapshot {string} of all nodes")]
+async fn save_all(world: &mut TrellisWorld, label: String) -> StepResult {
+    crate::phrases::snapshots::save_all(world, &label).await
+}
+
+/// Saves the data folder of each managed node under this label whenever a step stops it from now on.
+#[when(expr = "I will create a snapshot {string} of all nodes when stopping")]
+fn save_when_stopping(world: &mut TrellisWorld, label: String) {
+    world.draft.save_when_stopping = Some(label);
+}
+
+/// Initializes nodes that start for the first time from now on with the [snapshot](../how-to/chains.md#snapshots) of one node, also in later clusters, which then continue its chain. The step that starts a node fails if the node lacks the last block of the snapshot.
+#[when(expr = "I will initialize started nodes from snapshot {string} source {node}")]
+fn begin_from_snapshot(world: &mut TrellisWorld, label: String, source: NodeRef) -> StepResult {
+    let source = source.named()?;
+    world.draft.begin_from = Some((label, source));
+    Ok(())
+}

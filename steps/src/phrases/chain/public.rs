@@ -1,0 +1,292 @@
+//! Public chains: phrases that compare the nodes of the cluster with those of a public chain.
+
+pub(crate) mod rough;
+
+use std::{sync::Arc, time::Duration};
+
+use cucumber::{gherkin::Step, given, then};
+use tokio::sync::watch;
+use trellis_chain::{
+    ChainSource,
+    sync::{PeerState, SyncCheck, SyncProgress},
+};
+use trellis_domain::{Credential, Endpoint, Evidence, ExternalNode, NodeName, NodeState};
+use trellis_sessions::{Needs, StepError, StepResult};
+
+use self::rough::RoughPeers;
+use crate::{
+    phrase::{ChainEffect, Count, Topic, Within, declare, rows_of},
+    world::{Extension, TrellisWorld, Verdict},
+};
+
+const PEERS: [&str; 3] = ["public_cryptarchia_endpoint", "username", "password"];
+const TWO_CHAINS: &str = "the scenario already has a public chain; use either one local public chain or a list of public peers";
+/// The default deadline for nodes to be synced.
+const SYNCED_WITHIN: Duration = Duration::from_mins(5);
+/// The limit of a local public chain, whose nodes are outside the node budget.
+const LOCAL_NODES_MAX: usize = 9;
+
+declare! {
+    Topic::Chains.phrase();
+    "I have public cryptarchia endpoint peers:" =>
+        effects(|step| rows_of(step, PEERS).map(|_| Vec::new()))
+        .example("| public_cryptarchia_endpoint | username | password |\n| env(PUBLIC_URL)             |          |          |"),
+    "a local public chain of {count} node(s) with {int} blocks" =>
+        effects(|step| {
+            match (step.get::<usize>(0)?, step.get::<u32>(1)?) {
+                // A synced node may be two blocks behind.
+                (1..=LOCAL_NODES_MAX, 3..) => Ok(Vec::new()),
+                _ => Err(format!("expected 1 to {LOCAL_NODES_MAX} nodes and at least 3 blocks")),
+            }
+        })
+        .also(|step| Ok(ChainEffect::StartsPublicChain(step.get(0)?).into())),
+    "the public peers are rough:" =>
+        also(|_| Ok(ChainEffect::RoughensPeers.into()))
+        .example("| peer | habit | value  |\n| all  | delay | 300 ms |"),
+    "public peers stall without a new block for {duration}",
+    "I wait for all nodes to be synced to the chain",
+    "I wait for all nodes to be synced to the chain in {duration}",
+}
+
+/// How the scenario treats its public peers.
+#[derive(Debug, Default)]
+struct PublicPeers {
+    stall_after: Option<Duration>,
+    rough: Option<RoughPeers>,
+}
+
+impl Extension for PublicPeers {}
+
+/// Lists nodes of the public chain, in a table with the columns `public_cryptarchia_endpoint`, `username` and `password`; leave both credentials empty for an open endpoint. `env(NAME)` reads an environment variable, and is required for a password.
+#[given(expr = "I have public cryptarchia endpoint peers:")]
+fn public_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
+    if world.public_chain.is_some() {
+        return Err(StepError::new(TWO_CHAINS));
+    }
+    let rows = rows_of(step, PEERS).map_err(StepError::new)?;
+    for row in rows {
+        let number = world.draft.public_peers.len() + 1;
+        let peer = public_peer(world, number, &row)?;
+        let listed = &mut world.draft.public_peers;
+        reject_duplicate(listed, &peer)?;
+        listed.push(peer);
+    }
+    Ok(())
+}
+
+/// Starts a stand-in for a public chain: at most 9 nodes of the application, `PUBLIC_1` and so on, outside the cluster. Waits up to 5 minutes for this many blocks (at least 3), or mines them; the chain keeps growing. The nodes become the public peers and initial peers of the scenario, whose own nodes join their chain. Must come after the phrases about the genesis, and before the cluster.
+#[given(expr = "a local public chain of {count} node(s) with {int} blocks")]
+async fn local_public_chain(world: &mut TrellisWorld, count: Count, blocks: u32) -> StepResult {
+    let options = world.draft()?.chain.clone();
+    if world.public_chain.is_some() || !world.draft.public_peers.is_empty() {
+        return Err(StepError::new(TWO_CHAINS));
+    }
+    let mut public = world.foreign(world.folder().join("public"))?;
+    public.attempt.title = format!("public chain of {}", world.attempt.title);
+    public.draft.chain = options;
+    // The genesis also funds the nodes of the scenario.
+    public
+        .attempt
+        .plan
+        .nodes
+        .clone_from(&world.attempt.plan.nodes);
+    let public = world.public_chain.insert(Box::new(public));
+    let names: Vec<NodeName> = (1..=*count).map(peer_name).collect();
+    public.boot(names).await?;
+    let (cluster, deployment) = (
+        public.cluster()?.clone(),
+        Arc::clone(public.chain()?.deployment()),
+    );
+    let first = peer_name(1);
+    if deployment.mines_on_request() || !deployment.makes_blocks(&cluster.node(&first)?).await? {
+        public
+            .run(&format!("When I mine {blocks} blocks on {first}"))
+            .await?;
+        // A new node may ask only one peer for blocks, until another one announces a block.
+        trellis_scenario::keep_mining(public.chain()?, &first).await?;
+    }
+    let seconds = SYNCED_WITHIN.as_secs();
+    let grown = format!(
+        "Then all nodes have at least {blocks} blocks and converged to within 2 blocks in {seconds} seconds"
+    );
+    public.run(&grown).await?;
+    let options = &mut world.draft.chain;
+    options.existing_deployment = deployment.shared_settings(cluster.id());
+    // The shared settings contain them.
+    options.deployment_overrides.clear();
+    for node in cluster.running() {
+        options.initial_peers.push(deployment.peer_address(&node)?);
+    }
+    Ok(())
+}
+
+/// Makes the nodes of the local public chain answer the sync check like real public peers. The table has the columns `peer` (`all`, or a name such as `PUBLIC_1`), `habit` and `value`. The habits are `delay`, `requests a second`, `retry after`, `outage`, `kept blocks`, `forbidden`, `disabled`, `final block` and `user agent`. A later table replaces an earlier one. Blocks still reach the nodes of the scenario directly.
+#[given(expr = "the public peers are rough:")]
+async fn rough_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
+    let public = world.public_chain.as_ref().map(|public| public.cluster());
+    let public = public.transpose()?.map(|it| it.inventory().snapshot());
+    let rough = RoughPeers::start(step, public.as_deref()).await?;
+    world.extension_mut::<PublicPeers>().rough = Some(rough);
+    Ok(())
+}
+
+/// Sets the time without a new block after which a majority of the public peers counts as stalled, if the nodes are not synced and get no block either. The default is one minute.
+#[given(expr = "public peers stall without a new block for {duration}")]
+fn peers_stall(world: &mut TrellisWorld, after: Within) {
+    world.extension_mut::<PublicPeers>().stall_after = Some(*after);
+}
+
+fn peer_name(number: usize) -> NodeName {
+    let name = format!("PUBLIC_{number}").parse();
+    name.expect("it is a node name")
+}
+
+fn rough_of(world: &TrellisWorld) -> Option<&RoughPeers> {
+    world.extension::<PublicPeers>()?.rough.as_ref()
+}
+
+fn public_peer(
+    world: &TrellisWorld,
+    number: usize,
+    [url, user, password]: &[String; 3],
+) -> StepResult<ExternalNode> {
+    let settings = &world.suite.settings;
+    let credential = if user.is_empty() && password.is_empty() {
+        None
+    } else {
+        Some(Credential::Basic {
+            user: settings.cell(user)?.text().to_owned(),
+            password: settings.cell(password)?.into_secret("password")?,
+        })
+    };
+    let http = "http".parse().expect("http is an endpoint name");
+    let endpoint = Endpoint::new(http, settings.cell(url)?.text())?;
+    Ok(ExternalNode {
+        name: peer_name(number),
+        endpoints: [endpoint].into(),
+        credential,
+        listed_in: world.attempt.title.clone(),
+    })
+}
+
+/// Refuses a peer that is listed already: it would count twice in the majority.
+fn reject_duplicate(listed: &[ExternalNode], peer: &ExternalNode) -> StepResult {
+    // Two nodes may be behind one gateway, at paths or with keys of their own.
+    let place = |endpoint: &Endpoint| {
+        let url = endpoint.url().expose();
+        let path = url.path().trim_end_matches('/').to_owned();
+        (
+            endpoint.address().clone(),
+            path,
+            url.query().map(str::to_owned),
+        )
+    };
+    let own: Vec<_> = peer.endpoints.iter().map(place).collect();
+    let mut listed = listed.iter();
+    let same = listed.find(|known| {
+        known
+            .endpoints
+            .iter()
+            .map(place)
+            .any(|at| own.contains(&at))
+    });
+    let Some(known) = same else { return Ok(()) };
+    let url = peer.endpoints.first().map(|own| own.url().to_string());
+    Err(StepError::new(format!(
+        "{} is the same node as {}: {} is listed twice, and would count as two peers",
+        peer.name,
+        known.name,
+        url.unwrap_or_default()
+    )))
+}
+
+/// Waits up to 5 minutes until one poll shows all running nodes on the chain of a majority of the public peers, at most two blocks behind. Fails at once if a node is on another network. Never passes while too few peers are reachable.
+#[then(expr = "I wait for all nodes to be synced to the chain")]
+async fn synced(world: &mut TrellisWorld) -> Verdict {
+    await_synced(world, SYNCED_WITHIN).await
+}
+
+/// The same with this deadline.
+#[then(expr = "I wait for all nodes to be synced to the chain in {duration}")]
+async fn synced_in(world: &mut TrellisWorld, within: Within) -> Verdict {
+    await_synced(world, *within).await
+}
+
+/// The clients of all public peers, also of those that are down.
+fn public_sources(world: &TrellisWorld) -> StepResult<Vec<Arc<dyn ChainSource>>> {
+    if let Some(public) = &world.public_chain {
+        let (chain, nodes) = (public.chain()?, public.cluster()?.inventory().snapshot());
+        // Not the clients of the observer, which know the real addresses.
+        let nodes = rough_of(world)
+            .map_or(&*nodes, |rough| &rough.nodes)
+            .nodes();
+        return nodes.map(|node| chain.deployment().source(node)).collect();
+    }
+    let listed = Some(&world.draft.public_peers).filter(|peers| !peers.is_empty());
+    let Some((app, listed)) = world.app()?.chain().zip(listed) else {
+        return Err(StepError::new(
+            "no public peers are known; add the step `I have public cryptarchia endpoint peers:`",
+        ));
+    };
+    listed.iter().map(|peer| app.public_source(peer)).collect()
+}
+
+async fn await_synced(world: &TrellisWorld, within: Duration) -> Verdict {
+    let publics = public_sources(world)?;
+    let chain = world.chain()?;
+    let nodes = chain.cluster().inventory().snapshot();
+    let running = nodes
+        .nodes()
+        .filter(|node| node.state.is_running() || node.state == NodeState::Unreachable);
+    let locals: Vec<Arc<dyn ChainSource>> = running
+        .map(|node| chain.source(node))
+        .collect::<StepResult<_>>()?;
+    let (sender, latest) = watch::channel(String::from("no node was queried yet"));
+    let mut check = SyncCheck::new(locals, publics, within);
+    if let Some(after) = world
+        .extension::<PublicPeers>()
+        .and_then(|peers| peers.stall_after)
+    {
+        check.stall_after = Some(after);
+    }
+    let check = check.run(|progress| {
+        sender.send_replace(progress.to_string());
+    });
+    let goal = "all nodes to be synced to the public chain";
+    let seen = || latest.borrow().clone();
+    let report = world
+        .watched(Needs::AnyNode, goal, within, seen, check)
+        .await?;
+    if let Some(rough) = rough_of(world) {
+        world.report(&rough.requests());
+    }
+    let verdict = &report.progress.verdict;
+    if verdict.is_synced() {
+        return world.passed(chain.cluster().with_left_out(evidence(&report.progress)?));
+    }
+    let waited = if report.timed_out {
+        format!("waited {within:?} for {goal}; last seen:\n")
+    } else {
+        String::new()
+    };
+    Err(StepError::new(format!("{waited}{verdict}")))
+}
+
+/// The answers of the round in which all nodes were synced.
+fn evidence(round: &SyncProgress) -> StepResult<Evidence> {
+    let locals = round.verdict.locals.iter();
+    let mut answered: Vec<&str> = locals.map(|local| &*local.name).collect();
+    let mut left_out = Vec::new();
+    for peer in &round.verdict.peers {
+        match peer.state {
+            PeerState::Unreachable { .. } => left_out.push((&peer.name, "no answer")),
+            PeerState::Lying { .. } => left_out.push((&peer.name, "false answers")),
+            _ => answered.push(&peer.name),
+        }
+    }
+    let mut evidence = Evidence::new(&answered, answered.len() as u64, round.elapsed)?;
+    for (peer, reason) in left_out {
+        evidence = evidence.leaving_out(peer, reason);
+    }
+    Ok(evidence)
+}

@@ -1,0 +1,329 @@
+//! Transactions: phrases that build, sign and submit transactions of the scenario's wallets.
+
+mod fees;
+mod funding;
+mod inclusion;
+mod named;
+
+use std::time::Duration;
+
+use cucumber::{gherkin::Step, when};
+use trellis_chain::{Owner, SourceError};
+use trellis_domain::{NodeName, Operation};
+use trellis_sessions::{
+    Needs, StepError, StepResult,
+    chain::{
+        BuiltTransaction, ChainFeature, ChainSession, Defect, FeeTerms, Payload, WalletView,
+        funding_wallet,
+    },
+};
+
+use self::{
+    fees::INVALID,
+    named::{record, submit, submit_to},
+};
+use super::{
+    records::recorded_transaction,
+    wallets::{Wallets, wallet},
+};
+use crate::{
+    phrase::{Effect, NodeRef, Recorded, StepArguments, Topic, cell, declare, rows_of},
+    world::TrellisWorld,
+};
+
+/// How long a transaction waits for coins, such as the change of an earlier one.
+pub(super) const PAID_WITHIN: Duration = Duration::from_mins(1);
+
+/// How many bytes a KiB has.
+const KIB: usize = 1024;
+
+/// The effects of a phrase that names a transaction of an earlier step first.
+fn recalls(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    Ok(vec![Effect::Recalls(Recorded::Transaction, step.get(0)?)])
+}
+
+/// The effects of a phrase that builds the transaction whose name is at the position `alias`, with these wallets.
+fn builds(step: &StepArguments, alias: usize, wallets: &[usize]) -> Result<Vec<Effect>, String> {
+    let mut effects = step.wallets(wallets)?;
+    effects.push(Effect::Records(Recorded::Transaction, step.get(alias)?));
+    Ok(effects)
+}
+
+/// The effects of a phrase that submits an invalid transaction to the node that it names next.
+fn submits_invalid(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    let submits = Effect::Does(Operation::Submit, step.get(1)?);
+    Ok([builds(step, 0, &[])?, vec![submits]].concat())
+}
+
+/// An example of the table of [`node_names`].
+pub(super) const NODE_NAMES: &str = "| node_name |\n| NODE_1    |";
+
+declare! {
+    Topic::Chains.phrase().needs_chain(&[ChainFeature::Wallets]);
+    "I send {int} transactions of {int} LGO each from wallet {string} to wallet {string}" => effects(|step| {
+        step.wallets(&[2, 3])
+    }),
+    "I send one transaction with {int} outputs of {int} LGO each from wallet {string} to wallet {string}" => effects(|step| {
+        step.wallets(&[2, 3])
+    }),
+    "I do a coin split for {string} of {int} UTXOs valued at {int} LGO tokens each" => effects(|step| step.wallets(&[0])),
+    "I perform {int} coin split transactions for each user wallet with {int} outputs of {int} LGO each",
+    "I submit inscription transaction {string} of {int} KiB from wallet {string}" =>
+        needs_chain(&[ChainFeature::Wallets, ChainFeature::Inscriptions])
+        .effects(|step| builds(step, 0, &[2])),
+    "I submit funded transfer transaction {string} of {int} LGO from wallet {string} to wallet {string}" => effects(|step| {
+        builds(step, 0, &[2, 3])
+    }),
+    "I prepare transfer transaction {string} of {int} LGO from wallet {string} to wallet {string}" => effects(|step| {
+        builds(step, 0, &[2, 3])
+    }),
+    "I submit prepared transaction {string} to nodes:" =>
+        effects(|step| {
+            let nodes = node_names(step)?;
+            let submits = |node| Effect::Does(Operation::Submit, NodeRef::Named(node));
+            Ok([recalls(step)?, nodes.into_iter().map(submits).collect()].concat())
+        })
+        .example(NODE_NAMES),
+    "I submit invalid transfer transaction {string} to {node}" => counts_as(&[INVALID]).effects(submits_invalid),
+    "I try to submit invalid transaction {string} to {node}" => counts_as(&[INVALID]).effects(submits_invalid),
+}
+
+/// The nodes of a table of nodes.
+pub(super) fn node_names(step: &Step) -> Result<Vec<NodeName>, String> {
+    let rows = rows_of(step, ["node_name"])?;
+    rows.iter().map(|[node]| cell("node_name", node)).collect()
+}
+
+/// Submits this many payments of this value each, one after the other. A payment waits for change of earlier ones, for at most 60 seconds.
+#[when(
+    expr = "I send {int} transactions of {int} LGO each from wallet {string} to wallet {string}"
+)]
+async fn send(
+    world: &mut TrellisWorld,
+    count: usize,
+    value: u64,
+    from: String,
+    to: String,
+) -> StepResult {
+    let (from, to) = (wallet(world, &from).await?, wallet(world, &to).await?);
+    for number in 1..=count {
+        let sent = pay(world, &from, &[(to.owner.clone(), value)]).await;
+        sent.map_err(|error| error.within(format!("transaction {number} of {count}")))?;
+    }
+    Ok(())
+}
+
+/// Submits one transaction that pays this many outputs of this value each.
+#[when(
+    expr = "I send one transaction with {int} outputs of {int} LGO each from wallet {string} to wallet {string}"
+)]
+async fn send_outputs(
+    world: &mut TrellisWorld,
+    outputs: usize,
+    value: u64,
+    from: String,
+    to: String,
+) -> StepResult {
+    let (from, to) = (wallet(world, &from).await?, wallet(world, &to).await?);
+    pay(world, &from, &vec![(to.owner, value); outputs]).await
+}
+
+/// Submits one transaction by which a wallet pays itself this many outputs of this value each.
+#[when(expr = "I do a coin split for {string} of {int} UTXOs valued at {int} LGO tokens each")]
+async fn split(world: &mut TrellisWorld, name: String, outputs: usize, value: u64) -> StepResult {
+    let wallet = wallet(world, &name).await?;
+    split_coins(world, &wallet, outputs, value).await
+}
+
+/// Submits this many coin splits for every named wallet, each of this many outputs of this value each.
+#[when(
+    expr = "I perform {int} coin split transactions for each user wallet with {int} outputs of {int} LGO each"
+)]
+async fn split_all(
+    world: &mut TrellisWorld,
+    count: usize,
+    outputs: usize,
+    value: u64,
+) -> StepResult {
+    let wallets = Wallets::User.open(world).await?;
+    for _ in 0..count {
+        for wallet in &wallets {
+            split_coins(world, wallet, outputs, value).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Writes this many KiB into the chain. The wallet pays for it, or the account that pays fees. Later steps call the transaction by this name, with which the written bytes begin.
+#[when(expr = "I submit inscription transaction {string} of {int} KiB from wallet {string}")]
+async fn inscribe(world: &mut TrellisWorld, alias: String, kib: usize, from: String) -> StepResult {
+    let wallet = wallet(world, &from).await?;
+    let bytes: Vec<u8> = alias.bytes().cycle().take(kib * KIB).collect();
+    let built = build(world, &wallet, Payload::Inscription(&bytes)).await?;
+    record(world, alias.clone(), &built, Some(from))?;
+    submit(world, &wallet, &built, &alias).await
+}
+
+/// Submits a payment, which later steps call by this name.
+#[when(
+    expr = "I submit funded transfer transaction {string} of {int} LGO from wallet {string} to wallet {string}"
+)]
+async fn submit_named(
+    world: &mut TrellisWorld,
+    alias: String,
+    value: u64,
+    from: String,
+    to: String,
+) -> StepResult {
+    let (wallet, built) = prepared(world, alias.clone(), value, from, &to).await?;
+    submit(world, &wallet, &built, &alias).await
+}
+
+/// Builds and signs a payment, which later steps call by this name, and does not submit it. Other transactions of the scenario do not spend the same outputs.
+#[when(
+    expr = "I prepare transfer transaction {string} of {int} LGO from wallet {string} to wallet {string}"
+)]
+async fn prepare(
+    world: &mut TrellisWorld,
+    alias: String,
+    value: u64,
+    from: String,
+    to: String,
+) -> StepResult {
+    prepared(world, alias, value, from, &to).await.map(drop)
+}
+
+/// Submits the same signed bytes to each node in a table with the column `node_name`. Fails if a node does not accept them.
+#[when(expr = "I submit prepared transaction {string} to nodes:")]
+async fn submit_prepared(world: &mut TrellisWorld, alias: String, step: &Step) -> StepResult {
+    let nodes = node_names(step).map_err(StepError::new)?;
+    let named = recorded_transaction(world, &alias)?;
+    for (position, node) in nodes.iter().enumerate() {
+        let submitted = submit_to(world, node, &alias).await?;
+        submitted.map_err(|error| {
+            StepError::from(error).within(format!("{node} did not accept {alias:?}"))
+        })?;
+        if let (0, Some(wallet)) = (position, &named.wallet) {
+            world.chain()?.record_sent(wallet, &named.built);
+        }
+    }
+    Ok(())
+}
+
+/// Submits an invalid payment to the node: it is signed with the wrong key. The node may refuse it, or accept and drop it; the journal notes which. Fails if the node does not answer.
+#[when(expr = "I submit invalid transfer transaction {string} to {node}")]
+async fn submit_invalid(world: &mut TrellisWorld, alias: String, node: NodeRef) -> StepResult {
+    let name = world.resolve(&node).await?;
+    match try_invalid(world, &alias, &name).await? {
+        Ok(()) => Ok(()),
+        Err(error) if error.is_answer() => Ok(()),
+        Err(error) => Err(StepError::from(error)),
+    }
+}
+
+/// As `I submit invalid transfer transaction {string} to {node}`, but a node that does not answer does not fail the step. A transaction that has this name already is submitted again.
+#[when(expr = "I try to submit invalid transaction {string} to {node}")]
+async fn try_submit_invalid(world: &mut TrellisWorld, alias: String, node: NodeRef) -> StepResult {
+    let name = world.resolve(&node).await?;
+    try_invalid(world, &alias, &name).await.map(drop)
+}
+
+async fn try_invalid(
+    world: &mut TrellisWorld,
+    alias: &str,
+    node: &NodeName,
+) -> StepResult<Result<(), SourceError>> {
+    if recorded_transaction(world, alias).is_err() {
+        let built = world.interruptible(invalid(world.chain()?, node)).await??;
+        record(world, alias.to_owned(), &built, None)?;
+    }
+    let submitted = submit_to(world, node, alias).await?;
+    world.attempt.journal.note(match &submitted {
+        Ok(()) => format!("{node} accepted the invalid transaction {alias:?}"),
+        Err(error) => format!("{node} did not accept the invalid transaction {alias:?}: {error}"),
+    });
+    Ok(submitted)
+}
+
+/// A payment of a coin of a wallet to the funding wallet of the node, with the signature of another key.
+async fn invalid(chain: &ChainSession, node: &NodeName) -> StepResult<BuiltTransaction> {
+    let to = chain.wallet(&funding_wallet(node).name).await?;
+    let mut named = chain.wallets(true, false).await?.into_iter();
+    let from = named.next().unwrap_or_else(|| to.clone());
+    let held = from.read(&chain.now().await?, &chain.spent());
+    let coin = held.ok().and_then(|held| {
+        let coin = held.available().next();
+        coin.map(|(id, value)| (id.clone(), value))
+    });
+    let defect = match coin {
+        Some(_) => Defect::BadSignature,
+        None => Defect::UnknownInput,
+    };
+    let coins: Vec<_> = coin.into_iter().collect();
+    let (account, gateway) = (&from.wallet.account, chain.gateway(&from)?);
+    let signer = chain.signer()?;
+    signer
+        .defective(account, &gateway, &coins, &to.owner, defect)
+        .await
+}
+
+async fn split_coins(
+    world: &TrellisWorld,
+    wallet: &WalletView,
+    outputs: usize,
+    value: u64,
+) -> StepResult {
+    pay(world, wallet, &vec![(wallet.owner.clone(), value); outputs]).await
+}
+
+async fn pay(world: &TrellisWorld, from: &WalletView, outputs: &[(Owner, u64)]) -> StepResult {
+    pay_on(world, FeeTerms::default(), from, outputs).await
+}
+
+pub(super) async fn pay_on(
+    world: &TrellisWorld,
+    terms: FeeTerms,
+    from: &WalletView,
+    outputs: &[(Owner, u64)],
+) -> StepResult {
+    let built = build_on(world, terms, from, Payload::Payment(outputs)).await?;
+    let submitted = world.chain()?.submit(from, &built);
+    world.interruptible(submitted).await?
+}
+
+async fn build(
+    world: &TrellisWorld,
+    wallet: &WalletView,
+    payload: Payload<'_>,
+) -> StepResult<BuiltTransaction> {
+    build_on(world, FeeTerms::default(), wallet, payload).await
+}
+
+async fn build_on(
+    world: &TrellisWorld,
+    terms: FeeTerms,
+    wallet: &WalletView,
+    payload: Payload<'_>,
+) -> StepResult<BuiltTransaction> {
+    let chain = world.chain()?;
+    let build = chain.build_on(terms, wallet, payload, PAID_WITHIN);
+    let goal = format!("coins of {}", wallet.wallet.name);
+    let seen = || chain.describe_wallet(wallet);
+    world
+        .watched(Needs::AnyNode, &goal, PAID_WITHIN, seen, build)
+        .await?
+}
+
+async fn prepared(
+    world: &mut TrellisWorld,
+    alias: String,
+    value: u64,
+    from: String,
+    to: &str,
+) -> StepResult<(WalletView, BuiltTransaction)> {
+    let (wallet, to) = (wallet(world, &from).await?, wallet(world, to).await?);
+    let outputs = [(to.owner, value)];
+    let built = build(world, &wallet, Payload::Payment(&outputs)).await?;
+    record(world, alias, &built, Some(from))?;
+    Ok((wallet, built))
+}

@@ -1,0 +1,194 @@
+//! Fees: phrases about transactions at the limit of validity.
+
+use std::{slice, time::Duration};
+
+use cucumber::{then, when};
+use trellis_chain::{ChainView, SourceError, SourceErrorKind, Submitted, Wallet};
+use trellis_domain::{Evidence, NodeName, Operation};
+use trellis_sessions::{
+    Needs, StepError, StepResult,
+    chain::{ChainFeature, Defect, FeeTerms, Payload, Witnesses, funding_wallet},
+};
+
+use super::{PAID_WITHIN, build_on, builds, recalls, record, submit_to, submits_invalid};
+use crate::{
+    phrase::{Companion, Effect, NodeRef, Position, Recorded, Topic, Within, declare},
+    phrases::chain::{
+        records::{named_transaction, recorded_transaction},
+        wallets::wallet,
+    },
+    world::{TrellisWorld, Verdict},
+};
+
+const SELF_TRANSFER: Companion = Companion(&[
+    "I submit an exactly funded self-transfer",
+    "I submit a self-transfer",
+]);
+pub(super) const INVALID: Companion = Companion(&[
+    "I submit a stateless-invalid transfer",
+    "I submit invalid",
+    "I try to submit",
+    "I submit a self-transfer",
+]);
+
+declare! {
+    Topic::Chains.phrase().needs_chain(&[ChainFeature::Wallets, ChainFeature::ExactFees]);
+    "I submit an exactly funded self-transfer from wallet {string} via {node} as {string}" =>
+        counts_as(&[SELF_TRANSFER])
+        .effects(|step| {
+            Ok([step.does(Operation::Submit, 1)?, builds(step, 2, &[0])?].concat())
+        }),
+    "I submit a self-transfer underfunded by {int} LGO from wallet {string} via {node} as {string}" =>
+        counts_as(&[SELF_TRANSFER, INVALID])
+        .effects(|step| {
+            if step.get::<u64>(0)? == 0 {
+                return Err("expected at least 1 LGO".to_owned());
+            }
+            Ok([step.does(Operation::Submit, 2)?, builds(step, 3, &[1])?].concat())
+        }),
+    "wallet {string} is debited exactly the fee of transaction {string} in {duration}" =>
+        needs_chain(&[ChainFeature::Wallets])
+        .companions(&[(Position::Earlier, SELF_TRANSFER)])
+        .effects(|step| {
+            Ok([step.wallets(&[0])?, vec![Effect::Recalls(Recorded::Transaction, step.get(1)?)]].concat())
+        }),
+    "I submit a stateless-invalid transfer transaction {string} to {node}" =>
+        counts_as(&[INVALID])
+        .effects(submits_invalid),
+    "transaction {string} is rejected during preverification" =>
+        needs_chain(&[ChainFeature::Wallets])
+        .companions(&[(Position::Earlier, INVALID)])
+        .effects(recalls),
+}
+
+/// Submits a transaction by which the wallet pays itself, with the lowest fee that the node accepts now. The wallet pays that fee, even with a sponsor. Later steps call the transaction by this name.
+#[when(
+    expr = "I submit an exactly funded self-transfer from wallet {string} via {node} as {string}"
+)]
+async fn exact(world: &mut TrellisWorld, from: String, node: NodeRef, alias: String) -> StepResult {
+    underfunded(world, 0, from, node, alias).await
+}
+
+/// The same with a fee that is too low by this much. The node may refuse the transaction, or accept and drop it; the journal notes which. Its outputs stay available.
+#[when(
+    expr = "I submit a self-transfer underfunded by {int} LGO from wallet {string} via {node} as {string}"
+)]
+async fn underfunded(
+    world: &mut TrellisWorld,
+    shortfall: u64,
+    from: String,
+    node: NodeRef,
+    alias: String,
+) -> StepResult {
+    let node = world.resolve(&node).await?;
+    let mut payer = wallet(world, &from).await?;
+    payer.wallet.home = node.clone();
+    let (chain, mut before) = (world.chain()?.clone(), None);
+    let is_known = |view: &ChainView| {
+        let held = payer.read(view, &chain.spent()).ok();
+        before = held
+            .filter(|it| it.encumbered.is_empty())
+            .map(|it| it.balance());
+        before.is_some()
+    };
+    let goal = format!("{from} to have no encumbered outputs");
+    chain
+        .wait_for(Needs::node(&node), &goal, PAID_WITHIN, is_known)
+        .await?;
+    let mut terms = FeeTerms::default();
+    (terms.shortfall, terms.is_unsponsored) = (shortfall, true);
+    let mut built = build_on(world, terms, &payer, Payload::Payment(&[])).await?;
+    record(world, alias.clone(), &built, None)?;
+    named_transaction(world, &alias)?.debits = before.map(|before| (payer.owner, before));
+    let answer = submit_to(world, &node, &alias).await?;
+    if shortfall > 0 {
+        chain.give_up(&built.effect.id);
+        return note_answer(world, &node, &alias, answer);
+    }
+    answer.map_err(|error| {
+        StepError::from(error).within(format!("{node} did not accept {alias:?}"))
+    })?;
+    // Only the fees of the sponsor are tracked.
+    built.fee = 0;
+    chain.record_sent(&from, &built);
+    Ok(())
+}
+
+/// Waits until this self-transfer is included, and the wallet has exactly its fee less than before it, on the chain that a majority of its node's group has.
+#[then(expr = "wallet {string} is debited exactly the fee of transaction {string} in {duration}")]
+async fn debited(world: &mut TrellisWorld, name: String, alias: String, within: Within) -> Verdict {
+    let (named, payer) = (
+        recorded_transaction(world, &alias)?,
+        wallet(world, &name).await?,
+    );
+    let debits = named.debits.filter(|(owner, _)| *owner == payer.owner);
+    let (_, before) = debits
+        .ok_or_else(|| StepError::new(format!("{alias:?} is not a self-transfer of {name}")))?;
+    let (id, fee) = (named.built.effect.id, named.built.fee);
+    let goal =
+        format!("{alias:?} to be included, and {name} to have {before} LGO less its fee of {fee}");
+    let is_debited = |view: &ChainView| {
+        let has_paid = |held: Wallet| held.balance() + u128::from(fee) == before;
+        payer
+            .inclusion(view, &id)
+            .is_some_and(|it| it.is_included())
+            && payer.read(view, &Submitted::default()).is_ok_and(has_paid)
+    };
+    let chain = world.chain()?;
+    let evidence = chain
+        .confirm(Witnesses::Any, &goal, *within, is_debited)
+        .await;
+    world.passed(evidence.map_err(|error| {
+        let seen = chain.describe_wallets(slice::from_ref(&payer));
+        StepError::new(format!("{error}\n{seen}"))
+    })?)
+}
+
+/// Submits a transfer without inputs, which is invalid on any chain, and keeps the answer of the node. Later steps call it by this name.
+#[when(expr = "I submit a stateless-invalid transfer transaction {string} to {node}")]
+async fn without_inputs(world: &mut TrellisWorld, alias: String, node: NodeRef) -> StepResult {
+    let node = world.resolve(&node).await?;
+    let own = wallet(world, &funding_wallet(&node).name).await?;
+    let chain = world.chain()?;
+    let (account, handle) = (&own.wallet.account, chain.cluster().node(&node)?);
+    let built = chain
+        .signer()?
+        .defective(account, &handle, &[], &own.owner, Defect::NoInputs);
+    let built = world.interruptible(built).await??;
+    record(world, alias.clone(), &built, None)?;
+    let answer = submit_to(world, &node, &alias).await?;
+    note_answer(world, &node, &alias, answer)
+}
+
+/// Fails unless the node refused the transaction when an earlier step submitted it as an invalid one. An error of a gateway or of the credentials is no refusal.
+#[then(expr = "transaction {string} is rejected during preverification")]
+fn rejected(world: &mut TrellisWorld, alias: String) -> Verdict {
+    let problem = match recorded_transaction(world, &alias)?.answer {
+        Some((node, Err(error))) if is_refusal(&error) => {
+            return world.passed(Evidence::new([node], 1, Duration::ZERO)?);
+        }
+        Some((node, Err(error))) => format!("{node} did not refuse {alias:?}: {error}"),
+        Some((node, Ok(()))) => format!("{node} accepted {alias:?}"),
+        None => format!("{alias:?} was not submitted by the scenario"),
+    };
+    Err(StepError::new(problem))
+}
+
+fn is_refusal(error: &SourceError) -> bool {
+    matches!(error.kind, SourceErrorKind::Node { code, .. } if !matches!(code, 404 | 502..=504))
+}
+
+/// Notes the answer to an invalid transaction; fails without one.
+fn note_answer(
+    world: &TrellisWorld,
+    node: &NodeName,
+    alias: &str,
+    answer: Result<(), SourceError>,
+) -> StepResult {
+    world.attempt.journal.note(match answer {
+        Ok(()) => format!("{node} accepted the invalid transaction {alias:?}"),
+        Err(error) if is_refusal(&error) => format!("{node} refused {alias:?}: {error}"),
+        Err(error) => return Err(error.into()),
+    });
+    Ok(())
+}

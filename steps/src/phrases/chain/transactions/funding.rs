@@ -1,0 +1,276 @@
+//! Funding: phrases that move the funds of nodes, and that let the wallet of a node build transactions.
+
+use std::time::Duration;
+
+use cucumber::{gherkin::Step, when};
+use futures::future::join_all;
+use tokio::time::{Instant, timeout};
+use trellis_chain::{ChainView, Owner, SourceError, Transaction, TxId};
+use trellis_domain::{NodeName, Operation};
+use trellis_sessions::{
+    Needs, StepError, StepResult,
+    chain::{BuiltTransaction, ChainFeature, Payload, WalletView, funding_wallet},
+};
+
+use super::{PAID_WITHIN, build, builds, record, submit};
+use crate::{
+    phrase::{Effect, NodeRef, Recorded, StepArguments, Topic, cell, declare, rows_of},
+    phrases::chain::wallets::{Wallets, wallet},
+    world::TrellisWorld,
+};
+
+const TRANSFERS: [&str; 5] = [
+    "amount",
+    "funding_wallets",
+    "recipient_wallet",
+    "node",
+    "alias",
+];
+/// The most transactions, or outputs, of one step.
+const COUNT_MAX: usize = 10_000;
+
+declare! {
+    Topic::Chains.phrase();
+    "wallet {string} sends {int} notes of {int} LGO to {node} funding wallet as {string}" =>
+        needs_chain(&[ChainFeature::Wallets])
+        .effects(|step| {
+            count(step, 1)?;
+            Ok([step.wallets(&[0])?, vec![Effect::Mentions(step.get(3)?), named(step.get(4)?)]].concat())
+        }),
+    "I fund a transaction paying {int} LGO from {node} wallet to wallet {string} as {string}" =>
+        needs_chain(&[ChainFeature::Wallets, ChainFeature::NodeFunding])
+        .effects(|step| {
+            Ok([step.does(Operation::Submit, 1)?, builds(step, 3, &[2])?].concat())
+        }),
+    "I fund {int} transactions paying {int} LGO from {node} wallet to wallet {string} retrying every {int} seconds for {int} seconds each as prefix {string}" =>
+        needs_chain(&[ChainFeature::Wallets, ChainFeature::NodeFunding])
+        .effects(|step| {
+            if step.get::<u32>(4)? == 0 {
+                return Err("expected at least 1 second between attempts".to_owned());
+            }
+            let names = numbered(&step.get::<String>(6)?, count(step, 0)?).into_iter().map(named);
+            Ok([step.does(Operation::Submit, 2)?, step.wallets(&[3])?, names.collect()].concat())
+        }),
+    "I concurrently fund the following transfers:" =>
+        needs_chain(&[ChainFeature::Wallets, ChainFeature::NodeFunding])
+        .effects(|step| {
+            Ok(transfers(step)?.into_iter().flat_map(Transfer::effects).collect())
+        })
+        .example("| amount | funding_wallets | recipient_wallet | node   | alias |\n| 100    | ALICE           | BOB              | NODE_1 | TX_1  |"),
+    "I drain wallet {string} into {string}" =>
+        needs_chain(&[ChainFeature::Wallets])
+        .effects(|step| {
+            if step.get::<String>(0)? == step.get::<String>(1)? {
+                return Err("a wallet cannot be drained into itself".to_owned());
+            }
+            step.wallets(&[0, 1])
+        }),
+    "I drain all {node} wallets into {string}" =>
+        needs_chain(&[ChainFeature::Wallets])
+        .effects(|step| {
+            Ok([vec![Effect::Mentions(step.get(0)?)], step.wallets(&[1])?].concat())
+        }),
+}
+
+/// A payment that the wallet of a node funds.
+struct Transfer {
+    value: u64,
+    funding: Vec<String>,
+    to: String,
+    node: NodeName,
+    alias: String,
+}
+
+impl Transfer {
+    fn of_node(node: NodeName, value: u64, to: String, alias: String) -> Self {
+        Self {
+            funding: vec![funding_wallet(&node).name],
+            value,
+            to,
+            node,
+            alias,
+        }
+    }
+
+    fn effects(self) -> Vec<Effect> {
+        let wallets = self.funding.into_iter().chain([self.to]);
+        let submits = Effect::Does(Operation::Submit, NodeRef::Named(self.node));
+        let wallets = wallets.map(Effect::UsesWallet);
+        wallets.chain([submits, named(self.alias)]).collect()
+    }
+
+    /// The inner error is that of the node.
+    async fn request(&self, world: &TrellisWorld) -> StepResult<Result<TxId, SourceError>> {
+        let mut funding: Vec<Owner> = Vec::new();
+        for name in &self.funding {
+            funding.push(wallet(world, name).await?.owner);
+        }
+        let (to, chain) = (wallet(world, &self.to).await?.owner, world.chain()?);
+        let source = chain.source(&chain.cluster().node(&self.node)?)?;
+        let request = source.transfer(&funding, &to, self.value);
+        world.interruptible(request).await
+    }
+
+    /// Names the transaction that the node has submitted. Only the node knows its inputs and its fee.
+    fn record(self, world: &mut TrellisWorld, answer: Result<TxId, SourceError>) -> StepResult {
+        let id = answer.map_err(|error| {
+            StepError::from(error).within(format!("{} did not fund {:?}", self.node, self.alias))
+        })?;
+        let (inputs, outputs) = (Vec::new(), Vec::new());
+        let built = BuiltTransaction {
+            signed: String::new(),
+            effect: Transaction {
+                id,
+                inputs,
+                outputs,
+            },
+            fee: 0,
+        };
+        world.chain()?.record_sent(&self.funding[0], &built);
+        record(world, self.alias, &built, None)
+    }
+}
+
+fn named(alias: String) -> Effect {
+    Effect::Records(Recorded::Transaction, alias)
+}
+
+fn count(step: &StepArguments, position: usize) -> Result<usize, String> {
+    let count = step
+        .get(position)
+        .ok()
+        .filter(|it| (1..=COUNT_MAX).contains(it));
+    count.ok_or_else(|| format!("expected a number from 1 to {COUNT_MAX}"))
+}
+
+fn numbered(prefix: &str, count: usize) -> Vec<String> {
+    (1..=count).map(|it| format!("{prefix}_{it}")).collect()
+}
+
+fn transfers(step: &Step) -> Result<Vec<Transfer>, String> {
+    let transfer = |[amount, funding, to, node, alias]: [String; 5]| {
+        Ok(Transfer {
+            value: cell(TRANSFERS[0], &amount)?,
+            funding: funding.split(',').map(|it| it.trim().to_owned()).collect(),
+            node: cell(TRANSFERS[3], &node)?,
+            to,
+            alias,
+        })
+    };
+    rows_of(step, TRANSFERS)?
+        .into_iter()
+        .map(transfer)
+        .collect()
+}
+
+/// Submits one transaction, which later steps call by this name, that pays this many outputs of this value each to the funding wallet of the node.
+#[when(
+    expr = "wallet {string} sends {int} notes of {int} LGO to {node} funding wallet as {string}"
+)]
+async fn top_up(
+    world: &mut TrellisWorld,
+    from: String,
+    notes: usize,
+    value: u64,
+    node: NodeRef,
+    alias: String,
+) -> StepResult {
+    let to = funding_wallet(&world.resolve(&node).await?).name;
+    let (payer, to) = (wallet(world, &from).await?, wallet(world, &to).await?);
+    let outputs = vec![(to.owner, value); notes];
+    let built = build(world, &payer, Payload::Payment(&outputs)).await?;
+    record(world, alias.clone(), &built, Some(from))?;
+    submit(world, &payer, &built, &alias).await
+}
+
+/// Has the node choose outputs of its funding wallet, and sign and submit a payment, which later steps call by this name. That wallet pays the fee.
+#[when(
+    expr = "I fund a transaction paying {int} LGO from {node} wallet to wallet {string} as {string}"
+)]
+async fn fund(
+    world: &mut TrellisWorld,
+    value: u64,
+    node: NodeRef,
+    to: String,
+    alias: String,
+) -> StepResult {
+    let transfer = Transfer::of_node(world.resolve(&node).await?, value, to, alias);
+    let answer = transfer.request(world).await?;
+    transfer.record(world, answer)
+}
+
+/// The same this many times, with the names `PREFIX_1` and so on. A payment that the node refuses is requested again after each new block, and at least this often, until its time is over.
+#[when(
+    expr = "I fund {int} transactions paying {int} LGO from {node} wallet to wallet {string} retrying every {int} seconds for {int} seconds each as prefix {string}"
+)]
+#[expect(clippy::too_many_arguments, reason = "the phrase has them")]
+async fn fund_many(
+    world: &mut TrellisWorld,
+    count: usize,
+    value: u64,
+    node: NodeRef,
+    to: String,
+    every: u32,
+    seconds: u32,
+    prefix: String,
+) -> StepResult {
+    let node = world.resolve(&node).await?;
+    let [every, within] = [every, seconds].map(|it| Duration::from_secs(it.into()));
+    for alias in numbered(&prefix, count) {
+        let transfer = Transfer::of_node(node.clone(), value, to.clone(), alias);
+        let begun = Instant::now();
+        let mut answer = transfer.request(world).await?;
+        // Without an answer the node may have paid.
+        while answer.as_ref().is_err_and(SourceError::is_answer) && begun.elapsed() < within {
+            let (chain, mut first) = (world.chain()?, None);
+            let has_grown =
+                |view: &ChainView| *first.get_or_insert(view.best_head()) != view.best_head();
+            let block = chain.wait_for(Needs::node(&node), "a new block", Duration::MAX, has_grown);
+            timeout(every, block).await.unwrap_or(Ok(()))?;
+            answer = transfer.request(world).await?;
+        }
+        transfer.record(world, answer)?;
+    }
+    Ok(())
+}
+
+/// Has nodes fund, sign and submit all payments of a table at the same time. Its columns are `amount`, `funding_wallets` (comma-separated; the first gets the change), `recipient_wallet`, `node`, and `alias`, the name for later steps.
+#[when(expr = "I concurrently fund the following transfers:")]
+async fn fund_concurrently(world: &mut TrellisWorld, step: &Step) -> StepResult {
+    let transfers = transfers(step).map_err(StepError::new)?;
+    let answers = join_all(transfers.iter().map(|it| it.request(world))).await;
+    for (transfer, answer) in transfers.into_iter().zip(answers) {
+        transfer.record(world, answer?)?;
+    }
+    Ok(())
+}
+
+/// Submits transactions that move all outputs of the first wallet to the second, less their fees. Waits up to 60 seconds for its pending transactions first. An empty wallet is left as it is, with a note.
+#[when(expr = "I drain wallet {string} into {string}")]
+async fn drain(world: &mut TrellisWorld, from: String, to: String) -> StepResult {
+    drain_all(world, vec![wallet(world, &from).await?], &to).await
+}
+
+/// The same for all wallets of the node, including its funding wallet.
+#[when(expr = "I drain all {node} wallets into {string}")]
+async fn drain_node(world: &mut TrellisWorld, node: NodeRef, to: String) -> StepResult {
+    let node = world.resolve(&node).await?;
+    let mut wallets = Wallets::All.open(world).await?;
+    wallets.retain(|it| it.wallet.home == node);
+    drain_all(world, wallets, &to).await
+}
+
+async fn drain_all(world: &TrellisWorld, mut wallets: Vec<WalletView>, to: &str) -> StepResult {
+    let (chain, to) = (world.chain()?, wallet(world, to).await?.owner);
+    wallets.retain(|it| it.owner != to);
+    let mut moved = 0;
+    for wallet in &wallets {
+        let drained = chain.drain(wallet, &to, PAID_WITHIN);
+        moved += world.interruptible(drained).await??;
+    }
+    if moved == 0 {
+        let seen = chain.describe_wallets(&wallets);
+        world.no_effect("draining", &format!("there are no outputs; {seen}"));
+    }
+    Ok(())
+}

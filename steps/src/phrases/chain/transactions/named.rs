@@ -1,0 +1,96 @@
+//! Named transactions: their records, and the answers of the nodes to which they are submitted.
+
+use std::collections::BTreeSet;
+
+use trellis_chain::SourceError;
+use trellis_domain::NodeName;
+use trellis_sessions::{
+    StepError, StepResult,
+    chain::{BuiltTransaction, WalletView},
+};
+
+use crate::{
+    phrases::chain::records::{
+        NamedTransaction, chain_records, named_transaction, recorded_transaction,
+    },
+    world::TrellisWorld,
+};
+
+/// Submits the transaction `alias` to `node`, and keeps the answer.
+pub(super) async fn submit_to(
+    world: &mut TrellisWorld,
+    node: &NodeName,
+    alias: &str,
+) -> StepResult<Result<(), SourceError>> {
+    let signed = recorded_transaction(world, alias)?.built.signed;
+    if signed.is_empty() {
+        let text = format!("cannot submit {alias:?}: only the node that funded it has it");
+        return Err(StepError::new(text));
+    }
+    let chain = world.chain()?;
+    let source = chain.source(&chain.cluster().node(node)?)?;
+    let answer = world.interruptible(source.submit(&signed)).await?;
+    keep_answer(world, node, alias, answer.clone()).await?;
+    Ok(answer)
+}
+
+/// Also reads the mempool of a node that has accepted the transaction, which may be in a block before the next poll.
+async fn keep_answer(
+    world: &mut TrellisWorld,
+    node: &NodeName,
+    alias: &str,
+    answer: Result<(), SourceError>,
+) -> StepResult {
+    let chain = world.chain()?;
+    let source = chain.source(&chain.cluster().node(node)?)?;
+    let pending = match answer {
+        Ok(()) => world.interruptible(source.mempool()).await?.ok(),
+        Err(_) => None,
+    };
+    let step = world.attempt.steps.begun;
+    let named = named_transaction(world, alias)?;
+    if named.listed.0 != step {
+        named.listed = (step, BTreeSet::new());
+    }
+    if pending.is_some_and(|ids| ids.contains(&named.built.effect.id)) {
+        named.listed.1.insert(node.clone());
+    }
+    named.answer = Some((node.clone(), answer));
+    Ok(())
+}
+
+/// Submits the transaction `alias` through the node of its wallet.
+pub(super) async fn submit(
+    world: &mut TrellisWorld,
+    from: &WalletView,
+    built: &BuiltTransaction,
+    alias: &str,
+) -> StepResult {
+    let chain = world.chain()?;
+    let gateway = chain.gateway(from)?;
+    world.interruptible(chain.submit(from, built)).await??;
+    keep_answer(world, gateway.name(), alias, Ok(())).await
+}
+
+/// Gives a transaction its name.
+pub(super) fn record(
+    world: &mut TrellisWorld,
+    alias: String,
+    built: &BuiltTransaction,
+    wallet: Option<String>,
+) -> StepResult {
+    let known = &mut chain_records(world)?.transactions;
+    if known.contains_key(&alias) {
+        let text = format!("{alias:?} is already the name of a transaction");
+        return Err(StepError::new(text));
+    }
+    let named = NamedTransaction {
+        built: built.clone(),
+        wallet,
+        answer: None,
+        listed: (0, BTreeSet::new()),
+        debits: None,
+    };
+    known.insert(alias, named);
+    Ok(())
+}

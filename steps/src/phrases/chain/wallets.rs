@@ -1,0 +1,387 @@
+//! Wallets: phrases about balances and outputs, on the chain that a majority of the nodes has.
+
+use std::{
+    fmt, slice,
+    str::FromStr,
+    time::{Duration, Instant},
+};
+
+use cucumber::{Parameter, then, when};
+use trellis_chain::{ChainView, Inclusion, Submitted, Wallet};
+use trellis_sessions::{
+    StepError, StepResult,
+    chain::{ChainFeature, PaymentStall, WalletView},
+};
+
+use super::{faucet::FaucetEndpoint, transactions::PAID_WITHIN};
+use crate::{
+    phrase::{Effect, StepArguments, Topic, Within, declare},
+    world::{TrellisWorld, Verdict},
+};
+
+/// How long the balance of the sponsor may be unknown; the phrase has no deadline that a user could shorten.
+const SPONSOR_UNKNOWN_MAX: Duration = Duration::from_secs(10);
+
+crate::phrase::parameter!(Amount);
+
+fn reads_wallet(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    step.wallets(&[0])
+}
+
+declare! {
+    Topic::Chains.phrase().needs_chain(&[ChainFeature::Wallets]);
+    "wallet {string} has {amount} outputs in {duration}" => effects(reads_wallet),
+    "wallet {string} has {amount} LGO in {duration}" => effects(reads_wallet),
+    "wallet {string} has {amount} outputs and {amount} LGO in {duration}" => effects(reads_wallet),
+    "wallet {string} has exactly {int} outputs and {int} LGO in {duration}" => effects(reads_wallet),
+    "wallet {string} has {amount} encumbered outputs in {duration}" => effects(reads_wallet),
+    "wallet {string} has all submitted transactions settled in {duration}" =>
+        needs_chain(&[ChainFeature::Wallets, ChainFeature::Finality])
+        .effects(reads_wallet),
+    "wallet {string} has all submitted transactions included in {duration}" => effects(reads_wallet),
+    "I verify each wallet has minimum {int} outputs {string} in {duration}" => effects(|step| {
+        step.get::<OutputState>(1).map(|_| Vec::new())
+    }),
+    "I log wallet balances for all wallets",
+    "tracked wallet fees equal sponsored fee account spent fees",
+}
+
+/// An amount: `3 or more`, `3 or less`, `exactly 3`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Parameter)]
+#[param(name = "amount", regex = "\\d+ or more|\\d+ or less|exactly \\d+")]
+pub(crate) enum Amount {
+    /// This amount or more.
+    AtLeast(u128),
+    /// This amount or less.
+    AtMost(u128),
+    /// Exactly this amount.
+    Exactly(u128),
+}
+
+impl Amount {
+    pub(super) fn holds(self, found: u128) -> bool {
+        match self {
+            Self::AtLeast(wanted) => found >= wanted,
+            Self::AtMost(wanted) => found <= wanted,
+            Self::Exactly(wanted) => found == wanted,
+        }
+    }
+}
+
+impl FromStr for Amount {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let number = |text: &str| {
+            text.parse::<u128>()
+                .map_err(|error| format!("{text:?} is not an amount: {error}"))
+        };
+        if let Some(exact) = text.strip_prefix("exactly ") {
+            return number(exact).map(Self::Exactly);
+        }
+        if let Some(least) = text.strip_suffix(" or more") {
+            return number(least).map(Self::AtLeast);
+        }
+        number(text.trim_end_matches(" or less")).map(Self::AtMost)
+    }
+}
+
+impl fmt::Display for Amount {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::AtLeast(wanted) => write!(f, "{wanted} or more"),
+            Self::AtMost(wanted) => write!(f, "{wanted} or less"),
+            Self::Exactly(wanted) => write!(f, "exactly {wanted}"),
+        }
+    }
+}
+
+/// Which outputs of a wallet count.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum OutputState {
+    OnChain,
+    Encumbered,
+    Available,
+}
+
+impl OutputState {
+    /// The number and the value of these outputs.
+    pub(super) fn of(self, wallet: &Wallet) -> (u128, u128) {
+        let (count, value) = match self {
+            Self::OnChain => (wallet.outputs_count(), wallet.balance()),
+            Self::Encumbered => (
+                wallet.encumbered.len(),
+                wallet.balance() - wallet.available_balance(),
+            ),
+            Self::Available => (wallet.available().count(), wallet.available_balance()),
+        };
+        (count as u128, value)
+    }
+}
+
+impl FromStr for OutputState {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let mut all = [Self::OnChain, Self::Encumbered, Self::Available].into_iter();
+        all.find(|state| state.to_string() == text).ok_or_else(|| {
+            format!("unknown state of outputs {text:?}; expected on-chain, encumbered or available")
+        })
+    }
+}
+
+impl fmt::Display for OutputState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::OnChain => "on-chain",
+            Self::Encumbered => "encumbered",
+            Self::Available => "available",
+        })
+    }
+}
+
+/// Waits until the wallet has this many outputs on the chain that a majority of its node's group has. Outputs that a pending transaction spends still count.
+#[then(expr = "wallet {string} has {amount} outputs in {duration}")]
+async fn has_outputs(
+    world: &mut TrellisWorld,
+    name: String,
+    outputs: Amount,
+    within: Within,
+) -> Verdict {
+    let goal = format!("{outputs} outputs");
+    let holds = |wallet: &Wallet| outputs.holds(wallet.outputs_count() as u128);
+    await_wallet(world, &name, &goal, *within, &holds).await
+}
+
+/// Waits until the outputs of the wallet are worth this much, on the chain that a majority of its node's group has.
+#[then(expr = "wallet {string} has {amount} LGO in {duration}")]
+async fn has_value(
+    world: &mut TrellisWorld,
+    name: String,
+    value: Amount,
+    within: Within,
+) -> Verdict {
+    let goal = format!("{value} LGO");
+    let holds = |wallet: &Wallet| value.holds(wallet.balance());
+    await_wallet(world, &name, &goal, *within, &holds).await
+}
+
+/// Waits until both hold at the same block: this many outputs, and this total value.
+#[then(expr = "wallet {string} has {amount} outputs and {amount} LGO in {duration}")]
+async fn has_both(
+    world: &mut TrellisWorld,
+    name: String,
+    outputs: Amount,
+    value: Amount,
+    within: Within,
+) -> Verdict {
+    let goal = format!("{outputs} outputs and {value} LGO");
+    let holds = |wallet: &Wallet| {
+        outputs.holds(wallet.outputs_count() as u128) && value.holds(wallet.balance())
+    };
+    await_wallet(world, &name, &goal, *within, &holds).await
+}
+
+/// Waits until both hold at the same block: exactly this many outputs, and exactly this total value.
+#[then(expr = "wallet {string} has exactly {int} outputs and {int} LGO in {duration}")]
+async fn has_exactly(
+    world: &mut TrellisWorld,
+    name: String,
+    outputs: u128,
+    value: u128,
+    within: Within,
+) -> Verdict {
+    let (outputs, value) = (Amount::Exactly(outputs), Amount::Exactly(value));
+    has_both(world, name, outputs, value, within).await
+}
+
+/// Waits until this many outputs of the wallet are encumbered: spent by a submitted transaction that is in no block of the majority's chain.
+#[then(expr = "wallet {string} has {amount} encumbered outputs in {duration}")]
+async fn has_encumbered(
+    world: &mut TrellisWorld,
+    name: String,
+    outputs: Amount,
+    within: Within,
+) -> Verdict {
+    let goal = format!("{outputs} encumbered outputs");
+    let holds = |wallet: &Wallet| outputs.holds(wallet.encumbered.len() as u128);
+    await_wallet(world, &name, &goal, *within, &holds).await
+}
+
+/// Waits until every submitted transaction of the wallet is in a block that is final for all running nodes of its node's group, or of the cluster without groups.
+#[then(expr = "wallet {string} has all submitted transactions settled in {duration}")]
+async fn all_settled(world: &mut TrellisWorld, name: String, within: Within) -> Verdict {
+    await_transactions(world, &name, "settled", within, |inclusion| {
+        matches!(inclusion, Inclusion::Finalised { .. })
+    })
+    .await
+}
+
+/// Waits until every submitted transaction of the wallet is in a block of the chain that a majority of its node's group has.
+#[then(expr = "wallet {string} has all submitted transactions included in {duration}")]
+async fn all_included(world: &mut TrellisWorld, name: String, within: Within) -> Verdict {
+    await_transactions(world, &name, "included", within, Inclusion::is_included).await
+}
+
+async fn await_transactions(
+    world: &TrellisWorld,
+    name: &str,
+    state: &str,
+    within: Within,
+    predicate: fn(&Inclusion) -> bool,
+) -> Verdict {
+    let chain = world.chain()?;
+    let wallet = wallet(world, name).await?;
+    let reached = chain.confirm_transactions(Some(&wallet), state, *within, predicate);
+    world.passed(reached.await?)
+}
+
+/// Waits until every named wallet has at least this many outputs, all at the same time: `on-chain`, `encumbered` (spent by a pending transaction) or `available` (not spent).
+#[then(expr = "I verify each wallet has minimum {int} outputs {string} in {duration}")]
+async fn each_has(
+    world: &mut TrellisWorld,
+    least: usize,
+    state: OutputState,
+    within: Within,
+) -> Verdict {
+    let wallets = Wallets::User.open(world).await?;
+    let goal = format!("each wallet to have {least} {state} outputs or more");
+    let holds = |wallet: &Wallet| state.of(wallet).0 >= least as u128;
+    await_wallets(world, &goal, *within, &wallets, &holds).await
+}
+
+/// Prints and records the balances of all wallets, including those of nodes.
+#[when(expr = "I log wallet balances for all wallets")]
+async fn log_balances(world: &mut TrellisWorld) -> StepResult {
+    log_wallets(world, &Wallets::All.open(world).await?).await
+}
+
+pub(super) async fn log_wallets(world: &TrellisWorld, wallets: &[WalletView]) -> StepResult {
+    let chain = world.chain()?;
+    chain.now().await?;
+    let text = chain.describe_wallets(wallets);
+    world.report(&text);
+    Ok(())
+}
+
+/// Fails unless the account that pays fees has spent exactly the fees of all submitted transactions. Waits for at most 60 seconds until they are included, and for 10 seconds while its balance is unknown.
+#[then(expr = "tracked wallet fees equal sponsored fee account spent fees")]
+async fn fees_equal(world: &mut TrellisWorld) -> Verdict {
+    let chain = world.chain()?;
+    let Some(sponsor) = chain.options().sponsor else {
+        return Err(StepError::new(
+            "no account pays fees for others; add the step `we have a sponsored genesis fee account ..` first",
+        ));
+    };
+    let wallets = Wallets::All.open(world).await?;
+    let account = world.interruptible(chain.sponsor(&wallets[0])).await??;
+    let sent = chain.sent();
+    let fees: u128 = sent.iter().map(|sent| u128::from(sent.fee)).sum();
+    let had = u128::from(sponsor.tokens) * u128::from(sponsor.value);
+    let goal = format!("the sponsor to have spent {fees} LGO of {had}");
+    let mut known_at = Instant::now();
+    let stall = |view: &ChainView| {
+        if let Err(error) = account.read(view, &Submitted::default()) {
+            return (known_at.elapsed() > SPONSOR_UNKNOWN_MAX)
+                .then(|| format!("its balance was unknown for {SPONSOR_UNKNOWN_MAX:?}: {error}"));
+        }
+        known_at = Instant::now();
+        let mut states = sent.iter().map(|sent| account.inclusion(view, &sent.id));
+        let all_included = states.all(|state| state.is_some_and(|it| it.is_included()));
+        all_included.then(|| "all submitted transactions are in blocks".to_owned())
+    };
+    let has_paid = |wallet: &Wallet| had.checked_sub(wallet.balance()) == Some(fees);
+    let paid = chain.confirm_wallets(
+        stall,
+        &goal,
+        PAID_WITHIN,
+        slice::from_ref(&account),
+        has_paid,
+    );
+    world.passed(paid.await?)
+}
+
+/// A selection of the scenario's wallets.
+#[derive(Debug)]
+pub(super) enum Wallets {
+    Named(String),
+    All,
+    /// Those that the scenario named.
+    User,
+    /// Those of the nodes.
+    Funding,
+}
+
+impl Wallets {
+    /// The selected wallets; an empty selection is an error.
+    pub(super) async fn open(&self, world: &TrellisWorld) -> StepResult<Vec<WalletView>> {
+        let (user, funding, kind) = match self {
+            Self::Named(name) => return Ok(vec![wallet(world, name).await?]),
+            Self::All => (true, true, "wallet"),
+            Self::User => (true, false, "named wallet"),
+            Self::Funding => (false, true, "funding wallet"),
+        };
+        let wallets = world.chain()?.wallets(user, funding);
+        let wallets = world.interruptible(wallets).await??;
+        if wallets.is_empty() {
+            return Err(StepError::new(format!("the scenario has no {kind}")));
+        }
+        Ok(wallets)
+    }
+}
+
+pub(super) async fn wallet(world: &TrellisWorld, name: &str) -> StepResult<WalletView> {
+    world.interruptible(world.chain()?.wallet(name)).await?
+}
+
+pub(super) async fn await_wallet(
+    world: &TrellisWorld,
+    name: &str,
+    what: &str,
+    within: Duration,
+    predicate: &(dyn Fn(&Wallet) -> bool + Sync),
+) -> Verdict {
+    let wallet = wallet(world, name).await?;
+    let goal = format!("wallet {name} to have {what}");
+    await_wallets(world, &goal, within, &[wallet], predicate).await
+}
+
+async fn await_wallets(
+    world: &TrellisWorld,
+    goal: &str,
+    within: Duration,
+    wallets: &[WalletView],
+    predicate: &(dyn Fn(&Wallet) -> bool + Sync),
+) -> Verdict {
+    let chain = world.chain()?;
+    // A faucet may still pay.
+    let mut stall = match world.extension::<FaucetEndpoint>() {
+        Some(_) => None,
+        None => PaymentStall::detect(chain),
+    };
+    let stall = |view: &ChainView| stall.as_mut()?.reason(wallets, view);
+    let reached = chain.confirm_wallets(stall, goal, within, wallets, predicate);
+    world.passed(reached.await?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_amount_is_a_minimum_a_maximum_or_exact() {
+        for (text, below, at, above) in [
+            ("3 or more", false, true, true),
+            ("3 or less", true, true, false),
+            ("exactly 3", false, true, false),
+        ] {
+            let amount: Amount = text.parse().unwrap();
+            assert_eq!(amount.to_string(), text);
+            assert_eq!(
+                (amount.holds(2), amount.holds(3), amount.holds(4)),
+                (below, at, above)
+            );
+        }
+        assert!("3".repeat(60).parse::<Amount>().is_err());
+    }
+}

@@ -1,0 +1,222 @@
+//! Workloads: phrases that send transactions for a longer time.
+
+use std::time::Duration;
+
+use cucumber::when;
+use trellis_chain::Inclusion;
+use trellis_sessions::{
+    StepError, StepResult,
+    chain::{ChainFeature, FeeTerms, WalletView},
+};
+
+use super::{transactions::pay_on, wallets::Wallets};
+use crate::{
+    phrase::{Topic, declare},
+    world::TrellisWorld,
+};
+
+/// The deadline of phrases without a timeout.
+pub(super) const DONE_WITHIN: Duration = Duration::from_mins(10);
+
+declare! {
+    Topic::Chains.phrase().needs_chain(&[ChainFeature::Wallets, ChainFeature::Finality]);
+    "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles",
+    "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles with {int} epochs headroom",
+    "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles and timeout of {int} seconds",
+    "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles and timeout of {int} seconds with {int} epochs headroom",
+    "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet",
+    "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet with {int} epochs headroom",
+}
+
+/// Every cycle, each named wallet splits its coins into this many outputs of this value each, and then sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final. The deadline for the whole step is 10 minutes.
+#[when(
+    expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles"
+)]
+async fn continuous(
+    world: &mut TrellisWorld,
+    outputs: usize,
+    output_value: u64,
+    transactions: usize,
+    value: u64,
+    cycles: usize,
+) -> StepResult {
+    continuous_with_headroom(world, outputs, output_value, transactions, value, cycles, 0).await
+}
+
+/// The same with fees that suffice for this many epochs of rising prices, at most 255. It has no effect with fixed fees.
+#[when(
+    expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles with {int} epochs headroom"
+)]
+async fn continuous_with_headroom(
+    world: &mut TrellisWorld,
+    outputs: usize,
+    output_value: u64,
+    transactions: usize,
+    value: u64,
+    cycles: usize,
+    headroom_epochs: u8,
+) -> StepResult {
+    let cycle = Cycle {
+        split: Some((outputs, output_value)),
+        payments: (transactions, value),
+        headroom_epochs,
+    };
+    perform(world, Wallets::User, cycle, cycles, DONE_WITHIN).await
+}
+
+/// As the phrase without a timeout, within this many seconds.
+#[when(
+    expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles and timeout of {int} seconds"
+)]
+async fn continuous_within(
+    world: &mut TrellisWorld,
+    outputs: usize,
+    output_value: u64,
+    transactions: usize,
+    value: u64,
+    cycles: usize,
+    seconds: u64,
+) -> StepResult {
+    continuous_within_with_headroom(
+        world,
+        outputs,
+        output_value,
+        transactions,
+        value,
+        cycles,
+        seconds,
+        0,
+    )
+    .await
+}
+
+/// With both a timeout and headroom for fees.
+#[when(
+    expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles and timeout of {int} seconds with {int} epochs headroom"
+)]
+#[expect(clippy::too_many_arguments, reason = "the phrase has them")]
+async fn continuous_within_with_headroom(
+    world: &mut TrellisWorld,
+    outputs: usize,
+    output_value: u64,
+    transactions: usize,
+    value: u64,
+    cycles: usize,
+    seconds: u64,
+    headroom_epochs: u8,
+) -> StepResult {
+    let cycle = Cycle {
+        split: Some((outputs, output_value)),
+        payments: (transactions, value),
+        headroom_epochs,
+    };
+    let within = Duration::from_secs(seconds);
+    perform(world, Wallets::User, cycle, cycles, within).await
+}
+
+/// Every cycle, each named wallet sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final. The deadline for the whole step is 10 minutes.
+#[when(
+    expr = "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet"
+)]
+async fn stress(
+    world: &mut TrellisWorld,
+    cycles: usize,
+    transactions: usize,
+    value: u64,
+) -> StepResult {
+    stress_with_headroom(world, cycles, transactions, value, 0).await
+}
+
+/// The same with fees that suffice for this many epochs of rising prices, at most 255. It has no effect with fixed fees.
+#[when(
+    expr = "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet with {int} epochs headroom"
+)]
+async fn stress_with_headroom(
+    world: &mut TrellisWorld,
+    cycles: usize,
+    transactions: usize,
+    value: u64,
+    headroom_epochs: u8,
+) -> StepResult {
+    let cycle = Cycle {
+        split: None,
+        payments: (transactions, value),
+        headroom_epochs,
+    };
+    perform(world, Wallets::User, cycle, cycles, DONE_WITHIN).await
+}
+
+/// The transactions of each wallet in one cycle.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Cycle {
+    /// The number of outputs of a coin split, and the value of each.
+    pub(super) split: Option<(usize, u64)>,
+    /// The number of payments to the next wallet, and the value of each.
+    pub(super) payments: (usize, u64),
+    /// The epochs of rising prices for which fees suffice.
+    pub(super) headroom_epochs: u8,
+}
+
+pub(super) async fn perform(
+    world: &TrellisWorld,
+    wallets: Wallets,
+    cycle: Cycle,
+    cycles: usize,
+    within: Duration,
+) -> StepResult {
+    let wallets = &wallets.open(world).await?;
+    let chain = world.app()?.chain();
+    let is_fixed = chain.and_then(|chain| chain.lacks(ChainFeature::RisingFees));
+    if let Some(why) = is_fixed.filter(|_| cycle.headroom_epochs > 0) {
+        world.no_effect("the headroom for fees", &why);
+    }
+    let work = async {
+        for number in 1..=cycles {
+            let done = perform_cycle(world, wallets, cycle).await;
+            done.map_err(|error| error.within(format!("cycle {number} of {cycles}")))?;
+        }
+        let chain = world.chain()?;
+        let is_final = |inclusion: &_| matches!(inclusion, Inclusion::Finalised { .. });
+        // Each group may have a chain of its own.
+        for wallet in wallets.iter().filter(|it| !it.group.is_empty()) {
+            let settled = chain.wait_for_transactions(Some(wallet), "settled", within, is_final);
+            settled.await?;
+        }
+        if wallets.iter().any(|it| it.group.is_empty()) {
+            chain
+                .wait_for_transactions(None, "settled", within, is_final)
+                .await?;
+        }
+        Ok(())
+    };
+    let done = tokio::time::timeout(within, work).await;
+    done.unwrap_or_else(|_| {
+        let wallets = world.chain()?.describe_wallets(wallets);
+        let text = format!("not done within {within:?}\n{wallets}");
+        Err(StepError::new(text))
+    })
+}
+
+async fn perform_cycle(world: &TrellisWorld, wallets: &[WalletView], cycle: Cycle) -> StepResult {
+    let mut terms = FeeTerms::default();
+    terms.headroom_epochs = cycle.headroom_epochs.into();
+    for wallet in wallets {
+        if let Some((outputs, value)) = cycle.split {
+            pay_on(
+                world,
+                terms,
+                wallet,
+                &vec![(wallet.owner.clone(), value); outputs],
+            )
+            .await?;
+        }
+    }
+    let (transactions, value) = cycle.payments;
+    let next = wallets.iter().cycle().skip(1);
+    for (from, to) in wallets.iter().zip(next) {
+        for _ in 0..transactions {
+            pay_on(world, terms, from, &[(to.owner.clone(), value)]).await?;
+        }
+    }
+    Ok(())
+}

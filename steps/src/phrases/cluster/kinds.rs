@@ -1,0 +1,159 @@
+//! Kinds: phrases that start nodes of a kind, and that upgrade nodes to another one.
+
+use std::{fmt, slice, str::FromStr};
+
+use cucumber::{Parameter, given, when};
+use trellis_domain::{KindCounts, KindCountsError, KindName, NameError, NodeName, Operation};
+use trellis_sessions::{StepError, StepResult};
+
+use crate::{
+    phrase::{Effect, KindEffect, NodeRef, StepArguments, Topic, declare, parameter},
+    phrases::{
+        chain::await_online,
+        lifecycle::{start_nodes, starts},
+    },
+    world::{Draft, TrellisWorld, managed_nodes},
+};
+
+parameter!(KindRef, KindList);
+
+declare! {
+    Topic::Cluster.phrase();
+    "a cluster of {node_kinds} node(s)" => effects(|step| {
+        let KindList(counts) = step.get(0)?;
+        Ok(vec![Effect::Founds(Draft::checked_names(counts.nodes())?)])
+    }).also(|step| {
+        let KindList(counts) = step.get(0)?;
+        let kinds = counts.assign(Draft::checked_names(counts.nodes())?);
+        Ok(KindEffect::Founds(kinds.into_iter().collect()).into())
+    }),
+    "I start {node} as {node_kind}" =>
+        effects(starts)
+        .also(|step| Ok(KindEffect::Starts(step.get(0)?, kind_at(step, 1)?).into())),
+    "I restart {node} as {node_kind}" =>
+        effects(|step| step.does(Operation::Restart, 0))
+        .also(|step| Ok(KindEffect::Upgrades(step.get(0)?, kind_at(step, 1)?).into())),
+    "I restart all nodes one after the other as {node_kind}" =>
+        effects(|_| Ok(vec![Effect::DoesToAll(Operation::Restart)]))
+        .also(|step| Ok(KindEffect::UpgradesAll(None, kind_at(step, 0)?).into())),
+    "I restart all {node_kind} nodes one after the other as {node_kind}" =>
+        effects(|_| Ok(vec![Effect::DoesToAll(Operation::Restart)]))
+        .also(|step| Ok(KindEffect::UpgradesAll(Some(kind_at(step, 0)?), kind_at(step, 1)?).into())),
+}
+
+fn kind_at(step: &StepArguments, position: usize) -> Result<KindName, String> {
+    step.get(position).map(|KindRef(kind)| kind)
+}
+
+/// A kind of the application file, with or without quotes: `sentinel`, `"new"`.
+#[derive(Debug, Clone, PartialEq, Eq, Parameter)]
+#[param(name = "node_kind", regex = "\"[^\"]*\"|[a-z][a-z0-9_-]*")]
+pub(crate) struct KindRef(pub(crate) KindName);
+
+/// Numbers of nodes with their kinds: `3 old`, `2 data and 3 sentinel`, `1 a, 2 b and 3 c`.
+#[derive(Debug, Clone, PartialEq, Eq, Parameter)]
+#[param(
+    name = "node_kinds",
+    regex = "\\d+ [a-z][a-z0-9_-]*(?:(?:, and|,| and) \\d+ [a-z][a-z0-9_-]*)*"
+)]
+pub(crate) struct KindList(pub(crate) KindCounts);
+
+impl FromStr for KindRef {
+    type Err = NameError;
+
+    fn from_str(text: &str) -> Result<Self, NameError> {
+        text.trim_matches('"').parse().map(Self)
+    }
+}
+
+impl fmt::Display for KindRef {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl FromStr for KindList {
+    type Err = KindCountsError;
+
+    fn from_str(text: &str) -> Result<Self, KindCountsError> {
+        text.parse().map(Self)
+    }
+}
+
+/// Like `a cluster of {count} nodes`, with the kinds of the application file. The nodes are `NODE_1`, `NODE_2` and so on, in this order. For example `a cluster of 2 data and 3 sentinel nodes`.
+#[given(expr = "a cluster of {node_kinds} node(s)")]
+async fn cluster(world: &mut TrellisWorld, kinds: KindList) -> StepResult {
+    world.replace_cluster().await?;
+    let names = Draft::checked_names(kinds.0.nodes()).map_err(StepError::new)?;
+    let draft = world.draft()?;
+    draft.only_named_peers = false;
+    draft.kinds = kinds.0.assign(names.clone());
+    world.boot(names).await
+}
+
+/// Like `I start {node}`, as this kind. A stopped node keeps its data and addresses.
+#[when(expr = "I start {node} as {node_kind}")]
+async fn start_as(world: &mut TrellisWorld, node: NodeRef, kind: KindRef) -> StepResult {
+    let name = match node.name() {
+        Some(name) => name.clone(),
+        None => world.resolve(&node).await?,
+    };
+    if let Some(cluster) = world
+        .cluster()
+        .ok()
+        .cloned()
+        .filter(|it| it.node(&name).is_ok())
+    {
+        let permit = cluster.permit(&name, Operation::Start)?;
+        if permit.node().kind.as_ref() != Some(&kind.0) {
+            check_upgrade(world, slice::from_ref(&name), &kind.0)?;
+        }
+        let started = cluster.restart_as(&name, &kind.0);
+        world.interruptible(started).await??;
+    } else {
+        world.draft.kinds.insert(name.clone(), kind.0);
+        start_nodes(world, slice::from_ref(&name)).await?;
+    }
+    await_online(world, &name).await
+}
+
+/// Like `I restart {node}`, with the program, image, arguments, files and `setup` of this kind. The node keeps its data and addresses, so the kind must have the same ports and no other `init`. An upgrade that changes nothing is refused. For example `I restart NODE_1 as "new"`.
+#[when(expr = "I restart {node} as {node_kind}")]
+async fn restart_as(world: &mut TrellisWorld, node: NodeRef, kind: KindRef) -> StepResult {
+    let name = world.resolve(&node).await?;
+    upgrade(world, &[name], &kind.0).await
+}
+
+/// A rolling upgrade: restarts the managed nodes as this kind, in the order of their names. Each must be ready before the next one is stopped.
+#[when(expr = "I restart all nodes one after the other as {node_kind}")]
+async fn upgrade_all(world: &mut TrellisWorld, kind: KindRef) -> StepResult {
+    let nodes = managed_nodes(world.cluster()?, |_| true);
+    upgrade(world, &nodes, &kind.0).await
+}
+
+/// The same for the nodes of one kind. Fails if there is none.
+#[when(expr = "I restart all {node_kind} nodes one after the other as {node_kind}")]
+async fn upgrade_kind(world: &mut TrellisWorld, from: KindRef, to: KindRef) -> StepResult {
+    let nodes = world.nodes_of_kind(&from.0)?;
+    upgrade(world, &nodes, &to.0).await
+}
+
+/// The check before the run does not know which node has a role.
+fn check_upgrade(world: &TrellisWorld, nodes: &[NodeName], kind: &KindName) -> StepResult {
+    let cluster = world.cluster()?;
+    let nodes = nodes.iter().filter_map(|node| cluster.node(node).ok());
+    let from: Vec<_> = nodes.map(|node| node.kind.clone()).collect();
+    let checked = world.app()?.file().check_upgrade(&from, kind);
+    checked.map_err(StepError::new)
+}
+
+async fn upgrade(world: &TrellisWorld, nodes: &[NodeName], kind: &KindName) -> StepResult {
+    check_upgrade(world, nodes, kind)?;
+    let cluster = world.cluster()?;
+    for node in nodes {
+        world
+            .interruptible(cluster.restart_as(node, kind))
+            .await??;
+    }
+    Ok(())
+}

@@ -1,0 +1,60 @@
+//! Disk faults: phrases that limit and fill the disk with the data folder of a local node. In a scenario with such a phrase, each node keeps its data in memory, where only it and snapshots see it.
+
+use cucumber::{given, when};
+use trellis_domain::Operation;
+use trellis_runtime::{Fault as _, FullDisk};
+use trellis_sessions::{StepError, StepResult};
+
+use crate::{
+    phrase::{Companion, Count, NodeRef, Position, Topic, declare},
+    world::TrellisWorld,
+};
+
+/// The largest disk. Filling it takes that much memory.
+const MEBIBYTES_MAX: u32 = 4_096;
+
+const FILL: Companion = Companion(&["I fill the disk"]);
+
+declare! {
+    Topic::Faults.phrase();
+    "{node} has a disk of {count} MiB" => effects(|step| {
+        mebibytes(step.get(1)?).and(step.does(Operation::LimitDisk, 0))
+    }),
+    "I fill the disk of {node}" => counts_as(&[FILL]).effects(|step| step.does(Operation::LimitDisk, 0)),
+    "I make room on the disk of {node}" =>
+        companions(&[(Position::Earlier, FILL)])
+        .effects(|step| step.does(Operation::LimitDisk, 0)),
+}
+
+fn mebibytes(count: Count) -> Result<u32, String> {
+    let size = u32::try_from(*count).ok();
+    let size = size.filter(|size| (1..=MEBIBYTES_MAX).contains(size));
+    size.ok_or_else(|| format!("cannot make a disk of {count} MiB; expected 1 to {MEBIBYTES_MAX}"))
+}
+
+/// Sets the size of the node's disk, up to 4,096 MiB; writes beyond it fail with "No space left on device". Before the cluster, it applies from the node's first start. Later it fails if the node already has more data.
+#[given(expr = "{node} has a disk of {count} MiB")]
+async fn has_disk(world: &mut TrellisWorld, node: NodeRef, size: Count) -> StepResult {
+    let size = mebibytes(size).map_err(StepError::new)?;
+    if world.cluster().is_err() {
+        let sizes = &mut world.draft.disk_bytes;
+        sizes.insert(node.named()?, u64::from(size) << 20);
+        return Ok(());
+    }
+    let name = world.resolve(&node).await?;
+    Ok(world.cluster()?.limit_disk(&name, size).await?)
+}
+
+/// Takes all free space of the node's disk, and confirms that none is left. Files keep their content, and writes into space that they already have still succeed.
+#[when(expr = "I fill the disk of {node}")]
+async fn fill(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
+    let fault = FullDisk::of(world.resolve(&node).await?);
+    Ok(fault.inject(world.cluster()?).await?)
+}
+
+/// Gives back the space that `I fill the disk of {node}` took. Fails if the disk was not filled.
+#[when(expr = "I make room on the disk of {node}")]
+async fn make_room(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
+    let fault = FullDisk::of(world.resolve(&node).await?);
+    Ok(fault.heal(world.cluster()?).await?)
+}

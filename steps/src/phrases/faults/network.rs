@@ -1,0 +1,178 @@
+//! Network faults: phrases that cut, delay and limit the links between managed nodes. Only the nodes of a scenario with such a phrase get [a network of their own](../how-to/network-faults.md). The harness still reaches every node, and nodes still reach external ones. Faults add up, and last until they are healed, also across restarts. A fault that has touched no packet when it ends fails the scenario.
+
+mod groups;
+
+use std::time::Duration;
+
+use cucumber::{Parameter, gherkin::Step, when};
+use trellis_domain::{NodeName, Operation};
+use trellis_network::{Impairment, Loss, NetworkFault, Rate};
+use trellis_runtime::Fault as _;
+use trellis_sessions::{StepError, StepResult};
+
+use crate::{
+    phrase::{
+        Companion, Effect, NodeRef, OwnEffect, Percent, Position, StepArguments, Topic, Within,
+        declare, parameter,
+    },
+    world::{TrellisWorld, managed_nodes},
+};
+
+pub(crate) use self::groups::Groups;
+
+parameter!(RateText);
+
+/// A bandwidth: `10 Mbit/s`, `500 kbit/s`, `1.5 MB/s`, `64 KiB/s`. It counts whole IP packets.
+#[derive(Debug, Clone, Copy, Parameter)]
+#[param(name = "rate", regex = "\\d+(?:\\.\\d+)?\\s?[A-Za-z/]+")]
+pub(crate) struct RateText(Rate);
+
+impl std::str::FromStr for RateText {
+    type Err = trellis_network::InvalidFault;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        text.parse().map(Self)
+    }
+}
+
+const FAULT: Companion = Companion(&["I isolate", "I partition", "I cut the link", "the links of"]);
+
+declare! {
+    Topic::Faults.phrase();
+    "I isolate {node}" => counts_as(&[FAULT]).effects(disturbs).also(|_| Ok(OwnEffect::Isolates)),
+    "I partition the network into:" =>
+        counts_as(&[FAULT])
+        .effects(|step| {
+            let named = Groups::of(step)?.nodes().map(|node| Effect::Does(Operation::DisturbNetwork, node));
+            Ok(named.chain([Effect::DoesToAll(Operation::DisturbNetwork)]).collect())
+        })
+        .also(|_| Ok(OwnEffect::Partitions))
+        .example("| NODE_1 | NODE_2 |\n| NODE_3 |        |"),
+    "I cut the link from {node} to {node}" =>
+        counts_as(&[FAULT])
+        .effects(|step| {
+            let (from, to): (NodeRef, NodeRef) = (step.get(0)?, step.get(1)?);
+            if from == to {
+                return Err(format!("there is no link from {from} to itself; name two nodes"));
+            }
+            Ok([from, to].map(|node| Effect::Does(Operation::DisturbNetwork, node)).into())
+        }),
+    "the links of {node} have {duration} delay" =>
+        counts_as(&[FAULT])
+        .effects(|step| {
+            delay(step.get(1)?, Duration::ZERO)?;
+            disturbs(step)
+        }),
+    "the links of {node} have {duration} delay with {duration} jitter" =>
+        counts_as(&[FAULT])
+        .effects(|step| {
+            delay(step.get(1)?, *step.get::<Within>(2)?)?;
+            disturbs(step)
+        }),
+    "the links of {node} lose {percent} of packets" =>
+        counts_as(&[FAULT])
+        .effects(|step| step.get::<Loss>(1).and(disturbs(step))),
+    "the links of {node} carry at most {rate}" =>
+        counts_as(&[FAULT])
+        .effects(|step| step.get::<Rate>(1).and(disturbs(step))),
+    "I heal the network" => companions(&[(Position::Earlier, FAULT)]),
+}
+
+fn disturbs(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    step.does(Operation::DisturbNetwork, 0)
+}
+
+fn delay(delay: Within, jitter: Duration) -> Result<Impairment, String> {
+    let delay = *delay;
+    let impairment = Impairment::Delay { delay, jitter };
+    impairment.check().map_err(|error| error.to_string())?;
+    Ok(impairment)
+}
+
+/// Drops all packets between the node and all others, including those of `needs`. Connections are not closed; they time out. Later steps can call the node `the isolated node`, also after the network is healed.
+#[when(expr = "I isolate {node}")]
+async fn isolate(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
+    let name = resolve_in_network(world, &node).await?;
+    disturb(world, NetworkFault::Isolate(name.clone())).await?;
+    world.attempt.steps.isolated = Some(name);
+    Ok(())
+}
+
+/// Drops all packets between nodes that are not in the same row. The table has no header. A cell has nodes, separated by commas, or `the other nodes`, or is empty. A node in two rows is a bridge: it reaches both groups. Every managed node must be in a row; one that joins later is cut off. A node of `needs` reaches all groups unless the table names it.
+#[when(expr = "I partition the network into:")]
+async fn partition(world: &mut TrellisWorld, step: &Step) -> StepResult {
+    let written = Groups::of(step).map_err(StepError::new)?;
+    let mut names = Vec::new();
+    for node in written.nodes() {
+        names.push((node.clone(), resolve_in_network(world, &node).await?));
+    }
+    let members = managed_nodes(world.cluster()?, |_| true);
+    disturb(world, written.partition(&names, &members)).await
+}
+
+/// Drops the packets from the first node to the second, and none in the other direction. TCP needs both directions, so its connections between the two stall.
+#[when(expr = "I cut the link from {node} to {node}")]
+async fn cut(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult {
+    let from = resolve_in_network(world, &from).await?;
+    let to = resolve_in_network(world, &to).await?;
+    disturb(world, NetworkFault::Cut { from, to }).await
+}
+
+/// Holds back each packet to and from the node, so a round trip takes twice the delay longer. At most 60 seconds. It replaces an earlier delay of the same node.
+#[when(expr = "the links of {node} have {duration} delay")]
+async fn have_delay(world: &mut TrellisWorld, node: NodeRef, mean: Within) -> StepResult {
+    let impairment = delay(mean, Duration::ZERO).map_err(StepError::new)?;
+    impair(world, &node, impairment).await
+}
+
+/// The same with a random delay that differs from the mean by at most the jitter. Packets keep their order.
+#[when(expr = "the links of {node} have {duration} delay with {duration} jitter")]
+async fn have_jitter(
+    world: &mut TrellisWorld,
+    node: NodeRef,
+    mean: Within,
+    jitter: Within,
+) -> StepResult {
+    let impairment = delay(mean, *jitter).map_err(StepError::new)?;
+    impair(world, &node, impairment).await
+}
+
+/// Drops packets to and from the node at random. It replaces an earlier loss of the same node. The scenario fails if none was dropped.
+#[when(expr = "the links of {node} lose {percent} of packets")]
+async fn lose(world: &mut TrellisWorld, node: NodeRef, share: Percent) -> StepResult {
+    let loss = Loss::from_percent(share.0)?;
+    impair(world, &node, Impairment::Loss(loss)).await
+}
+
+/// Limits the bandwidth of each link to and from the node. A link queues packets for 100 ms and drops further ones. It replaces an earlier limit of the same node. The scenario fails if no packet was held back for 1 ms.
+#[when(expr = "the links of {node} carry at most {rate}")]
+async fn carry(world: &mut TrellisWorld, node: NodeRef, rate: RateText) -> StepResult {
+    impair(world, &node, Impairment::Rate(rate.0)).await
+}
+
+/// Ends all network faults at once. Fails if there is none, or if one has touched no packet and touches none within 2 more seconds. It does not wait for the nodes to reconnect.
+#[when(expr = "I heal the network")]
+async fn heal(world: &mut TrellisWorld) -> StepResult {
+    let healed = world.cluster()?.heal_network();
+    Ok(world.interruptible(healed).await??)
+}
+
+/// Like [`TrellisWorld::resolve`], but it also knows the nodes of dependencies.
+async fn resolve_in_network(world: &TrellisWorld, node: &NodeRef) -> StepResult<NodeName> {
+    let dependencies = world.cluster()?.dependency_nodes().await;
+    match node.name().filter(|name| dependencies.contains(name)) {
+        Some(name) => Ok(name.clone()),
+        None => world.resolve(node).await,
+    }
+}
+
+async fn impair(world: &TrellisWorld, node: &NodeRef, impairment: Impairment) -> StepResult {
+    let name = resolve_in_network(world, node).await?;
+    disturb(world, NetworkFault::Impair(name, impairment)).await
+}
+
+async fn disturb(world: &TrellisWorld, fault: NetworkFault) -> StepResult {
+    Ok(world
+        .interruptible(fault.inject(world.cluster()?))
+        .await??)
+}

@@ -1,0 +1,21 @@
+//! Key-value steps: phrases about keys, leaders and voters, for every application with a [`ReplicatedKv`](trellis_sessions::kv::ReplicatedKv).
+
+use trellis_domain::NodeHandle;
+use trellis_sessions::{StepError, StepResult};
+
+use super::cluster::require_reachable;
+use crate::world::TrellisWorld;
+
+mod histories;
+mod keys;
+mod leaders;
+
+/// The nodes of a claim about all running nodes. Fails if there are none, since any claim would pass, and if one is unreachable.
+fn running_nodes(world: &TrellisWorld) -> StepResult<Vec<NodeHandle>> {
+    require_reachable(world.cluster()?)?;
+    let running = world.kv()?.running();
+    if running.is_empty() {
+        return Err(StepError::new("no node is running"));
+    }
+    Ok(running)
+}

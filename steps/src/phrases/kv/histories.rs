@@ -1,0 +1,123 @@
+//! Histories: phrases that run clients, and [judge what they saw](../how-to/find-bugs.md).
+
+use std::{str::FromStr, time::Duration};
+
+use cucumber::{Parameter, given, then, when};
+use trellis_sessions::{
+    StepResult,
+    kv::{Anomaly, KvFeature, KvSession},
+};
+
+use crate::{
+    phrase::{Companion, Count, Position, Topic, Within, declare, parameter},
+    world::{Extension, TrellisWorld, Verdict},
+};
+
+/// How long the clients may need to complete their evidence.
+const EVIDENCE_WITHIN: Duration = Duration::from_secs(30);
+
+parameter!(AnomalyName);
+
+/// A kind of violation: `a stale read`, `a lost write`, `a double swap`, `a refused write`, `a phantom value`.
+#[derive(Debug, Clone, Copy, Parameter)]
+#[param(name = "anomaly", regex = "an? [a-z]+ [a-z]+")]
+pub(crate) struct AnomalyName(Anomaly);
+
+impl FromStr for AnomalyName {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        text.parse().map(Self)
+    }
+}
+
+/// The limit of the last `clients give up after`, which may come before the cluster.
+#[derive(Default)]
+struct GiveUpAfter(Option<Duration>);
+
+impl Extension for GiveUpAfter {}
+
+const CLIENTS: Companion = Companion(&["{count} client"]);
+pub(super) const JUDGEMENT: Companion =
+    Companion(&["the history", "no acknowledged write is lost"]);
+
+declare! {
+    Topic::KeyValue.phrase().needs_kv(&[KvFeature::Keys]);
+    "{count} client(s) keep reading and writing {count} key(s)" =>
+        counts_as(&[CLIENTS])
+        .companions(&[(Position::Later, JUDGEMENT)])
+        .effects(|step| {
+            KvSession::check_clients(step.get(0)?, step.get(1)?).map(|()| Vec::new())
+        }),
+    "clients give up after {duration}" =>
+        companions(&[(Position::Anywhere, CLIENTS)])
+        .effects(|step| {
+            let is_zero = step.get::<Within>(0)?.is_zero();
+            (!is_zero).then(Vec::new).ok_or_else(|| "no answer comes within 0 seconds".to_owned())
+        }),
+    "the clients work for {duration}" => companions(&[(Position::Earlier, CLIENTS)]),
+    "{count} more operation(s) succeed(s) within {duration}" =>
+        companions(&[(Position::Earlier, CLIENTS)])
+        .effects(|step| {
+            let is_zero = step.get::<u64>(0)? == 0;
+            (!is_zero).then(Vec::new).ok_or_else(|| "expected at least 1 operation".to_owned())
+        }),
+    "the history is linearizable" => counts_as(&[JUDGEMENT]).companions(&[(Position::Earlier, CLIENTS)]),
+    "the history shows {anomaly}" =>
+        counts_as(&[JUDGEMENT])
+        .companions(&[(Position::Earlier, CLIENTS)])
+        .effects(|step| step.get::<AnomalyName>(0).map(|_| Vec::new())),
+}
+
+/// Tries each kind of operation, for at most 15 seconds, and then starts clients in the background. Each stays with one node, and reads, writes and swaps the shared keys with unique values; some writes go to a new key, so that no later write hides their loss. Every node that holds keys needs a client. For example `6 clients keep reading and writing 2 keys`.
+#[given(expr = "{count} client(s) keep reading and writing {count} key(s)")]
+async fn start_clients(world: &mut TrellisWorld, clients: Count, keys: Count) -> StepResult {
+    let kv = world.kv()?;
+    if let Some(limit) = world.extension::<GiveUpAfter>().and_then(|it| it.0) {
+        kv.give_up_after(limit);
+    }
+    kv.start_clients(*clients, *keys).await
+}
+
+/// Sets how long a client waits for an answer before the outcome is unknown; 3 seconds by default. The first client of each node also outwaits any pause of that node.
+#[given(expr = "clients give up after {duration}")]
+fn give_up_after(world: &mut TrellisWorld, limit: Within) {
+    world.extension_mut::<GiveUpAfter>().0 = Some(*limit);
+    if let Ok(kv) = world.kv() {
+        kv.give_up_after(*limit);
+    }
+}
+
+/// Waits while the clients work. Fails if they were stopped.
+#[when(expr = "the clients work for {duration}")]
+async fn work_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
+    world.kv()?.let_clients_work(*duration).await
+}
+
+/// Waits until this many reads, writes or swaps of the clients have succeeded that began during this step.
+#[then(expr = "{count} more operation(s) succeed(s) within {duration}")]
+async fn more_operations(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
+    world.passed(
+        world
+            .kv()?
+            .confirm_operations(*count as u64, *within)
+            .await?,
+    )
+}
+
+/// Lets the clients work until their history has [enough evidence](../how-to/find-bugs.md#what-a-pass-needs), for at most 30 seconds, and stops them. Then checks that each operation can have taken effect at one moment between its call and its answer. A failure shows the operations that contradict each other. It does not find every lost write; add `no acknowledged write is lost`.
+#[then(expr = "the history is linearizable")]
+async fn is_linearizable(world: &mut TrellisWorld) -> Verdict {
+    world.passed(world.kv()?.confirm_linearizable(EVIDENCE_WITHIN).await?)
+}
+
+/// Stops the clients like `the history is linearizable`, and passes only if their history has [this anomaly](../how-to/find-bugs.md#read-a-violation). For `a lost write` it reads all keys like `no acknowledged write is lost`. Use it to show that a scenario can find a known weakness.
+#[then(expr = "the history shows {anomaly}")]
+async fn shows(world: &mut TrellisWorld, anomaly: AnomalyName) -> Verdict {
+    world.passed(
+        world
+            .kv()?
+            .confirm_anomaly(anomaly.0, EVIDENCE_WITHIN)
+            .await?,
+    )
+}

@@ -1,0 +1,217 @@
+//! Keys: phrases that write and read keys, and check that no write is lost.
+
+use std::time::{Duration, Instant};
+
+use cucumber::{then, when};
+use futures::future::join_all;
+use tokio::time::timeout;
+use trellis_domain::{Evidence, NodeHandle};
+use trellis_sessions::{
+    StepError, StepResult,
+    kv::{KvError, KvFeature, KvSession, Read},
+};
+
+use super::histories::JUDGEMENT;
+use crate::{
+    phrase::{Count, NodeRef, Topic, Within, declare},
+    phrases::{cluster::require_reachable, values::load::LOAD},
+    world::{TrellisWorld, Verdict},
+};
+
+/// How long writes may take to be acknowledged unless a phrase has a time; much longer than an election.
+const WRITE_WITHIN: Duration = Duration::from_secs(30);
+/// How long replicas may take to be equal after the last write.
+const REPLICATE_WITHIN: Duration = Duration::from_secs(30);
+/// How long the leader may take to read all keys.
+const READ_WITHIN: Duration = Duration::from_secs(15);
+const REFUSED_VALUE: &str = "must not be acknowledged";
+
+declare! {
+    Topic::KeyValue.phrase().needs_kv(&[KvFeature::Keys]);
+    "I write {count} key(s)",
+    "I write {string} to key {string}",
+    "key {string} reads {string} on {node}",
+    "every node has every acknowledged write within {duration}",
+    "no acknowledged write is lost" => counts_as(&[JUDGEMENT]),
+    "a linearizable read of every acknowledged key gives its value",
+    "I keep writing" => counts_as(&[LOAD]),
+    "I stop writing",
+    "{count} more write(s) is/are acknowledged within {duration}",
+    "writes are refused within {duration}",
+    "writes are accepted within {duration}",
+    "I add {node} to the voters" => needs_kv(&[KvFeature::Membership]),
+}
+
+/// Writes this many new keys, one after the other, each until a node acknowledges it. The deadline for the whole step is 30 seconds.
+#[when(expr = "I write {count} key(s)")]
+async fn write_keys(world: &mut TrellisWorld, count: Count) -> StepResult {
+    let kv = world.kv()?;
+    let writes = async {
+        for _ in 0..*count {
+            let key = kv.next_key();
+            let value = format!("value of {key}");
+            kv.put_until_acknowledged(&key, &value).await;
+        }
+    };
+    let goal = format!("{count} writes to be acknowledged");
+    kv.complete_within(&goal, WRITE_WITHIN, writes).await
+}
+
+/// Writes a value to a key until a node acknowledges it, for at most 30 seconds.
+#[when(expr = "I write {string} to key {string}")]
+async fn write_key(world: &mut TrellisWorld, value: String, key: String) -> StepResult {
+    let kv = world.kv()?;
+    let goal = format!("a write to key {key:?} to be acknowledged");
+    let write = kv.put_until_acknowledged(&key, &value);
+    kv.complete_within(&goal, WRITE_WITHIN, write).await
+}
+
+/// Reads a key from the node once, linearizably, and compares. Fails if the node refuses such a read, as followers may.
+#[then(expr = "key {string} reads {string} on {node}")]
+async fn key_reads(
+    world: &mut TrellisWorld,
+    key: String,
+    expected: String,
+    node: NodeRef,
+) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let node = world.cluster()?.node(&name)?;
+    let read = world.kv()?.port().get(&node, &key, Read::Linearizable);
+    let found = world.interruptible(read).await??;
+    if found.as_ref() == Some(&expected) {
+        return world.passed(Evidence::of(name));
+    }
+    let found = found.map_or_else(|| "nothing".to_owned(), |it| format!("{it:?}"));
+    Err(StepError::new(format!(
+        "key {key:?} reads {found} on {name}, not {expected:?}"
+    )))
+}
+
+/// Reads every acknowledged key from the leader, linearizably. Then waits until every running node has the same keys and values at the same log entry, reads every acknowledged key from each of them, and compares. The time is for the reads from the leader and the wait together. Fails if no write was acknowledged, or a node is unreachable.
+#[then(expr = "every node has every acknowledged write within {duration}")]
+async fn replicated(world: &mut TrellisWorld, within: Within) -> Verdict {
+    require_reachable(world.cluster()?)?;
+    world.passed(world.kv()?.confirm_everywhere(*within).await?)
+}
+
+/// Stops the background writer, if there is one, and the clients, like `the history is linearizable`. Then checks the same as `every node has every acknowledged write within {duration}`, with 30 seconds. Unreachable nodes are left out: a write that all others have is not lost.
+#[then(expr = "no acknowledged write is lost")]
+async fn nothing_lost(world: &mut TrellisWorld) -> Verdict {
+    world.passed(world.kv()?.confirm_nothing_lost(REPLICATE_WITHIN).await?)
+}
+
+/// Reads every acknowledged key from the leader, linearizably, and compares it with the last acknowledged value. Follows a change of leader, for at most 15 seconds.
+#[then(expr = "a linearizable read of every acknowledged key gives its value")]
+async fn linearizable(world: &mut TrellisWorld) -> Verdict {
+    world.passed(world.kv()?.confirm_at_leader(READ_WITHIN).await?)
+}
+
+/// Starts a background writer, which writes new keys, one after the other, until a step stops it or the scenario ends. Failed writes do not fail the scenario, but if no fault is open in the end, one more must be acknowledged within 30 seconds, unless `requests may keep failing`. Fails if there is a writer already.
+#[when(expr = "I keep writing")]
+fn keep_writing(world: &mut TrellisWorld) -> StepResult {
+    world.kv()?.start_writing()
+}
+
+/// Stops the background writer after its current write. Fails if there is none, or if no write was acknowledged.
+#[when(expr = "I stop writing")]
+async fn stop_writing(world: &mut TrellisWorld) -> StepResult {
+    world.kv()?.confirm_writer_works().await?;
+    let counts = world.kv()?.stop_writing().await.ok_or_else(no_writer)?;
+    let (acknowledged, failed) = (counts.acknowledged, counts.failed);
+    world.attempt.journal.note(format!(
+        "stopped writing: {acknowledged} writes acknowledged, {failed} failed"
+    ));
+    if acknowledged == 0 {
+        let text = format!("no write was acknowledged; {failed} failed");
+        return Err(StepError::new(text));
+    }
+    Ok(())
+}
+
+/// Waits until the background writer has this many more acknowledged writes than at the beginning of this step. Fails if there is no writer.
+#[then(expr = "{count} more write(s) is/are acknowledged within {duration}")]
+async fn more_writes(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
+    let kv = world.kv()?;
+    let mut counts = kv.write_counts().ok_or_else(no_writer)?;
+    let wait = async {
+        let target = kv.acknowledgements() + *count as u64;
+        // An error means that the writer has ended, so the target cannot be reached.
+        let reached = counts.wait_for(|_| kv.acknowledgements() >= target);
+        if reached.await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    };
+    let goal = format!("{count} more writes to be acknowledged");
+    world.passed(kv.confirm_writes(&goal, *within, wait).await?)
+}
+
+/// Writes through every running node at the same time. Each node must refuse within the time, because it has no quorum or is not the leader. Fails if a node acknowledges the write, has stored it although it is not the leader, cannot be reached, or does not answer.
+#[then(expr = "writes are refused within {duration}")]
+async fn refused(world: &mut TrellisWorld, within: Within) -> Verdict {
+    let kv = world.kv()?;
+    let (began, nodes) = (Instant::now(), super::running_nodes(world)?);
+    let writes = nodes.iter().map(|node| refusal(kv, node, within));
+    for (node, refusal) in nodes
+        .iter()
+        .zip(world.interruptible(join_all(writes)).await?)
+    {
+        let note = format!("{node} refused a write: {}", refusal?);
+        world.attempt.journal.note(note);
+    }
+    let names = nodes.iter().map(NodeHandle::name);
+    let evidence = Evidence::new(names, nodes.len() as u64, began.elapsed())?;
+    world.passed(world.cluster()?.with_left_out(evidence))
+}
+
+/// Writes through `node`, and returns its refusal.
+async fn refusal(kv: &KvSession, node: &NodeHandle, within: Within) -> StepResult<KvError> {
+    let failed = |text: &str| Err(StepError::new(format!("{node} {text}")));
+    let key = kv.next_key();
+    // The start of a driver is not the time of the node.
+    kv.port().connect(node).await?;
+    let refusal = match timeout(*within, kv.port().put(node, &key, REFUSED_VALUE)).await {
+        Ok(Err(refusal @ KvError::NoQuorum(_))) => return Ok(refusal),
+        Ok(Err(refusal @ KvError::NotLeader { .. })) => refusal,
+        Ok(Err(error)) => {
+            let context = format!("{node} failed a write, but did not refuse it");
+            return Err(StepError::from(error).within(context));
+        }
+        Ok(Ok(())) => return failed("acknowledged a write"),
+        Err(_) => return failed(&format!("did not answer a write within {within}")),
+    };
+    match timeout(*within, kv.port().get(node, &key, Read::Local)).await {
+        Ok(Ok(Some(value))) if value == REFUSED_VALUE => {
+            failed("refused a write, but has stored it")
+        }
+        Ok(Err(KvError::Unreachable(_))) | Err(_) => failed(
+            "refused a write, but did not answer the read that shows whether it has stored it",
+        ),
+        // A node that refuses writes may refuse reads, too.
+        Ok(_) => Ok(refusal),
+    }
+}
+
+/// Writes one new key until a node acknowledges it.
+#[then(expr = "writes are accepted within {duration}")]
+async fn accepted(world: &mut TrellisWorld, within: Within) -> Verdict {
+    let kv = world.kv()?;
+    let key = kv.next_key();
+    let write = kv.put_until_acknowledged(&key, "accepted");
+    let goal = "a write to be acknowledged";
+    world.passed(kv.confirm_writes(goal, *within, write).await?)
+}
+
+/// Replicates the log to the node, then adds it to the voters. Retries after a change of leader, for at most 30 seconds.
+#[when(expr = "I add {node} to the voters")]
+async fn add_voter(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
+    let name = world.resolve(&node).await?;
+    let node = world.cluster()?.node(&name)?;
+    let kv = world.kv()?;
+    let goal = format!("{name} to be a voter");
+    kv.complete_within(&goal, WRITE_WITHIN, kv.add_voter(&node))
+        .await
+}
+
+fn no_writer() -> StepError {
+    StepError::new("there is no background writer; add the step `I keep writing` first")
+}

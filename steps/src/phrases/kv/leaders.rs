@@ -1,0 +1,160 @@
+//! Leaders: phrases about leaders, followers and voters. An application file [defines them](../how-to/bring-your-own.md#leaders); without its `replica.voters`, a quorum is a majority of the running nodes.
+
+use cucumber::then;
+use trellis_domain::NodeName;
+use trellis_sessions::{
+    Needs, StepError, StepResult,
+    kv::{KvFeature, MemberView, ReplicaView},
+};
+
+use crate::{
+    phrase::{Count, NodeRef, Topic, Within, declare},
+    phrases::cluster::require_reachable,
+    world::{TrellisWorld, Verdict},
+};
+
+declare! {
+    Topic::KeyValue.phrase().needs_kv(&[KvFeature::Leader]);
+    "every node answers within {duration}" => needs_kv(&[]),
+    "the nodes agree on a leader within {duration}",
+    "a leader is agreed on within {duration}",
+    "another leader is agreed on within {duration}",
+    "no leader is agreed on within {duration}",
+    "{node} follows the leader within {duration}" => needs_kv(&[KvFeature::Leader, KvFeature::Followers]),
+    "{node} has caught up within {duration}" => needs_kv(&[KvFeature::Leader, KvFeature::Progress]),
+    "{count} node(s) has/have a vote within {duration}" => needs_kv(&[KvFeature::Voters]),
+}
+
+/// Waits until all running nodes answer one poll of the observer. Like the other phrases about all running nodes, it fails if a node is unreachable.
+#[then(expr = "every node answers within {duration}")]
+async fn all_answer(world: &mut TrellisWorld, within: Within) -> Verdict {
+    let nodes = running(world)?;
+    let answer = |view: &ReplicaView| view.has_answers_of(&nodes);
+    let (needs, goal) = (Needs::All(nodes.clone()), "every running node to answer");
+    wait_for(world, needs, goal, within, &answer).await
+}
+
+/// Waits until all running nodes answer and follow one leader in one term, and a quorum of the voters agrees on it.
+#[then(expr = "the nodes agree on a leader within {duration}")]
+async fn agree(world: &mut TrellisWorld, within: Within) -> Verdict {
+    let nodes = running(world)?;
+    let goal = format!("all {} running nodes to follow one leader", nodes.len());
+    let agree = |view: &ReplicaView| view.has_answers_of(&nodes) && view.all_follow_the_leader();
+    wait_for(world, Needs::All(nodes.clone()), &goal, within, &agree).await
+}
+
+/// Waits until one node is the leader, as `the leader` finds it: a quorum of the voters agrees on it, or, without `replica.voters`, all running nodes answer and no other has the role.
+#[then(expr = "a leader is agreed on within {duration}")]
+async fn a_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
+    let any = |view: &ReplicaView| view.leader.is_some();
+    wait_for(world, Needs::AnyNode, "a leader", within, &any).await
+}
+
+/// Waits until a quorum of the voters agrees on a leader other than the former one. Fails if no earlier step named the leader.
+#[then(expr = "another leader is agreed on within {duration}")]
+async fn another_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
+    let former = world.last_named_leader().await?;
+    let goal = format!("a quorum to agree on a leader other than {former}");
+    let has_quorum = world.kv()?.has(KvFeature::Voters);
+    if !has_quorum {
+        // An unreachable node could be a second leader.
+        require_reachable(world.cluster()?)?;
+    }
+    let other = |view: &ReplicaView| {
+        let followers = view.members.values().filter(|it| it.leader == view.leader);
+        view.leader.as_ref().is_some_and(|leader| *leader != former)
+            && (has_quorum || 2 * followers.count() > view.members.len())
+    };
+    wait_for(world, Needs::AnyNode, &goal, within, &other).await
+}
+
+/// Waits until all running nodes answer one poll, and it finds no leader that a quorum of the voters agrees on. There may be one later. With an application file, a leader must have been seen before; without its `replica.leader` and `replica.voters`, no node may have the role.
+#[then(expr = "no leader is agreed on within {duration}")]
+async fn no_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
+    let goal = "the nodes to answer, and to have no leader that a quorum agrees on";
+    let kv = world.kv()?;
+    let has_quorum = kv.has(KvFeature::Voters) && kv.has(KvFeature::Followers);
+    let nodes = running(world)?;
+    let is_clear = |it: &MemberView| has_quorum || it.role != "leader";
+    let none = |view: &ReplicaView| {
+        view.has_answers_of(&nodes) && view.leader.is_none() && view.members.values().all(is_clear)
+    };
+    let evidence = kv
+        .confirm(Needs::All(nodes.clone()), goal, *within, none)
+        .await?;
+    if world.app()?.inner.file.is_some() && !kv.had_leader() {
+        return Err(StepError::new(
+            "no leader was ever seen, so `roles.leader` or [replica] may be wrong; add `the nodes agree on a leader` before the fault",
+        ));
+    }
+    world.passed(evidence)
+}
+
+/// Waits until the node follows the leader that a quorum agrees on, in the highest term, and is not the leader itself.
+#[then(expr = "{node} follows the leader within {duration}")]
+async fn follows(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let within = Within::of(world.time_left(*within)?);
+    let goal = format!("{name} to follow another node that a quorum agrees on as leader");
+    let follows = |view: &ReplicaView| {
+        let leader = view.leader.as_ref().filter(|leader| **leader != name);
+        view.members.get(&name).is_some_and(|member| {
+            member.answers
+                && leader.is_some()
+                && member.leader.as_ref() == leader
+                && member.term == view.term
+        })
+    };
+    wait_for(world, Needs::node(&name), &goal, within, &follows).await
+}
+
+/// Waits until the node has the same keys and values as the leader, at the same log entry. The leader itself has always caught up. With an application file it compares only `replica.digest` and `replica.applied`, as far as the file has them.
+#[then(expr = "{node} has caught up within {duration}")]
+async fn caught_up(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let within = Within::of(world.time_left(*within)?);
+    let goal = format!("{name} to have the same keys as the leader");
+    let same = |view: &ReplicaView| same_as_leader(view, &name);
+    wait_for(world, Needs::node(&name), &goal, within, &same).await
+}
+
+/// Waits until all running nodes know the same set of this many voters. Voters that are down count.
+#[then(expr = "{count} node(s) has/have a vote within {duration}")]
+async fn voters(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
+    if *count == 0 {
+        return Err(StepError::new("a cluster has at least one voter"));
+    }
+    let goal = format!("every running node to know the same {count} voters");
+    let nodes = running(world)?;
+    let known = |view: &ReplicaView| {
+        let mut sets = view.members.values().map(|member| &member.voters);
+        let first = sets.next();
+        view.has_answers_of(&nodes)
+            && first.is_some_and(|first| first.len() == *count && sets.all(|set| set == first))
+    };
+    wait_for(world, Needs::AnyNode, &goal, within, &known).await
+}
+
+async fn wait_for(
+    world: &TrellisWorld,
+    needs: Needs,
+    goal: &str,
+    within: Within,
+    predicate: &(dyn Fn(&ReplicaView) -> bool + Sync),
+) -> Verdict {
+    world.passed(world.kv()?.confirm(needs, goal, *within, predicate).await?)
+}
+
+/// The names of the nodes that run now.
+fn running(world: &TrellisWorld) -> StepResult<Vec<NodeName>> {
+    let running = super::running_nodes(world)?;
+    Ok(running.iter().map(|node| node.name().clone()).collect())
+}
+
+fn same_as_leader(view: &ReplicaView, name: &NodeName) -> bool {
+    let member = |name| view.members.get(name).filter(|member| member.answers);
+    let leader = view.leader.as_ref().and_then(member);
+    leader.zip(member(name)).is_some_and(|(leader, member)| {
+        (&member.digest, member.applied) == (&leader.digest, leader.applied)
+    })
+}

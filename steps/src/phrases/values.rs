@@ -1,0 +1,54 @@
+//! The state of the phrases about requests, values, commands and logs.
+//!
+//! Querying nodes and evaluating conditions is the job of `trellis-apps`.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use serde_json::Value;
+use trellis_apps::Claim;
+use trellis_scenario::NodeValues;
+use trellis_sessions::Needs;
+
+use crate::world::{Extension, TrellisWorld, Verdict};
+
+mod commands;
+mod comparisons;
+mod effects;
+mod exchanges;
+pub(super) mod invariants;
+mod last_answer;
+pub(super) mod load;
+mod logs;
+mod monitoring;
+mod names;
+mod parameters;
+mod requests;
+mod watched;
+
+/// The state of these phrases for the whole scenario.
+#[derive(Default)]
+pub(crate) struct ValueState {
+    /// The headers of requests from now on.
+    headers: BTreeMap<String, String>,
+    /// Recorded values, by name.
+    recorded: BTreeMap<String, Value>,
+}
+
+impl Extension for ValueState {}
+
+/// Waits until a claim is true, and shows the values of the nodes meanwhile.
+async fn await_claim(
+    world: &TrellisWorld,
+    values: &NodeValues,
+    mut claim: Claim,
+    within: Duration,
+) -> Verdict {
+    let within = world.time_left(within)?;
+    let goal = claim.to_string();
+    let readings = claim.readings().to_vec();
+    let needs = claim.node().map_or(Needs::AnyNode, Needs::node);
+    let seen = || values.watcher().describe(&readings);
+    let wait = values.watcher().prove_within(&mut claim, within);
+    let proof = world.watched(needs, &goal, within, seen, wait).await??;
+    world.passed(proof.evidence)
+}

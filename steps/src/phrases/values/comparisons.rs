@@ -1,0 +1,123 @@
+//! Comparisons: phrases that compare a watched value between nodes, or over time.
+
+use cucumber::then;
+use tokio::time::{Instant, sleep_until};
+use trellis_apps::{Claim, Comparison, Quantifier, ValueRef};
+use trellis_scenario::NodeValues;
+use trellis_sessions::{StepError, StepResult};
+
+use super::{
+    ValueState, await_claim,
+    effects::{reads, reads_at, rises},
+    parameters::{NodesRef, ValueText},
+};
+use crate::{
+    phrase::{Count, Topic, Within, declare},
+    phrases::cluster::kinds::KindRef,
+    world::{TrellisWorld, Verdict},
+};
+
+declare! {
+    Topic::Values.phrase();
+    "the nodes agree on {value} within {duration}" => effects(reads),
+    "the {node_kind} nodes agree on {value} within {duration}" => effects(|step| reads_at(step, 1)),
+    "every node has a different {value} within {duration}" => effects(reads),
+    "{value} differs by at most {count} between nodes within {duration}" => effects(reads),
+    "{value} adds up to {count} over all nodes within {duration}" => effects(reads),
+    "{value} rises by {count} on {nodes} within {duration}" => effects(rises),
+}
+
+pub(super) fn claim(
+    world: &mut TrellisWorld,
+    value: &ValueText,
+    comparison: Comparison,
+) -> StepResult<(NodeValues, Claim)> {
+    let values = world.values()?;
+    let text = world
+        .extension_mut::<ValueState>()
+        .fill_condition(&value.to_string())?;
+    let value: ValueRef = text.parse().map_err(StepError::new)?;
+    let claim = Claim::compares(values.file(), &value, comparison, values.size());
+    Ok((values, claim.map_err(StepError::new)?))
+}
+
+async fn wait(
+    world: &mut TrellisWorld,
+    value: &ValueText,
+    comparison: Comparison,
+    within: Within,
+) -> Verdict {
+    let (values, claim) = claim(world, value, comparison)?;
+    await_claim(world, &values, claim, *within).await
+}
+
+/// Waits until all running nodes have the same value at the same time; `null` is no value. For example `the nodes agree on status/leader within 10 seconds`.
+#[then(expr = "the nodes agree on {value} within {duration}")]
+async fn agree(world: &mut TrellisWorld, value: ValueText, within: Within) -> Verdict {
+    wait(world, &value, Comparison::Same, within).await
+}
+
+/// The same for the nodes of one kind.
+#[then(expr = "the {node_kind} nodes agree on {value} within {duration}")]
+async fn agree_in_kind(
+    world: &mut TrellisWorld,
+    kind: KindRef,
+    value: ValueText,
+    within: Within,
+) -> Verdict {
+    let (values, claim) = claim(world, &value, Comparison::Same)?;
+    let claim = claim.among(Some(kind.0));
+    await_claim(world, &values, claim, *within).await
+}
+
+/// Waits until no two running nodes have the same value. For example `every node has a different status/id within 10 seconds`.
+#[then(expr = "every node has a different {value} within {duration}")]
+async fn differ(world: &mut TrellisWorld, value: ValueText, within: Within) -> Verdict {
+    wait(world, &value, Comparison::Different, within).await
+}
+
+/// Waits until the highest value is at most this much more than the lowest. For example `status/height differs by at most 2 between nodes within 30 seconds`.
+#[then(expr = "{value} differs by at most {count} between nodes within {duration}")]
+async fn spread(
+    world: &mut TrellisWorld,
+    value: ValueText,
+    count: Count,
+    within: Within,
+) -> Verdict {
+    wait(world, &value, Comparison::Within(*count), within).await
+}
+
+/// Waits until the values of all running nodes add up to this. For example `metric connections adds up to 3 over all nodes within 10 seconds`.
+#[then(expr = "{value} adds up to {count} over all nodes within {duration}")]
+async fn sum(world: &mut TrellisWorld, value: ValueText, count: Count, within: Within) -> Verdict {
+    wait(world, &value, Comparison::AddsUpTo(*count), within).await
+}
+
+/// Waits until the value is this much higher than when the step began. With `exactly`, it watches for the whole time, unless that is all nodes. For example `status/height rises by 3 on every node within 60 seconds`.
+#[then(expr = "{value} rises by {count} on {nodes} within {duration}")]
+async fn rise(
+    world: &mut TrellisWorld,
+    value: ValueText,
+    count: Count,
+    nodes: NodesRef,
+    within: Within,
+) -> Verdict {
+    let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
+    let (values, claim) = claim(world, &value, Comparison::RisesBy(*count, nodes.clone()))?;
+    let size = match &kind {
+        Some(kind) => world.nodes_of_kind(kind)?.len(),
+        None => values.size(),
+    };
+    let mut claim = claim.among(kind);
+    if !matches!(nodes, Quantifier::Exactly(wanted) if wanted < size) {
+        return await_claim(world, &values, claim, *within).await;
+    }
+    // The other nodes may still follow, so the number is final only when the time is over.
+    let (watcher, end) = (values.watcher(), Instant::now() + *within);
+    let proof = async {
+        watcher.prove_within(&mut claim, *within).await?;
+        sleep_until(end).await;
+        watcher.prove(&mut claim).await
+    };
+    world.passed(world.interruptible(proof).await??.evidence)
+}

@@ -1,0 +1,225 @@
+//! The effects of the phrases about requests and values.
+
+use cucumber::gherkin::Step;
+use trellis_apps::{Condition, Quantifier, ValueRef};
+
+use super::{names, parameters::NodesRef};
+use crate::phrase::{Effect, Reads, Recorded, StepArguments, Within, invisible_in, table_of};
+
+type Effects = Result<Vec<Effect>, String>;
+
+/// The node at `position`, if one is named there.
+fn mentions(step: &StepArguments, position: usize) -> Effects {
+    let nodes: NodesRef = step.get(position)?;
+    Ok(nodes.node().map(Effect::Mentions).into_iter().collect())
+}
+
+/// The recorded values that `text` uses.
+pub(super) fn recalls(text: &str) -> impl Iterator<Item = Effect> {
+    let names = names::in_text(text).into_iter();
+    names.map(|name| Effect::Recalls(Recorded::Value, name))
+}
+
+/// Refuses an invisible character in a text whose absence is claimed: it would be absent whatever the nodes do.
+pub(super) fn visible(text: &str) -> Result<(), String> {
+    invisible_in(text).map_or(Ok(()), |found| {
+        Err(format!(
+            "the text has the invisible character {found}, so it would hardly match, and the step would pass; type a plain space, or use a part of the text without it"
+        ))
+    })
+}
+
+/// The same, if the nodes at `position` may be none.
+pub(super) fn visible_for(step: &StepArguments, position: usize, text: &str) -> Result<(), String> {
+    match step.get::<NodesRef>(position)?.quantifier() {
+        Ok(Quantifier::No | Quantifier::AtMost(_) | Quantifier::Exactly(0)) => visible(text),
+        _ => Ok(()),
+    }
+}
+
+/// Refuses a duration of zero at `position`, in a claim that something does not grow.
+pub(super) fn takes_time(step: &StepArguments, position: usize) -> Result<(), String> {
+    if step.get::<Within>(position)?.is_zero() {
+        return Err("nothing happens in no time, so the step would always pass; watch for more than 0 seconds".to_owned());
+    }
+    Ok(())
+}
+
+/// The same, if the nodes at `nodes` are an exact number.
+pub(super) fn exact_takes_time(
+    step: &StepArguments,
+    nodes: usize,
+    position: usize,
+) -> Result<(), String> {
+    match step.get::<NodesRef>(nodes)?.quantifier() {
+        Ok(Quantifier::Exactly(_)) => takes_time(step, position),
+        _ => Ok(()),
+    }
+}
+
+fn condition(text: &str) -> Effects {
+    if text.contains(" != ") {
+        visible(text)?;
+    }
+    let condition: Condition = names::sampled(text).parse()?;
+    let reads = Effect::Reads(Reads::Value(condition.value));
+    Ok(recalls(text).chain([reads]).collect())
+}
+
+/// The conditions in the first column of the table.
+pub(super) fn rows(step: &Step) -> Result<Vec<String>, String> {
+    let rows = table_of(step);
+    if rows.is_empty() || rows.iter().any(|row| row.len() != 1) {
+        return Err("the step needs a table with one condition in each row".to_owned());
+    }
+    Ok(rows.iter().map(|row| row[0].trim().to_owned()).collect())
+}
+
+/// `{nodes}` at 0 and a condition at 1.
+pub(super) fn has(step: &StepArguments) -> Effects {
+    let text: String = step.get(1)?;
+    visible_for(step, 0, &text)?;
+    Ok([mentions(step, 0)?, condition(&text)?].concat())
+}
+
+/// The same, awaited.
+pub(super) fn has_within(step: &StepArguments) -> Effects {
+    awaitable(step, 0)?;
+    has(step)
+}
+
+/// `{nodes}` at 0, and conditions in the table.
+pub(super) fn has_all_within(step: &StepArguments) -> Effects {
+    awaitable(step, 0)?;
+    let mut effects = mentions(step, 0)?;
+    for row in rows(step)? {
+        visible_for(step, 0, &row)?;
+        effects.extend(condition(&row)?);
+    }
+    Ok(effects)
+}
+
+/// `{nodes}` at 1 and a condition at 2, behind a duration.
+pub(super) fn always_has(step: &StepArguments) -> Effects {
+    let text: String = step.get(2)?;
+    visible_for(step, 1, &text)?;
+    Ok([mentions(step, 1)?, condition(&text)?].concat())
+}
+
+/// A value at 0.
+pub(super) fn reads(step: &StepArguments) -> Effects {
+    reads_at(step, 0)
+}
+
+/// A value at `position`.
+pub(super) fn reads_at(step: &StepArguments, position: usize) -> Effects {
+    let text: String = step.get(position)?;
+    let reads = Effect::Reads(Reads::Value(names::sampled(&text).parse()?));
+    Ok(recalls(&text).chain([reads]).collect())
+}
+
+/// A value at 0 and `{nodes}` at 2.
+pub(super) fn rises(step: &StepArguments) -> Effects {
+    awaitable(step, 2)?;
+    exact_takes_time(step, 2, 3)?;
+    Ok([mentions(step, 2)?, reads(step)?].concat())
+}
+
+/// Refuses a quantifier that would pass at once.
+pub(super) fn awaitable(step: &StepArguments, position: usize) -> Result<(), String> {
+    let nodes: NodesRef = step.get(position)?;
+    match nodes.node() {
+        Some(_) => Ok(()),
+        None => nodes.quantifier()?.check_awaitable(),
+    }
+}
+
+/// A request at 0.
+pub(super) fn request(step: &StepArguments) -> Effects {
+    let text: String = step.get(0)?;
+    let recalled = recalls(&text).collect::<Vec<_>>();
+    Ok([recalled, vec![Effect::Reads(Reads::Request(text))]].concat())
+}
+
+/// A request at 0 and a node at 1.
+pub(super) fn sends(step: &StepArguments) -> Effects {
+    let mut effects = request(step)?;
+    effects.push(Effect::Mentions(step.get(1)?));
+    Ok(effects)
+}
+
+/// The same with a body in the doc string.
+pub(super) fn sends_body(step: &StepArguments) -> Effects {
+    Ok([sends(step)?, doc_string(step)?].concat())
+}
+
+/// A text at 0 that is searched in the answer.
+pub(super) fn searches(step: &StepArguments) -> Effects {
+    let text: String = step.get(0)?;
+    if text.is_empty() {
+        return Err("every answer contains the empty text; write a part of the answer".to_owned());
+    }
+    Ok(recalls(&text).collect())
+}
+
+/// A required doc string.
+pub(super) fn doc_string(step: &StepArguments) -> Effects {
+    let text = step.docstring.as_deref();
+    Ok(recalls(text.ok_or("the step needs a doc string")?).collect())
+}
+
+/// `{nodes}` at 0 and a request at 1, repeated.
+pub(super) fn answers(step: &StepArguments) -> Effects {
+    awaitable(step, 0)?;
+    let text: String = step.get(1)?;
+    let mut effects = mentions(step, 0)?;
+    effects.extend(recalls(&text));
+    effects.push(Effect::Reads(Reads::Repeated(text)));
+    Ok(effects)
+}
+
+/// A text at `text` and `{nodes}` at `nodes`.
+pub(super) fn text_and_nodes(step: &StepArguments, text: usize, nodes: usize) -> Effects {
+    let text: String = step.get(text)?;
+    Ok(recalls(&text).chain(mentions(step, nodes)?).collect())
+}
+
+/// A command at 0 and `{nodes}` at 1.
+pub(super) fn runs(step: &StepArguments) -> Effects {
+    let command = Effect::Reads(Reads::Command(step.get(0)?));
+    Ok([text_and_nodes(step, 0, 1)?, vec![command]].concat())
+}
+
+/// Validates conditions on the last answer, and lists the recorded values that they use.
+pub(super) fn of_answer(texts: &[String]) -> Effects {
+    let mut effects = Vec::new();
+    for text in texts {
+        if text.contains(" != ") {
+            visible(text)?;
+        }
+        pointer(&names::sampled(text).parse::<Condition>()?.value)?;
+        effects.extend(recalls(text));
+    }
+    Ok(effects)
+}
+
+/// Refuses a value that is not a part of an answer.
+pub(super) fn pointer(value: &ValueRef) -> Result<(), String> {
+    match value {
+        ValueRef::Watched { watch: None, .. } | ValueRef::Metric { .. } => Ok(()),
+        ValueRef::Watched {
+            watch: Some(name), ..
+        } => Err(format!("the answer has no watch {name:?}; write /{value}")),
+    }
+}
+
+/// Records a value under the name at `position`.
+pub(super) fn records(step: &StepArguments, position: usize) -> Effects {
+    let name: String = step.get(position)?;
+    if names::is_name(&name) {
+        return Ok(vec![Effect::Records(Recorded::Value, name)]);
+    }
+    Err(format!(
+        "{name:?} is not a valid name; use letters, digits and _"
+    ))
+}

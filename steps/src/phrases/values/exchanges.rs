@@ -1,0 +1,117 @@
+//! Records the requests and commands of steps, with their answers, for reports.
+//!
+//! A later step may declare a part of an answer a secret, so they are recorded at the end of the attempt.
+
+use std::{collections::VecDeque, time::Instant};
+
+use async_trait::async_trait;
+use trellis_apps::{Answer, NodeClient, Request, Variables, json_text};
+use trellis_report::{ClusterEvent, Exchange};
+use trellis_runtime::Journal;
+
+use super::ValueState;
+use crate::world::{Extension, TrellisWorld};
+
+/// The number of recorded exchanges of an attempt, the last ones.
+const EXCHANGES_MAX: usize = 200;
+
+#[derive(Default)]
+struct Exchanges {
+    journal: Option<Journal>,
+    kept: VecDeque<Exchange>,
+    dropped: usize,
+    /// The number of the last step that records a secret. Until it has done so, any answer may have a secret that cannot be masked.
+    secret_step: u64,
+    /// The number of the last step that has done so.
+    concealed_step: u64,
+}
+
+#[async_trait]
+impl Extension for Exchanges {
+    async fn release(self: Box<Self>) {
+        let Some(journal) = self.journal else { return };
+        if self.dropped > 0 {
+            let text = format!(
+                "the answers of the first {} requests and commands are not recorded; the limit is {EXCHANGES_MAX}",
+                self.dropped
+            );
+            journal.attach(ClusterEvent::Note { text });
+        }
+        for mut exchange in self.kept {
+            if self.secret_step > self.concealed_step {
+                // A body may repeat a part of an earlier answer.
+                exchange.answer = None;
+                exchange.body = None;
+            }
+            journal.attach(ClusterEvent::Exchange(exchange));
+        }
+    }
+}
+
+/// Keeps a request of the current step that was `sent` then, and has ended now.
+pub(super) fn keep_exchange(
+    world: &mut TrellisWorld,
+    client: &NodeClient,
+    request: &Request,
+    variables: &Variables,
+    sent: Instant,
+    answer: Option<&Answer>,
+) {
+    let (node, took) = (client.node().name().clone(), sent.elapsed());
+    let (line, body) = client.rendered_with_body(request, variables);
+    let exchange = Exchange::new(
+        world.attempt.steps.begun,
+        node,
+        &line,
+        body.as_deref(),
+        took,
+    );
+    let exchange = match answer {
+        // As in messages, what a filter drops is not shown.
+        Some(answer) if request.has_filter() && answer.is_success => {
+            exchange.answered(answer.status, &json_text(&answer.value))
+        }
+        Some(answer) => exchange.answered(answer.status, &answer.text),
+        None => exchange,
+    };
+    let journal = world.attempt.journal.clone();
+    let planned = world
+        .attempt
+        .plan
+        .secrets
+        .last()
+        .map_or(0, |it| it.steps.end);
+    let exchanges = world.extension_mut::<Exchanges>();
+    exchanges.secret_step = exchanges.secret_step.max(planned);
+    exchanges.journal = Some(journal);
+    if exchanges.kept.len() == EXCHANGES_MAX {
+        exchanges.kept.pop_front();
+        exchanges.dropped += 1;
+    }
+    exchanges.kept.push_back(exchange);
+}
+
+/// Conceals what later steps will record as secrets of `answer`, since a step before them may fail and show it.
+pub(super) fn conceal_planned_secrets(world: &mut TrellisWorld, answer: &Answer) {
+    let mut secrets = world.attempt.plan.secrets.clone();
+    secrets.retain(|secret| secret.steps.contains(&world.attempt.steps.begun));
+    let state = world.extension_mut::<ValueState>();
+    let values = secrets.iter().filter_map(|secret| {
+        let value = state.fill_condition(&secret.value).ok()?.parse().ok()?;
+        super::requests::find(&value, answer)
+    });
+    values.for_each(|value| super::requests::conceal(&value));
+}
+
+/// Notes that the current step records a secret; it may be a part of a composite step.
+pub(super) fn expect_secret(world: &mut TrellisWorld) {
+    let step = world.attempt.steps.begun;
+    let exchanges = world.extension_mut::<Exchanges>();
+    exchanges.secret_step = exchanges.secret_step.max(step);
+}
+
+/// Notes that the current step has concealed its secret.
+pub(super) fn secret_is_concealed(world: &mut TrellisWorld) {
+    let step = world.attempt.steps.begun;
+    world.extension_mut::<Exchanges>().concealed_step = step;
+}

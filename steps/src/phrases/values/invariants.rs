@@ -1,0 +1,230 @@
+//! Invariants: phrases about values that must hold for some time, or until the scenario ends.
+//!
+//! Each node is polled five times a second at its own pace, and once more before a node is taken down. A breach that involves several nodes is confirmed by asking them again. An invariant also fails if it cannot be checked for 5 seconds because a running node gives no usable answer, and no fault explains that. One about `the leader` is about the node that leads when its step begins, and fails if another node takes over.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use cucumber::{given, then};
+use futures::future::{BoxFuture, FutureExt as _, join_all, pending};
+use tokio_util::sync::CancellationToken;
+use trellis_apps::{Claim, Comparison, Guard, Quantifier, SILENCE_MAX};
+use trellis_scenario::NodeValues;
+use trellis_sessions::{StepError, StepResult};
+
+use super::{
+    comparisons,
+    effects::{always_has, has, reads},
+    parameters::{ConditionText, NodesRef, ValueText},
+    watched::claim_with_role,
+};
+use crate::{
+    phrase::{Companion, NodeRef, Position, RoleRef, StepArguments, Topic, Within, declare},
+    world::{Ending, Extension, Passed, TrellisWorld, Verdict},
+};
+
+/// The length of one wait for another holder of a role.
+const TAKEOVER_WITHIN: Duration = Duration::from_hours(1);
+
+/// The phrases that `nodes may be silent for` applies to.
+pub(crate) const INVARIANT: Companion = Companion(&["from now on", "for {duration}"]);
+
+declare! {
+    Topic::Values.phrase();
+    "nodes may be silent for {duration}" =>
+        companions(&[(Position::Later, INVARIANT)])
+        .effects(|step| {
+            if step.get::<Within>(0)?.is_zero() {
+                return Err("every node is silent between two polls; allow more than 0 seconds".to_owned());
+            }
+            Ok(Vec::new())
+        }),
+    "for {duration}, {nodes} has/have {condition}" =>
+        counts_as(&[INVARIANT])
+        .effects(|step| definite(step, 1).and_then(|()| always_has(step))),
+    "from now on, {nodes} has/have {condition}" =>
+        counts_as(&[INVARIANT])
+        .effects(|step| definite(step, 0).and_then(|()| has(step))),
+    "from now on, {value} never falls on any node" => counts_as(&[INVARIANT]).effects(reads),
+}
+
+/// The claims `from now on`.
+#[derive(Default)]
+struct Invariants {
+    /// Each with the text of its step.
+    guards: Vec<(String, Guard, NodeValues)>,
+    /// Ends the tasks that report breaches.
+    end: CancellationToken,
+}
+
+#[async_trait]
+impl Extension for Invariants {
+    /// Checks all claims once more, because the last step may have breached one, and records their evidence.
+    async fn finish(&mut self, ending: &Ending) {
+        std::mem::take(&mut self.end).cancel();
+        let guards = std::mem::take(&mut self.guards);
+        let results = join_all(guards.iter().map(|(_, it, _)| it.prove(Duration::ZERO))).await;
+        let journal = ending.cluster.journal();
+        for ((step, _, values), result) in guards.into_iter().zip(results) {
+            values.take_invariant(&step);
+            match result {
+                Ok(evidence) => journal.passed(step, evidence),
+                Err(unmet) => journal.violated(unmet.to_string()),
+            }
+        }
+    }
+}
+
+/// Sets how long the invariants of later steps may be unknown, those of a chain too, for systems whose nodes stop answering during an election or without a quorum. For example `nodes may be silent for 20 seconds`.
+#[given(expr = "nodes may be silent for {duration}")]
+fn allow_silence(world: &mut TrellisWorld, duration: Within) {
+    world.attempt.steps.silence_max = Some(*duration);
+}
+
+/// Polls for this long, and fails as soon as the condition is false. With `no node`, it must never be true. For example `for 5 seconds, no node has status/role = leader`.
+#[then(expr = "for {duration}, {nodes} has/have {condition}")]
+async fn has_always(
+    world: &mut TrellisWorld,
+    duration: Within,
+    nodes: NodesRef,
+    condition: ConditionText,
+) -> Verdict {
+    let (values, claim) = claim(world, &nodes, &condition).await?;
+    let takeover = takeover_of(world, &nodes, &claim);
+    let mut guard = values.watcher().guard_with(claim, silence_max(world));
+    let held = async {
+        // The time counts from the first answers.
+        guard.hold(Duration::ZERO, false).await?;
+        guard.prove(*duration).await
+    };
+    let evidence = tokio::select! {
+        held = world.interruptible(held) => held??,
+        problem = takeover => return Err(StepError::new(problem)),
+    };
+    world.passed(evidence)
+}
+
+/// Checks the condition from now on until after the last step. It must be seen to be true at least once. When it is false, the scenario fails, with the step that was running and the values of all nodes. For example `from now on, at most 1 node has status/role = leader`.
+#[then(expr = "from now on, {nodes} has/have {condition}")]
+async fn has_from_now_on(
+    world: &mut TrellisWorld,
+    nodes: NodesRef,
+    condition: ConditionText,
+) -> Verdict {
+    let (values, claim) = claim(world, &nodes, &condition).await?;
+    let takeover = takeover_of(world, &nodes, &claim);
+    keep_true(world, values, claim, takeover).await
+}
+
+/// Compares every poll with the highest value that each node had, until the scenario ends. A metric may reset when its node restarts, any other value may not. For example `from now on, status/height never falls on any node`.
+#[then(expr = "from now on, {value} never falls on any node")]
+async fn never_fall(world: &mut TrellisWorld, value: ValueText) -> Verdict {
+    let (values, claim) = comparisons::claim(world, &value, Comparison::NeverFalls)?;
+    keep_true(world, values, claim, pending().boxed()).await
+}
+
+/// A node that has a role of the file must keep it. The leader may step down while no other node leads.
+async fn claim(
+    world: &mut TrellisWorld,
+    nodes: &NodesRef,
+    condition: &ConditionText,
+) -> StepResult<(NodeValues, Claim)> {
+    let node = nodes.node();
+    let role = node.as_ref().and_then(NodeRef::present_role);
+    claim_with_role(world, nodes, &[condition.to_string()], role).await
+}
+
+/// Refuses `a replica node` at `position`: the invariant would follow one node, not any.
+fn definite(step: &StepArguments, position: usize) -> Result<(), String> {
+    let node = step.get::<NodesRef>(position)?.node();
+    match node.filter(|node| node.role().is_some_and(|role| role.is_any())) {
+        Some(node) => Err(format!(
+            "an invariant cannot be about `{node}`; write `at least 1 node`, or name the node"
+        )),
+        None => Ok(()),
+    }
+}
+
+fn silence_max(world: &TrellisWorld) -> Duration {
+    world.attempt.steps.silence_max.unwrap_or(SILENCE_MAX)
+}
+
+/// Ends with a problem if `claim` is about the leader and another node leads, since that node is not checked.
+fn takeover_of(
+    world: &TrellisWorld,
+    nodes: &NodesRef,
+    claim: &Claim,
+) -> BoxFuture<'static, String> {
+    if let Some(takeover) = role_takeover(world, nodes, claim) {
+        return takeover;
+    }
+    let leader = claim
+        .node()
+        .filter(|_| nodes.node() == Some(NodeRef::Leader));
+    let (Some(leader), Ok(kv)) = (leader.cloned(), world.kv().cloned()) else {
+        return pending().boxed();
+    };
+    async move {
+        let successor = kv.successor_of(&leader).await;
+        format!(
+            "the invariant checks {leader} as the leader, but {successor} has taken over; state it for `every node`, or for the node by its name"
+        )
+    }
+    .boxed()
+}
+
+/// The same for `the primary node` and other roles of the file.
+fn role_takeover(
+    world: &TrellisWorld,
+    nodes: &NodesRef,
+    claim: &Claim,
+) -> Option<BoxFuture<'static, String>> {
+    let node = nodes.node()?;
+    let role = node.role().filter(RoleRef::is_holder)?.word;
+    let values = world.values().ok()?;
+    let holder = claim.node()?.clone();
+    let mut others =
+        Claim::role(values.file(), role, Quantifier::AtLeast(1))?.without(holder.clone());
+    let problem = format!(
+        "the invariant checks {holder} as {node}, but another node has that role now; state it for `every node`, or for the node by its name"
+    );
+    let takeover = async move {
+        while values
+            .watcher()
+            .wait_until(&mut others, TAKEOVER_WITHIN)
+            .await
+            .is_err()
+        {}
+        problem
+    };
+    Some(takeover.boxed())
+}
+
+/// Lets the scenario fail when `claim` is false from now on, or at a `takeover`.
+async fn keep_true(
+    world: &mut TrellisWorld,
+    values: NodeValues,
+    claim: Claim,
+    takeover: BoxFuture<'static, String>,
+) -> Verdict {
+    let (journal, step) = (world.attempt.journal.clone(), world.attempt.journal.step());
+    let mut guard = values.add_invariant(step.clone(), claim, silence_max(world));
+    world
+        .interruptible(guard.hold(Duration::ZERO, false))
+        .await??;
+    let passed = Passed::pending(&guard);
+    let invariants = world.extension_mut::<Invariants>();
+    invariants
+        .guards
+        .push((step, guard.clone(), values.clone()));
+    let end = invariants.end.clone();
+    let name = format!("watching for {guard}");
+    values.cluster().tasks().spawn(name, async move {
+        tokio::select! {
+            () = end.cancelled() => {}
+            unmet = guard.breached() => journal.violated(unmet.to_string()),
+            problem = takeover => journal.violated(problem),
+        }
+    });
+    Ok(passed)
+}

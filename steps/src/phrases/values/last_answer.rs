@@ -1,0 +1,66 @@
+//! The last answer, for the phrases about `the answer`.
+
+use std::sync::OnceLock;
+
+use async_trait::async_trait;
+use trellis_apps::Answer;
+use trellis_domain::NodeName;
+use trellis_runtime::Journal;
+use trellis_sessions::{StepError, StepResult};
+
+use super::exchanges::conceal_planned_secrets;
+use crate::world::{Ending, Extension, TrellisWorld};
+
+/// The last response or output of a command, and the node that gave it.
+#[derive(Default)]
+struct LastAnswer {
+    answer: Option<(NodeName, Answer)>,
+    /// The failure of the scenario, unless a step reads the answer.
+    failure: Option<String>,
+    is_read: OnceLock<()>,
+}
+
+#[async_trait]
+impl Extension for LastAnswer {
+    async fn finish(&mut self, ending: &Ending) {
+        if ending.steps_passed {
+            self.close(ending.cluster.journal());
+        }
+    }
+}
+
+impl LastAnswer {
+    /// Forgets the answer. An error that no step has read fails the scenario.
+    fn close(&mut self, journal: &Journal) {
+        let last = std::mem::take(self);
+        if let (Some(failure), None) = (last.failure, last.is_read.get()) {
+            journal.violated(failure);
+        }
+    }
+}
+
+/// Keeps an answer for the phrases about `the answer`.
+pub(super) fn keep_answer(world: &mut TrellisWorld, node: NodeName, answer: Answer) {
+    let journal = world.attempt.journal.clone();
+    world.extension_mut::<LastAnswer>().close(&journal);
+    conceal_planned_secrets(world, &answer);
+    world.extension_mut::<LastAnswer>().answer = Some((node, answer));
+}
+
+pub(super) fn last_answer(world: &TrellisWorld) -> StepResult<&(NodeName, Answer)> {
+    let missing = "there is no answer yet; send a request or run a command before";
+    let last = world.extension::<LastAnswer>();
+    let last = last.inspect(|it| _ = it.is_read.set(()));
+    let last = last.and_then(|it| it.answer.as_ref());
+    last.ok_or_else(|| StepError::new(missing))
+}
+
+/// If the last answer, which is `seen`, is an error of JSON-RPC with a successful status, a later step must read it.
+pub(super) fn require_reading_of_rpc_error(world: &mut TrellisWorld, seen: &str) {
+    let last = world.extension_mut::<LastAnswer>();
+    if (last.answer.as_ref()).is_some_and(|(_, answer)| answer.is_rpc_error()) {
+        last.failure = Some(format!(
+            "{seen}\nit is an error of JSON-RPC, and no step read it; send the call as `rpc METHOD`, or check the error with `the answer has`"
+        ));
+    }
+}

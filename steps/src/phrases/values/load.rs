@@ -1,0 +1,163 @@
+//! Load: phrases that send requests at a constant rate.
+
+use std::{sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use cucumber::{then, when};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use trellis_scenario::{Context, Latency, Requests};
+use trellis_sessions::{Needs, StepError, StepResult};
+use trellis_settings::Limit;
+
+use super::{ValueState, effects::request, parameters::RequestText};
+use crate::{
+    phrase::{Companion, Count, Percent, Position, Topic, VALUE, Within, declare},
+    world::{Ending, Extension, TrellisWorld, Verdict},
+};
+
+/// How long the first successful answer may take.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
+/// For random decisions, which requests do not make.
+const SEED: u64 = 0;
+pub(crate) const LOAD: Companion = Companion(&["I keep sending", "I keep writing"]);
+
+declare! {
+    Topic::Values.phrase();
+    "I keep sending {request} {count} times a second" => effects(|step| {
+        checked_rate(step.get(1)?).and_then(|_| request(step))
+    }).counts_as(&[LOAD]),
+    "requests may keep failing" => companions(&[(Position::Earlier, LOAD)]),
+    "the cluster runs for {duration}",
+    "the slowest of {percent} of answers took less than {duration}" => effects(|step| {
+        step.get::<Percent>(0).map(|_| Vec::new())
+    }),
+}
+
+/// The workloads on one cluster, and their measurements.
+#[derive(Clone)]
+struct Load {
+    context: Arc<Context>,
+    running: TaskTracker,
+    /// Cancelled when a step has failed because of the load, so that the same failure is not awaited and reported again.
+    reported: CancellationToken,
+}
+
+#[async_trait]
+impl Extension for Load {
+    /// Stops the workloads. One whose requests mostly failed becomes an incident.
+    async fn finish(&mut self, ending: &Ending) {
+        if !ending.steps_passed {
+            // The scenario may have ended in the middle of a fault, and has failed anyway.
+            self.context.latencies().allow_lasting_failure();
+        }
+        self.context.stop.cancel();
+        self.running.close();
+        self.running.wait().await;
+    }
+
+    async fn release(self: Box<Self>) {
+        self.context.stop.cancel();
+    }
+}
+
+impl Load {
+    fn report<T>(&self, result: StepResult<T>) -> StepResult<T> {
+        result.inspect_err(|_| self.reported.cancel())
+    }
+}
+
+fn current_load(world: &mut TrellisWorld) -> StepResult<Load> {
+    if let Ok(load) = world.session::<Load>(VALUE) {
+        return Ok(load.clone());
+    }
+    let load = Load {
+        context: Arc::new(world.observations()?.context(SEED)),
+        running: TaskTracker::new(),
+        reported: CancellationToken::new(),
+    };
+    world.add_session(load.clone());
+    Ok(load)
+}
+
+fn checked_rate(rate: Count) -> Result<u32, String> {
+    let rate = Limit::RATE
+        .check(*rate)
+        .map_err(|error| error.to_string())?;
+    let rate = u32::try_from(rate).ok().filter(|rate| *rate > 0);
+    rate.ok_or_else(|| "expected at least 1 request a second".to_owned())
+}
+
+/// Sends the request to all running nodes in turn until the scenario ends, whether or not earlier ones were answered. The step itself waits for the first success, for 10 seconds at most. The scenario fails in the end if more than half of the requests failed or could not be sent, unless `the slowest of` states a lower share, or if Trellis could not keep the rate. Failures on any node do not count during a stop, pause, start, cut or full disk, also of a node of `needs`; one that never ends excuses the other nodes for 15 seconds only, and a delay, loss or rate limit excuses none. In the end a request must succeed within 15 seconds; after a fault, one on each healthy node. For example `I keep sending GET /health 20 times a second`.
+#[when(expr = "I keep sending {request} {count} times a second")]
+async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Count) -> StepResult {
+    let load = current_load(world)?;
+    let context = &load.context;
+    let state = world.extension_mut::<ValueState>();
+    let rate = checked_rate(rate).map_err(StepError::new)?;
+    let requests = Requests::per_second(rate, state.template(&request.to_string())?)
+        .with_headers(state.headers.clone());
+    let goal = format!("a success for {requests}");
+    let (shared, workload) = (load.clone(), requests.clone());
+    let work = async move {
+        let Load {
+            context, reported, ..
+        } = &shared;
+        let sent = workload.run_in_background(context);
+        if let Some(Err(error)) = reported.run_until_cancelled(sent).await {
+            let journal = context.cluster.journal();
+            journal.violated(error.within(&workload).to_string());
+        }
+    };
+    let tasks = context.cluster.tasks();
+    tasks.spawn(requests.to_string(), load.running.track_future(work));
+    let latencies = context.latencies();
+    let seen = || {
+        latencies
+            .last_error()
+            .unwrap_or_else(|| "no answer".to_owned())
+    };
+    let answered = tokio::time::timeout(ANSWERED_WITHIN, requests.answered());
+    let answered = world.watched(Needs::AnyNode, &goal, ANSWERED_WITHIN, seen, answered);
+    let answered = answered.await?.map_err(|_| {
+        let seen = seen();
+        StepError::new(format!(
+            "waited {ANSWERED_WITHIN:?} for {goal}; last seen: {seen}"
+        ))
+    });
+    load.report(answered)
+}
+
+/// Declares that the cluster may not recover, as after the loss of its quorum. The requests of `I keep sending` and `I keep writing` need no success in the end, and a fault that never ends excuses the failures of all nodes.
+#[when(expr = "requests may keep failing")]
+fn may_keep_failing(world: &mut TrellisWorld) -> StepResult {
+    if let Some(kv) = world.observations()?.kv() {
+        kv.allow_lasting_failure();
+    }
+    current_load(world)?
+        .context
+        .latencies()
+        .allow_lasting_failure();
+    Ok(())
+}
+
+/// Waits while background work continues. For example `the cluster runs for 30 seconds`.
+#[when(expr = "the cluster runs for {duration}")]
+async fn runs_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
+    let context = current_load(world)?.context;
+    let seen = || context.latencies().summary().to_string();
+    let goal = format!("the end of {:?}", *duration);
+    let pause = context.pause(*duration);
+    world
+        .watched(Needs::Nothing, &goal, *duration, seen, pause)
+        .await?;
+    Ok(())
+}
+
+/// Evaluates all requests of `I keep sending` that are due by now. One that failed, could not be sent or is overdue counts as too slow; one that can still be in time is awaited if the result depends on it. Every running node must have had a request, and there must be so many that one may be too slow: 100 for 99 %, and at least 10. The limit may not exceed the 10 seconds for which a request waits. A failure names the slow nodes, or Trellis if its own lateness leaves the result unknown. For example `the slowest of 99.9 % of answers took less than 200 ms`.
+#[then(expr = "the slowest of {percent} of answers took less than {duration}")]
+async fn slowest(world: &mut TrellisWorld, percent: Percent, within: Within) -> Verdict {
+    let load = current_load(world)?;
+    let latency = Latency::of(percent.0, *within);
+    let checked = world.interruptible(latency.check(&load.context)).await?;
+    world.passed(load.report(checked)?)
+}

@@ -1,0 +1,147 @@
+//! Logs: phrases about the output of managed nodes. Stopped nodes count, too.
+
+use cucumber::then;
+use tokio::time::timeout;
+use trellis_apps::{LogMarks, LogSearch, Quantifier};
+use trellis_domain::NodeName;
+use trellis_sessions::{Needs, StepError, StepResult};
+
+use super::{
+    ValueState,
+    effects::{
+        awaitable, exact_takes_time, recalls, takes_time, text_and_nodes, visible, visible_for,
+    },
+    parameters::NodesRef,
+};
+use crate::{
+    phrase::{Effect, StepArguments, Topic, Within, declare, unescape},
+    phrases::lifecycle::log_text,
+    world::{TrellisWorld, Verdict},
+};
+
+declare! {
+    Topic::Values.phrase();
+    "{nodes} log(s) {string} within {duration}" => effects(|step| {
+        if step.get::<NodesRef>(0)?.quantifier() == Ok(Quantifier::No) {
+            return Err("`no node logs .. within` would pass at once; write `for 10 seconds, no node logs ..`".to_owned());
+        }
+        awaitable(step, 0)?;
+        exact_takes_time(step, 0, 2)?;
+        searches(step)
+    }),
+    "{nodes} has/have logged {string}" => effects(searches),
+    "for {duration}, no node logs {string}" => effects(|step| {
+        let text = log_text(step, 1)?;
+        takes_time(step, 0)?;
+        visible(&text)?;
+        Ok(recalls(&text).collect())
+    }),
+}
+
+/// `{nodes}` at 0 and a text at 1.
+fn searches(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    visible_for(step, 0, &log_text(step, 1)?)?;
+    text_and_nodes(step, 1, 0)
+}
+
+/// Those of the kind of `nodes`, if it has one.
+fn logging_among(world: &TrellisWorld, nodes: &NodesRef) -> StepResult<Vec<NodeName>> {
+    let of_kind = nodes.kind().map(|kind| world.nodes_of_kind(&kind));
+    of_kind.unwrap_or_else(|| Ok(world.logging_nodes()))
+}
+
+fn log_search(
+    world: &mut TrellisWorld,
+    text: &str,
+    nodes: Quantifier,
+    since: LogMarks,
+) -> StepResult<LogSearch> {
+    world.cluster()?;
+    if world.logging_nodes().is_empty() {
+        let text = "logs are only available for managed nodes, and the scenario has none";
+        return Err(StepError::new(text));
+    }
+    let text = world.extension_mut::<ValueState>().fill(&unescape(text))?;
+    Ok(LogSearch::new(text, nodes, world.nodes_folder(), since))
+}
+
+fn passed(world: &TrellisWorld, search: &LogSearch) -> Verdict {
+    let evidence = search.evidence()?;
+    match world.cluster().ok() {
+        Some(cluster) if !matches!(search.nodes, Quantifier::Node(_)) => {
+            world.passed(cluster.with_left_out(evidence))
+        }
+        _ => world.passed(evidence),
+    }
+}
+
+fn failure(search: &LogSearch, problem: &str) -> StepError {
+    StepError::new(format!(
+        "{problem} {} to log {:?}; {}\n  the logs are in {}",
+        search.nodes,
+        search.text,
+        search.shown(),
+        search.logs.display()
+    ))
+}
+
+/// Waits until this many nodes have logged the text since the last `When` step began. With `exactly`, it watches for the whole time, unless that is all nodes. For example `NODE_2 logs "became leader" within 10 seconds`.
+#[then(expr = "{nodes} log(s) {string} within {duration}")]
+async fn logs_within(
+    world: &mut TrellisWorld,
+    nodes: NodesRef,
+    text: String,
+    within: Within,
+) -> Verdict {
+    logging_among(world, &nodes)?;
+    let quantifier = nodes.resolve(world).await?;
+    let since = world.attempt.steps.last_action.clone();
+    let mut search = log_search(world, &text, quantifier, since)?;
+    let goal = format!("{} to log {:?}", search.nodes, search.text);
+    let logging = || logging_among(world, &nodes).unwrap_or_default();
+    if let Quantifier::Exactly(count) = search.nodes
+        && count < logging().len()
+    {
+        // The number can only grow, so it is final only when the time is over.
+        search.nodes = Quantifier::AtMost(count);
+        let held = search.holds_for(*within, logging);
+        world.interruptible(held).await?;
+        search.nodes = Quantifier::Exactly(count);
+        if world.interruptible(search.evaluate(&logging())).await? == Some(true) {
+            return passed(world, &search);
+        }
+        return Err(failure(&search, "since the last `When` step, expected"));
+    }
+    let found = timeout(world.time_left(*within)?, search.until_true(logging));
+    let found = world
+        .watched(Needs::Nothing, &goal, *within, String::new, found)
+        .await?;
+    let waited = format!("since the last `When` step, waited {within} for");
+    found.map_err(|_| failure(&search, &waited))?;
+    passed(world, &search)
+}
+
+/// Fails unless this many nodes have logged the text in this scenario. For example `no node has logged "data loss"`. Colour codes are ignored. A log that is unreadable or incomplete does not show that a text is absent.
+#[then(expr = "{nodes} has/have logged {string}")]
+async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: String) -> Verdict {
+    let logging = logging_among(world, &nodes)?;
+    let nodes = nodes.resolve(world).await?;
+    let mut search = log_search(world, &text, nodes, LogMarks::default())?;
+    if world.interruptible(search.evaluate(&logging)).await? == Some(true) {
+        return passed(world, &search);
+    }
+    Err(failure(&search, "expected"))
+}
+
+/// Reads the logs for this long, and fails when a node logs the text. For example `for 5 seconds, no node logs "election"`.
+#[then(expr = "for {duration}, no node logs {string}")]
+async fn never_logs(world: &mut TrellisWorld, duration: Within, text: String) -> Verdict {
+    let since = world.log_marks();
+    let mut search = log_search(world, &text, Quantifier::No, since)?;
+    let logging = || world.logging_nodes();
+    let held = search.holds_for(*duration, logging);
+    if world.interruptible(held).await? {
+        return passed(world, &search);
+    }
+    Err(failure(&search, "expected"))
+}

@@ -1,0 +1,132 @@
+//! Variables: recorded values in steps, tables and bodies, written `{{ name }}`.
+
+use std::sync::LazyLock;
+
+use regex::{Captures, Regex};
+use trellis_apps::data;
+use trellis_sessions::{StepError, StepResult};
+
+use super::ValueState;
+
+/// A raw block, whose content is the group `raw`, or an expression in double braces.
+static NAME: LazyLock<Regex> = LazyLock::new(|| {
+    let raw = r"\{%-?\s*raw\s*-?%\}(?<raw>(?s:.*?))\{%-?\s*endraw\s*-?%\}";
+    Regex::new(&[raw, r"\{\{\s*(?<name>[^{}]*?)\s*\}\}"].join("|"))
+        .expect("the expression is valid")
+});
+
+/// The names in `text`, except node variables such as `node.name`.
+pub(super) fn in_text(text: &str) -> Vec<String> {
+    let names = NAME
+        .captures_iter(text)
+        .filter_map(|found| found.name("name"));
+    let names = names.map(|name| name.as_str().to_owned());
+    names.filter(|name| is_name(name)).collect()
+}
+
+/// Whether it is a valid name for a recorded value.
+pub(super) fn is_name(text: &str) -> bool {
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    !text.is_empty() && !text.starts_with(|c: char| c.is_ascii_digit()) && text.chars().all(is_word)
+}
+
+/// The text with a sample in place of each name, for the check before a run.
+pub(super) fn sampled(text: &str) -> String {
+    let sample =
+        |found: &Captures<'_>| found.name("raw").map_or("0", |raw| raw.as_str()).to_owned();
+    NAME.replace_all(text, sample).into_owned()
+}
+
+impl ValueState {
+    /// Fills recorded values into a plain text.
+    ///
+    /// # Errors
+    /// An unknown name.
+    pub(super) fn fill(&self, text: &str) -> StepResult<String> {
+        Ok(data::fill_text(&self.with_placeholders(text, false)?))
+    }
+
+    /// The same for a condition or a reference to a value. A value that is its whole literal keeps its type.
+    pub(super) fn fill_condition(&self, text: &str) -> StepResult<String> {
+        Ok(data::fill_condition(&self.with_placeholders(text, false)?))
+    }
+
+    /// The same for JSON.
+    pub(super) fn fill_json(&self, text: &str) -> StepResult<String> {
+        Ok(data::fill_json(&self.with_placeholders(text, false)?))
+    }
+
+    /// The template for a request, a header, a body or a command. The values are inserted when it is sent.
+    pub(super) fn template(&self, text: &str) -> StepResult<String> {
+        Ok(data::without_comments(&self.with_placeholders(text, true)?))
+    }
+
+    /// In a template, raw blocks are left to the engine.
+    fn with_placeholders(&self, text: &str, is_template: bool) -> StepResult<String> {
+        for name in in_text(text) {
+            if !self.recorded.contains_key(&name) {
+                let known: Vec<&str> = self.recorded.keys().map(String::as_str).collect();
+                let known = known.join(", ");
+                return Err(StepError::new(format!(
+                    "unknown recorded value {name:?}; known: {known}"
+                )));
+            }
+        }
+        let filled = NAME.replace_all(text, |found: &Captures<'_>| {
+            let value = found
+                .name("name")
+                .and_then(|it| self.recorded.get(it.as_str()));
+            match (value, found.name("raw")) {
+                (Some(value), _) => data::placeholder(value),
+                (_, Some(raw)) if !is_template => raw.as_str().to_owned(),
+                _ => found[0].to_owned(),
+            }
+        });
+        Ok(filled.into_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_string_at_the_end_of_a_text_gets_no_quotes() {
+        let mut state = ValueState::default();
+        state.recorded.insert("token".to_owned(), json!("abc"));
+        assert_eq!(state.fill("Bearer {{ token }}").unwrap(), "Bearer abc");
+    }
+
+    #[test]
+    fn a_raw_block_names_no_value() {
+        let (state, text) = (ValueState::default(), "{% raw %}{{ a }}{% endraw %}");
+        assert_eq!(in_text(&format!("{text} {{{{ b }}}}")), ["b"]);
+        assert_eq!(state.fill(text).unwrap(), "{{ a }}");
+        assert_eq!(state.template(text).unwrap(), text);
+    }
+
+    #[test]
+    fn a_value_keeps_its_type_when_it_stands_alone() {
+        let recorded = [("id", json!("3")), ("count", json!(3))];
+        let recorded = recorded
+            .map(|(name, value)| (name.to_owned(), value))
+            .into();
+        let state = ValueState {
+            recorded,
+            ..ValueState::default()
+        };
+        for (text, expected) in [
+            ("/a = {{ id }}", "/a = \"3\""),
+            ("/a = {{count}}", "/a = 3"),
+            ("/a = v{{ id }}", "/a = \"v3\""),
+            ("/{{ id }}/b = 1", "/3/b = 1"),
+            ("{{ node.name }}", "{{ node.name }}"),
+        ] {
+            assert_eq!(state.fill_condition(text).unwrap(), expected);
+        }
+        let error = state.fill("{{ ip }}").unwrap_err().to_string();
+        assert!(error.contains("known: count, id"), "{error}");
+    }
+}

@@ -1,0 +1,406 @@
+//! Requests: phrases that send requests to nodes, and that refer to the last answer. They need an application with a port called `http`.
+
+use std::time::{Duration, Instant};
+
+use cucumber::{gherkin::Step, given, then, when};
+use serde_json::Value;
+use trellis_apps::{
+    Answer, Claim, Condition, Request, RequestError, ValueRef, Variables, data, is_same,
+    is_same_in_any_order, json_text, parse_json, shown,
+};
+use trellis_domain::Evidence;
+use trellis_sessions::{StepError, StepResult};
+use trellis_settings::Cell;
+
+use super::{
+    ValueState, await_claim,
+    effects::{
+        answers, doc_string, of_answer, recalls, records, rows, searches, sends, sends_body,
+    },
+    exchanges::{expect_secret, keep_exchange, secret_is_concealed},
+    last_answer::{keep_answer, last_answer, require_reading_of_rpc_error},
+    parameters::{ConditionText, NodesRef, RequestText, ValueText},
+};
+use crate::{
+    phrase::{NodeRef, OwnEffect, Topic, Within, declare, rows_of, unescape},
+    world::{TrellisWorld, Verdict},
+};
+
+/// How long a node may take to answer a request.
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// The number of characters of a condition in a message.
+const SHOWN_CHARS_MAX: usize = 1_000;
+/// The doc string of examples.
+const BODY: &str = "\"\"\"\n{\"colour\": \"blue\"}\n\"\"\"";
+
+declare! {
+    Topic::Values.phrase();
+    "I send {request} to {node}" => effects(sends).also(|_| Ok(OwnEffect::GetsAnswer)),
+    "I send {request} to {node}:" => effects(sends_body).also(|_| Ok(OwnEffect::GetsAnswer)).example(BODY),
+    "I send {request} to {node}, expecting {int}" => effects(sends).also(|_| Ok(OwnEffect::GetsAnswer)),
+    "I send {request} to {node}, expecting {int}:" => effects(sends_body).also(|_| Ok(OwnEffect::GetsAnswer)).example(BODY),
+    "requests carry these headers:" =>
+        effects(|step| rows_of(step, ["header", "value"]).map(|_| Vec::new()))
+        .example("| header | value            |\n| Accept | application/json |"),
+    "{nodes} answer(s) {request} with {int} within {duration}" => effects(answers),
+    "the answer has {condition}" => effects(|step| of_answer(&[step.get(0)?])),
+    "the answer has:" => effects(|step| of_answer(&rows(step)?)).example("| /count = 1 |"),
+    "the answer contains {string}" => effects(searches),
+    "the answer does not contain {string}" => effects(searches),
+    "the answer is {string}" => effects(|step| Ok(recalls(&step.get::<String>(0)?).collect())),
+    "the answer is:" => effects(doc_string).example(BODY),
+    "the answer is, in any order:" => effects(doc_string).example("\"\"\"\n[\"a\", \"b\"]\n\"\"\""),
+    "I record {value} of the answer as {string}" => effects(|step| records(step, 1)),
+    "I record {value} of the answer as secret {string}" =>
+        effects(|step| records(step, 1))
+        .also(|step| step.get(0).map(OwnEffect::RecordsSecret)),
+}
+
+/// Sends a request to the node, once, and keeps the answer for `the answer has`. Any status but 2xx fails, and so does no answer within 10 seconds. For example `I send GET /health to NODE_1`.
+#[when(expr = "I send {request} to {node}")]
+async fn send(world: &mut TrellisWorld, request: RequestText, node: NodeRef) -> StepResult {
+    send_request(world, &request, &node, None, None).await
+}
+
+/// The same with the text below as the body; JSON, unless a header sets another content type.
+#[when(expr = "I send {request} to {node}:")]
+async fn send_body(
+    world: &mut TrellisWorld,
+    request: RequestText,
+    node: NodeRef,
+    step: &Step,
+) -> StepResult {
+    send_request(world, &request, &node, None, step.docstring.as_deref()).await
+}
+
+/// Sends a request to the node, once, and fails unless it is answered with this status. An expected redirect is not followed. For example `I send GET /missing to NODE_1, expecting 404`.
+#[when(expr = "I send {request} to {node}, expecting {int}")]
+async fn send_expecting(
+    world: &mut TrellisWorld,
+    request: RequestText,
+    node: NodeRef,
+    status: i32,
+) -> StepResult {
+    send_request(world, &request, &node, Some(status), None).await
+}
+
+/// The same with the text below as the body.
+#[when(expr = "I send {request} to {node}, expecting {int}:")]
+async fn send_body_expecting(
+    world: &mut TrellisWorld,
+    request: RequestText,
+    node: NodeRef,
+    status: i32,
+    step: &Step,
+) -> StepResult {
+    send_request(
+        world,
+        &request,
+        &node,
+        Some(status),
+        step.docstring.as_deref(),
+    )
+    .await
+}
+
+async fn send_request(
+    world: &mut TrellisWorld,
+    request: &RequestText,
+    node: &NodeRef,
+    status: Option<i32>,
+    body: Option<&str>,
+) -> StepResult {
+    let name = world.resolve(node).await?;
+    let values = world.values()?;
+    let state = world.extension_mut::<ValueState>();
+    let request = state.request(values.file(), &request.to_string(), body, status)?;
+    let client = values.client(&name)?;
+    let names = Variables::new();
+    let sent = Instant::now();
+    let answer = client.send_noting_redirect(&request, &names, ANSWER_WITHIN);
+    let answer = world.interruptible(answer).await?;
+    let received = answer.as_ref().ok().map(|(answer, _)| answer);
+    keep_exchange(world, &client, &request, &names, sent, received);
+    let text = client.rendered(&request, &names);
+    let failed = |error| {
+        let context = match error {
+            RequestError::Http(_) | RequestError::TimedOut(_) => {
+                format!("{name} did not answer {text}")
+            }
+            _ => format!("{text} to {name}"),
+        };
+        StepError::from(error).within(context)
+    };
+    let (answer, was_redirected) = answer.map_err(failed)?;
+    let redirect = if was_redirected {
+        ", after a redirect,"
+    } else {
+        ""
+    };
+    let is_expected = status.map_or(answer.is_success, |status| answer.status == status);
+    // The next step may record a secret of the answer, so the note does not have it.
+    let note = format!("{name} answered {text}{redirect} with {}", answer.status);
+    world.journal().note(note);
+    let seen = format!("{name} answered {text}{redirect} with {answer}");
+    keep_answer(world, name, answer);
+    if is_expected {
+        if status.is_none() {
+            require_reading_of_rpc_error(world, &seen);
+        }
+        return Ok(());
+    }
+    let expected = status.map_or("a success".to_owned(), |status| status.to_string());
+    Err(StepError::new(format!("{seen}\nexpected {expected}")))
+}
+
+impl ValueState {
+    /// The request that a phrase refers to, with recorded values filled in.
+    fn request(
+        &self,
+        file: &trellis_apps::AppFile,
+        request: &str,
+        body: Option<&str>,
+        status: Option<i32>,
+    ) -> StepResult<Request> {
+        let text = self.template(request)?;
+        let request = file
+            .request(&text)
+            .map_err(|error| StepError::new(data::fill_text(&error)))?;
+        let mut request = request.with_headers(self.headers.clone());
+        if let Some(body) = body {
+            if request.has_params() {
+                let text = "the parameters are given twice: after the method, and below the step";
+                return Err(StepError::new(text));
+            }
+            request = request.with_body(self.template(body)?);
+        }
+        Ok(match status {
+            Some(status) => request.expecting(status),
+            None => request,
+        })
+    }
+}
+
+/// A value of the last answer. An error has the answer as `shown`.
+pub(super) fn value_in_answer(
+    world: &mut TrellisWorld,
+    value: &str,
+    shown: fn(&Answer) -> String,
+) -> StepResult<Value> {
+    let value = world.extension_mut::<ValueState>().fill_condition(value)?;
+    let value: ValueRef = value.parse().map_err(StepError::new)?;
+    let (_, answer) = last_answer(world)?;
+    let missing = || StepError::new(format!("the answer has no {value}\n{}", shown(answer)));
+    find(&value, answer).ok_or_else(missing)
+}
+
+/// Passes if the last answer meets all conditions.
+fn check_answer(world: &mut TrellisWorld, conditions: &[String]) -> Verdict {
+    let mut unmet = Vec::new();
+    for text in conditions {
+        let text = world.extension_mut::<ValueState>().fill_condition(text)?;
+        let condition: Condition = text.parse().map_err(StepError::new)?;
+        let found = find(&condition.value, &last_answer(world)?.1);
+        if !condition.holds(found.as_ref()) {
+            let mismatch = condition.mismatch(found.as_ref());
+            let why = mismatch.map(|it| format!(": {it}")).unwrap_or_default();
+            let found = found.as_ref().map_or("missing".to_owned(), shown);
+            unmet.push(format!("expected {}; it is {found}{why}", abridged(&text)));
+        }
+    }
+    judge_answer(world, &unmet)
+}
+
+/// Passes if the text of the last answer and `expected` are in the relation `holds`.
+fn check_text(
+    world: &mut TrellisWorld,
+    expected: &str,
+    goal: &str,
+    holds: fn(&str, &str) -> bool,
+) -> Verdict {
+    let expected = world
+        .extension_mut::<ValueState>()
+        .fill(&unescape(expected))?;
+    let (node, answer) = last_answer(world)?;
+    if holds(answer.text.trim(), &expected) {
+        return world.passed(Evidence::of(node));
+    }
+    let (expected, text) = (abridged(&expected), abridged(answer.text.trim()));
+    Err(StepError::new(format!(
+        "expected the answer {goal} {expected:?}\nthe answer was {text:?}"
+    )))
+}
+
+fn compare_answer(
+    world: &mut TrellisWorld,
+    step: &Step,
+    is_same: fn(&Value, &Value) -> bool,
+) -> Verdict {
+    let text = step.docstring.as_deref().unwrap_or_default();
+    let text = world.extension_mut::<ValueState>().fill_json(text)?;
+    let expected = parse_json(&text)
+        .map_err(|problem| StepError::new(problem).within("the text below the step is not JSON"))?;
+    let differs = !is_same(&last_answer(world)?.1.value, &expected);
+    let unmet = differs.then(|| format!("expected {}", shown(&expected)));
+    judge_answer(world, unmet.as_slice())
+}
+
+fn judge_answer(world: &TrellisWorld, unmet: &[String]) -> Verdict {
+    let (node, answer) = last_answer(world)?;
+    if unmet.is_empty() {
+        return world.passed(Evidence::of(node));
+    }
+    let unmet = unmet.join("\n");
+    Err(StepError::new(format!("{unmet}\nthe answer was {answer}")))
+}
+
+pub(super) fn find(value: &ValueRef, answer: &Answer) -> Option<Value> {
+    match value {
+        // Metrics such as `job:rate 5` look like a table.
+        ValueRef::Metric { .. } if answer.value.is_object() => {
+            value.find(&answer.text.as_str().into())
+        }
+        _ => value.find(&answer.value),
+    }
+}
+
+/// A condition for a message; it may contain a large recorded value.
+fn abridged(condition: &str) -> String {
+    match condition.char_indices().nth(SHOWN_CHARS_MAX) {
+        Some((end, _)) => format!("{} ..", &condition[..end]),
+        None => condition.to_owned(),
+    }
+}
+
+/// Adds headers to the requests of `I send` from now on. The table has the columns `header` and `value`; `env(NAME)` at the end of a value, as in `Bearer env(TOKEN)`, reads an environment variable, which no message shows.
+#[given(expr = "requests carry these headers:")]
+fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
+    for [name, value] in rows_of(step, ["header", "value"]).map_err(StepError::new)? {
+        // `Bearer env(TOKEN)`
+        let secret = value.find("env(").unwrap_or_default();
+        let (before, rest) = value.split_at(secret);
+        let rest = world.suite.settings.cell(rest)?;
+        let state = world.extension_mut::<ValueState>();
+        let value = if matches!(rest, Cell::Variable { .. }) {
+            readable::conceal(rest.text());
+            state.template(before)? + &data::placeholder(&rest.text().into())
+        } else {
+            state.template(&format!("{before}{}", rest.text()))?
+        };
+        state.headers.insert(name, value);
+    }
+    Ok(())
+}
+
+/// Repeats a GET or HEAD request until this many nodes answer with this status. For example `every node answers GET /health with 200 within 10 seconds`.
+#[then(expr = "{nodes} answer(s) {request} with {int} within {duration}")]
+async fn answer_within(
+    world: &mut TrellisWorld,
+    nodes: NodesRef,
+    request: RequestText,
+    status: i32,
+    within: Within,
+) -> Verdict {
+    let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
+    let values = world.values()?;
+    let state = world.extension_mut::<ValueState>();
+    let request = state.request(values.file(), &request.to_string(), None, None)?;
+    let claim = Claim::answers(
+        nodes,
+        request,
+        Variables::new(),
+        Some(status),
+        values.size(),
+    );
+    await_claim(world, &values, claim.among(kind), *within).await
+}
+
+/// Fails unless the answer of the last `I send` or `I run` meets the condition. `/` is the whole answer, such as a plain text. For example `the answer has /count = 3`.
+#[then(expr = "the answer has {condition}")]
+fn answer_has(world: &mut TrellisWorld, condition: ConditionText) -> Verdict {
+    let conditions = [condition.to_string()];
+    check_answer(world, &conditions)
+}
+
+/// The same for all conditions in the table, one in each row. All that are not met are shown.
+#[then(expr = "the answer has:")]
+fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> Verdict {
+    let conditions = rows(step).map_err(StepError::new)?;
+    check_answer(world, &conditions)
+}
+
+/// Fails unless the text of the last answer has this part. It is the body, or the output and the error output of a command, as it was received: not parsed, and not filtered. For example `the answer contains "paid"`.
+#[then(expr = "the answer contains {string}")]
+fn answer_contains(world: &mut TrellisWorld, text: String) -> Verdict {
+    check_text(world, &text, "to contain", |all, part| {
+        !part.is_empty() && all.contains(part)
+    })
+}
+
+/// Fails if that text has this part.
+#[then(expr = "the answer does not contain {string}")]
+fn answer_lacks(world: &mut TrellisWorld, text: String) -> Verdict {
+    check_text(world, &text, "not to contain", |all, part| {
+        !all.contains(part)
+    })
+}
+
+/// Fails unless that text, without the blanks and line ends around it, is this one. For example `the answer is "PONG"`.
+#[then(expr = "the answer is {string}")]
+fn answer_is_text(world: &mut TrellisWorld, text: String) -> Verdict {
+    check_text(world, &text, "to be", |all, expected| all == expected)
+}
+
+/// Fails unless the last answer is the JSON below the step. The order of keys does not matter.
+#[then(expr = "the answer is:")]
+fn answer_is(world: &mut TrellisWorld, step: &Step) -> Verdict {
+    compare_answer(world, step, is_same)
+}
+
+/// The same, with lists in any order.
+#[then(expr = "the answer is, in any order:")]
+fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> Verdict {
+    compare_answer(world, step, is_same_in_any_order)
+}
+
+/// Records a value of the last answer. Later steps, tables and bodies refer to it as `{{ name }}`. For example `I record /id of the answer as "order"`.
+#[when(expr = "I record {value} of the answer as {string}")]
+fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
+    let value = value_in_answer(world, &value.to_string(), Answer::to_string)?;
+    let state = world.extension_mut::<ValueState>();
+    state.recorded.insert(name, value);
+    Ok(())
+}
+
+/// The same for a secret, such as a token. No later message shows it, or a string in it.
+#[when(expr = "I record {value} of the answer as secret {string}")]
+fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
+    // The secret is somewhere in the answer, so an error shows only its keys.
+    let keys = |answer: &Answer| {
+        let keys = answer.value.as_object().into_iter().flatten();
+        let keys: Vec<&str> = keys.map(|(key, _)| key.as_str()).collect();
+        format!("its keys are: {}", abridged(&keys.join(", ")))
+    };
+    expect_secret(world);
+    let value = value_in_answer(world, &value.to_string(), keys)?;
+    conceal(&value);
+    secret_is_concealed(world);
+    let state = world.extension_mut::<ValueState>();
+    state.recorded.insert(name, value);
+    Ok(())
+}
+
+/// Conceals `value`, and each string in it.
+pub(super) fn conceal(value: &Value) {
+    let parts: Vec<&Value> = match value {
+        Value::String(text) => return readable::conceal(text),
+        Value::Array(list) => list.iter().collect(),
+        Value::Object(table) => table.values().collect(),
+        _ => Vec::new(),
+    };
+    readable::conceal(&json_text(value));
+    let parts = parts.into_iter();
+    parts
+        .filter(|it| it.is_string() || it.is_array() || it.is_object())
+        .for_each(conceal);
+}

@@ -1,0 +1,74 @@
+//! The attempt: what a World keeps for one run of a scenario, whichever clusters it has.
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+use tokio::sync::{OwnedSemaphorePermit, watch};
+use trellis_apps::LogMarks;
+use trellis_bootstrap::{Progress, RunLedger, Silent};
+use trellis_domain::NodeName;
+use trellis_runtime::Journal;
+
+use super::{ScenarioPlan, serial::SerialGuard, snapshots::Snapshots};
+
+/// One run of a scenario.
+pub(crate) struct Attempt {
+    /// The name of the scenario in paths, reports and messages.
+    pub(crate) title: String,
+    /// From 1.
+    pub(crate) number: usize,
+    /// The result of the check before the run.
+    pub(crate) plan: ScenarioPlan,
+    /// The folder for its files.
+    pub(crate) folder: PathBuf,
+    pub(crate) journal: Journal,
+    /// Shows its notes and waits.
+    pub(crate) progress: Arc<dyn Progress>,
+    pub(crate) steps: StepsSoFar,
+    pub(super) snapshots: Snapshots,
+    /// The ledger for the resources of its clusters.
+    pub(super) ledger: Arc<RunLedger>,
+    /// How many clusters it had before the present one.
+    pub(super) earlier_clusters: usize,
+    /// Whether it has its own ledger, and the node budget does not apply.
+    pub(super) is_foreign: bool,
+    /// Its share of the node budget.
+    pub(super) budget: Option<OwnedSemaphorePermit>,
+    pub(super) serial: Option<SerialGuard>,
+}
+
+/// What steps of all subjects need to know about earlier ones.
+#[derive(Default)]
+pub(crate) struct StepsSoFar {
+    /// The number of steps of the feature that have begun.
+    pub(crate) begun: u64,
+    /// The number of those with random faults.
+    pub(crate) random: usize,
+    /// How long the current step has waited for nodes to have their roles.
+    pub(crate) role_wait: watch::Sender<Duration>,
+    /// The node of the last `I isolate`.
+    pub(crate) isolated: Option<NodeName>,
+    /// Where the logs ended when the last `When` step began.
+    pub(crate) last_action: LogMarks,
+    /// The time of the last `nodes may be silent for`.
+    pub(crate) silence_max: Option<Duration>,
+}
+
+impl Attempt {
+    pub(super) fn new(ledger: Arc<RunLedger>, folder: PathBuf) -> Self {
+        Self {
+            title: String::new(),
+            number: 1,
+            plan: ScenarioPlan::default(),
+            folder,
+            journal: Journal::default(),
+            progress: Arc::new(Silent),
+            steps: StepsSoFar::default(),
+            snapshots: Snapshots::default(),
+            ledger,
+            earlier_clusters: 0,
+            is_foreign: false,
+            budget: None,
+            serial: None,
+        }
+    }
+}

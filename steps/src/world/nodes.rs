@@ -1,0 +1,41 @@
+//! Lists of the nodes of a cluster, for steps and reports.
+
+use trellis_apps::LogMarks;
+use trellis_domain::{NodeName, NodeState};
+use trellis_runtime::Cluster;
+
+use super::TrellisWorld;
+
+impl TrellisWorld {
+    /// The present end of each log.
+    pub(crate) fn log_marks(&self) -> LogMarks {
+        LogMarks::now(&self.nodes_folder(), &self.logging_nodes())
+    }
+
+    /// The nodes whose logs are collected.
+    pub(crate) fn logging_nodes(&self) -> Vec<NodeName> {
+        let cluster = self.cluster().ok();
+        cluster.map_or_else(Vec::new, |cluster| managed_nodes(cluster, |_| true))
+    }
+}
+
+/// The managed nodes whose state matches, by name.
+pub(crate) fn managed_nodes(cluster: &Cluster, wanted: fn(&NodeState) -> bool) -> Vec<NodeName> {
+    let inventory = cluster.inventory().snapshot();
+    let managed = inventory
+        .nodes()
+        .filter(|node| node.is_managed() && wanted(&node.state));
+    managed.map(|node| node.name().clone()).collect()
+}
+
+/// The nodes of a cluster as a table, with missing nodes and unknown parts of their identity.
+pub(crate) fn describe_nodes(cluster: &Cluster) -> String {
+    let table = trellis_report::inventory_table(&cluster.inventory().snapshot());
+    let missing = cluster.missing().iter();
+    let missing = missing.map(|node| format!("\nmissing: {node}"));
+    let unknown = cluster.unknown().iter();
+    let unknown = unknown.map(|field| format!("\nnot known: {field}"));
+    missing
+        .chain(unknown)
+        .fold(table, |text, line| text + &line)
+}
