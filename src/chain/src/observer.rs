@@ -123,7 +123,13 @@ impl Observer for ChainObserver {
     ) -> Result<Vec<ChainEvent>, PollFailure<ChainEvent>> {
         state.observe_only(sources.iter().map(|source| source.name.as_str()));
         self.poll_heads(sources, state).await;
-        fetch::new_blocks(self.config.start, sources, state).await;
+        let is_whole = self.config.follows_young_chains_whole && state.is_young();
+        let start = if is_whole {
+            StartAt::Genesis
+        } else {
+            self.config.start
+        };
+        fetch::new_blocks(start, sources, state).await;
         let reorgs = state.update_nodes().into_iter().map(ChainEvent::Reorg);
         finality::check(&self.config, sources, state).await;
         state.prune();

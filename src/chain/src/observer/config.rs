@@ -25,6 +25,7 @@ pub enum StartAt {
 #[must_use]
 pub struct ChainObserverConfig {
     pub(super) start: StartAt,
+    pub(super) follows_young_chains_whole: bool,
     pub(super) ledger: Option<LedgerConfig>,
     pub(super) reported: Option<ReportedWallets>,
     pub(super) mempools: bool,
@@ -52,6 +53,15 @@ impl ChainObserverConfig {
     /// Sets the first block.
     pub fn with_start(mut self, start: StartAt) -> Self {
         self.start = start;
+        self
+    }
+
+    /// Begins with the genesis block while the chain is short, whatever the start is.
+    ///
+    /// Nodes without a connection finalise their own blocks within moments, and a branch below the first block could never be followed.
+    #[doc(hidden)]
+    pub fn with_young_chains_whole(mut self) -> Self {
+        self.follows_young_chains_whole = true;
         self
     }
 

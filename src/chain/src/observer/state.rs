@@ -121,6 +121,12 @@ impl ChainState {
         self.fetch_failures.insert(name.into(), why);
     }
 
+    /// Whether the chains of all nodes are so short that none of their blocks would be pruned.
+    pub(super) fn is_young(&self) -> bool {
+        let mut heads = self.nodes.values().filter_map(|it| it.reported.as_ref());
+        heads.all(|head| head.height <= BELOW_FINAL)
+    }
+
     /// The head of a node, if the graph lacks it and can reach it.
     pub(super) fn missing_tip(&self, name: &str) -> Option<BlockId> {
         let head = self.nodes.get(name)?.reported.as_ref()?;

@@ -82,6 +82,23 @@ fn head(view: &ChainView, node: &str) -> Option<u64> {
 }
 
 #[tokio::test(start_paused = true)]
+async fn nodes_that_have_finalised_different_young_chains_are_both_followed() {
+    let [one, two, long] = three();
+    one.grow(20, 1);
+    two.grow(30, 2);
+    let config = || ChainObserverConfig::default().with_young_chains_whole();
+    let view = Observation::start(config(), &[&one, &two]).poll().await;
+    assert_eq!(
+        ["NODE_1", "NODE_2"].map(|it| head(&view, it)),
+        [Some(20), Some(30)]
+    );
+
+    long.grow(1_000, 3);
+    let view = Observation::start(config(), &[&long]).poll().await;
+    assert_eq!(view.graph.len(), 5);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_long_chain_is_fetched_from_the_genesis_or_the_lib() {
     let [one, two, behind] = three();
     one.grow(1_000, 1);

@@ -296,7 +296,7 @@ impl ChainDeployment for Logos {
             return config.with_start(StartAt::Genesis).with_ledger(ledger);
         }
         // A public chain may be long, and no step uses its old blocks.
-        let config = config.with_start(StartAt::Lib);
+        let config = config.with_start(StartAt::Lib).with_young_chains_whole();
         match self.app.generated {
             Some(_) => config.with_reported_wallets(self.reported.clone()),
             None => config,
