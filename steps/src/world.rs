@@ -46,7 +46,7 @@ pub(crate) use dispatch::run_step;
 pub use draft::Draft;
 pub(crate) use draft::{MANAGED_AND_ATTACHED, TWO_CLUSTERS};
 pub use extension::{Ending, Extension};
-pub(crate) use nodes::{describe_nodes, managed_nodes};
+pub(crate) use nodes::{describe_nodes, managed_nodes, member_nodes};
 pub use ports::Port;
 pub(crate) use roles::{LEADER, NONE_ISOLATED};
 pub(crate) use scenario::{ScenarioKey, ScenarioRef, retain_scenarios};

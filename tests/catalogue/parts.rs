@@ -36,12 +36,18 @@ pub(super) const PARTS: &[Part] = &[
     Part {
         title: "Network and disk faults",
         note: None,
-        modules: &["Network faults", "Disk faults", "Random faults"],
+        modules: &[
+            "Network faults",
+            "Disk faults",
+            "Damaged files",
+            "Declared faults",
+            "Random faults",
+        ],
     },
     Part {
         title: "Leaders and keys",
         note: None,
-        modules: &["Leaders", "Keys", "Histories"],
+        modules: &["Leaders", "Members", "Keys", "Histories"],
     },
     Part {
         title: "Chains",

@@ -1,5 +1,6 @@
 //! Application files, validated before any node starts.
 
+pub(crate) mod administration;
 pub(crate) mod chain;
 mod check;
 pub(crate) mod keys;
@@ -37,7 +38,12 @@ use crate::{
         value::ValueRef,
     },
     file::{
-        chain::ChainTable, keys::KeyAccess, ready::Ready, replica::ReplicaField, tls::TlsSource,
+        administration::{FaultRequests, Membership},
+        chain::ChainTable,
+        keys::KeyAccess,
+        ready::Ready,
+        replica::ReplicaField,
+        tls::TlsSource,
     },
     request::Request,
 };
@@ -95,6 +101,8 @@ pub struct AppFile {
     /// The position of `[client]` in the file.
     pub(crate) client_origin: Option<usize>,
     pub(crate) chain: Option<Arc<ChainTable>>,
+    pub(crate) faults: BTreeMap<String, FaultRequests>,
+    pub(crate) membership: Option<Membership>,
     pub(crate) node_identity: Option<ValueRef>,
     pub(crate) network_identity: Option<ValueRef>,
     pub(crate) alarms: LogAlarms,
@@ -294,6 +302,11 @@ impl AppFile {
         let texts = files.chain(args).chain(self.env.values());
         let mut used = texts.flat_map(|text| template::variables_in(text).unwrap_or_default());
         used.any(|used| used.strip_prefix("values.") == Some(name))
+    }
+
+    /// Whether a template may read `node.first_start`.
+    pub(crate) fn tells_first_start(&self) -> bool {
+        self.written.mentions("first_start")
     }
 
     /// The binding that it selects: code for the steps that a file cannot describe.

@@ -14,8 +14,9 @@ use cfgsync_core::ArtifactFile;
 use trellis_domain::{CapabilitySet, EndpointName, NodeName, Operation, OwnedNode, Permit};
 
 use crate::{
-    AbandonedRun, Address, DiskChange, FaultSupport, NetworkControl, NodeAction, NodeCommand,
-    NodeOperations, NodePort, PortSpec, ProviderError, ReapError, ReapReport, RunLedger, Shutdown,
+    AbandonedRun, Address, Damage, DiskChange, FaultSupport, NetworkControl, NodeAction,
+    NodeCommand, NodeOperations, NodePort, PortSpec, ProviderError, ReapError, ReapReport,
+    RunLedger, Shutdown,
 };
 
 const CONFINED: &str = "this backend keeps a snapshot only for the cluster that took it";
@@ -256,6 +257,19 @@ pub trait NodeControl: NodeOperations {
     /// # Errors
     /// A cluster that was not opened by a deployer [for disk faults](Deployer::with_faults), or a size below the data of the node.
     async fn change_disk(&self, permit: &Permit, _change: DiskChange) -> Result<(), ProviderError> {
+        Err(self.unsupported(permit))
+    }
+
+    /// Damages the data of a stopped node, and returns what it changed. `seed` decides among files and bytes.
+    ///
+    /// # Errors
+    /// Nothing to damage, or a backend that cannot reach the data.
+    async fn damage(
+        &self,
+        permit: &Permit,
+        _damage: &Damage,
+        _seed: u64,
+    ) -> Result<String, ProviderError> {
         Err(self.unsupported(permit))
     }
 

@@ -213,6 +213,15 @@ pub enum BootstrapError {
         /// The cause.
         source: DynError,
     },
+    /// The members did not take in a node, or did not let it go.
+    #[error("the members did not accept the change for {node}")]
+    #[non_exhaustive]
+    Membership {
+        /// The node.
+        node: NodeName,
+        /// The last request and its answer.
+        source: DynError,
+    },
 }
 
 impl BootstrapError {

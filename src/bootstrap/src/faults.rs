@@ -1,10 +1,13 @@
 //! Faults that a backend must prepare for before the nodes start.
 
+mod damage;
 mod peers;
 
 use std::collections::BTreeMap;
 
 use trellis_domain::{NodeName, Operation};
+
+pub use damage::{Damage, FilePattern};
 
 /// What the nodes of a scenario need for its faults. The default needs nothing; such nodes run without namespaces and helpers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -18,6 +21,8 @@ pub struct FaultSupport {
     pub disk_bytes: BTreeMap<NodeName, u64>,
     /// Hosts and ports that the nodes must reach, other than those of borrowed nodes.
     pub outside: Vec<(String, u16)>,
+    /// Their files can be damaged.
+    pub damage: bool,
 }
 
 impl FaultSupport {
@@ -38,11 +43,27 @@ impl FaultSupport {
     pub fn add(&mut self, operation: Operation) {
         self.network |= operation == Operation::DisturbNetwork;
         self.disks |= operation == Operation::LimitDisk;
+        self.damage |= operation == Operation::DamageData;
     }
 
     /// Whether the backend must prepare anything.
     pub fn is_needed(&self) -> bool {
-        self.network || self.disks
+        self.network || self.disks || self.damage
+    }
+
+    /// Refuses all faults but those of the network, for a backend that has no others.
+    ///
+    /// # Errors
+    /// The first other kind, with the remedy.
+    #[doc(hidden)]
+    pub fn check_network_only(&self) -> Result<(), String> {
+        let others = [(self.disks, "disk faults"), (self.damage, "damaged files")];
+        match others.into_iter().find(|(is_needed, _)| *is_needed) {
+            Some((_, faults)) => Err(format!(
+                "it does not support {faults}; run the scenario with `--on local`"
+            )),
+            None => Ok(()),
+        }
     }
 }
 

@@ -1,8 +1,9 @@
-//! The managed nodes of a cluster, from their placement to their first start.
+//! The managed nodes of a cluster, from their placement to their starts.
 //!
 //! Every node registers with the cluster's cfgsync registry. Its files are made from all registrations, and the backend writes them.
 
 mod provision;
+mod restart;
 mod saved_data;
 
 use std::{
@@ -170,7 +171,12 @@ impl Fleet {
             data_dir: placement.data_dir,
         };
         let sighting = self.sighting(&plan)?;
-        self.register(NodeRecord { plan, spec });
+        self.register(NodeRecord {
+            plan,
+            spec,
+            is_removed: false,
+            is_wiped: false,
+        });
         Ok(sighting)
     }
 

@@ -3,7 +3,7 @@
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, Operation, OptIns, Permit};
 
 use crate::{
-    BootstrapError, Fleet, InitStage, PlannedOperation, ReadinessBarrier,
+    AdminRequest, BootstrapError, Fleet, InitStage, PlannedOperation, ReadinessBarrier,
     orchestrator::{PORT_ATTEMPTS, taken_port},
     preflight,
 };
@@ -39,8 +39,13 @@ pub async fn join(request: JoinRequest<'_>) -> Result<NodeHandle, BootstrapError
         if attempt == 1 {
             initialize(&request).await?;
         }
+        fleet
+            .announce(&node.name, inventory, request.opt_ins)
+            .await?;
         let started = start(&request).await;
         let conflict = started.as_ref().err().and_then(taken_port);
+        // The members know an announced node by its ports.
+        let conflict = conflict.filter(|_| !fleet.declares(AdminRequest::Announce, &node.name));
         let Some((name, port)) = conflict.filter(|_| attempt < PORT_ATTEMPTS) else {
             return started;
         };

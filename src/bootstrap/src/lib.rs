@@ -2,6 +2,7 @@
 //!
 //! Suggested reading order: [`Application`], [`Deployer`] and [`AttachProvider`] (the ports), [`bootstrap`] (the nine steps), [`Fleet`] (managed nodes and their files), [`ReadinessBarrier`], [`RunLedger`].
 
+mod administration;
 mod alarm_pattern;
 mod application;
 mod attach;
@@ -34,6 +35,8 @@ mod reap;
 mod shared_inventory;
 mod shutdown;
 
+#[doc(hidden)]
+pub use administration::{AdminRequest, change_membership};
 pub use alarm_pattern::AlarmPatternError;
 pub use application::{
     Address, Application, LogAlarms, NodeCommand, NodePlan, NodePort, PeerPlan, PortSpec, Probe,
@@ -49,7 +52,7 @@ pub use deployer::{
 };
 pub use discovery::Missing;
 pub use error::BootstrapError;
-pub use faults::{DiskChange, FaultSupport};
+pub use faults::{Damage, DiskChange, FaultSupport, FilePattern};
 pub use fleet::{Fleet, InitOutputs, SavedData};
 pub use init::{InitOutcome, InitRunner};
 pub use join::{JoinRequest, join};

@@ -20,6 +20,10 @@ pub(crate) struct NodeRecord {
     pub(crate) plan: NodePlan,
     /// Its specification in the scenario.
     pub(crate) spec: ManagedNode,
+    /// Whether it was removed from the members, and has not started since.
+    pub(crate) is_removed: bool,
+    /// Whether its data was deleted since its last start.
+    pub(crate) is_wiped: bool,
 }
 
 /// Makes the files of nodes: those of the application, with the scenario's overrides.
@@ -49,11 +53,11 @@ impl NodeFiles {
         peers.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The peers of a node. Managed peers are those that the scenario names, or all founding nodes for a founding node, or all nodes for one that joins later. Borrowed peers are always included.
+    /// The peers of a node. Managed peers are those that the scenario names, or all founding nodes for a founding node, or all nodes for one that joins later. Removed ones are left out, and borrowed peers are always included.
     pub(crate) fn peers(&self, node: &NodeRecord, nodes: &Nodes<NodeRecord>) -> Vec<PeerPlan> {
         let others = nodes
             .values()
-            .filter(|other| other.plan.name != node.plan.name);
+            .filter(|other| other.plan.name != node.plan.name && !other.is_removed);
         let peers = others.filter(|other| match &node.spec.connected_to {
             None => other.plan.founding || !node.plan.founding,
             Some(names) => names.contains(&other.plan.name),

@@ -6,8 +6,8 @@ use async_trait::async_trait;
 use trellis_domain::{KindName, NodeHandle, NodeName};
 
 use crate::{
-    Application, ArtifactFile, BootstrapError, DynError, InitOutputs, InitRunner, LogAlarms,
-    NodePlan, PeerPlan, PortSpec, SharedInventory, Shutdown,
+    AdminRequest, Application, ArtifactFile, BootstrapError, DynError, InitOutputs, InitRunner,
+    LogAlarms, NodePlan, PeerPlan, PortSpec, SharedInventory, Shutdown,
 };
 
 /// The part of an [`Application`](crate::Application) that keeps state for one cluster.
@@ -73,6 +73,35 @@ pub trait Provisioning: Send + Sync + 'static {
     /// # Errors
     /// A request that failed.
     async fn set_up(&self, nodes: &[NodeHandle], within: Duration) -> Result<(), DynError>;
+
+    /// Sets whether the next start of `node` is its first one as a member. Returns whether that changes its files or its command.
+    #[doc(hidden)]
+    fn set_first_start(&self, node: &NodeName, is_first: bool) -> bool {
+        let _ = (node, is_first);
+        false
+    }
+
+    /// Whether it has `request` for `node`.
+    #[doc(hidden)]
+    fn declares(&self, request: AdminRequest<'_>, node: &NodeName) -> bool {
+        let _ = (request, node);
+        false
+    }
+
+    /// Sends `request` and waits for its effect. A fault goes to `node` itself, and a change of its membership to `others`.
+    ///
+    /// # Errors
+    /// An undeclared request, a failed one, or no effect in time.
+    #[doc(hidden)]
+    async fn administer(
+        &self,
+        request: AdminRequest<'_>,
+        node: &NodeHandle,
+        others: &[NodeHandle],
+    ) -> Result<(), DynError> {
+        let _ = (request, node, others);
+        Err("its application has no such request".into())
+    }
 
     /// What a user needs to know to reach the nodes, such as the folder with the client certificate.
     fn access(&self) -> Option<String>;

@@ -38,6 +38,12 @@ pub enum Operation {
     DisturbNetwork,
     /// Limit, fill or free its disk.
     LimitDisk,
+    /// Inject or heal a fault that its application declares.
+    InjectDeclared,
+    /// Add it to its cluster or remove it, or ask it to do that for another node.
+    ChangeMembership,
+    /// Damage the data of a stopped node.
+    DamageData,
 }
 
 impl Operation {
@@ -46,13 +52,18 @@ impl Operation {
         match self {
             Self::Query => Capability::Query,
             Self::Submit => Capability::Submit,
-            Self::Start | Self::Stop | Self::Kill | Self::Restart => Capability::Lifecycle,
+            Self::Start
+            | Self::Stop
+            | Self::Kill
+            | Self::Restart
+            | Self::InjectDeclared
+            | Self::ChangeMembership => Capability::Lifecycle,
             Self::Pause | Self::Resume => Capability::Pause,
             Self::PatchConfig => Capability::ConfigPatch,
             Self::ReadLogs => Capability::Logs,
             Self::SaveData | Self::RestoreData => Capability::Snapshot,
-            // Both need a node that was started for them, which a borrowed one never is.
-            Self::DisturbNetwork | Self::LimitDisk => Capability::NetworkFault,
+            // These need a node that was started for them, which a borrowed one never is.
+            Self::DisturbNetwork | Self::LimitDisk | Self::DamageData => Capability::NetworkFault,
         }
     }
 
@@ -62,7 +73,9 @@ impl Operation {
             Self::Stop | Self::Kill => (!state.is_down(), "a node that is not stopped yet"),
             Self::Pause => (state.is_running(), "a running node"),
             Self::Resume => (*state == NodeState::Paused, "a paused node"),
-            Self::Start | Self::SaveData | Self::RestoreData => (state.is_down(), "a stopped node"),
+            Self::Start | Self::SaveData | Self::RestoreData | Self::DamageData => {
+                (state.is_down(), "a stopped node")
+            }
             _ => (true, ""),
         };
         (!fits).then_some(wanted)
@@ -86,6 +99,9 @@ impl fmt::Display for Operation {
             Self::RestoreData => "restore the data of",
             Self::DisturbNetwork => "disturb the network of",
             Self::LimitDisk => "change the disk of",
+            Self::InjectDeclared => "inject a fault on",
+            Self::ChangeMembership => "change the membership of",
+            Self::DamageData => "damage the data of",
         })
     }
 }
@@ -116,6 +132,7 @@ impl OptIns {
 fn opt_in(operation: Operation, needs: Capability, node: &NodeName) -> String {
     match operation {
         Operation::DisturbNetwork => "no opt-in allows network faults on it".to_owned(),
+        _ if needs == Capability::NetworkFault => "no opt-in allows that".to_owned(),
         _ => format!("it would need an opt-in for {needs} that names {node} in the feature"),
     }
 }

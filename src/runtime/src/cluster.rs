@@ -23,8 +23,11 @@ use trellis_observation::{ObservationConfig, ObservationHandle, ObservationRunti
 use trellis_report::ClusterEvent;
 
 use crate::{
-    Journal, NodeSources, OperationError, OperationHook, Tasks, Timeline, faults::Links,
-    logs::NodeLogs, monitor::watch_exits, recording::NodeRecord,
+    Journal, NodeSources, OperationError, OperationHook, Tasks, Timeline,
+    faults::{Damaged, Links},
+    logs::NodeLogs,
+    monitor::watch_exits,
+    recording::NodeRecord,
 };
 
 /// The deadline for background tasks to end after cancellation.
@@ -52,12 +55,15 @@ pub(crate) struct Inner {
     pub(crate) tasks: Tasks,
     pub(crate) journal: Journal,
     timeline: Timeline,
-    logs: NodeLogs,
+    pub(crate) logs: NodeLogs,
     /// Its network, if it was started with support for faults.
     pub(crate) links: Option<Arc<Links>>,
     /// Cloned by each start that runs in the background.
     pub(crate) pending_starts: Arc<()>,
     pub(crate) hooks: Mutex<Vec<Weak<dyn OperationHook>>>,
+    pub(crate) damaged: Mutex<Damaged>,
+    /// Held while an announced node starts, since its files must list exactly the members.
+    pub(crate) announcing: tokio::sync::Mutex<()>,
 }
 
 impl Cluster {
@@ -138,6 +144,8 @@ impl Cluster {
                 links,
                 pending_starts: Arc::default(),
                 hooks: Mutex::default(),
+                damaged: Mutex::default(),
+                announcing: tokio::sync::Mutex::default(),
             }),
         };
         cluster.record_nodes();

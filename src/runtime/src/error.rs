@@ -4,7 +4,7 @@ use std::fmt;
 
 use thiserror::Error;
 use trellis_bootstrap::{BootstrapError, LogTail, ProviderError, in_one_line};
-use trellis_domain::{NodeName, Operation, Refusal, UnknownNode};
+use trellis_domain::{NodeName, Operation, Permit, Refusal, UnknownNode};
 use trellis_network::{InvalidFault, NetworkError};
 
 /// A failed or rejected operation.
@@ -71,9 +71,35 @@ pub enum OperationError {
         "the cluster was started without support for network faults; `trellis up` needs --network-faults, and a step or workload in Rust must declare Operation::DisturbNetwork"
     )]
     NoNetwork,
+    /// A request of the application failed, or cannot be made.
+    #[error("could not {action}: {problem}")]
+    #[non_exhaustive]
+    Request {
+        /// What it was for.
+        action: String,
+        /// What was seen.
+        problem: String,
+    },
 }
 
 impl OperationError {
+    /// The error of a request for `action`, such as `remove NODE_1`.
+    #[doc(hidden)]
+    pub fn request(action: String, problem: impl fmt::Display) -> Self {
+        let problem = problem.to_string();
+        Self::Request { action, problem }
+    }
+
+    /// Wraps an error of the backend, without the log of the node.
+    pub(crate) fn provider(permit: &Permit) -> impl Fn(ProviderError) -> Self {
+        |source| Self::Provider {
+            operation: permit.operation(),
+            node: permit.name().clone(),
+            log: None,
+            source: Box::new(source),
+        }
+    }
+
     /// Wraps errors of `operation` on `node`.
     pub(crate) fn bootstrap(
         operation: Operation,

@@ -1,5 +1,7 @@
 //! Faults: each is injected, confirmed and healed. A new fault is one public type in the file of its subject, and is exported from there.
 
+mod damage;
+mod declared;
 mod disk;
 mod links;
 mod network;
@@ -9,6 +11,8 @@ use std::fmt;
 
 use async_trait::async_trait;
 
+pub use damage::*;
+pub use declared::*;
 pub use disk::*;
 pub(crate) use links::Links;
 pub use process::*;

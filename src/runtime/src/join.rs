@@ -38,6 +38,7 @@ impl Cluster {
         self.inner
             .journal
             .note(format!("starting new node {}", node.name));
+        let _turn = self.turn_to_join(&node.name).await;
         let is_new = self.node(&node.name).is_err();
         self.timeline().set(FaultKind::Join, &node.name, is_new);
         let joined = join(JoinRequest {

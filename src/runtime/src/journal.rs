@@ -57,6 +57,9 @@ struct State {
     /// The reported exits by node, instance and incarnation. A container keeps its name when it restarts.
     exits: BTreeSet<(NodeName, Option<String>, u32)>,
     allowed_alarms: Vec<String>,
+    /// The last incarnation of each node that may end by itself.
+    may_end: BTreeMap<NodeName, u32>,
+    allows_refusals: bool,
     logs: BTreeMap<NodeName, LogDigest>,
 }
 
@@ -65,6 +68,8 @@ struct State {
 struct Incident {
     event: ClusterEvent,
     is_expected: bool,
+    /// A fault explains it, so it needs no such step.
+    is_excused: bool,
 }
 
 impl Default for Journal {
@@ -159,6 +164,10 @@ impl Journal {
 
     /// Makes a recorded event an incident. Returns whether it is new.
     pub(crate) fn add_incident(&self, event: ClusterEvent) -> bool {
+        self.add(event, false)
+    }
+
+    fn add(&self, event: ClusterEvent, is_excused: bool) -> bool {
         self.0.state.send_if_modified(|state| {
             let mut known = state.incidents.iter();
             let is_new = !known.any(|incident| incident.event == event);
@@ -166,6 +175,7 @@ impl Journal {
                 state.incidents.push(Incident {
                     event,
                     is_expected: false,
+                    is_excused,
                 });
             }
             is_new
@@ -217,25 +227,55 @@ impl Journal {
 
     /// Records that `node` ended and no step ended it.
     pub(crate) fn node_ended(&self, node: &NodeHandle, report: &ExitReport) {
-        let exit = (node.name().clone(), node.instance.clone(), node.incarnation);
-        if !self
-            .0
-            .state
-            .send_if_modified(|state| state.exits.insert(exit))
-        {
+        if !self.close_incarnation(node) {
             return;
         }
         let lines = &report.log.lines;
         let last = lines.len().saturating_sub(LOG_LINES_MAX);
         // In reports, the log follows the status.
         let text = report.to_string();
-        self.record_incident(ClusterEvent::NodeEnded {
+        let event = ClusterEvent::NodeEnded {
             node: node.name().clone(),
             instance: node.instance.clone().unwrap_or_default(),
             attempt_us: self.elapsed_us(),
             status: text.lines().next().unwrap_or_default().to_owned(),
             log_lines: lines[last..].to_vec(),
+        };
+        let last_excused = self.0.state.borrow().may_end.get(node.name()).copied();
+        if self.add(event.clone(), Some(node.incarnation) <= last_excused) {
+            self.record(event);
+        }
+    }
+
+    /// Ignores further ends of `node` until its next start. Returns whether this is the first call for it.
+    pub(crate) fn close_incarnation(&self, node: &NodeHandle) -> bool {
+        let exit = (node.name().clone(), node.instance.clone(), node.incarnation);
+        self.0
+            .state
+            .send_if_modified(|state| state.exits.insert(exit))
+    }
+
+    /// Sets the last incarnation of `node` that may end by itself.
+    pub(crate) fn excuse_ends(&self, node: &NodeName, last: u32) {
+        self.0.state.send_modify(|state| {
+            state.may_end.insert(node.clone(), last);
         });
+    }
+
+    /// Whether `node` may end by itself also after later starts.
+    pub(crate) fn excuses_later_ends(&self, node: &NodeName) -> bool {
+        self.0.state.borrow().may_end.get(node) == Some(&u32::MAX)
+    }
+
+    /// Allows nodes with damaged data to refuse to start, and to end later.
+    pub fn allow_refusals(&self) {
+        self.0
+            .state
+            .send_modify(|state| state.allows_refusals = true);
+    }
+
+    pub(crate) fn allows_refusals(&self) -> bool {
+        self.0.state.borrow().allows_refusals
     }
 
     /// Waits until `node` ends by itself, and marks that as expected. Each call expects one end.
@@ -287,7 +327,7 @@ impl Journal {
         };
         let incidents = state.incidents.iter();
         incidents
-            .filter(|incident| !incident.is_expected && !is_allowed(&incident.event))
+            .filter(|it| !it.is_expected && !it.is_excused && !is_allowed(&it.event))
             .map(|incident| incident.event.clone())
             .collect()
     }

@@ -34,6 +34,8 @@ impl Cluster {
         if !permit.node().state.is_down() {
             self.stop(name).await?;
         }
+        self.prepare_start(&self.permit(name, Operation::Restart)?)
+            .await?;
         let announced = self.announce(permit.operation(), name).await;
         let begun = Instant::now();
         let instance = fleet.launch_as(name, kind).await.map_err(failed)?;

@@ -4,6 +4,7 @@
 //! Steps access the nodes of a scenario through [`Cluster`], which checks ownership, capability and state before each operation.
 
 mod cluster;
+mod crashes;
 mod error;
 mod excuses;
 mod faults;
@@ -12,10 +13,12 @@ mod join;
 mod journal;
 mod kinds;
 mod logs;
+mod membership;
 mod monitor;
 mod operations;
 mod panics;
 mod recording;
+mod restart;
 mod run;
 mod saved_data;
 mod sources;

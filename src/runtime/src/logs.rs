@@ -97,6 +97,12 @@ impl NodeLogs {
         }
     }
 
+    /// Sets whether the alarms that `node` logs from now on are ignored.
+    pub(crate) async fn excuse(&self, node: &NodeName, is_excused: bool) {
+        self.blocking(|logs| logs.read_all(false)).await;
+        self.readers().entry(node.clone()).or_default().is_excused = is_excused;
+    }
+
     /// Records new alarms. An alarm that may still get lines waits, unless this `is_last`.
     fn record_alarms(&self, journal: &Journal, is_last: bool) {
         for (node, reader) in self.readers().iter_mut() {

@@ -37,7 +37,8 @@ pub(crate) async fn watch_exits(node: NodeName, control: Arc<dyn NodeControl>, r
             _ = changes.wait_for(started_again) => continue,
         };
         let marked = inventory.update(|nodes| {
-            if nodes.node(&node)?.incarnation == incarnation {
+            let now = nodes.node(&node)?;
+            if now.incarnation == incarnation && now.state != NodeState::Stopped {
                 nodes.set_state(&node, NodeState::Exited(report.status.clone()))?;
             }
             Ok::<_, trellis_domain::UnknownNode>(())

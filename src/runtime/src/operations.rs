@@ -8,7 +8,7 @@ use std::{
 
 use futures::future::join_all;
 use tracing::warn;
-use trellis_bootstrap::{Fleet, Instance, LogTail, NodeOperations, ProviderError, StopReport};
+use trellis_bootstrap::{Fleet, LogTail, NodeOperations, ProviderError, StopReport};
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, NodeState, Operation, Permit};
 use trellis_report::ClusterEvent;
 
@@ -198,6 +198,9 @@ impl Cluster {
         let ((), took) = self
             .execute(&permit, |node| node.restore_data(&permit, label, source))
             .await?;
+        if let Some(fleet) = &self.inner.fleet {
+            fleet.set_wiped(permit.name(), false);
+        }
         self.record_operation(&permit, took, &format!("{label:?} of {source}"));
         Ok(())
     }
@@ -210,12 +213,7 @@ impl Cluster {
         let permit = self.permit(name, Operation::ReadLogs)?;
         let operations = self.operations(&permit)?;
         let tail = operations.log_tail(permit.name(), lines).await;
-        tail.map_err(|source| OperationError::Provider {
-            operation: Operation::ReadLogs,
-            node: name.clone(),
-            log: None,
-            source: Box::new(source),
-        })
+        tail.map_err(OperationError::provider(&permit))
     }
 
     /// The provider that executes operations on the node of `permit`. Records operations that needed an opt-in.
@@ -230,6 +228,12 @@ impl Cluster {
                 node: node.name().clone(),
             });
         };
+        self.record_opt_in(permit);
+        Ok(&**operations)
+    }
+
+    pub(crate) fn record_opt_in(&self, permit: &Permit) {
+        let (node, operation) = (permit.node(), permit.operation());
         if permit.is_opted_in() {
             let origins = node.shown_origins();
             warn!(%node, %operation, %origins, "the feature allows an operation on a borrowed node");
@@ -237,7 +241,6 @@ impl Cluster {
                 "opted in by the feature: {operation} {node}, which is borrowed ({origins})"
             ));
         }
-        Ok(&**operations)
     }
 
     /// The owned nodes that the node of `permit` belongs to.
@@ -251,30 +254,8 @@ impl Cluster {
             })
     }
 
-    async fn start_again(&self, permit: &Permit) -> Result<NodeHandle, OperationError> {
-        let (instance, took) = self.execute(permit, |node| node.start(permit)).await?;
-        self.record_operation(permit, took, &instance.label);
-        self.admit(permit, instance).await
-    }
-
-    /// Records a start, and waits until the node is ready.
-    pub(crate) async fn admit(
-        &self,
-        permit: &Permit,
-        instance: Instance,
-    ) -> Result<NodeHandle, OperationError> {
-        let name = permit.name();
-        let failed = OperationError::bootstrap(permit.operation(), name);
-        let inventory = &self.inner.inventory;
-        inventory.started(name, instance).map_err(failed)?;
-        let within = self.inner.spec.ready_within;
-        let ready = self.barrier(within).admit_one(name).await;
-        self.record_nodes();
-        ready.map_err(failed)
-    }
-
     /// Executes a permitted operation on the backend, and measures it. An error contains the end of the node's log.
-    async fn execute<'a, T, F>(
+    pub(crate) async fn execute<'a, T, F>(
         &'a self,
         permit: &Permit,
         operation: impl FnOnce(&'a dyn NodeOperations) -> F,
@@ -306,7 +287,7 @@ impl Cluster {
         })
     }
 
-    fn record_state(
+    pub(crate) fn record_state(
         &self,
         permit: &Permit,
         took: Duration,

@@ -110,6 +110,27 @@ impl Timeline {
         }
     }
 
+    /// Opens or ends a fault that is called `label`, and reports it. Returns whether that is a change.
+    pub(crate) fn set_labelled(
+        &self,
+        kind: FaultKind,
+        label: &str,
+        node: &NodeName,
+        is_open: bool,
+    ) -> bool {
+        let is_changed =
+            self.change(|view, now_us| view.set_labelled((kind, label), node, is_open, now_us));
+        self.report("faults", Some(node), |it| {
+            matches!(it.kind, FaultKind::Removal | FaultKind::Declared) && it.nodes.contains(node)
+        });
+        is_changed
+    }
+
+    /// Names the open downtime of `node` after its `cause`.
+    pub(crate) fn explain_downtime(&self, node: &NodeName, cause: &str) {
+        self.change(|view, _| view.explain_downtime(node, cause));
+    }
+
     /// Opens those of `faults` that are new.
     pub(crate) fn open_links(&self, faults: &[NetworkFault]) {
         self.change(|view, now_us| view.open_links(faults, now_us));

@@ -92,6 +92,9 @@ enum WorkloadTable {
     },
     RandomFaults {
         faults: Vec<FaultKind>,
+        /// Whether a node with damaged files may refuse to start.
+        #[serde(default)]
+        may_refuse_to_start: bool,
     },
     Transfers {
         per_second: Option<u32>,
@@ -307,7 +310,11 @@ impl WorkloadTable {
                 let clients = Clients::sharing(clients, keys);
                 scenario.workload(give_up_after.map_or(clients, |it| clients.giving_up_after(it)))
             }
-            Self::RandomFaults { faults } => scenario.workload(RandomFaults::of(faults, run_for)),
+            Self::RandomFaults {
+                faults,
+                may_refuse_to_start,
+            } => scenario
+                .workload(RandomFaults::of(faults, run_for).allowing_refusals(may_refuse_to_start)),
             Self::Writes { clients } => scenario.workload(Writes::by_clients(clients)),
             Self::Transfers {
                 per_second,

@@ -95,7 +95,7 @@ pub struct Plan {
     pub run_for: Duration,
     pub(crate) queries_metrics: bool,
     pub(crate) history: HistoryUse,
-    has_kv: bool,
+    pub(crate) has_kv: bool,
     has_chain: bool,
     pub(crate) operations: Vec<PlannedOperation>,
     /// The reasons why the scenario cannot run.

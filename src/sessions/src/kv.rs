@@ -11,6 +11,7 @@ mod recorder;
 mod session;
 mod verify;
 mod view;
+mod voters;
 mod writer;
 
 pub use file::FileKv;
@@ -19,6 +20,7 @@ pub use port::{KvError, KvFeature, Read, ReplicatedKv};
 pub use session::KvSession;
 pub use trellis_consistency::{self as consistency, Anomaly};
 pub use view::{MemberView, ReplicaView};
+pub use voters::MemberChange;
 pub use writer::WriteCounts;
 
 #[doc(hidden)]

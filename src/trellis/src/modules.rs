@@ -19,12 +19,13 @@ pub mod bootstrap {
     pub use trellis_bootstrap::*;
     pub use trellis_bootstrap::{
         AbandonedRun, Address, Application, ArtifactFile, AttachError, AttachProvider,
-        ClusterRequest, Deployer, DiscoveredNode, Discovery, DiskChange, DynError, ExitReport,
-        FaultSupport, FileMode, ForeignListener, InitOutputs, InitRunner, InitStage, Instance,
-        LogAlarms, LogTail, MissingNode, NetworkControl, NodeCommand, NodeControl, NodePlan,
-        NodePort, NodeProfile, PeerPlan, Placement, PortAccess, PortSpec, Probe, ProviderError,
-        Provisioning, ReapError, ReapReport, Resource, RunLedger, SelfDescription, SharedInventory,
-        Shutdown, StopReport, StopSignal, Transport, delegate_application,
+        ClusterRequest, Damage, Deployer, DiscoveredNode, Discovery, DiskChange, DynError,
+        ExitReport, FaultSupport, FileMode, FilePattern, ForeignListener, InitOutputs, InitRunner,
+        InitStage, Instance, LogAlarms, LogTail, MissingNode, NetworkControl, NodeCommand,
+        NodeControl, NodePlan, NodePort, NodeProfile, PeerPlan, Placement, PortAccess, PortSpec,
+        Probe, ProviderError, Provisioning, ReapError, ReapReport, Resource, RunLedger,
+        SelfDescription, SharedInventory, Shutdown, StopReport, StopSignal, Transport,
+        delegate_application,
     };
 
     // The same module as at the root, so that globs of both do not conflict.
@@ -67,7 +68,7 @@ pub mod kv {
     #[doc(hidden)]
     pub use trellis_scenario::kv::*;
     pub use trellis_scenario::kv::{
-        KvError, KvFeature, KvSession, MemberView, Read, ReplicaView, ReplicatedKv,
+        KvError, KvFeature, KvSession, MemberChange, MemberView, Read, ReplicaView, ReplicatedKv,
     };
 }
 
@@ -104,13 +105,13 @@ pub mod scenario {
     #[doc(hidden)]
     pub use trellis_scenario::*;
     pub use trellis_scenario::{
-        AllSubmitted, Always, Clients, CommandFile, Context, Convergence, DeployScenario,
-        Expectation, Failure, Fault, FaultKind, Faults, Finally, FullDisk, Impairment,
-        Inscriptions, InvalidScenario, Kills, Latency, Linearizable, Liveness, Load, Loss,
-        Monitoring, Needs, NetworkFault, NetworkFaults, NodeClient, NodeClients, NodeValues,
-        NothingLost, Observations, Pauses, Plan, RandomFaults, Rate, Reads, Report, Requests,
-        Restarts, Runner, Scenario, ScenarioApp, ScenarioBuilder, ScenarioFailed, Shape, Shows,
-        StepError, StepResult, Topology, Transfers, Workload, Writes,
+        AllSubmitted, Always, Clients, CommandFile, Context, Convergence, DamagedFiles,
+        DeclaredFault, DeployScenario, Expectation, Failure, Fault, FaultKind, Faults, Finally,
+        FullDisk, Impairment, Inscriptions, InvalidScenario, Kills, Latency, Linearizable,
+        Liveness, Load, Loss, Monitoring, Needs, NetworkFault, NetworkFaults, NodeClient,
+        NodeClients, NodeValues, NothingLost, Observations, Pauses, Plan, RandomFaults, Rate,
+        Reads, Report, Requests, Restarts, Runner, Scenario, ScenarioApp, ScenarioBuilder,
+        ScenarioFailed, Shape, Shows, StepError, StepResult, Topology, Transfers, Workload, Writes,
     };
 
     // The same module as at the root, so that globs of both do not conflict.

@@ -44,6 +44,8 @@ const STRINGS: &[(&str, &str)] = &[
     ("password ", "env(FAUCET_PASSWORD)"),
     ("I run ", "ls {{ node.data }}"),
     ("query ", "max(process_open_fds)"),
+    ("a bit in ", "*.wal"),
+    ("the newest ", "*.wal"),
     ("key ", "colour"),
     ("I write ", "blue"),
     ("reads ", "blue"),
@@ -84,6 +86,7 @@ impl Definition {
             "duration" if before.starts_with("the links") => "50 ms".to_owned(),
             "percent" if before.starts_with("the links") => "5 %".to_owned(),
             "int" => "3".to_owned(),
+            "word" if after.starts_with(" on {node}") => "compaction".to_owned(),
             "request" if self.expression.ends_with(':') => "POST /items".to_owned(),
             "value" | "condition" if self.expression.contains("the answer") => {
                 let condition = if parameter == "value" { "" } else { " = 1" };

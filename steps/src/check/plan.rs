@@ -16,7 +16,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use cucumber::gherkin::Step;
 use trellis_bootstrap::DescribedCluster;
-use trellis_domain::{AppName, KindName, NodeName, start_waves};
+use trellis_domain::{AppName, KindName, NodeName, Operation, start_waves};
 use trellis_sessions::{FindError, Program};
 
 use self::{
@@ -81,6 +81,8 @@ struct Planner<'a> {
     configured: Vec<(NodeName, Step)>,
     /// Whether a step has isolated a node.
     has_isolated: bool,
+    /// The damage after which no step has started its node yet. A role has no name.
+    unread_damage: Vec<(Option<NodeName>, Step)>,
     /// Whether a step has named a kind.
     uses_kinds: bool,
     /// The kinds of the managed nodes, as far as they are certain.
@@ -121,6 +123,7 @@ pub(crate) fn plan(
         down: BTreeSet::new(),
         configured: Vec::new(),
         has_isolated: false,
+        unread_damage: Vec::new(),
         uses_kinds: false,
         kinds: HashMap::new(),
         names: Names::default(),
@@ -142,6 +145,7 @@ pub(crate) fn plan(
         }
     }
     planner.check_companions(&defined);
+    planner.check_damage_is_read();
     planner.check_overrides(&mut lookup.samples);
     planner.check_chain_options(&mut lookup.refusals);
     planner.check_snapshots(&mut lookup.snapshots);
@@ -176,6 +180,7 @@ impl Planner<'_> {
         }
         if !definition.is_shipped() {
             self.kinds.clear();
+            self.unread_damage.clear();
             self.snapshots.follow(SnapshotEffect::Unknown, step);
         }
         let arguments = StepArguments { step, values };
@@ -203,6 +208,9 @@ impl Planner<'_> {
         match effect {
             OwnEffect::Isolates => self.has_isolated = true,
             OwnEffect::Partitions => self.check_partition(step),
+            OwnEffect::Injects(name) => self.check_declared(&name, false, step),
+            OwnEffect::Heals(name) => self.check_declared(&name, true, step),
+            OwnEffect::InjectsRandom(kinds) => self.check_random(&kinds, step),
             OwnEffect::GetsAnswer => self.answer_step = self.step_number,
             OwnEffect::RecordsSecret(value) => self.plan.secrets.push(PlannedSecret {
                 value,
@@ -273,6 +281,7 @@ impl Planner<'_> {
             Effect::OptsIn(name, capability) => self.opt_in(name, capability, step),
             Effect::Starts(name) => {
                 self.down.remove(&name);
+                self.follow_damage(Operation::Start, Some(&name), step);
                 if self.described.is_some() {
                     self.mention(&NodeRef::Named(name), step);
                 } else if !self.knows(&name) {

@@ -1,6 +1,7 @@
 //! The effects that only shipped phrases have. The public [`Effect`](crate::Effect) is exhaustive, so it cannot grow.
 
 use trellis_domain::{KindName, NodeName};
+use trellis_scenario::FaultKind;
 use trellis_sessions::chain::ChainOptions;
 
 use super::parameters::NodeRef;
@@ -11,6 +12,12 @@ pub(crate) enum OwnEffect {
     Isolates,
     /// Splits the network as its table says.
     Partitions,
+    /// Injects the declared fault of this name.
+    Injects(String),
+    /// Heals it.
+    Heals(String),
+    /// Injects random faults of these kinds.
+    InjectsRandom(Vec<FaultKind>),
     /// Replaces the last answer.
     GetsAnswer,
     /// Records this value of the last answer as a secret.

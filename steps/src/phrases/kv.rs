@@ -9,6 +9,7 @@ use crate::world::TrellisWorld;
 mod histories;
 mod keys;
 mod leaders;
+mod members;
 
 /// The nodes of a claim about all running nodes. Fails if there are none, since any claim would pass, and if one is unreachable.
 fn running_nodes(world: &TrellisWorld) -> StepResult<Vec<NodeHandle>> {

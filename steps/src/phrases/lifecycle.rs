@@ -12,7 +12,7 @@ use trellis_sessions::{Needs, Probes, StepError, StepResult};
 use super::chain::await_online;
 use crate::{
     phrase::{Effect, NodeRef, OwnEffectFn, SnapshotEffect, StepArguments, Topic, Within, declare},
-    world::{Draft, TrellisWorld, Verdict, managed_nodes},
+    world::{Draft, TrellisWorld, Verdict, managed_nodes, member_nodes},
 };
 
 /// The effects of a phrase that starts a new or a stopped node by name.
@@ -68,6 +68,9 @@ async fn start(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
         None => world.resolve(&node).await?,
     };
     start_nodes(world, slice::from_ref(&name)).await?;
+    if world.cluster()?.may_refuse(&name) && world.cluster()?.node(&name)?.state.is_down() {
+        return Ok(());
+    }
     await_online(world, &name).await
 }
 
@@ -221,7 +224,7 @@ async fn stop_majority(world: &mut TrellisWorld) -> StepResult {
 #[when(expr = "I start the stopped nodes")]
 async fn start_stopped(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
-    let nodes = managed_nodes(cluster, NodeState::is_down);
+    let nodes = member_nodes(cluster, NodeState::is_down);
     start_again(world, &nodes).await
 }
 
@@ -229,7 +232,7 @@ async fn start_stopped(world: &mut TrellisWorld) -> StepResult {
 #[when(expr = "I restart all nodes")]
 async fn restart_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
-    let nodes = managed_nodes(cluster, |_| true);
+    let nodes = member_nodes(cluster, |_| true);
     let running = managed_nodes(cluster, |state| !state.is_down());
     cluster.on_all(&running, stop_one).await?;
     start_again(world, &nodes).await
@@ -239,7 +242,7 @@ async fn restart_all(world: &mut TrellisWorld) -> StepResult {
 #[when(expr = "I restart all nodes one after the other")]
 async fn rolling_restart(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
-    for node in managed_nodes(cluster, |_| true) {
+    for node in member_nodes(cluster, |_| true) {
         world.interruptible(cluster.restart(&node)).await??;
     }
     Ok(())

@@ -28,6 +28,13 @@ pub(crate) fn managed_nodes(cluster: &Cluster, wanted: fn(&NodeState) -> bool) -
     managed.map(|node| node.name().clone()).collect()
 }
 
+/// The same without those that were removed from the members.
+pub(crate) fn member_nodes(cluster: &Cluster, wanted: fn(&NodeState) -> bool) -> Vec<NodeName> {
+    let mut nodes = managed_nodes(cluster, wanted);
+    nodes.retain(|node| !cluster.is_removed(node));
+    nodes
+}
+
 /// The nodes of a cluster as a table, with missing nodes and unknown parts of their identity.
 pub(crate) fn describe_nodes(cluster: &Cluster) -> String {
     let table = trellis_report::inventory_table(&cluster.inventory().snapshot());

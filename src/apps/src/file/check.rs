@@ -1,5 +1,6 @@
 //! Validates an application file: renders every template for a sample cluster, resolves every name, and reports errors with their location.
 
+mod administration;
 mod chain;
 mod environment;
 mod kinds;
@@ -173,6 +174,8 @@ impl<'a> Checker<'a> {
             client: raw.client.as_ref().map(|it| self.client(it)).transpose()?,
             client_origin: raw.client.as_ref().map(|it| it.span().start),
             chain: self.chain(raw)?.map(Arc::new),
+            faults: self.faults(raw)?,
+            membership: self.membership(raw, &own)?,
             node_identity: self.value(raw.identity.node.as_ref())?,
             network_identity: self.value(raw.identity.network.as_ref())?,
             alarms: LogAlarms {

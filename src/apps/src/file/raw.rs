@@ -1,5 +1,7 @@
 //! The TOML schema of an application file. Editors show the comments of its fields.
 
+mod administration;
+
 use std::{collections::BTreeMap, ops::Range, path::PathBuf, time::Duration};
 
 use schemars::JsonSchema;
@@ -8,6 +10,7 @@ use toml::Table;
 use trellis_domain::NodeName;
 use trellis_settings::{FileVersion, deserialize_duration};
 
+pub(super) use self::administration::{RawFault, RawMembership};
 pub(super) use super::spanned::Spanned;
 use crate::file::{keys::Sign, replica::ReplicaField};
 
@@ -75,6 +78,10 @@ pub(super) struct RawFile {
     pub(super) client: Option<Spanned<RawClient>>,
     /// Requests for the steps about heights, finality and forks.
     pub(super) chain: Option<Spanned<RawChain>>,
+    /// Faults that requests or commands cause, by their names in steps.
+    pub(super) faults: BTreeMap<String, Spanned<RawFault>>,
+    /// Requests that add a node to the running cluster and remove one. Another node gets them, and they name the `member`.
+    pub(super) membership: Option<Spanned<RawMembership>>,
     /// The watched values that identify a node and its cluster.
     pub(super) identity: RawIdentity,
     /// Patterns of log lines.
@@ -362,6 +369,7 @@ impl RawFile {
         replace!(program, image, install, args, ports, files, nodes, secrets);
         replace!(init, setup, stop, ready, answer_within, requests, watch);
         replace!(roles, replica, client, identity, alarms, after, watch_every);
+        replace!(faults, membership);
         merged.values.extend(kind.values.clone());
         merged.env.extend(kind.env.clone());
         merged

@@ -90,6 +90,15 @@ pub(super) fn table(table: &Table) -> Variables {
 }
 
 impl Outline {
+    /// `member` in the requests of `[membership]`.
+    pub(super) fn member(&self, has_started: bool) -> Value {
+        let traits = Traits {
+            id: has_started.then(|| "2".to_owned()),
+            ..self.traits(true)
+        };
+        variables::of_plan(&self.node(2), &traits)
+    }
+
     fn traits(&self, has_outputs: bool) -> Traits {
         let outputs = self.outputs.iter().filter(|_| has_outputs);
         let sample = |name| {
@@ -104,6 +113,7 @@ impl Outline {
             outputs: outputs
                 .map(|name| (name.clone(), sample(name).into()))
                 .collect(),
+            ..Traits::default()
         }
     }
 

@@ -21,7 +21,7 @@ pub(crate) const PORT_MEMBERS: [&str; 7] = [
 /// The members of a node that no port can be called.
 pub(crate) const NODE_MEMBERS: [&str; 4] = ["name", "index", "data", "files"];
 /// Its members that a port of the same name hides.
-pub(crate) const HIDABLE_MEMBERS: [&str; 3] = ["kind", "init", "tls"];
+pub(crate) const HIDABLE_MEMBERS: [&str; 5] = ["kind", "init", "tls", "joins", "first_start"];
 
 /// What the application knows of a node.
 #[derive(Debug, Clone, Default)]
@@ -29,6 +29,10 @@ pub(crate) struct Traits {
     pub(crate) kind: Option<KindName>,
     /// The named outputs of its `init` commands.
     pub(crate) outputs: Variables,
+    /// Whether its next or current start is a later one.
+    pub(crate) has_started: bool,
+    /// Its id among the members, as of its last start.
+    pub(crate) id: Option<String>,
 }
 
 pub(crate) fn table(entries: impl IntoIterator<Item = (impl Into<String>, Value)>) -> Value {
@@ -39,7 +43,7 @@ pub(crate) fn table(entries: impl IntoIterator<Item = (impl Into<String>, Value)
 /// `node` in the files and the command of a node.
 pub(crate) fn of_plan(node: &NodePlan, traits: &Traits) -> Value {
     let mut members = members(node.name.as_str(), traits);
-    members.extend(placement(node));
+    members.extend(placement(node, traits));
     for (name, port) in &node.ports {
         let mut port = of_address(&port.address, port.address.to_string());
         port.extend(listening(node, name.as_str()));
@@ -67,7 +71,7 @@ pub(crate) fn of_running(
     address: fn(&Endpoint) -> &HostPort,
 ) -> Value {
     let mut members = members(node.name().as_str(), traits);
-    members.extend(plan.into_iter().flat_map(placement));
+    members.extend(plan.into_iter().flat_map(|it| placement(it, traits)));
     for endpoint in &node.endpoints {
         let (name, used) = (endpoint.name().as_str(), address(endpoint));
         let used = Address {
@@ -106,15 +110,19 @@ pub(crate) fn of_app(folder: &Path) -> Value {
 
 fn members(name: &str, traits: &Traits) -> Variables {
     let kind = traits.kind.as_ref().map_or("", KindName::as_str);
-    named([
+    let mut members = named([
         ("name", name.into()),
         ("kind", kind.into()),
         ("init", traits.outputs.clone().into()),
-    ])
+    ]);
+    members.extend(traits.id.clone().map(|id| ("id".to_owned(), id.into())));
+    members
 }
 
-fn placement(node: &NodePlan) -> Variables {
+fn placement(node: &NodePlan, traits: &Traits) -> Variables {
     named([
+        ("joins", (!node.founding).into()),
+        ("first_start", (!traits.has_started).into()),
         ("index", node.index.into()),
         ("data", node.data_dir.display().to_string().into()),
         ("files", node.config_dir.display().to_string().into()),

@@ -31,7 +31,12 @@ impl Written {
 
     /// Whether a node would be the same with either. A template may ask for the kind.
     pub(super) fn is_same(&self, other: &Self) -> bool {
-        self.0 == other.0 && !has_template(&self.0, &|text| text.contains("kind"))
+        self.0 == other.0 && !self.mentions("kind")
+    }
+
+    /// Whether a template contains `word`.
+    pub(super) fn mentions(&self, word: &str) -> bool {
+        has_template(&self.0, &|text| text.contains(word))
     }
 
     /// Whether a template names `values.NAME`, or uses the table as a whole.

@@ -1,5 +1,6 @@
 //! The [`Application`] that an application file describes.
 
+mod administration;
 mod files;
 mod provision;
 #[cfg(test)]
@@ -316,6 +317,7 @@ impl Application for FileApp {
 
     async fn identify(&self, node: &NodeHandle) -> Result<SelfDescription, DynError> {
         let file = self.file.of_kind(node.kind.as_ref());
+        self.learn_member_id(node).await?;
         let network = match &file.network_identity {
             Some(value) => Some(self.value_of(node, value).await?),
             None => None,

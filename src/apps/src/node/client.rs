@@ -155,6 +155,21 @@ impl NodeClient {
         Ok((received.read(request, within).await?, was_redirected))
     }
 
+    /// Sends `request`, which must succeed, and not be denied by its filter.
+    pub(crate) async fn send_confirmed(
+        &self,
+        request: &Request,
+        variables: &Variables,
+        within: Duration,
+    ) -> Result<(), String> {
+        let shown = format!("`{}` on {}", self.rendered(request, variables), self.node);
+        match self.send(request, variables, within).await {
+            Ok(answer) if request.confirms(&answer) => Ok(()),
+            Ok(answer) => Err(format!("{shown} returned {answer}")),
+            Err(error) => Err(format!("{shown}: {}", readable::in_one_line(&error))),
+        }
+    }
+
     /// The answer, before it is parsed or filtered.
     pub(crate) async fn send_unfiltered(
         &self,

@@ -133,7 +133,7 @@ impl ClusterState {
             let plan = plan.filter(|_| node.is_managed());
             let traits = Traits {
                 kind: node.kind.clone(),
-                outputs: state.traits.outputs.clone(),
+                ..state.traits.clone()
             };
             variables::of_running(node, plan, &traits, Endpoint::address)
         })

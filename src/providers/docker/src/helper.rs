@@ -32,12 +32,9 @@ impl Helpers {
     /// Helpers for the faults that need `support`.
     ///
     /// # Errors
-    /// Disk faults.
+    /// Faults other than those of the network.
     pub(crate) fn new(support: &FaultSupport, images: Arc<Images>) -> Result<Self, ProviderError> {
-        if support.disks {
-            let local = "it does not support disk faults; run the scenario with `--on local`";
-            return Err(unusable(local.to_owned()));
-        }
+        support.check_network_only().map_err(unusable)?;
         let network = HelperNetwork::default();
         Ok(Self { network, images })
     }

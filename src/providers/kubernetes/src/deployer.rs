@@ -83,10 +83,7 @@ impl Deployer for KubernetesDeployer {
     }
 
     fn with_faults(&self, support: &FaultSupport) -> Result<Arc<dyn Deployer>, ProviderError> {
-        if support.disks {
-            let local = "it does not support disk faults; run the scenario with `--on local`";
-            return Err(unusable(local.to_owned()));
-        }
+        support.check_network_only().map_err(unusable)?;
         Ok(Arc::new(Self {
             config: self.config.clone(),
             images: self.images.clone(),

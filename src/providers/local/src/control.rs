@@ -11,9 +11,9 @@ use async_trait::async_trait;
 use tokio::{sync::Mutex, task::spawn_blocking};
 use tracing::warn;
 use trellis_bootstrap::{
-    ArtifactFile, ClusterRequest, DiskChange, DynError, ExitReport, ForeignListener, Instance,
-    LogTail, NetworkControl, NodeAction, NodeCommand, NodeControl, NodeOperations, Placement,
-    PortSpec, ProviderError, Shutdown, StopReport,
+    ArtifactFile, ClusterRequest, Damage, DiskChange, DynError, ExitReport, ForeignListener,
+    Instance, LogTail, NetworkControl, NodeAction, NodeCommand, NodeControl, NodeOperations,
+    Placement, PortSpec, ProviderError, Shutdown, StopReport,
     backend::{LedgerEntry, NodeLock, PlacedNodes, node_log},
     in_one_line,
 };
@@ -22,6 +22,7 @@ use trellis_domain::{NodeName, Operation, OwnedNode, Permit};
 use crate::{
     artifacts,
     copies::Copies,
+    damage,
     deployer::{BACKEND, unusable},
     files::{At as _, copy_public},
     folder::{self, ClusterFolder},
@@ -354,6 +355,18 @@ impl NodeControl for LocalControl {
         };
         let change = |node: Arc<Node>, _| async move { node.blocking(change).await };
         self.nodes.operate(permit, change).await
+    }
+
+    async fn damage(
+        &self,
+        permit: &Permit,
+        damage: &Damage,
+        seed: u64,
+    ) -> Result<String, ProviderError> {
+        let damage = damage.clone();
+        let apply = move |node: &Node| damage::apply(&node.data(), &damage, seed);
+        let action = NodeAction::Operate(permit.operation());
+        self.while_stopped(action, permit.name(), apply).await
     }
 
     async fn export_data(

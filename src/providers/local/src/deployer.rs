@@ -46,7 +46,7 @@ impl LocalDeployer {
     }
 
     async fn sandbox(&self) -> Result<Option<Arc<Sandbox>>, ProviderError> {
-        if !self.faults.is_needed() {
+        if !Sandbox::is_needed_for(&self.faults) {
             return Ok(None);
         }
         let create = async || {
@@ -111,7 +111,7 @@ impl Deployer for LocalDeployer {
     }
 
     async fn check(&self) -> Result<(), ProviderError> {
-        if !self.faults.is_needed() {
+        if !Sandbox::is_needed_for(&self.faults) {
             return Ok(());
         }
         let faults = self.faults.clone();

@@ -10,6 +10,7 @@ mod artifacts;
 mod config;
 mod control;
 mod copies;
+mod damage;
 mod deployer;
 mod environment;
 mod files;

@@ -31,6 +31,10 @@ pub(crate) struct NodeSandbox {
 }
 
 impl Sandbox {
+    pub(crate) fn is_needed_for(support: &FaultSupport) -> bool {
+        support.network || support.disks
+    }
+
     pub(crate) fn create(support: FaultSupport) -> Result<Self, ProviderError> {
         let namespaces = Namespaces::create().map_err(denied)?;
         let network = support.network.then(|| LocalNetwork::create(&namespaces));

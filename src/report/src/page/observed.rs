@@ -38,6 +38,7 @@ impl Observed {
             "node" => Some(("Nodes", "state")),
             "leader" => Some(("Leader", "leader")),
             "network" | "disk" => Some(("Network", "faults")),
+            "faults" => Some(("Faults", "faults")),
             _ => None,
         };
         if let Some((title, field)) = state {

@@ -70,12 +70,7 @@ impl Cluster {
         if (frees && changed.is_ok()) || (fills && changed.is_err()) {
             timeline.set(FaultKind::FullDisk, permit.name(), false);
         }
-        changed.map_err(|source| OperationError::Provider {
-            operation: permit.operation(),
-            node: name.clone(),
-            log: None,
-            source: Box::new(source),
-        })?;
+        changed.map_err(OperationError::provider(&permit))?;
         self.record_operation(&permit, begun.elapsed(), result);
         Ok(())
     }

@@ -47,11 +47,22 @@ pub(super) struct LogReader {
     pub(super) recorded: usize,
     /// Alarms with one of these texts do not count towards the maximum.
     allowed: Vec<String>,
+    /// Whether new alarms are dropped, because a fault explains them.
+    pub(super) is_excused: bool,
     pub(super) digest: LogDigest,
 }
 
 impl LogReader {
     pub(super) fn update(&mut self, path: &Path, alarms: &LogAlarms, is_last: bool) {
+        let earlier = self.digest.alarms.len();
+        self.read_to_end(path, alarms, is_last);
+        if self.is_excused {
+            self.digest.alarms.truncate(earlier);
+            self.is_open = false;
+        }
+    }
+
+    fn read_to_end(&mut self, path: &Path, alarms: &LogAlarms, is_last: bool) {
         let began = Instant::now();
         let result = self.read_new(path, alarms);
         self.times.previous_read = Some(began);

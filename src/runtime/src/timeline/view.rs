@@ -43,6 +43,10 @@ pub enum FaultKind {
     Impairment,
     /// A new node is not ready yet. That explains failures, but tests nothing.
     Join,
+    /// The node was removed from the members, and is not ready again.
+    Removal,
+    /// A fault that the application declares.
+    Declared,
 }
 
 /// A fault and its time.
@@ -112,6 +116,38 @@ impl TimelineView {
                 self.push(kind, name, vec![node.clone()], is_dependency, at_us);
             }
             _ => {}
+        }
+    }
+
+    /// The open fault of this kind on `node`, which is not a dependency.
+    pub fn open_on(&self, kind: FaultKind, node: &NodeName) -> Option<&FaultPeriod> {
+        Some(&self.faults[self.find(kind, node, false)?])
+    }
+
+    /// Opens or ends a fault that is called `label`. A node can have several of one kind. Returns whether that is a change.
+    pub(super) fn set_labelled(
+        &mut self,
+        (kind, label): (FaultKind, &str),
+        node: &NodeName,
+        is_open: bool,
+        at_us: u64,
+    ) -> bool {
+        let name = format!("{label} of {node}");
+        let is_it = |it: &FaultPeriod| it.kind == kind && it.name == name;
+        let found = self.open.iter().find(|index| is_it(&self.faults[**index]));
+        match (found.copied(), is_open) {
+            (Some(index), false) => self.end(index, at_us),
+            (None, true) => self.push(kind, name, vec![node.clone()], false, at_us),
+            _ => return false,
+        }
+        true
+    }
+
+    /// Names the open downtime of `node` after its `cause`.
+    pub(super) fn explain_downtime(&mut self, node: &NodeName, cause: &str) {
+        if let Some(index) = self.find(FaultKind::Downtime, node, false) {
+            self.faults[index].name = format!("{cause} of {node}");
+            self.version += 1;
         }
     }
 
@@ -272,6 +308,8 @@ impl fmt::Display for FaultKind {
             Self::Cut => "cut",
             Self::Impairment => "impairment",
             Self::Join => "first start",
+            Self::Removal => "removal",
+            Self::Declared => "declared fault",
         })
     }
 }

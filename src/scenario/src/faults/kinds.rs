@@ -4,12 +4,18 @@ use std::{fmt, str::FromStr};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use trellis_apps::AppFile;
+use trellis_bootstrap::Damage;
 use trellis_domain::{NodeName, Operation};
 use trellis_network::NetworkFault;
 use trellis_runtime::Fault;
 
+use crate::{Context, kv::MemberChange};
+
 /// Stands for the victim in the text of a step.
 const NODE: &str = "{node}";
+/// Stands for the [`Variant`] there.
+const VARIANT: &str = "{variant}";
 
 /// Declares [`FaultKind`] and the [`Mapping`] of each kind.
 macro_rules! fault_kinds {
@@ -39,47 +45,145 @@ macro_rules! fault_kinds {
 fault_kinds! {
     /// Isolates a node, or splits a cluster of 4 or more into halves.
     Partitions => Mapping {
-        name: "partitions",
-        fault: |node| Box::new(NetworkFault::Isolate(node)),
-        operations: &[Operation::DisturbNetwork],
-        step: "I isolate {node}",
-        healing_step: "I heal the network",
+        nodes_min: 2,
+        ..Mapping::new(
+            "partitions",
+            |it| Box::new(NetworkFault::Isolate(it.node)),
+            &[Operation::DisturbNetwork],
+            ["I isolate {node}", "I heal the network"],
+        )
     },
     /// Freezes a node.
-    Pauses => Mapping {
-        name: "pauses",
-        fault: |node| Box::new(trellis_runtime::Pause::of(node)),
-        operations: &[Operation::Pause, Operation::Resume],
-        step: "I pause {node}",
-        healing_step: "I resume the paused nodes",
-    },
+    Pauses => Mapping::new(
+        "pauses",
+        |it| Box::new(trellis_runtime::Pause::of(it.node)),
+        &[Operation::Pause, Operation::Resume],
+        ["I pause {node}", "I resume the paused nodes"],
+    ),
     /// Kills a node.
-    Kills => Mapping {
-        name: "kills",
-        fault: |node| Box::new(trellis_runtime::Kill::of(node)),
-        operations: &[Operation::Kill, Operation::Start],
-        step: "I kill {node}",
-        healing_step: "I start the stopped nodes",
-    },
+    Kills => Mapping::new(
+        "kills",
+        |it| Box::new(trellis_runtime::Kill::of(it.node)),
+        &[Operation::Kill, Operation::Start],
+        ["I kill {node}", "I start the stopped nodes"],
+    ),
     /// Stops a node gracefully.
-    Restarts => Mapping {
-        name: "restarts",
-        fault: |node| Box::new(trellis_runtime::Restart::of(node)),
-        operations: &[Operation::Stop, Operation::Start],
-        step: "I stop {node}",
-        healing_step: "I start the stopped nodes",
+    Restarts => Mapping::new(
+        "restarts",
+        |it| Box::new(trellis_runtime::Restart::of(it.node)),
+        &[Operation::Stop, Operation::Start],
+        ["I stop {node}", "I start the stopped nodes"],
+    ),
+    /// Injects one of the faults that the application file declares.
+    DeclaredFaults => Mapping {
+        variants: Variant::declared,
+        ..Mapping::new(
+            "declared faults",
+            |it| Box::new(trellis_runtime::DeclaredFault::of(&it.variant.text, it.node)),
+            &[Operation::InjectDeclared],
+            ["I inject {variant} on {node}", "I heal {variant} on {node}"],
+        ).alone()
+    },
+    /// Removes a node from the voters, and adds it again without its data.
+    MemberChanges => Mapping {
+        nodes_min: 3,
+        ..Mapping::new(
+            "member changes",
+            |it| {
+                let kv = it.context.kv.clone().expect("the schedule was drawn for a cluster with voters");
+                Box::new(MemberChange::of(kv, it.node))
+            },
+            &[Operation::ChangeMembership, Operation::Kill, Operation::DamageData, Operation::Start],
+            [
+                "I remove {node} from the voters",
+                "I wipe the data of {node}\nAnd I start {node}\nAnd I add {node} to the voters",
+            ],
+        ).alone()
+    },
+    /// Stops a node and flips a bit in one of its files. Only a minority of the nodes is ever damaged.
+    DamagedFiles => Mapping {
+        nodes_min: 3,
+        ..Mapping::new(
+            "damaged files",
+            |it| {
+                let damage = Damage::FlipBit("*".parse().expect("it is a pattern"));
+                Box::new(trellis_runtime::DamagedFiles::of(it.node, damage, it.context.seed))
+            },
+            &[Operation::Stop, Operation::DamageData, Operation::Start],
+            ["I stop {node}\nAnd I flip a bit in \"*\" of {node}", "I start {node}"],
+        ).alone()
     },
 }
 
 /// Everything that the schedulers know about a kind.
 struct Mapping {
-    /// Its name in steps and files: the variant in snake case.
+    /// Its name in steps. Files have the variant in snake case.
     name: &'static str,
-    fault: fn(NodeName) -> Box<dyn Fault>,
+    fault: fn(Target<'_>) -> Box<dyn Fault>,
     operations: &'static [Operation],
-    /// The steps that a printed schedule has for it. Both may contain [`NODE`].
-    step: &'static str,
-    healing_step: &'static str,
+    /// The steps that a printed schedule has for it and for its end. Both may contain [`NODE`] and [`VARIANT`].
+    steps: [&'static str; 2],
+    /// The forms that it can take; none if it has only one.
+    variants: fn(&AppFile) -> Vec<Variant>,
+    nodes_min: usize,
+    /// Whether it needs an otherwise healthy cluster.
+    is_alone: bool,
+}
+
+/// What one fault is made from.
+struct Target<'a> {
+    context: &'a Context,
+    node: NodeName,
+    variant: &'a Variant,
+}
+
+/// One form of a kind of fault.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) struct Variant {
+    /// Its words in a step.
+    text: String,
+    /// Whether it is over at once, and needs no healing.
+    is_instant: bool,
+}
+
+impl Variant {
+    fn declared(file: &AppFile) -> Vec<Self> {
+        let variant = |(name, is_lasting): (&str, bool)| Self {
+            text: name.to_owned(),
+            is_instant: !is_lasting,
+        };
+        file.faults().into_iter().map(variant).collect()
+    }
+
+    pub(super) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+impl Mapping {
+    fn new(
+        name: &'static str,
+        fault: fn(Target<'_>) -> Box<dyn Fault>,
+        operations: &'static [Operation],
+        steps: [&'static str; 2],
+    ) -> Self {
+        Self {
+            name,
+            fault,
+            operations,
+            steps,
+            variants: |_| Vec::new(),
+            nodes_min: 1,
+            is_alone: false,
+        }
+    }
+
+    fn alone(self) -> Self {
+        Self {
+            is_alone: true,
+            ..self
+        }
+    }
 }
 
 impl FaultKind {
@@ -88,26 +192,65 @@ impl FaultKind {
         self.mapping().operations
     }
 
+    /// Checks that an application with this file, which may be able to change its voters, can have it.
+    ///
+    /// # Errors
+    /// What the application lacks.
+    #[doc(hidden)]
+    pub fn check_app(self, file: &AppFile, changes_voters: bool) -> Result<(), String> {
+        let table = match self {
+            Self::DeclaredFaults if file.faults().is_empty() => "[faults.NAME]",
+            Self::MemberChanges if !changes_voters => "[membership]",
+            _ => return Ok(()),
+        };
+        Err(format!(
+            "random {self} need a table {table} in the application file"
+        ))
+    }
+
+    pub(super) fn check_nodes(self, count: usize) -> Result<(), String> {
+        match self.mapping().nodes_min {
+            needed if count < needed => Err(format!(
+                "the scenario starts too few nodes ({count}); {self} need {needed}"
+            )),
+            _ => Ok(()),
+        }
+    }
+
     /// The fault of this kind for `node`.
-    pub(super) fn of(self, node: NodeName) -> Box<dyn Fault> {
-        (self.mapping().fault)(node)
+    pub(super) fn of(self, context: &Context, node: NodeName, variant: &Variant) -> Box<dyn Fault> {
+        (self.mapping().fault)(Target {
+            context,
+            node,
+            variant,
+        })
     }
 
-    pub(super) fn step(self, victim: &str) -> String {
-        self.mapping().step.replace(NODE, victim)
+    pub(super) fn variants(self, file: &AppFile) -> Vec<Variant> {
+        (self.mapping().variants)(file)
     }
 
-    pub(super) fn healing_step(self, victim: &str) -> String {
-        self.mapping().healing_step.replace(NODE, victim)
+    pub(super) fn step(self, victim: &str, variant: &Variant) -> String {
+        let [step, _] = self.mapping().steps;
+        step.replace(VARIANT, &variant.text).replace(NODE, victim)
+    }
+
+    pub(super) fn healing_step(self, victim: &str, variant: &Variant) -> Option<String> {
+        let [_, step] = self.mapping().steps;
+        (!variant.is_instant).then(|| step.replace(VARIANT, &variant.text).replace(NODE, victim))
+    }
+
+    pub(super) fn is_alone(self) -> bool {
+        self.mapping().is_alone
     }
 
     /// Whether its healing step names the victim, which may have lost its role by then.
     pub(super) fn is_healed_by_name(self) -> bool {
-        self.mapping().healing_step.contains(NODE)
+        self.mapping().steps[1].contains(NODE)
     }
 
     pub(super) fn is_healed_with(self, other: Self) -> bool {
-        self.mapping().healing_step == other.mapping().healing_step
+        self.mapping().steps[1] == other.mapping().steps[1]
     }
 
     /// Whether a `later` fault of the same node ends it: a node that must be started is no longer paused.
@@ -144,7 +287,7 @@ mod tests {
     #[test]
     fn a_kind_has_the_same_name_in_steps_and_files() {
         for kind in FaultKind::ALL {
-            assert_eq!(serde_json::json!(kind), kind.to_string());
+            assert_eq!(serde_json::json!(kind), kind.to_string().replace(' ', "_"));
             assert_eq!(kind.to_string().parse(), Ok(*kind));
         }
     }

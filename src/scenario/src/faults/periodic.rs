@@ -228,7 +228,11 @@ impl Workload for Faults {
             }
             let faults = match fixed {
                 Some(fault) => vec![Box::new(fault) as _],
-                None => lease.nodes().iter().map(|it| self.fault_of(it)).collect(),
+                None => lease
+                    .nodes()
+                    .iter()
+                    .map(|it| self.fault_of(context, it))
+                    .collect(),
             };
             let stage = Stage {
                 faults,
@@ -262,10 +266,10 @@ impl Faults {
         }
     }
 
-    fn fault_of(&self, node: &NodeName) -> Box<dyn Fault> {
+    fn fault_of(&self, context: &Context, node: &NodeName) -> Box<dyn Fault> {
         let node = node.clone();
         match &self.kind {
-            Kind::Node(kind) => kind.of(node),
+            Kind::Node(kind) => kind.of(context, node, &super::kinds::Variant::default()),
             Kind::Network(fault) => Box::new(fault.for_node(node)),
         }
     }

@@ -8,12 +8,12 @@ mod reductions;
 mod tests;
 mod workload;
 
-use std::{fmt, ops::RangeInclusive, time::Duration};
+use std::{collections::BTreeMap, fmt, ops::RangeInclusive, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use trellis_domain::NodeName;
 
-use super::FaultKind;
+use super::{FaultKind, kinds::Variant};
 pub use inject::RecordedRound;
 pub use workload::RandomFaults;
 
@@ -51,6 +51,8 @@ struct Planned {
     role: Option<Role>,
     /// The time until the next fault, or the end of the round.
     lasting_ms: u64,
+    #[serde(default, skip_serializing_if = "Variant::is_default")]
+    variant: Variant,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -60,10 +62,14 @@ enum Role {
     Follower,
 }
 
-/// The nodes from which a schedule draws its victims.
+/// The nodes from which a schedule draws its victims, and the forms that its faults can take.
+#[derive(Default)]
 pub(crate) struct Victims {
     nodes: Vec<NodeName>,
     roles: &'static [Role],
+    /// The nodes whose files may be damaged. No system survives the loss of a majority.
+    minority: Vec<NodeName>,
+    variants: BTreeMap<FaultKind, Vec<Variant>>,
 }
 
 impl Schedule {
@@ -136,9 +142,17 @@ impl Round {
         let tenths = |random: &mut fastrand::Rng, range| random.u64(range) / 100 * 100;
         let mut nodes = victims.nodes.clone();
         random.shuffle(&mut nodes);
+        if first == FaultKind::DamagedFiles {
+            nodes.clone_from(&victims.minority);
+            random.shuffle(&mut nodes);
+        }
         // A second partition may have no packet left to drop.
-        let is_possible =
-            |it: &FaultKind| nodes.len() > 1 && first.max(*it) > FaultKind::Partitions;
+        let is_possible = |it: &FaultKind| {
+            nodes.len() > 1
+                && first.max(*it) > FaultKind::Partitions
+                && !first.is_alone()
+                && !it.is_alone()
+        };
         let mut kinds: Vec<_> = [first]
             .into_iter()
             .chain(second.filter(is_possible))
@@ -165,6 +179,9 @@ impl Round {
                         OVERLAP_AFTER_MS
                     },
                 ),
+                variant: (victims.variants.get(kind))
+                    .and_then(|variants| random.choice(variants).cloned())
+                    .unwrap_or_default(),
             }
         });
         Self {
@@ -178,7 +195,7 @@ impl Round {
     fn role(&self) -> Option<Role> {
         match &self.faults[..] {
             [first, second] if first.kind.is_healed_with(second.kind) => None,
-            [first, ..] if first.kind.is_healed_by_name() => None,
+            faults if faults.iter().any(|it| it.kind.is_healed_by_name()) => None,
             faults => faults.first()?.role,
         }
     }
@@ -186,7 +203,9 @@ impl Round {
     /// The steps that heal it, in that order: a node may need the others to become ready.
     fn healing(&self) -> Vec<String> {
         let faults = self.faults.iter();
-        let mut steps: Vec<_> = faults.map(|it| it.kind.healing_step(&it.names())).collect();
+        let mut steps: Vec<_> = faults
+            .filter_map(|it| it.kind.healing_step(&it.names(), &it.variant))
+            .collect();
         steps.dedup();
         steps
     }
@@ -233,7 +252,7 @@ impl fmt::Display for Round {
                 writeln!(f, "And I partition the network into:")?;
                 writeln!(f, "  | {victim} |\n  | the other nodes |")?;
             } else {
-                writeln!(f, "And {}", fault.kind.step(&victim))?;
+                writeln!(f, "And {}", fault.kind.step(&victim, &fault.variant))?;
             }
             writeln!(
                 f,

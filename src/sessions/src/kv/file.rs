@@ -17,7 +17,6 @@ use super::{KvError, KvFeature, MemberView, Read, ReplicaView, ReplicatedKv};
 
 /// How long a node without a role may take to show that it answers.
 const PROBE_WITHIN: Duration = Duration::from_secs(2);
-const NEEDS_RUST: &str = "a key-value port in Rust, since a file cannot change the voters";
 
 /// The state of each running node, or why it is unknown.
 type States = BTreeMap<NodeName, Result<ReplicaState, String>>;
@@ -39,9 +38,10 @@ struct Seen {
 }
 
 impl FileKv {
-    /// The port of `app`; `None` if its file has neither `roles.leader` nor `[client]`.
+    /// The port of `app`; `None` if its file has none of `roles.leader`, `[client]` and `[membership]`.
     pub fn of(app: &FileApp) -> Option<Self> {
-        (app.file().has_leader() || app.file().has_client()).then(|| Self {
+        let file = app.file();
+        (file.has_leader() || file.has_client() || file.has_membership()).then(|| Self {
             app: app.clone(),
             connection: KeyConnection::default(),
             seen: Mutex::default(),
@@ -125,7 +125,7 @@ impl ReplicatedKv for FileKv {
                 file.reports(ReplicaField::Voters),
                 "`replica.voters` in its file",
             ),
-            KvFeature::Membership => (false, NEEDS_RUST),
+            KvFeature::Membership => (file.has_membership(), "a [membership] table in its file"),
         };
         (!has).then_some(needed)
     }
@@ -202,9 +202,8 @@ impl ReplicatedKv for FileKv {
     }
 
     async fn set_voters(&self, _: &NodeHandle, _: &[NodeHandle]) -> Result<(), KvError> {
-        Err(KvError::Other(format!(
-            "the application needs {NEEDS_RUST}"
-        )))
+        let text = "a file changes the voters by its [membership], which this node lacks or this call does not use";
+        Err(KvError::Other(text.to_owned()))
     }
 }
 

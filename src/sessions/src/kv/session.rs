@@ -1,7 +1,7 @@
 //! The key-value side of a running cluster: writes, waits on the replicas, and the history of all operations.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
@@ -309,31 +309,25 @@ impl KvSession {
         }
     }
 
-    /// Adds `node` to the voters, and retries until that succeeds. The caller sets the deadline.
-    pub async fn add_voter(&self, node: &NodeHandle) {
-        while let Err(error) = self.try_add_voter(node).await {
-            self.state().last_error = Some(error.to_string());
-            self.await_leader().await;
-        }
-    }
-
-    async fn try_add_voter(&self, node: &NodeHandle) -> StepResult {
-        // A view from before an earlier change would take a voter away again.
+    /// The leader and its voters, from a poll after this call: an earlier view would undo a later change.
+    pub(super) async fn current_voters(&self) -> StepResult<(NodeHandle, BTreeSet<NodeName>)> {
         let has_leader = |view: &ReplicaView| view.leader.is_some();
         let view = self
             .replicas
-            .wait_from_now(A_LEADER, LEADER_WITHIN, has_leader)
-            .await?;
-        let view = &view.snapshot;
+            .wait_from_now(A_LEADER, LEADER_WITHIN, has_leader);
+        let view = &view.await?.snapshot;
         let leader = view.leader.as_ref().expect("the wait was for a leader");
-        let known = view.members.get(leader).map(|leader| leader.voters.clone());
-        let names = known.into_iter().flatten().chain([node.name().clone()]);
-        let voters: Vec<NodeHandle> = names
-            .map(|name| self.cluster.node(&name))
-            .collect::<Result<_, _>>()?;
-        let leader = self.cluster.node(leader)?;
-        self.port.add_learner(&leader, node).await?;
-        Ok(self.port.set_voters(&leader, &voters).await?)
+        let voters = view
+            .members
+            .get(leader)
+            .map(|it| it.voters.iter().cloned().collect());
+        Ok((self.cluster.node(leader)?, voters.unwrap_or_default()))
+    }
+
+    /// Keeps `error` for the message of a missed deadline, and waits before a retry.
+    pub(super) async fn pause_after(&self, error: &StepError) {
+        self.state().last_error = Some(error.to_string());
+        self.await_leader().await;
     }
 
     /// Waits briefly for a leader before a retry; for the next poll if the application has no leaders. A timeout is not an error.

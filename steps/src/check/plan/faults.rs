@@ -1,15 +1,22 @@
-//! Network and disk faults in a plan.
+//! Faults in a plan.
 
 use cucumber::gherkin::Step;
 use trellis_domain::{NodeName, Operation};
+use trellis_scenario::FaultKind;
+use trellis_sessions::kv::KvFeature;
 
 use super::Planner;
-use crate::{phrase::NodeRef, phrases::faults::network::Groups, world::Definition};
+use crate::{
+    phrase::NodeRef,
+    phrases::faults::network::Groups,
+    world::{Definition, SuiteApp},
+};
 
 impl Planner<'_> {
     /// Notes what `operation` needs of the backend. Returns whether that is all: `node` is a dependency, or gets its disk before the cluster starts.
     pub(super) fn plan_fault(&mut self, operation: Operation, node: &NodeRef, step: &Step) -> bool {
         self.plan.faults.add(operation);
+        self.follow_damage(operation, node.name(), step);
         let Some(name) = node.name().filter(|name| !self.knows(name)) else {
             return false;
         };
@@ -21,6 +28,60 @@ impl Planner<'_> {
             }
             _ => false,
         }
+    }
+
+    /// Notes damage, and the starts that read it. Without a name, `operation` may apply to any node.
+    pub(super) fn follow_damage(
+        &mut self,
+        operation: Operation,
+        node: Option<&NodeName>,
+        step: &Step,
+    ) {
+        match operation {
+            Operation::DamageData => self.unread_damage.push((node.cloned(), step.clone())),
+            Operation::Start | Operation::Restart | Operation::PatchConfig => {
+                let is_other = |damaged: &Option<NodeName>| {
+                    damaged
+                        .as_ref()
+                        .zip(node)
+                        .is_some_and(|(one, other)| one != other)
+                };
+                self.unread_damage.retain(|(damaged, _)| is_other(damaged));
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn check_damage_is_read(&mut self) {
+        for (_, step) in std::mem::take(&mut self.unread_damage) {
+            if !self.uncertain {
+                let message = "no later step starts this node, so its damage is never read";
+                let help = "add a step `I start {node}` after it".to_owned();
+                self.problem(&step, message.to_owned(), Some(help));
+            }
+        }
+    }
+
+    /// Refuses a fault that the application does not declare, or one without `heal` in a step that `heals`.
+    pub(super) fn check_declared(&mut self, name: &str, heals: bool, step: &Step) {
+        let lacking = |app: &SuiteApp| match app.file().is_lasting_fault(name) {
+            Ok(false) if heals => Some(format!(
+                "the fault {name} has no `heal`, so it is over once it is injected; remove this step"
+            )),
+            found => found.err(),
+        };
+        self.check_app(lacking, step);
+    }
+
+    /// Refuses a kind of random fault that the application cannot have.
+    pub(super) fn check_random(&mut self, kinds: &[FaultKind], step: &Step) {
+        let lacking = |app: &SuiteApp| {
+            let kv = app.inner.kv.as_ref();
+            let changes_voters = kv.is_some_and(|kv| kv.lacks(KvFeature::Membership).is_none());
+            let mut kinds = kinds.iter();
+            kinds.find_map(|kind| kind.check_app(&app.file(), changes_voters).err())
+        };
+        self.check_app(lacking, step);
     }
 
     /// Refuses a table that leaves out a node.

@@ -243,6 +243,7 @@ impl Planner<'_> {
             && !CapabilitySet::BORROWED.contains(needs);
         let remedy = match operation {
             Operation::DisturbNetwork => "no opt-in allows network faults on them".to_owned(),
+            _ if needs == Capability::NetworkFault => "no opt-in allows that".to_owned(),
             _ => format!("it would need an opt-in for {needs} that names a node"),
         };
         refused.then(|| {

@@ -25,7 +25,11 @@ impl Planner<'_> {
         self.check_app(|app| app.lacking_kv(&[KvFeature::Leader]), step);
     }
 
-    fn check_app(&mut self, lacking: impl FnOnce(&SuiteApp) -> Option<String>, step: &Step) {
+    pub(super) fn check_app(
+        &mut self,
+        lacking: impl FnOnce(&SuiteApp) -> Option<String>,
+        step: &Step,
+    ) {
         let app = self.app_facts().and_then(|app| app.registered.as_ref());
         if let Some(message) = app.and_then(lacking) {
             self.problem(step, message, None);

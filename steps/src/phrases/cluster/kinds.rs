@@ -12,7 +12,7 @@ use crate::{
         chain::await_online,
         lifecycle::{start_nodes, starts},
     },
-    world::{Draft, TrellisWorld, managed_nodes},
+    world::{Draft, TrellisWorld, member_nodes},
 };
 
 parameter!(KindRef, KindList);
@@ -127,7 +127,7 @@ async fn restart_as(world: &mut TrellisWorld, node: NodeRef, kind: KindRef) -> S
 /// A rolling upgrade: restarts the managed nodes as this kind, in the order of their names. Each must be ready before the next one is stopped.
 #[when(expr = "I restart all nodes one after the other as {node_kind}")]
 async fn upgrade_all(world: &mut TrellisWorld, kind: KindRef) -> StepResult {
-    let nodes = managed_nodes(world.cluster()?, |_| true);
+    let nodes = member_nodes(world.cluster()?, |_| true);
     upgrade(world, &nodes, &kind.0).await
 }
 

@@ -7,24 +7,27 @@ use trellis_scenario::{FaultKind, Schedule};
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
-    phrase::{Effect, Topic, Within, declare, parameter},
+    phrase::{Effect, OwnEffect, Topic, Within, declare, parameter},
     world::TrellisWorld,
 };
 
 parameter!(FaultKinds);
 
-/// Some of `kills`, `pauses`, `partitions` and `restarts`: `kills`, `kills, pauses and partitions`.
+/// Some of the [kinds of random faults](../how-to/find-bugs.md#random-faults): `kills`, `kills, partitions and member changes`.
 #[derive(Debug, Clone, Parameter)]
-#[param(name = "faults", regex = "[a-z]+(?:(?:, and |, | and )[a-z]+)*")]
+#[param(
+    name = "faults",
+    regex = "[a-z]+(?: [a-z]+)?(?:(?:, and |, | and )[a-z]+(?: [a-z]+)?)*"
+)]
 pub(crate) struct FaultKinds(Vec<FaultKind>);
 
 impl FromStr for FaultKinds {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let words = text.split([',', ' ']);
-        let words = words.filter(|word| !word.is_empty() && *word != "and");
-        words.map(str::parse).collect::<Result<_, _>>().map(Self)
+        let names = text.split(',').flat_map(|part| part.split(" and "));
+        let names = names.map(str::trim).filter(|name| !name.is_empty());
+        names.map(str::parse).collect::<Result<_, _>>().map(Self)
     }
 }
 
@@ -37,7 +40,7 @@ declare! {
         // The nodes run again afterwards.
         operations.sort_by_key(|it| **it == trellis_domain::Operation::Start);
         Ok(operations.into_iter().copied().map(Effect::DoesToAll).collect())
-    }),
+    }).also(|step| Ok(OwnEffect::InjectsRandom(step.get::<FaultKinds>(0)?.0))),
 }
 
 /// Expands the seed of the run into [a schedule](../how-to/find-bugs.md#random-faults) with each of these kinds, writes it as steps to the folder of the scenario, and injects it into the managed nodes. The time does not count waits for a leader, or for nodes to be ready again. The cluster must be healthy before, and is healed after. `--seed` repeats the schedule.

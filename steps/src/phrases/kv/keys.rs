@@ -39,7 +39,6 @@ declare! {
     "{count} more write(s) is/are acknowledged within {duration}",
     "writes are refused within {duration}",
     "writes are accepted within {duration}",
-    "I add {node} to the voters" => needs_kv(&[KvFeature::Membership]),
 }
 
 /// Writes this many new keys, one after the other, each until a node acknowledges it. The deadline for the whole step is 30 seconds.
@@ -199,17 +198,6 @@ async fn accepted(world: &mut TrellisWorld, within: Within) -> Verdict {
     let write = kv.put_until_acknowledged(&key, "accepted");
     let goal = "a write to be acknowledged";
     world.passed(kv.confirm_writes(goal, *within, write).await?)
-}
-
-/// Replicates the log to the node, then adds it to the voters. Retries after a change of leader, for at most 30 seconds.
-#[when(expr = "I add {node} to the voters")]
-async fn add_voter(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    let name = world.resolve(&node).await?;
-    let node = world.cluster()?.node(&name)?;
-    let kv = world.kv()?;
-    let goal = format!("{name} to be a voter");
-    kv.complete_within(&goal, WRITE_WITHIN, kv.add_voter(&node))
-        .await
 }
 
 fn no_writer() -> StepError {

@@ -9,7 +9,7 @@ use crate::file::raw::{RawFile, RawRequest, Spanned};
 
 /// A tag with one of our variables. Other braces may be data.
 static TAG: LazyLock<Regex> = LazyLock::new(|| {
-    let roots = "node|nodes|kinds|cluster|values|secrets|needs|app|tls|key|value";
+    let roots = "node|nodes|kinds|cluster|values|secrets|needs|app|tls|key|value|member";
     Regex::new(&format!(r"\{{\{{\s*(?:{roots})\b[^}}]*\}}\}}")).expect("the expression is valid")
 });
 

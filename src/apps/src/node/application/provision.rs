@@ -5,8 +5,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use minijinja::{Value, value::Serde};
 use trellis_bootstrap::{
-    ArtifactFile, DynError, InitOutputs, InitRunner, InitStage, NodeCommand, NodePlan, NodeProfile,
-    PeerPlan, Provisioning, SharedInventory,
+    AdminRequest, ArtifactFile, DynError, InitOutputs, InitRunner, InitStage, NodeCommand,
+    NodePlan, NodeProfile, PeerPlan, Provisioning, SharedInventory,
 };
 use trellis_domain::{KindName, NodeHandle, NodeName};
 
@@ -149,18 +149,38 @@ impl Provisioning for FileApp {
                 continue;
             }
             for request in &client.file.setup {
-                let variables = Variables::new();
-                let shown = format!("`{}` on {node}", client.rendered(request, &variables));
-                match client.send(request, &variables, within).await {
-                    Ok(answer) if request.confirms(&answer) => {}
-                    Ok(answer) => return Err(format!("{shown} returned {answer}").into()),
-                    Err(error) => {
-                        return Err(format!("{shown}: {}", readable::in_one_line(&error)).into());
-                    }
-                }
+                client
+                    .send_confirmed(request, &Variables::new(), within)
+                    .await?;
             }
         }
         Ok(())
+    }
+
+    fn set_first_start(&self, node: &NodeName, is_first: bool) -> bool {
+        let was_first = self.cluster.with_node(node, |node| {
+            !std::mem::replace(&mut node.traits.has_started, !is_first)
+        });
+        was_first != is_first && self.file_of(node).tells_first_start()
+    }
+
+    fn declares(&self, request: AdminRequest<'_>, node: &NodeName) -> bool {
+        self.file_of(node).admin_request(request).is_some()
+    }
+
+    async fn administer(
+        &self,
+        request: AdminRequest<'_>,
+        node: &NodeHandle,
+        others: &[NodeHandle],
+    ) -> Result<(), DynError> {
+        let done = match request {
+            AdminRequest::Inject(name) | AdminRequest::Heal(name) => {
+                self.change_fault(request, name, node).await
+            }
+            _ => self.change_member(request, node, others).await,
+        };
+        Ok(done?)
     }
 
     fn access(&self) -> Option<String> {

@@ -47,15 +47,24 @@ impl Schedule {
         duration: Duration,
     ) -> StepResult<Self> {
         Self::check(kinds, duration).map_err(StepError::new)?;
-        let nodes = managed(&context.cluster, |_| true);
-        if nodes.len() <= usize::from(kinds.contains(&FaultKind::Partitions)) {
-            return Err(StepError::new(format!(
-                "the scenario starts too few nodes ({}); partitions need 2, and other random faults 1",
-                nodes.len()
-            )));
+        let (nodes, file) = (available(&context.cluster), context.values().file());
+        let changes_voters = context
+            .kv
+            .as_ref()
+            .is_some_and(|kv| kv.has(KvFeature::Membership));
+        for kind in kinds {
+            let checked = kind
+                .check_nodes(nodes.len())
+                .and(kind.check_app(file, changes_voters));
+            checked.map_err(StepError::new)?;
         }
         // A borrowed node may have a role, and is never changed.
-        let is_all_managed = context.cluster.inventory().snapshot().nodes().count() == nodes.len();
+        let is_all_managed = context
+            .cluster
+            .inventory()
+            .snapshot()
+            .nodes()
+            .all(NodeHandle::is_managed);
         let kv = context.kv.as_ref();
         let kv = kv.filter(|kv| is_all_managed && kv.has(KvFeature::Leader));
         let roles: &[Role] = match kv.map_or(0, |kv| kv.running().len()) {
@@ -63,7 +72,12 @@ impl Schedule {
             _ => &[Role::Leader, Role::Leader, Role::Follower],
         };
         let random = context.random(&format_args!("random faults {source}"));
-        let victims = Victims { nodes, roles };
+        let victims = Victims {
+            minority: minority(context),
+            variants: kinds.iter().map(|it| (*it, it.variants(file))).collect(),
+            nodes,
+            roles,
+        };
         Ok(Self::expand(random, source, kinds, duration, &victims))
     }
 
@@ -95,7 +109,12 @@ impl Round {
             return Ok(false);
         };
         require_health(cluster)?;
-        let round = self.resolved(context).await?;
+        let Some(round) = self.among(&available(cluster)) else {
+            let text = format!("{goal} is left out: a node that it needs has refused to start");
+            cluster.journal().note(text);
+            return Ok(true);
+        };
+        let round = round.resolved(context).await?;
         let recorded = RecordedRound {
             position: position.to_owned(),
             round: round.clone(),
@@ -103,18 +122,37 @@ impl Round {
         let fact = Fact::new(RecordedRound::KIND, None, recorded);
         cluster.journal().observe(|| vec![fact]);
         let end = format!("the end of {goal}");
-        cause(context, round.stages(&nodes), |it| wait(context, &end, it)).await?;
+        cause(context, round.stages(context, &nodes), |it| {
+            wait(context, &end, it)
+        })
+        .await?;
         Ok(true)
     }
 
+    /// The same round with other victims in place of those that are not `available`. Damage never moves, so that it stays within its minority.
+    fn among(&self, available: &[NodeName]) -> Option<Self> {
+        let mut round = self.clone();
+        let is_spared = |node: &&NodeName| self.faults.iter().all(|it| !it.nodes.contains(node));
+        let mut spared = available.iter().filter(is_spared);
+        for fault in round.faults.iter_mut().filter(|it| !it.is_split()) {
+            if !available.contains(&fault.nodes[0]) {
+                let other = spared
+                    .next()
+                    .filter(|_| fault.kind != FaultKind::DamagedFiles);
+                fault.nodes = vec![other?.clone()];
+            }
+        }
+        Some(round)
+    }
+
     /// Its faults in a cluster of these nodes.
-    fn stages(&self, all: &[NodeName]) -> Vec<Stage> {
+    fn stages(&self, context: &Context, all: &[NodeName]) -> Vec<Stage> {
         let stages = self.faults.iter().enumerate().map(|(index, fault)| {
             // The holder of a role may be the victim of the next fault, too.
             let next = self.faults.get(index + 1);
             let next = next.filter(|next| next.nodes == fault.nodes);
             Stage {
-                faults: vec![fault.fault(all)],
+                faults: vec![fault.fault(context, all)],
                 lasting: Duration::from_millis(fault.lasting_ms),
                 is_ended_by_next: next.is_some_and(|next| fault.kind.is_ended_by(next.kind)),
             }
@@ -154,9 +192,9 @@ impl Round {
 }
 
 impl Planned {
-    fn fault(&self, all: &[NodeName]) -> Box<dyn Fault> {
+    fn fault(&self, context: &Context, all: &[NodeName]) -> Box<dyn Fault> {
         if !self.is_split() {
-            return self.kind.of(self.nodes[0].clone());
+            return self.kind.of(context, self.nodes[0].clone(), &self.variant);
         }
         let is_named = |node: &NodeName| self.nodes.contains(node);
         let halves: (BTreeSet<_>, _) = all.iter().cloned().partition(is_named);
@@ -167,7 +205,9 @@ impl Planned {
 /// The printed steps that heal a round would end the faults of other steps too.
 fn require_health(cluster: &Cluster) -> StepResult {
     let active = cluster.network_faults().borrow().first().cloned();
-    let problem = match (managed(cluster, |it| !it.is_running()).first(), active) {
+    let mut down = managed(cluster, |it| !it.is_running());
+    down.retain(|node| !stays_down(cluster, node));
+    let problem = match (down.first(), active) {
         (Some(node), _) => format!("{node} is {}", cluster.node(node)?.state),
         (None, Some(fault)) => format!("the {fault} is active"),
         (None, None) => return Ok(()),
@@ -183,6 +223,28 @@ async fn wait(context: &Context, goal: &str, duration: Duration) -> StepResult {
     let (waiter, pause) = (Waiter::of(cluster), context.pause(duration));
     let waited = waiter.watched(Needs::Nothing, goal, duration, seen, pause);
     waited.await.map(drop)
+}
+
+/// The managed nodes that a fault can hit.
+fn available(cluster: &Cluster) -> Vec<NodeName> {
+    let mut nodes = managed(cluster, |_| true);
+    nodes.retain(|node| !stays_down(cluster, node));
+    nodes
+}
+
+/// Whether it was removed, or is down with damaged data as the scenario allows.
+fn stays_down(cluster: &Cluster, node: &NodeName) -> bool {
+    let is_down = cluster.node(node).is_ok_and(|it| it.state.is_down());
+    cluster.is_removed(node) || is_down && cluster.may_refuse(node)
+}
+
+/// Fewer than half of the members, and the same for all schedules of a scenario.
+fn minority(context: &Context) -> Vec<NodeName> {
+    let mut nodes = managed(&context.cluster, |_| true);
+    context.random(&"damaged nodes").shuffle(&mut nodes);
+    nodes.retain(|node| !context.cluster.is_removed(node));
+    nodes.truncate(nodes.len().saturating_sub(1) / 2);
+    nodes
 }
 
 fn managed(cluster: &Cluster, is_wanted: fn(&NodeState) -> bool) -> Vec<NodeName> {

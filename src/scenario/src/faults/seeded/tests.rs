@@ -15,6 +15,7 @@ fn schedule(seed: u64, nodes: usize, seconds: u64) -> Schedule {
             .map(|it| format!("N{it}").parse().unwrap())
             .collect(),
         roles: &[Role::Leader, Role::Follower],
+        ..Victims::default()
     };
     let (random, duration) = (fastrand::Rng::with_seed(seed), Duration::from_secs(seconds));
     Schedule::expand(random, 0, &ALL, duration, &victims)
@@ -47,12 +48,41 @@ fn no_round_does_the_same_to_one_node_twice() {
 }
 
 #[test]
+fn damage_stays_within_a_minority_and_overlaps_with_nothing() {
+    let nodes: Vec<NodeName> = (1..=5)
+        .map(|it| format!("N{it}").parse().unwrap())
+        .collect();
+    let victims = Victims {
+        minority: nodes[3..].to_vec(),
+        nodes,
+        ..Victims::default()
+    };
+    let (random, kinds) = (
+        fastrand::Rng::with_seed(1),
+        [FaultKind::Kills, FaultKind::DamagedFiles],
+    );
+    let rounds = Schedule::expand(random, 0, &kinds, Duration::from_hours(1), &victims).rounds;
+    let damages = |it: &&Round| {
+        it.faults
+            .iter()
+            .any(|it| it.kind == FaultKind::DamagedFiles)
+    };
+    let mut damaged: Vec<_> = rounds.iter().filter(damages).map(|it| &it.faults).collect();
+    assert!(damaged.iter().all(|faults| faults.len() == 1));
+    damaged.sort_by_key(|faults| &faults[0].nodes);
+    damaged.dedup_by_key(|faults| faults[0].nodes.clone());
+    let names: Vec<_> = damaged.iter().map(|it| it[0].nodes[0].as_str()).collect();
+    assert_eq!(names, ["N4", "N5"]);
+}
+
+#[test]
 fn a_round_prints_as_steps() {
     let fault = |kind, node: &str| Planned {
         kind,
         nodes: vec![node.parse().unwrap()],
         role: Some(Role::Leader),
         lasting_ms: 1_500,
+        variant: Variant::default(),
     };
     let round = Round {
         source: 0,
@@ -96,7 +126,7 @@ fn a_stored_seed_prints_the_same_schedule() {
         nodes: (1..=4)
             .map(|it| format!("NODE_{it}").parse().unwrap())
             .collect(),
-        roles: &[],
+        ..Victims::default()
     };
     let random = crate::workload::random_of(7, "random faults 0");
     let drawn = Schedule::expand(random, 0, &ALL, Duration::from_mins(1), &victims);

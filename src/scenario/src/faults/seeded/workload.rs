@@ -11,13 +11,25 @@ use crate::{Context, FaultKind, Plan, Schedule, StepError, StepResult, Workload}
 pub struct RandomFaults {
     kinds: Vec<FaultKind>,
     duration: Duration,
+    allows_refusals: bool,
 }
 
 impl RandomFaults {
     /// Faults of these kinds, for `duration` or until the workloads stop.
     pub fn of(kinds: impl IntoIterator<Item = FaultKind>, duration: Duration) -> Self {
         let kinds = kinds.into_iter().collect();
-        Self { kinds, duration }
+        Self {
+            kinds,
+            duration,
+            allows_refusals: false,
+        }
+    }
+
+    /// Allows a node with damaged files to refuse to start, or to end later. It then stays down.
+    #[must_use]
+    pub fn allowing_refusals(mut self, are_allowed: bool) -> Self {
+        self.allows_refusals = are_allowed;
+        self
     }
 }
 
@@ -35,8 +47,18 @@ impl Workload for RandomFaults {
             plan.refuse(format!("{self}: {mistake}"));
         }
         let nodes = plan.nodes.clone();
-        if nodes.len() <= usize::from(self.kinds.contains(&FaultKind::Partitions)) {
-            plan.refuse(format!("{self}: the scenario starts too few nodes"));
+        for kind in &self.kinds {
+            // A port in Rust shows only in a running cluster whether it can change the voters.
+            let changes_voters = plan.file.has_membership() || plan.has_kv;
+            let checked = kind.check_app(&plan.file, changes_voters);
+            if let Err(mistake) = checked.and(kind.check_nodes(nodes.len())) {
+                plan.refuse(format!("{self}: {mistake}"));
+            }
+        }
+        if self.allows_refusals && !self.kinds.contains(&FaultKind::DamagedFiles) {
+            plan.refuse(format!(
+                "{self}: only damaged files allow a node to refuse to start"
+            ));
         }
         for operation in self.kinds.iter().flat_map(|kind| kind.operations()) {
             plan.require_operation(self, *operation, &nodes);
@@ -44,6 +66,9 @@ impl Workload for RandomFaults {
     }
 
     async fn run(&self, context: &Context) -> StepResult {
+        if self.allows_refusals {
+            context.cluster.journal().allow_refusals();
+        }
         let schedule = Schedule::draw(context, 0, &self.kinds, self.duration)?;
         // Each kind is in one of the first rounds.
         if schedule.inject(context).await? < self.kinds.len() && !context.interrupt.is_cancelled() {

@@ -1,0 +1,174 @@
+//! Sends the requests of `[faults.NAME]` and `[membership]`, and waits for their effect.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use trellis_bootstrap::{AdminRequest, DynError};
+use trellis_domain::NodeHandle;
+
+use super::FileApp;
+use crate::{
+    data::template::Variables,
+    file::{AppFile, replica::ReplicaField},
+    node::{client::NodeClient, cluster::node_variable},
+    request::Request,
+};
+
+/// The pause before a request is repeated.
+const REPEAT_AFTER: Duration = Duration::from_millis(250);
+
+/// A change of the membership of one node, and what its attempts have shown.
+struct Change<'a> {
+    request: AdminRequest<'a>,
+    variables: Variables,
+    /// The id of the member, if the voters can confirm the change.
+    id: Option<String>,
+    is_accepted: bool,
+    was_voter: bool,
+}
+
+impl AppFile {
+    pub(super) fn admin_request(&self, request: AdminRequest<'_>) -> Option<&Request> {
+        let membership = self.membership.as_ref();
+        match request {
+            AdminRequest::Inject(name) => Some(&self.faults.get(name)?.inject),
+            AdminRequest::Heal(name) => self.faults.get(name)?.heal.as_ref(),
+            AdminRequest::Announce => membership?.announce.as_ref(),
+            AdminRequest::Add => membership?.add.as_ref(),
+            AdminRequest::Remove => Some(&membership?.remove),
+            _ => None,
+        }
+    }
+}
+
+impl FileApp {
+    /// Keeps the id of a ready node, which cannot be asked once it is down.
+    pub(super) async fn learn_member_id(&self, node: &NodeHandle) -> Result<(), DynError> {
+        let client = self.client(node);
+        if client.file.membership.is_some() {
+            let id = match client.file.replica.get(&ReplicaField::Id) {
+                Some(value) => self.value_of(node, value).await?,
+                None => node.name().to_string(),
+            };
+            (client.cluster).with_node(node.name(), |node| node.traits.id = Some(id));
+        }
+        Ok(())
+    }
+
+    /// Injects or heals the fault `name`. Its request is sent once, since a repetition could be a second fault.
+    pub(super) async fn change_fault(
+        &self,
+        request: AdminRequest<'_>,
+        name: &str,
+        node: &NodeHandle,
+    ) -> Result<(), String> {
+        let (client, variables) = (self.client(node), Variables::new());
+        let declared = client
+            .file
+            .faults
+            .get(name)
+            .zip(client.file.admin_request(request));
+        let (fault, sent) = declared.ok_or("the file has no such request for this kind of node")?;
+        let deadline = Instant::now() + fault.within;
+        client
+            .send_confirmed(sent, &variables, fault.within)
+            .await?;
+        let (AdminRequest::Inject(_), Some(confirm)) = (request, &fault.confirm) else {
+            return Ok(());
+        };
+        while let Err(seen) = client
+            .send_confirmed(confirm, &variables, fault.within)
+            .await
+        {
+            if Instant::now() >= deadline {
+                return Err(format!(
+                    "it had no effect within {:?}: {seen}",
+                    fault.within
+                ));
+            }
+            sleep(REPEAT_AFTER).await;
+        }
+        Ok(())
+    }
+
+    /// Asks one of `others` after the other, since often only a leader accepts a change, and only while no other is in progress.
+    pub(super) async fn change_member(
+        &self,
+        request: AdminRequest<'_>,
+        member: &NodeHandle,
+        others: &[NodeHandle],
+    ) -> Result<(), String> {
+        let own = self.client(member);
+        let membership = own.file.membership.as_ref();
+        let within = membership.ok_or("its kind has no [membership]")?.within;
+        let id = own.cluster.traits(member.name()).id;
+        let mut change = Change {
+            request,
+            variables: Variables::from([("member".to_owned(), node_variable(member))]),
+            id: id.filter(|_| request != AdminRequest::Announce),
+            is_accepted: own.file.admin_request(request).is_none(),
+            was_voter: false,
+        };
+        let mut clients: Vec<NodeClient> = others.iter().map(|it| self.client(it)).collect();
+        clients.retain(|client| client.file.membership.is_some());
+        if clients.is_empty() {
+            return Err("no other member is running".to_owned());
+        }
+        let deadline = Instant::now() + within;
+        loop {
+            let mut seen = Vec::new();
+            for client in &clients {
+                // One node that hangs must not use up the time of the others.
+                match change.try_on(client, within / 3).await {
+                    Ok(()) => return Ok(()),
+                    Err(problem) => seen.push(problem),
+                }
+            }
+            if Instant::now() >= deadline {
+                return Err(format!(
+                    "tried for {within:?}; last seen: {}",
+                    seen.join("; ")
+                ));
+            }
+            sleep(REPEAT_AFTER).await;
+        }
+    }
+}
+
+impl Change<'_> {
+    async fn try_on(&mut self, client: &NodeClient, within: Duration) -> Result<(), String> {
+        let request = client.file.admin_request(self.request);
+        if let Some(request) = request.filter(|_| !self.is_accepted) {
+            // An earlier request may have worked although its answer was lost.
+            if self.is_shown_by(client).await == Ok(true) {
+                return Ok(());
+            }
+            client
+                .send_confirmed(request, &self.variables, within)
+                .await?;
+            self.is_accepted = true;
+        }
+        if self.is_shown_by(client).await? {
+            return Ok(());
+        }
+        let (node, id) = (client.node(), self.id.as_deref().unwrap_or_default());
+        Err(format!(
+            "the `replica.voters` of {node} do not show the change for the id {id}"
+        ))
+    }
+
+    /// Whether the voters show the change. Where they are unknown, an accepted request is the evidence.
+    async fn is_shown_by(&mut self, client: &NodeClient) -> Result<bool, String> {
+        let has_voters = client.file.replica.contains_key(&ReplicaField::Voters);
+        let Some(id) = self.id.as_ref().filter(|_| has_voters) else {
+            return Ok(self.is_accepted);
+        };
+        let voters = client.replica_state().await?.voters.unwrap_or_default();
+        let is_voter = voters.contains(id);
+        self.was_voter |= is_voter;
+        Ok(match self.request {
+            AdminRequest::Remove => !is_voter && (self.is_accepted || self.was_voter),
+            _ => is_voter,
+        })
+    }
+}

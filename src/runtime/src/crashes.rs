@@ -1,0 +1,60 @@
+//! Crashes that a fault explains: for a correct node, ending or panicking may be the right reaction.
+
+use std::time::Duration;
+
+use tokio::time::timeout;
+use trellis_domain::{NodeHandle, NodeName, NodeState};
+
+use crate::{Cluster, OperationError};
+
+/// How long the report of a node's own end may take.
+const REPORTED_WITHIN: Duration = Duration::from_secs(5);
+
+impl Cluster {
+    /// Sets whether `node` may end by itself and log alarms. Taking that back applies from its next start, so it must be down then.
+    pub(crate) async fn expect_crashes(&self, node: &NodeHandle, are_expected: bool) {
+        let name = node.name();
+        if self.journal().excuses_later_ends(name) != are_expected {
+            let last = if are_expected {
+                u32::MAX
+            } else {
+                node.incarnation
+            };
+            self.journal().excuse_ends(name, last);
+            self.inner.logs.excuse(name, are_expected).await;
+        }
+    }
+
+    /// Kills a node that may be ending by itself. It is stopped afterwards in any case.
+    pub(crate) async fn take_down(&self, name: &NodeName) -> Result<(), OperationError> {
+        if !self.node(name)?.state.is_down()
+            && let Err(error) = self.kill(name).await
+        {
+            self.await_own_end(name, error).await?;
+        }
+        self.inventory()
+            .update(|nodes| nodes.set_state(name, NodeState::Stopped))?;
+        self.record_nodes();
+        Ok(())
+    }
+
+    /// Fails with the `error` of a kill, unless the node has ended by itself.
+    pub(crate) async fn await_own_end(
+        &self,
+        name: &NodeName,
+        error: OperationError,
+    ) -> Result<(), OperationError> {
+        let mut changes = self.inventory().watch();
+        let ended = changes.wait_for(|nodes| nodes.node(name).is_ok_and(|it| it.state.is_down()));
+        timeout(REPORTED_WITHIN, ended)
+            .await
+            .map(drop)
+            .map_err(|_| error)
+    }
+
+    /// Shows `text` below the step, and keeps it in the journal.
+    pub(crate) fn tell(&self, text: String) {
+        self.progress().note(&text);
+        self.journal().note(text);
+    }
+}

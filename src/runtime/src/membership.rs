@@ -1,0 +1,111 @@
+//! Changes of the members of a running cluster.
+
+use std::time::Instant;
+
+use tokio::sync::MutexGuard;
+use trellis_bootstrap::{AdminRequest, change_membership};
+use trellis_domain::{NodeName, Operation};
+
+use crate::{Cluster, FaultKind, OperationError};
+
+#[doc(hidden)]
+impl Cluster {
+    /// Whether the application has `request` for this node.
+    pub fn declares(&self, request: AdminRequest<'_>, name: &NodeName) -> bool {
+        let provisioning = self.app().provisioning();
+        provisioning.is_some_and(|it| it.declares(request, name))
+    }
+
+    /// Whether the node was removed from the members, and has not started since.
+    pub fn is_removed(&self, name: &NodeName) -> bool {
+        self.timeline()
+            .view()
+            .open_on(FaultKind::Removal, name)
+            .is_some()
+    }
+
+    /// Asks the other nodes to add or remove this one, as the application declares it.
+    ///
+    /// # Errors
+    /// A refusal, or a change that did not happen in time.
+    pub async fn request_change(
+        &self,
+        request: AdminRequest<'_>,
+        name: &NodeName,
+    ) -> Result<(), OperationError> {
+        let permit = self.permit(name, Operation::ChangeMembership)?;
+        let (operation, node) = (permit.operation(), name.clone());
+        let app = self.app().provisioning();
+        let app = app.ok_or(OperationError::NoOperations { operation, node })?;
+        let (nodes, opt_ins) = (self.inventory().snapshot(), &self.spec().opt_ins);
+        let permits = nodes
+            .nodes()
+            .flat_map(|it| self.permit(it.name(), operation));
+        permits.for_each(|permit| self.record_opt_in(&permit));
+        let changed = change_membership(&*app, request, permit.node(), &nodes, opt_ins).await;
+        changed.map_err(OperationError::bootstrap(operation, name))
+    }
+
+    /// Makes a node a voter by `change`. Until then it may fail requests, as during its start.
+    ///
+    /// # Errors
+    /// A removed node, or the error of `change`.
+    pub async fn add_member<E: From<OperationError>>(
+        &self,
+        name: &NodeName,
+        change: impl Future<Output = Result<(), E>>,
+    ) -> Result<(), E> {
+        if self.is_removed(name) {
+            let problem = "it was removed and is down; start it first";
+            return Err(OperationError::request(format!("add {name}"), problem).into());
+        }
+        self.timeline().set(FaultKind::Join, name, true);
+        let changed = change.await;
+        self.timeline().set(FaultKind::Join, name, false);
+        changed?;
+        self.journal()
+            .note(format!("{name} was added to the voters"));
+        Ok(())
+    }
+
+    /// Removes a node by `change`, and kills it unless it ends by itself. It joins again with its next start.
+    ///
+    /// # Errors
+    /// A refusal, a node that is removed already, or the error of `change`.
+    pub async fn remove_member<E: From<OperationError>>(
+        &self,
+        name: &NodeName,
+        change: impl Future<Output = Result<(), E>>,
+    ) -> Result<(), E> {
+        let (permit, begun) = (
+            self.permit(name, Operation::ChangeMembership)?,
+            Instant::now(),
+        );
+        let name = permit.name();
+        if self.is_removed(name) {
+            let problem = "it was removed before";
+            return Err(OperationError::request(format!("remove {name}"), problem).into());
+        }
+        let _announced = self.announce(Operation::Stop, name).await;
+        let set = |is_open| {
+            self.timeline()
+                .set_labelled(FaultKind::Removal, "removal", name, is_open)
+        };
+        set(true);
+        self.expect_crashes(permit.node(), true).await;
+        change.await.inspect_err(|_| _ = set(false))?;
+        if let Some(fleet) = &self.inner.fleet {
+            fleet.set_removed(name);
+        }
+        self.record_operation(&permit, begun.elapsed(), "removed");
+        Ok(self.take_down(name).await?)
+    }
+
+    /// Waits until no other node joins, if nodes are announced.
+    pub(crate) async fn turn_to_join(&self, name: &NodeName) -> Option<MutexGuard<'_, ()>> {
+        if !self.declares(AdminRequest::Announce, name) {
+            return None;
+        }
+        Some(self.inner.announcing.lock().await)
+    }
+}

@@ -1,0 +1,80 @@
+//! Later starts of a node, from their preparation until it is ready.
+
+use std::time::Instant;
+
+use trellis_bootstrap::{BootstrapError, Instance};
+use trellis_domain::{NodeHandle, Permit};
+
+use crate::{Cluster, FaultKind, OperationError};
+
+impl Cluster {
+    pub(crate) async fn start_again(&self, permit: &Permit) -> Result<NodeHandle, OperationError> {
+        let name = permit.name();
+        let _turn = if self.is_removed(name) {
+            self.turn_to_join(name).await
+        } else {
+            None
+        };
+        let (instance, took) = if self.prepare_start(permit).await? {
+            let _announced = self.announce(permit.operation(), name).await;
+            let (begun, failed) = (
+                Instant::now(),
+                OperationError::bootstrap(permit.operation(), name),
+            );
+            let instance = self.fleet(permit)?.relaunch(name).await.map_err(failed)?;
+            (instance, begun.elapsed())
+        } else {
+            self.execute(permit, |node| node.start(permit)).await?
+        };
+        self.record_operation(permit, took, &instance.label);
+        self.admit(permit, instance).await
+    }
+
+    /// Does what earlier faults require before a start. Returns whether the node needs new files and a new command.
+    pub(crate) async fn prepare_start(&self, permit: &Permit) -> Result<bool, OperationError> {
+        let (name, node) = (permit.name(), permit.node());
+        self.expect_crashes(node, self.may_refuse(name)).await;
+        let Some(fleet) = self.inner.fleet.as_ref().filter(|_| node.is_managed()) else {
+            return Ok(false);
+        };
+        let prepared = fleet.prepare_restart(name, self.inventory(), &self.spec().opt_ins);
+        let failed = OperationError::bootstrap(permit.operation(), name);
+        Box::pin(prepared).await.map_err(failed)
+    }
+
+    /// Records a start, and waits until the node is ready. A damaged node may stay down instead, if the scenario allows that.
+    pub(crate) async fn admit(
+        &self,
+        permit: &Permit,
+        instance: Instance,
+    ) -> Result<NodeHandle, OperationError> {
+        let name = permit.name();
+        let failed = OperationError::bootstrap(permit.operation(), name);
+        self.inventory().started(name, instance).map_err(failed)?;
+        let ready = self.barrier(self.spec().ready_within).admit_one(name).await;
+        self.record_nodes();
+        let how = match ready {
+            Ok(node) => {
+                self.timeline()
+                    .set_labelled(FaultKind::Removal, "removal", name, false);
+                return Ok(node);
+            }
+            Err(error) if !self.may_refuse(name) => return Err(failed(error)),
+            Err(BootstrapError::Exited { report, .. }) => {
+                format!("it ended with {}", report.status)
+            }
+            Err(BootstrapError::NotReady { within, .. }) => {
+                format!("it was not ready within {within:?}, and was killed")
+            }
+            Err(BootstrapError::Identify { .. }) => {
+                "it did not tell its identity, and was killed".to_owned()
+            }
+            Err(error) => return Err(failed(error)),
+        };
+        self.take_down(name).await?;
+        self.tell(format!(
+            "{name} refused to start with its damaged data: {how}"
+        ));
+        Ok(self.node(name)?)
+    }
+}
