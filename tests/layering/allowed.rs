@@ -147,6 +147,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-bootstrap",
             "trellis-domain",
             "trellis-network",
+            "trellis-supervisor",
         ],
     ),
     (

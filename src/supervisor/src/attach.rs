@@ -1,0 +1,98 @@
+//! How a new process comes under its supervisor.
+//!
+//! Between fork and exec it sends the supervisor one end of a new socket pair, and waits on the other for one byte: 0 or an error number.
+//! A pair of its own keeps the answers apart when several processes start at once.
+
+use std::{
+    io::{self, IoSlice, IoSliceMut},
+    mem::MaybeUninit,
+    os::fd::{AsFd, OwnedFd},
+};
+
+use rustix::{
+    cmsg_space,
+    io::{Errno, read, retry_on_intr},
+    net::{
+        AddressFamily, RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,
+        SendAncillaryMessage, SendFlags, SocketFlags, SocketType, recvmsg, send, sendmsg,
+        socketpair, sockopt::socket_peercred,
+    },
+    process::{PTracer, Pid, set_ptracer},
+    thread::set_no_new_privs,
+};
+
+use crate::{Scope, filter, sys};
+
+/// The side of the new process. All that needs memory is prepared before the fork.
+#[derive(Debug)]
+pub(crate) struct Hook {
+    filter: Vec<libc::sock_filter>,
+    supervisor: Pid,
+    announce: OwnedFd,
+}
+
+impl Hook {
+    pub(crate) fn new(scope: &Scope, supervisor: Pid, announce: OwnedFd) -> Self {
+        let filter = filter::compile(scope);
+        Self {
+            filter,
+            supervisor,
+            announce,
+        }
+    }
+
+    /// Runs between fork and exec, so it must not lock or allocate.
+    pub(crate) fn run(&self) -> io::Result<()> {
+        // This fails without Yama, where it is not needed.
+        let _ = set_ptracer(PTracer::ProcessID(self.supervisor));
+        let answers = self.announce()?;
+        let mut answer = [0];
+        match (retry_on_intr(|| read(&answers, &mut answer))?, answer) {
+            (0, _) => return Err(Errno::PIPE.into()),
+            (_, [0]) => {}
+            (_, [code]) => return Err(io::Error::from_raw_os_error(code.into())),
+        }
+        set_no_new_privs(true)?;
+        sys::install_filter(&self.filter)
+    }
+
+    fn announce(&self) -> io::Result<OwnedFd> {
+        let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
+        let (ours, theirs) = socketpair(family, kind, SocketFlags::CLOEXEC, None)?;
+        let descriptors = [theirs.as_fd()];
+        let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(1))];
+        let mut control = SendAncillaryBuffer::new(&mut space);
+        control.push(SendAncillaryMessage::ScmRights(&descriptors));
+        let data = [IoSlice::new(&[0])];
+        match retry_on_intr(|| sendmsg(&self.announce, &data, &mut control, SendFlags::NOSIGNAL)) {
+            Ok(_) => Ok(ours),
+            Err(Errno::CONNRESET) => Err(Errno::PIPE.into()),
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+/// The supervisor's side: answers one waiting process with the result of `seize`.
+pub(crate) fn admit(
+    arrivals: impl AsFd,
+    seize: impl FnOnce(Pid) -> io::Result<()>,
+) -> io::Result<()> {
+    let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(1))];
+    let mut control = RecvAncillaryBuffer::new(&mut space);
+    let mut byte = [0];
+    let data = &mut [IoSliceMut::new(&mut byte)];
+    recvmsg(arrivals, data, &mut control, RecvFlags::empty())?;
+    let Some(RecvAncillaryMessage::ScmRights(sockets)) = control.drain().next() else {
+        return Ok(());
+    };
+    if let Some(socket) = { sockets }.next() {
+        // The kernel names the creator of the pair, so no other process can be seized by mistake.
+        let code = match seize(socket_peercred(&socket)?.pid) {
+            Ok(()) => 0,
+            Err(error) => error.raw_os_error().unwrap_or(libc::EPERM),
+        };
+        // The process may have been killed meanwhile.
+        let _ = send(&socket, &code.to_le_bytes()[..1], SendFlags::NOSIGNAL);
+    }
+    Ok(())
+}

@@ -1,0 +1,87 @@
+//! Finds out whether this machine can trace nodes.
+
+use std::{
+    env::consts::ARCH,
+    fs::{self, File},
+    io,
+    process::{Command, Stdio},
+    sync::OnceLock,
+};
+
+use crate::{Scope, Supervisor, SupervisorError, Syncs, error::During as _, sys};
+
+/// Checks that nodes can run under a supervisor here. The first call traces a short process; later ones repeat its result.
+pub fn check() -> Result<(), SupervisorError> {
+    static RESULT: OnceLock<Result<(), SupervisorError>> = OnceLock::new();
+    let result = RESULT.get_or_init(|| {
+        architecture()?;
+        yama(&fs::read_to_string("/proc/sys/kernel/yama/ptrace_scope").unwrap_or_default())?;
+        trace_probe().map_err(|error| SupervisorError::Unavailable {
+            reason: error.to_string(),
+            remedy: "use Linux 5.6 or later, allow ptrace and seccomp in the container or sandbox, and run without a debugger or `strace -f`".to_owned(),
+        })
+    });
+    result.clone()
+}
+
+pub(crate) fn architecture() -> Result<(), SupervisorError> {
+    if ARCH == "x86_64" {
+        return Ok(());
+    }
+    Err(SupervisorError::Unavailable {
+        reason: format!("the supervisor does not support {ARCH}"),
+        remedy: "run this scenario on x86-64".to_owned(),
+    })
+}
+
+/// The traced process: it succeeds if its sync fails as the supervisor was told.
+pub(crate) fn probe() -> io::Result<()> {
+    match File::open("/proc/self")?.sync_all() {
+        Err(error) if error.raw_os_error() == Some(libc::EIO) => Ok(()),
+        _ => Err(io::ErrorKind::Unsupported.into()),
+    }
+}
+
+fn yama(scope: &str) -> Result<(), SupervisorError> {
+    let remedy = match scope.trim() {
+        "2" => "run `sudo sysctl kernel.yama.ptrace_scope=1`",
+        "3" => "set it to 1 in /etc/sysctl.d and reboot, since 3 cannot be lowered",
+        _ => return Ok(()),
+    };
+    Err(SupervisorError::Unavailable {
+        reason: format!("kernel.yama.ptrace_scope is {}", scope.trim()),
+        remedy: remedy.to_owned(),
+    })
+}
+
+fn trace_probe() -> Result<(), SupervisorError> {
+    let supervisor = Supervisor::start(Scope::new(Some("/proc".into()), false))?;
+    supervisor.set_syncs(Syncs::Failing)?;
+    let mut command = Command::new("/proc/self/exe");
+    command
+        .arg("--trellis-supervisor")
+        .env(sys::ROLE, sys::PROBE);
+    command
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    supervisor.prepare(&mut command);
+    let status = command.status().during("trace a test process")?;
+    if status.success() {
+        return Ok(());
+    }
+    let reason = format!("the test process ended with {status}");
+    Err(io::Error::other(reason)).during("intercept a sync")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_strict_yama_scopes_are_refused() {
+        assert!(["", "0\n", "1\n"].iter().all(|scope| yama(scope).is_ok()));
+        assert!(yama("2\n").unwrap_err().to_string().contains("sudo sysctl"));
+        assert!(yama("3\n").unwrap_err().to_string().contains("reboot"));
+    }
+}

@@ -1,0 +1,217 @@
+//! A node's wall clock: the true time plus an offset, in a page that all its processes share.
+//!
+//! Programs read it through their patched vDSO, without a stop. Raw clock calls and absolute timeouts are corrected at a stop.
+//! Monotonic clocks and file times stay true, and a wait in progress does not notice a change.
+
+mod timeout;
+mod vdso;
+
+use std::{
+    collections::BTreeSet,
+    fs, io,
+    os::unix::fs::MetadataExt as _,
+    sync::atomic::Ordering,
+    time::{SystemTime, UNIX_EPOCH},
+};
+
+use self::{timeout::Timeout, vdso::Vdso};
+use crate::{
+    ClockReport, SupervisorError,
+    abi::{self, Call, Register, Registers, call},
+    error::During as _,
+    sys::{self, ClockPage},
+    tracee::Tracee,
+};
+
+const SECOND_NS: i128 = 1_000_000_000;
+const UNPATCHED_MAX: usize = 32;
+
+#[derive(Debug)]
+pub(crate) struct Clock {
+    /// System V memory, because a process in another user namespace could not open a descriptor of the supervisor.
+    segment: i32,
+    page: &'static ClockPage,
+    vdso: Vdso,
+    unpatched: BTreeSet<String>,
+}
+
+/// The work at a thread's next entry or exit of a call.
+#[derive(Debug)]
+pub(crate) enum Pending {
+    /// It leaves `execve`, and must attach the page before its first instruction.
+    Exec,
+    EnterAttach(Box<Registers>),
+    LeaveAttach(Box<Registers>),
+    /// It leaves a raw clock call.
+    Read(Call),
+    /// It leaves a call with a translated timeout, and expects its registers unchanged.
+    Restore(Register, u64),
+}
+
+impl Clock {
+    pub(crate) fn new() -> io::Result<Self> {
+        let vdso = Vdso::new()?;
+        let (segment, page) = sys::share_clock_page()?;
+        let unpatched = BTreeSet::new();
+        Ok(Self {
+            segment,
+            page,
+            vdso,
+            unpatched,
+        })
+    }
+
+    pub(crate) fn set(&self, offset_ns: i64) -> Result<(), SupervisorError> {
+        let time_ns = true_time_ns() + i128::from(offset_ns);
+        if !(0..=i64::MAX.into()).contains(&time_ns) {
+            let reason = "the time would be before 1970 or after 2262; choose a smaller offset";
+            return Err(io::Error::other(reason)).during("set the clock");
+        }
+        // In this order, no read of the previous offset is counted.
+        self.page.offset_ns.store(offset_ns, Ordering::SeqCst);
+        self.page.reads.store(0, Ordering::SeqCst);
+        Ok(())
+    }
+
+    pub(crate) fn report(&self) -> ClockReport {
+        ClockReport {
+            reads: self.page.reads.load(Ordering::SeqCst),
+            unpatched: self.unpatched.iter().cloned().collect(),
+        }
+    }
+
+    /// Handles an intercepted call.
+    pub(crate) fn enter(&mut self, tracee: Tracee, call: &Call) -> Option<Pending> {
+        let pending = match call.number {
+            call::CLOCK_GETTIME | call::GETTIMEOFDAY | call::TIME => {
+                // The vDSO falls back to a call for some clock sources, and the stub corrects that result.
+                let is_raw = self
+                    .vdso
+                    .contains(tracee, call.instruction)
+                    .map(|inside| !inside);
+                is_raw.map(|is_raw| is_raw.then_some(Pending::Read(*call)))
+            }
+            _ => self.translate(tracee, call),
+        };
+        self.unless_failed(tracee, pending)
+    }
+
+    pub(crate) fn advance(&mut self, tracee: Tracee, pending: Pending) -> Option<Pending> {
+        let next = match pending {
+            Pending::Exec => self.begin_attach(tracee).map(Some),
+            Pending::EnterAttach(saved) => Ok(Some(Pending::LeaveAttach(saved))),
+            Pending::LeaveAttach(saved) => self.finish_attach(tracee, &saved).map(|()| None),
+            Pending::Read(call) => self.correct(tracee, &call).map(|()| None),
+            Pending::Restore(register, value) => tracee.set(&[(register, value)]).map(|()| None),
+        };
+        self.unless_failed(tracee, next)
+    }
+
+    /// Makes the thread call `shmat`. It has no signal handlers yet, so nothing else runs in between.
+    fn begin_attach(&self, tracee: Tracee) -> io::Result<Pending> {
+        let saved = tracee.registers()?;
+        if saved[Register::CodeSegment] != abi::CODE_SEGMENT {
+            return Err(io::Error::other("it is a 32-bit program"));
+        }
+        // There the same id could name another segment.
+        if fs::read_link(tracee.entry("ns/ipc")).ok() != fs::read_link("/proc/self/ns/ipc").ok() {
+            return Err(io::Error::other(
+                "it is not dumpable, or in another IPC namespace",
+            ));
+        }
+        sys::lend_segment(self.segment, fs::metadata(tracee.entry(""))?.uid())?;
+        tracee.set(&[
+            (Register::Instruction, self.vdso.place_call(tracee)?),
+            (Register::Result, call::SHMAT.into()),
+            (Register::Argument(0), self.segment.cast_unsigned().into()),
+            (Register::Argument(1), 0),
+            (Register::Argument(2), 0),
+        ])?;
+        Ok(Pending::EnterAttach(Box::new(saved)))
+    }
+
+    fn finish_attach(&self, tracee: Tracee, saved: &Registers) -> io::Result<()> {
+        let page = tracee.registers()?[Register::Result];
+        tracee.set_registers(*saved)?;
+        if page.cast_signed() < 0 {
+            let error = io::Error::from_raw_os_error(-abi::low_half(page).cast_signed());
+            return Err(io::Error::other(format!(
+                "it cannot attach shared memory: {error}"
+            )));
+        }
+        self.vdso.patch(tracee, page)
+    }
+
+    /// Replaces the result of a raw clock call.
+    fn correct(&self, tracee: Tracee, call: &Call) -> io::Result<()> {
+        if tracee.registers()?[Register::Result].cast_signed() < 0 {
+            return Ok(());
+        }
+        self.page.reads.fetch_add(1, Ordering::SeqCst);
+        let (address, unit_ns) = match call.number {
+            call::CLOCK_GETTIME => (call.arguments[1], 1),
+            call::GETTIMEOFDAY => (call.arguments[0], 1000),
+            _ => return self.correct_seconds(tracee, call.arguments[0]),
+        };
+        if let Some(&[seconds, fraction]) = tracee.read_words(address, 2)?.as_deref() {
+            let [seconds, nanoseconds] =
+                split(join(seconds, fraction * unit_ns) + self.offset_ns());
+            tracee.write_words(address, &[seconds, nanoseconds / unit_ns])?;
+        }
+        Ok(())
+    }
+
+    fn correct_seconds(&self, tracee: Tracee, address: u64) -> io::Result<()> {
+        // The call's own result lacks the fraction that may carry over.
+        let [seconds, _] = split(true_time_ns() + self.offset_ns());
+        if address != 0 {
+            tracee.write_words(address, &[seconds])?;
+        }
+        tracee.set(&[(Register::Result, seconds)])
+    }
+
+    fn translate(&self, tracee: Tracee, call: &Call) -> io::Result<Option<Pending>> {
+        if self.offset_ns() == 0 {
+            return Ok(None);
+        }
+        match Timeout::of(tracee, call)? {
+            Some(timeout) => timeout.translate(tracee, call, self.offset_ns()),
+            None => Ok(None),
+        }
+    }
+
+    fn offset_ns(&self) -> i128 {
+        self.page.offset_ns.load(Ordering::SeqCst).into()
+    }
+
+    fn unless_failed(
+        &mut self,
+        tracee: Tracee,
+        next: io::Result<Option<Pending>>,
+    ) -> Option<Pending> {
+        next.unwrap_or_else(|error| {
+            if !tracee.is_killed() && self.unpatched.len() < UNPATCHED_MAX {
+                self.unpatched.insert(format!("{}: {error}", tracee.name()));
+            }
+            None
+        })
+    }
+}
+
+fn true_time_ns() -> i128 {
+    let time = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default();
+    time.as_nanos().cast_signed()
+}
+
+fn join(seconds: u64, nanoseconds: u64) -> i128 {
+    i128::from(seconds) * SECOND_NS + i128::from(nanoseconds)
+}
+
+/// The words of a `timespec`. It is valid, and never zero, which would disarm a timer.
+fn split(time_ns: i128) -> [u64; 2] {
+    let time_ns = time_ns.max(1);
+    [time_ns / SECOND_NS, time_ns % SECOND_NS]
+        .map(|part| i64::try_from(part).unwrap_or(i64::MAX).cast_unsigned())
+}

@@ -1,0 +1,95 @@
+//! Translates absolute timeouts from the node's wall clock to the true one.
+//!
+//! Otherwise a short wait would last an hour on a clock that is an hour ahead, and end at once on one that is behind.
+
+use std::io;
+
+use libc::{
+    FUTEX_CMD_MASK, FUTEX_LOCK_PI, FUTEX_LOCK_PI2, FUTEX_WAIT_BITSET, FUTEX_WAIT_REQUEUE_PI,
+};
+
+use super::{Pending, SECOND_NS, join, split};
+use crate::{
+    abi::{self, Call, Register, call},
+    tracee::{Tracee, field},
+};
+
+/// The argument that points to a wall-clock deadline.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Timeout {
+    /// A `timespec`.
+    Wait(usize),
+    /// An `itimerspec`: an interval, and then the deadline.
+    Timer(usize),
+}
+
+impl Timeout {
+    /// Relies on the filter for all conditions that the arguments show.
+    pub(super) fn of(tracee: Tracee, call: &Call) -> io::Result<Option<Self>> {
+        let timer = |clock: Option<u32>| {
+            let is_wall = clock.is_some_and(|clock| abi::WALL_CLOCKS.contains(&clock));
+            is_wall.then_some(Self::Timer(2))
+        };
+        Ok(match call.number {
+            call::FUTEX => match call.int(1) & FUTEX_CMD_MASK {
+                FUTEX_WAIT_BITSET | FUTEX_WAIT_REQUEUE_PI | FUTEX_LOCK_PI | FUTEX_LOCK_PI2 => {
+                    Some(Self::Wait(3))
+                }
+                _ => None,
+            },
+            call::CLOCK_NANOSLEEP => Some(Self::Wait(2)),
+            call::FUTEX_WAITV => Some(Self::Wait(3)),
+            call::FUTEX_WAIT | call::MQ_TIMEDSEND | call::MQ_TIMEDRECEIVE => Some(Self::Wait(4)),
+            call::TIMERFD_SETTIME => timer(clock_of_descriptor(tracee, call.int(0))?),
+            call::TIMER_SETTIME => timer(clock_of_timer(tracee, call.int(0))?),
+            _ => None,
+        })
+    }
+
+    /// Passes a corrected copy, since the program may use the original again, also in another thread.
+    pub(super) fn translate(
+        self,
+        tracee: Tracee,
+        call: &Call,
+        offset_ns: i128,
+    ) -> io::Result<Option<Pending>> {
+        let (argument, count) = match self {
+            Self::Wait(argument) => (argument, 2),
+            Self::Timer(argument) => (argument, 4),
+        };
+        let original = call.arguments[argument];
+        let mut words = tracee.read_words(original, count)?.unwrap_or_default();
+        let Some(deadline) = words
+            .last_chunk_mut()
+            .filter(|deadline| is_time(**deadline))
+        else {
+            return Ok(None);
+        };
+        *deadline = split(join(deadline[0], deadline[1]) - offset_ns);
+        let copy = call.stack.wrapping_sub(abi::RED_ZONE + 8 * count as u64) & !7;
+        tracee.write_words(copy, &words)?;
+        tracee.set(&[(Register::Argument(argument), copy)])?;
+        Ok(Some(Pending::Restore(
+            Register::Argument(argument),
+            original,
+        )))
+    }
+}
+
+/// False for zero, which disarms a timer, and for values that the kernel must refuse.
+fn is_time([seconds, nanoseconds]: [u64; 2]) -> bool {
+    seconds.cast_signed() >= 0
+        && i128::from(nanoseconds) < SECOND_NS
+        && join(seconds, nanoseconds) > 0
+}
+
+fn clock_of_descriptor(tracee: Tracee, descriptor: i32) -> io::Result<Option<u32>> {
+    let info = tracee.descriptor_info(descriptor)?.unwrap_or_default();
+    Ok(field(&info, "clockid").and_then(|clock| clock.parse().ok()))
+}
+
+fn clock_of_timer(tracee: Tracee, timer: i32) -> io::Result<Option<u32>> {
+    let timers = format!("\n{}", tracee.text("timers")?);
+    let entry = timers.split_once(&format!("\nID: {timer}\n"));
+    Ok(entry.and_then(|(_, entry)| field(entry, "ClockID")?.parse().ok()))
+}

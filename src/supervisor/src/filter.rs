@@ -1,0 +1,202 @@
+//! The seccomp filter, which selects the system calls that stop a thread.
+//!
+//! `seccompiler` does not serve: it has one action for all matches, and kills 32-bit programs.
+
+use libc::{
+    BPF_ABS, BPF_ALU, BPF_AND, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_LD, BPF_RET, BPF_W,
+    SECCOMP_RET_ALLOW, SECCOMP_RET_ERRNO, SECCOMP_RET_TRACE, sock_filter,
+};
+
+use crate::{
+    Scope,
+    abi::{self, call},
+};
+
+/// Calls that would change files out of the supervisor's sight.
+const REFUSED: [u32; 3] = [call::IO_URING_SETUP, call::IO_SETUP, call::OPENAT2];
+
+const DISK_CALLS: [u32; 22] = [
+    call::WRITE,
+    call::PWRITE,
+    call::WRITEV,
+    call::PWRITEV,
+    call::PWRITEV2,
+    call::FSYNC,
+    call::FDATASYNC,
+    call::SYNC,
+    call::SYNCFS,
+    call::MSYNC,
+    call::TRUNCATE,
+    call::FTRUNCATE,
+    call::FALLOCATE,
+    call::COPY_FILE_RANGE,
+    call::SPLICE,
+    call::SENDFILE,
+    call::CREAT,
+    call::RENAME,
+    call::RENAMEAT,
+    call::RENAMEAT2,
+    call::UNLINK,
+    call::UNLINKAT,
+];
+
+// Offsets in `seccomp_data`.
+const NUMBER: u32 = 0;
+const ARCHITECTURE: u32 = 4;
+const ARGUMENTS: u32 = 16;
+
+/// Compiles the filter for `scope`.
+pub(crate) fn compile(scope: &Scope) -> Vec<sock_filter> {
+    let mut rules = Vec::new();
+    let mut foreign = SECCOMP_RET_ALLOW;
+    if scope.data.is_some() {
+        rules.extend(disk_rules());
+        // Any call of a 32-bit interface may be a sync.
+        foreign = SECCOMP_RET_TRACE;
+    }
+    if scope.clock {
+        rules.extend(clock_rules());
+    }
+    let mut program = vec![
+        load(ARCHITECTURE),
+        jump(BPF_JEQ, abi::ARCHITECTURE, 0, 2),
+        load(NUMBER),
+        jump(BPF_JGE, abi::FIRST_X32_CALL, 0, 1),
+        statement(BPF_RET, foreign),
+    ];
+    program.extend(rules.into_iter().flatten());
+    program.push(statement(BPF_RET, SECCOMP_RET_ALLOW));
+    program
+}
+
+type Rule = Vec<sock_filter>;
+
+fn disk_rules() -> Vec<Rule> {
+    let refusal = SECCOMP_RET_ERRNO | libc::ENOSYS.cast_unsigned();
+    let shared_file = Condition::Masked {
+        argument: 3,
+        mask: (libc::MAP_SHARED | libc::MAP_ANONYMOUS).cast_unsigned(),
+        value: libc::MAP_SHARED.cast_unsigned(),
+    };
+    let mut rules = Vec::from(DISK_CALLS.map(|number| trace(number, &[])));
+    rules.extend(REFUSED.map(|number| rule(number, &[], refusal)));
+    rules.extend(abi::CLONE_REQUESTS.map(|request| trace(call::IOCTL, &[equals(1, request)])));
+    rules.extend([
+        trace(call::OPEN, &[has(1, libc::O_TRUNC)]),
+        trace(call::OPENAT, &[has(2, libc::O_TRUNC)]),
+        trace(call::MMAP, &[has(2, libc::PROT_WRITE), shared_file]),
+    ]);
+    rules
+}
+
+fn clock_rules() -> Vec<Rule> {
+    let absolute = has(1, libc::TIMER_ABSTIME);
+    let wall_futex = has(1, libc::FUTEX_CLOCK_REALTIME);
+    let lock_pi = Condition::Masked {
+        argument: 1,
+        mask: libc::FUTEX_CMD_MASK.cast_unsigned(),
+        value: libc::FUTEX_LOCK_PI.cast_unsigned(),
+    };
+    let mut rules = vec![
+        trace(call::FUTEX, &[wall_futex, Condition::NotNull(3)]),
+        trace(call::FUTEX, &[lock_pi, Condition::NotNull(3)]),
+        trace(call::FUTEX_WAITV, &[equals(4, 0), Condition::NotNull(3)]),
+        trace(call::FUTEX_WAIT, &[equals(5, 0), Condition::NotNull(4)]),
+        trace(call::MQ_TIMEDSEND, &[Condition::NotNull(4)]),
+        trace(call::MQ_TIMEDRECEIVE, &[Condition::NotNull(4)]),
+        trace(call::TIMERFD_SETTIME, &[absolute]),
+        trace(call::TIMER_SETTIME, &[absolute]),
+        trace(call::GETTIMEOFDAY, &[Condition::NotNull(0)]),
+        trace(call::TIME, &[]),
+    ];
+    for clock in abi::WALL_CLOCKS {
+        rules.push(trace(call::CLOCK_GETTIME, &[equals(0, clock)]));
+        rules.push(trace(call::CLOCK_NANOSLEEP, &[equals(0, clock), absolute]));
+    }
+    rules
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Condition {
+    /// The low half of an argument has `value` in the bits of `mask`.
+    Masked {
+        argument: u32,
+        mask: u32,
+        value: u32,
+    },
+    NotNull(u32),
+}
+
+fn has(argument: u32, flag: i32) -> Condition {
+    let (mask, value) = (flag.cast_unsigned(), flag.cast_unsigned());
+    Condition::Masked {
+        argument,
+        mask,
+        value,
+    }
+}
+
+fn equals(argument: u32, value: u32) -> Condition {
+    let mask = u32::MAX;
+    Condition::Masked {
+        argument,
+        mask,
+        value,
+    }
+}
+
+fn trace(number: u32, conditions: &[Condition]) -> Rule {
+    rule(number, conditions, SECCOMP_RET_TRACE)
+}
+
+/// Returns `action` for a call that meets all conditions, and otherwise continues after the rule.
+fn rule(number: u32, conditions: &[Condition], action: u32) -> Rule {
+    // Built from the end, so that each jump knows its distance.
+    let mut rest = vec![statement(BPF_RET, action)];
+    let length = |rest: &Rule| u8::try_from(rest.len()).expect("a rule has few conditions");
+    for condition in conditions.iter().rev() {
+        let test = match *condition {
+            Condition::Masked {
+                argument,
+                mask,
+                value,
+            } => vec![
+                load(ARGUMENTS + 8 * argument),
+                statement(BPF_ALU | BPF_AND, mask),
+                jump(BPF_JEQ, value, 0, length(&rest)),
+            ],
+            Condition::NotNull(argument) => vec![
+                load(ARGUMENTS + 8 * argument),
+                jump(BPF_JEQ, 0, 0, 2),
+                load(ARGUMENTS + 8 * argument + 4),
+                jump(BPF_JEQ, 0, length(&rest), 0),
+            ],
+        };
+        rest.splice(..0, test);
+    }
+    let test = [load(NUMBER), jump(BPF_JEQ, number, 0, length(&rest))];
+    rest.splice(..0, test);
+    rest
+}
+
+fn load(offset: u32) -> sock_filter {
+    statement(BPF_LD | BPF_W | BPF_ABS, offset)
+}
+
+fn jump(comparison: u32, value: u32, skip_if_true: u8, skip_if_false: u8) -> sock_filter {
+    sock_filter {
+        jt: skip_if_true,
+        jf: skip_if_false,
+        ..statement(BPF_JMP | comparison, value)
+    }
+}
+
+fn statement(code: u32, k: u32) -> sock_filter {
+    let code = code.try_into().expect("an opcode has 16 bits");
+    sock_filter {
+        code,
+        jt: 0,
+        jf: 0,
+        k,
+    }
+}

@@ -1,0 +1,96 @@
+//! The main loop of a supervisor process.
+//!
+//! It has one thread, since only the thread that seized a process may control it.
+//! So a request never overlaps the inspection of a call.
+
+use std::{
+    io::{self, BufReader},
+    os::{fd::AsFd as _, unix::net::UnixStream},
+};
+
+use rustix::{
+    event::{PollFd, PollFlags, Timespec, poll},
+    io::{read, retry_on_intr},
+    process::{Resource, getrlimit, setrlimit},
+};
+
+use crate::{
+    SupervisorError, attach,
+    clock::Clock,
+    protocol::{self, Request},
+    sys,
+    tracer::Tracer,
+};
+
+/// Serves requests on the standard input, and new processes on the standard output.
+///
+/// It returns when the harness closes its socket, also after `kill -9`. The kernel then kills all traced processes.
+pub(crate) fn serve() -> io::Result<()> {
+    let socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    let arrivals = io::stdout();
+    let mut requests = BufReader::new(&socket);
+    let Request::Start(scope) = protocol::receive(&mut requests)? else {
+        return Err(io::ErrorKind::InvalidData.into());
+    };
+    allow_many_files();
+    let _ = rustix::thread::set_name(c"supervisor");
+    let stops = sys::child_signals()?;
+    let tracer = Tracer::new(scope);
+    protocol::send(&socket, &tracer.as_ref().map(drop))?;
+    let mut tracer = tracer.map_err(io::Error::other)?;
+    loop {
+        let timeout = tracer
+            .next_release()
+            .and_then(|wait| Timespec::try_from(wait).ok());
+        let sources = [stops.as_fd(), arrivals.as_fd(), socket.as_fd()];
+        let mut sources = sources.map(|source| PollFd::from_borrowed_fd(source, PollFlags::IN));
+        retry_on_intr(|| poll(&mut sources, timeout.as_ref()))?;
+        let [stopped, arrived, asked] = sources.map(|source| !source.revents().is_empty());
+        if stopped {
+            tracer.handle_first_stop()?;
+            // Before the last look, so that a later stop signals again.
+            read(&stops, &mut [0; size_of::<libc::signalfd_siginfo>()])?;
+            tracer.handle_stops()?;
+        }
+        if arrived {
+            attach::admit(&arrivals, |process| tracer.seize(process))?;
+        }
+        if asked {
+            answer(&mut tracer, protocol::receive(&mut requests)?, &socket)?;
+        }
+        tracer.release_syncs()?;
+    }
+}
+
+fn answer(tracer: &mut Tracer, request: Request, socket: &UnixStream) -> io::Result<()> {
+    type Answer<T> = Result<T, SupervisorError>;
+    match request {
+        Request::Start(_) => Err(io::ErrorKind::InvalidData.into()),
+        Request::Freeze => protocol::send(socket, &tracer.freeze()),
+        Request::Undo => protocol::send(socket, &tracer.undo()),
+        Request::Forget => {
+            tracer.forget();
+            protocol::send(socket, &Answer::Ok(()))
+        }
+        Request::SetSyncs(syncs) => protocol::send(socket, &tracer.set_syncs(syncs)),
+        Request::DisturbedSyncs => protocol::send(socket, &Answer::Ok(tracer.disturbed_syncs())),
+        Request::SetClock(offset_ns) => protocol::send(
+            socket,
+            &tracer.clock().and_then(|clock| clock.set(offset_ns)),
+        ),
+        Request::Clock => protocol::send(socket, &tracer.clock().map(Clock::report)),
+        Request::IsPaused(process) => {
+            protocol::send(socket, &Answer::Ok(tracer.is_paused(process)))
+        }
+        Request::IsResumed(process) => {
+            protocol::send(socket, &Answer::Ok(tracer.is_resumed(process)))
+        }
+    }
+}
+
+/// The undo log holds a descriptor for each unsynced file.
+fn allow_many_files() {
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = limit.maximum;
+    let _ = setrlimit(Resource::Nofile, limit);
+}

@@ -1,0 +1,180 @@
+//! The harness's handle to a supervisor process.
+
+use std::{
+    io::{self, BufReader, ErrorKind},
+    os::{
+        fd::OwnedFd,
+        unix::{net::UnixStream, process::CommandExt as _},
+    },
+    path,
+    process::{Child, Command, Stdio},
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+
+use rustix::{
+    net::{AddressFamily, SocketFlags, SocketType, socketpair},
+    process::Pid,
+};
+use serde::de::DeserializeOwned;
+
+use crate::{
+    ClockReport, Scope, SupervisorError, Syncs, Undone,
+    attach::Hook,
+    error::During as _,
+    protocol::{self, Request},
+    sys,
+};
+
+/// The longest request is an undo, which waits for killed processes and rewrites files.
+const ANSWER_WITHIN: Duration = Duration::from_mins(1);
+
+/// The supervisor of one node. Dropping it kills the processes that it traces.
+#[derive(Debug)]
+pub struct Supervisor {
+    connection: Mutex<Connection>,
+    hook: Arc<Hook>,
+}
+
+#[derive(Debug)]
+struct Connection {
+    process: Child,
+    socket: BufReader<UnixStream>,
+}
+
+impl Supervisor {
+    /// Starts a supervisor, as a copy of this program. It ends when this process does.
+    pub fn start(mut scope: Scope) -> Result<Self, SupervisorError> {
+        crate::check::architecture()?;
+        let data = scope.data.map(path::absolute).transpose();
+        scope.data = data.during("find the data folder")?;
+        let supervisor = Self::spawn(&scope).during("start")?;
+        supervisor.ask::<()>("start", &Request::Start(scope))?;
+        Ok(supervisor)
+    }
+
+    /// Makes the process of `command`, and all its descendants, run under this supervisor.
+    ///
+    /// Call it after adding hooks that enter namespaces. The process stays a child of the caller.
+    /// Spawning fails with `EPERM` if tracing is refused, with `EBUSY` between [`freeze`](Self::freeze) and [`undo`](Self::undo), and with `EPIPE` if the supervisor has ended.
+    pub fn prepare(&self, command: &mut Command) {
+        sys::attach_before_exec(command, Arc::clone(&self.hook));
+    }
+
+    /// Cuts the power: no write or sync that the node begins from now on completes.
+    ///
+    /// Kill the node next, and then call [`undo`](Self::undo).
+    pub fn freeze(&self) -> Result<(), SupervisorError> {
+        self.ask("cut the power", &Request::Freeze)
+    }
+
+    /// Undoes the unsynced writes, and lets the node start again. Kills any traced process that is left.
+    ///
+    /// # Errors
+    /// The model cannot tell what a power loss would do; nothing is undone then. The log is empty afterwards in any case.
+    pub fn undo(&self) -> Result<Undone, SupervisorError> {
+        self.ask("undo unsynced writes", &Request::Undo)
+    }
+
+    /// Treats all writes so far as durable. Call it when anything but the node changes the data folder.
+    pub fn forget(&self) -> Result<(), SupervisorError> {
+        self.ask("clear its undo log", &Request::Forget)
+    }
+
+    /// Sets the behaviour of syncs, also for later starts, and applies it to the syncs that are waiting.
+    ///
+    /// Returns the number of syncs that the previous setting delayed or failed.
+    pub fn set_syncs(&self, syncs: Syncs) -> Result<u64, SupervisorError> {
+        self.ask("change syncs", &Request::SetSyncs(syncs))
+    }
+
+    /// The number of syncs that the current setting has delayed or failed.
+    pub fn disturbed_syncs(&self) -> Result<u64, SupervisorError> {
+        self.ask("count syncs", &Request::DisturbedSyncs)
+    }
+
+    /// Sets the node's wall clock to the true time plus `offset_ns`, also for later starts.
+    ///
+    /// # Errors
+    /// A time before 1970 or after 2262.
+    pub fn set_clock(&self, offset_ns: i64) -> Result<(), SupervisorError> {
+        self.ask("set the clock", &Request::SetClock(offset_ns))
+    }
+
+    /// Reports whether the node has seen its clock.
+    pub fn clock(&self) -> Result<ClockReport, SupervisorError> {
+        self.ask("report on the clock", &Request::Clock)
+    }
+
+    /// Whether `SIGSTOP` has taken effect on all threads of the process `pid`. True for an ended process.
+    ///
+    /// `/proc` cannot tell, since it shows the same state during each intercepted call.
+    pub fn is_paused(&self, pid: u32) -> Result<bool, SupervisorError> {
+        self.ask("confirm a pause", &Request::IsPaused(pid))
+    }
+
+    /// Whether no thread of the process `pid` is stopped by a signal. True for an ended process.
+    pub fn is_resumed(&self, pid: u32) -> Result<bool, SupervisorError> {
+        self.ask("confirm a resume", &Request::IsResumed(pid))
+    }
+
+    fn spawn(scope: &Scope) -> io::Result<Self> {
+        if !sys::has_entry() {
+            return Err(io::Error::other("this program ran no code before `main`"));
+        }
+        let (socket, requests) = UnixStream::pair()?;
+        socket.set_read_timeout(Some(ANSWER_WITHIN))?;
+        let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
+        let (announce, arrivals) = socketpair(family, kind, SocketFlags::CLOEXEC, None)?;
+        // This path stays valid when a build replaces the program.
+        let process = Command::new("/proc/self/exe")
+            .arg0("trellis-supervisor")
+            // Makes any program that does not become a supervisor refuse to run.
+            .arg("--trellis-supervisor")
+            .env(sys::ROLE, sys::SUPERVISE)
+            .stdin(OwnedFd::from(requests))
+            .stdout(arrivals)
+            .stderr(Stdio::null())
+            // Ctrl-C is for the harness.
+            .process_group(0)
+            .spawn()?;
+        let hook = Arc::new(Hook::new(scope, Pid::from_child(&process), announce));
+        let socket = BufReader::new(socket);
+        let connection = Mutex::new(Connection { process, socket });
+        Ok(Self { connection, hook })
+    }
+
+    fn ask<T: DeserializeOwned>(
+        &self,
+        action: &str,
+        request: &Request,
+    ) -> Result<T, SupervisorError> {
+        let connection = self.connection.lock();
+        let mut connection = connection.unwrap_or_else(PoisonError::into_inner);
+        connection.exchange(request).during(action)?
+    }
+}
+
+impl Connection {
+    fn exchange<T: DeserializeOwned>(&mut self, request: &Request) -> io::Result<T> {
+        let sent = protocol::send(self.socket.get_ref(), request);
+        let answer = sent.and_then(|()| protocol::receive(&mut self.socket));
+        answer.or_else(|error| {
+            // A late answer would be taken for that of the next request.
+            self.process.kill()?;
+            let status = self.process.wait()?;
+            Err(io::Error::other(match error.kind() {
+                ErrorKind::WouldBlock => format!("no answer in {} s", ANSWER_WITHIN.as_secs()),
+                ErrorKind::InvalidData => error.to_string(),
+                _ => format!("its process has ended with {status}"),
+            }))
+        })
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}

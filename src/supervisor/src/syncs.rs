@@ -1,0 +1,80 @@
+//! Slow and failing syncs: the setting, and the threads that it holds.
+
+use std::{
+    mem,
+    time::{Duration, Instant},
+};
+
+use crate::{Syncs, disk::SyncCall, tracee::Tracee};
+
+/// The syncs in the data folder that have been entered, and neither run nor failed yet.
+#[derive(Debug, Default)]
+pub(crate) struct SyncQueue {
+    setting: Syncs,
+    disturbed: u64,
+    /// The oldest comes first.
+    waiting: Vec<Waiting>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Waiting {
+    pub(crate) tracee: Tracee,
+    pub(crate) sync: SyncCall,
+    since: Instant,
+}
+
+impl SyncQueue {
+    pub(crate) fn is_normal(&self) -> bool {
+        self.setting == Syncs::Normal
+    }
+
+    pub(crate) fn disturbed(&self) -> u64 {
+        self.disturbed
+    }
+
+    /// Changes the setting, and returns the number of syncs that the previous one disturbed.
+    pub(crate) fn set(&mut self, setting: Syncs) -> u64 {
+        self.setting = setting;
+        let waiting = self
+            .waiting
+            .iter()
+            .filter(|waiting| self.disturbs(waiting.sync));
+        let inherited = waiting.count() as u64;
+        mem::replace(&mut self.disturbed, inherited)
+    }
+
+    pub(crate) fn push(&mut self, tracee: Tracee, sync: SyncCall) {
+        self.disturbed += u64::from(self.disturbs(sync));
+        let since = Instant::now();
+        self.waiting.push(Waiting {
+            tracee,
+            sync,
+            since,
+        });
+    }
+
+    pub(crate) fn remove(&mut self, tracee: Tracee) {
+        self.waiting.retain(|waiting| waiting.tracee != tracee);
+    }
+
+    /// The time until the next sync is due.
+    pub(crate) fn next_due(&self) -> Option<Duration> {
+        let waited = self.waiting.first()?.since.elapsed();
+        match self.setting {
+            Syncs::Slow(delay) => Some(delay.saturating_sub(waited)),
+            Syncs::Normal | Syncs::Failing => Some(Duration::ZERO),
+        }
+    }
+
+    pub(crate) fn pop_due(&mut self) -> Option<Waiting> {
+        self.next_due()?.is_zero().then(|| self.waiting.remove(0))
+    }
+
+    pub(crate) fn fails(&self, sync: SyncCall) -> bool {
+        self.setting == Syncs::Failing && sync.can_fail
+    }
+
+    fn disturbs(&self, sync: SyncCall) -> bool {
+        matches!(self.setting, Syncs::Slow(_)) || self.fails(sync)
+    }
+}

@@ -1,0 +1,181 @@
+//! The state of a node under its supervisor, and the harness's requests about it.
+
+mod stops;
+
+use std::{collections::HashMap, io, time::Instant};
+
+use libc::{
+    PTRACE_O_EXITKILL, PTRACE_O_TRACECLONE, PTRACE_O_TRACEEXEC, PTRACE_O_TRACEFORK,
+    PTRACE_O_TRACESECCOMP, PTRACE_O_TRACESYSGOOD, PTRACE_O_TRACEVFORK,
+};
+use rustix::{
+    io::Errno,
+    process::{Pid, Signal, WaitOptions, kill_process},
+};
+
+use crate::{
+    Scope, SupervisorError, Syncs, Undone,
+    clock::{self, Clock},
+    disk::{self, Disk},
+    error::During as _,
+    restart,
+    syncs::SyncQueue,
+    sys::{self, Control},
+    tracee::Tracee,
+};
+
+const OPTIONS: i32 = PTRACE_O_EXITKILL
+    | PTRACE_O_TRACECLONE
+    | PTRACE_O_TRACEFORK
+    | PTRACE_O_TRACEVFORK
+    | PTRACE_O_TRACEEXEC
+    | PTRACE_O_TRACESECCOMP
+    | PTRACE_O_TRACESYSGOOD;
+
+/// Traces all processes of one node.
+#[derive(Debug)]
+pub(crate) struct Tracer {
+    threads: HashMap<Tracee, Thread>,
+    disk: Option<Disk>,
+    clock: Option<Clock>,
+    syncs: SyncQueue,
+    /// When the power was cut, until the undo.
+    frozen: Option<Instant>,
+}
+
+#[derive(Debug, Default)]
+struct Thread {
+    /// Stopped by a signal.
+    is_paused: bool,
+    state: State,
+}
+
+#[derive(Debug, Default)]
+enum State {
+    #[default]
+    Running,
+    /// Kept at the entry of a call, by a slow sync or a power cut.
+    Held,
+    // The others also stop at the next entry or exit of any call.
+    Disk(disk::Pending),
+    Clock(clock::Pending),
+    Restart(restart::Wait),
+}
+
+impl Tracer {
+    pub(crate) fn new(scope: Scope) -> Result<Self, SupervisorError> {
+        let clock = scope.clock.then(Clock::new).transpose();
+        Ok(Self {
+            threads: HashMap::new(),
+            disk: scope.data.map(Disk::new),
+            clock: clock.during("prepare a clock")?,
+            syncs: SyncQueue::default(),
+            frozen: None,
+        })
+    }
+
+    pub(crate) fn seize(&mut self, process: Pid) -> io::Result<()> {
+        if self.frozen.is_some() {
+            return Err(Errno::BUSY.into());
+        }
+        sys::control(process, Control::Seize, OPTIONS)?;
+        self.threads.insert(Tracee(process), Thread::default());
+        if let Some(disk) = &mut self.disk {
+            disk.on_start();
+        }
+        Ok(())
+    }
+
+    pub(crate) fn freeze(&mut self) -> Result<(), SupervisorError> {
+        self.disk("cut the power")?;
+        self.frozen.get_or_insert_with(Instant::now);
+        Ok(())
+    }
+
+    pub(crate) fn undo(&mut self) -> Result<Undone, SupervisorError> {
+        self.disk("undo unsynced writes")?;
+        let cut = self.frozen.take().unwrap_or_else(Instant::now);
+        self.kill_all().during("end the node's processes")?;
+        self.disk("undo unsynced writes")?.undo(cut)
+    }
+
+    pub(crate) fn forget(&mut self) {
+        if let Some(disk) = &mut self.disk {
+            disk.forget();
+        }
+    }
+
+    pub(crate) fn set_syncs(&mut self, syncs: Syncs) -> Result<u64, SupervisorError> {
+        if syncs != Syncs::Normal {
+            self.disk("change syncs")?;
+        }
+        Ok(self.syncs.set(syncs))
+    }
+
+    pub(crate) fn disturbed_syncs(&self) -> u64 {
+        self.syncs.disturbed()
+    }
+
+    pub(crate) fn clock(&self) -> Result<&Clock, SupervisorError> {
+        let missing = || io::Error::other("it was started without a clock");
+        self.clock
+            .as_ref()
+            .ok_or_else(missing)
+            .during("control the clock")
+    }
+
+    /// A held thread counts as paused once the signal is there: it will stop before it runs any code of its own.
+    pub(crate) fn is_paused(&self, process: u32) -> bool {
+        let threads = self.threads_of(process);
+        let is_signalled = threads.iter().any(|(tracee, thread)| {
+            thread.is_some_and(|thread| thread.is_paused) || tracee.has_pending_stop()
+        });
+        let is_still = |thread: &Thread| {
+            thread.is_paused || is_signalled && matches!(thread.state, State::Held)
+        };
+        threads
+            .iter()
+            .all(|(_, thread)| thread.is_some_and(is_still))
+    }
+
+    pub(crate) fn is_resumed(&self, process: u32) -> bool {
+        let threads = self.threads_of(process);
+        !threads
+            .iter()
+            .any(|(_, thread)| thread.is_some_and(|thread| thread.is_paused))
+    }
+
+    /// A new thread has no state before its first stop.
+    fn threads_of(&self, process: u32) -> Vec<(Tracee, Option<&Thread>)> {
+        let process = i32::try_from(process).ok().and_then(Pid::from_raw);
+        let threads = process
+            .into_iter()
+            .flat_map(|process| Tracee(process).live_threads());
+        threads
+            .map(|tracee| (tracee, self.threads.get(&tracee)))
+            .collect()
+    }
+
+    fn disk(&mut self, action: &str) -> Result<&mut Disk, SupervisorError> {
+        let missing = || io::Error::other("it was started without a data folder");
+        self.disk.as_mut().ok_or_else(missing).during(action)
+    }
+
+    /// Returns when no traced thread is left, so no write is still in progress.
+    fn kill_all(&mut self) -> io::Result<()> {
+        for (tracee, _) in self.threads.drain() {
+            self.syncs.remove(tracee);
+            // The id of a thread that called exec vanishes without notice, and may be in use again.
+            if tracee.is_traced() {
+                let _ = kill_process(tracee.0, Signal::KILL);
+            }
+        }
+        while let Some((tracee, status)) = stops::next_event(WaitOptions::empty())? {
+            // A process that was forked just before.
+            if status.stopped() {
+                let _ = kill_process(tracee.0, Signal::KILL);
+            }
+        }
+        Ok(())
+    }
+}

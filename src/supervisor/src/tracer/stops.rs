@@ -1,0 +1,175 @@
+//! What happens at each stop of a traced thread.
+
+use std::{io, mem, time::Duration};
+
+use libc::{PTRACE_EVENT_EXEC, PTRACE_EVENT_SECCOMP, SIGTRAP};
+use rustix::{
+    io::{Errno, retry_on_intr},
+    process::{WaitOptions, WaitStatus, wait},
+};
+
+use super::{State, Tracer};
+use crate::{
+    abi::{self, Register},
+    clock,
+    disk::{Entered, Operation},
+    restart,
+    sys::{self, Control},
+    tracee::Tracee,
+};
+
+const PTRACE_EVENT_STOP: i32 = 128;
+/// The signal of a stop at the entry or exit of a call.
+const CALL_TRAP: i32 = SIGTRAP | 0x80;
+
+impl Tracer {
+    /// Usually only one thread is stopped, and it need not wait for the search for others.
+    pub(crate) fn handle_first_stop(&mut self) -> io::Result<()> {
+        match next_event(WaitOptions::NOHANG)? {
+            Some((tracee, status)) => unless_killed(self.on_event(tracee, status)),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) fn handle_stops(&mut self) -> io::Result<()> {
+        // Collected first, or a busy thread would stop again and again ahead of the others.
+        let mut events = Vec::new();
+        while let Some(event) = next_event(WaitOptions::NOHANG)? {
+            events.push(event);
+        }
+        for (tracee, status) in events {
+            unless_killed(self.on_event(tracee, status))?;
+        }
+        Ok(())
+    }
+
+    /// The time until [`release_syncs`](Self::release_syncs) has work.
+    pub(crate) fn next_release(&self) -> Option<Duration> {
+        self.syncs.next_due().filter(|_| self.frozen.is_none())
+    }
+
+    /// Runs or fails the syncs that are due.
+    pub(crate) fn release_syncs(&mut self) -> io::Result<()> {
+        while self.frozen.is_none()
+            && let Some(due) = self.syncs.pop_due()
+        {
+            if self.syncs.fails(due.sync) {
+                let skip = (Register::Number, u64::MAX);
+                unless_killed(
+                    due.tracee
+                        .set(&[skip, (Register::Result, abi::failure(libc::EIO))]),
+                )?;
+            } else if let Some(disk) = &mut self.disk {
+                disk.commit(due.sync);
+            }
+            unless_killed(self.resume(due.tracee, State::Running, 0))?;
+        }
+        Ok(())
+    }
+
+    fn on_event(&mut self, tracee: Tracee, status: WaitStatus) -> io::Result<()> {
+        // Any event ends a hold, since the thread was killed or replaced by an exec.
+        self.syncs.remove(tracee);
+        let Some(signal) = status.stopping_signal() else {
+            self.threads.remove(&tracee);
+            return Ok(());
+        };
+        let thread = self.threads.entry(tracee).or_default();
+        let event = status.as_raw() >> 16;
+        if event == PTRACE_EVENT_STOP && signal != SIGTRAP {
+            thread.is_paused = true;
+            return sys::control(tracee.0, Control::Listen, 0);
+        }
+        let state = mem::take(thread).state;
+        let (state, signal) = match (event, signal) {
+            (PTRACE_EVENT_SECCOMP, _) => (self.on_intercepted(tracee)?, 0),
+            (PTRACE_EVENT_EXEC, _) => (self.on_exec(), 0),
+            (0, CALL_TRAP) => (self.advance(tracee, state)?, 0),
+            (0, signal) => (on_signal(tracee, signal, state)?, signal),
+            _ => (state, 0),
+        };
+        self.resume(tracee, state, signal)
+    }
+
+    fn on_intercepted(&mut self, tracee: Tracee) -> io::Result<State> {
+        let call = tracee.call()?;
+        if let Some(disk) = &mut self.disk
+            && let Some(operation) = Operation::of(&call)
+        {
+            if self.frozen.is_some() {
+                return Ok(State::Held);
+            }
+            return Ok(
+                match disk.enter(tracee, operation, !self.syncs.is_normal()) {
+                    Entered::Done => State::Running,
+                    Entered::Pending(pending) => State::Disk(pending),
+                    Entered::Sync(sync) => {
+                        self.syncs.push(tracee, sync);
+                        State::Held
+                    }
+                },
+            );
+        }
+        let pending = self
+            .clock
+            .as_mut()
+            .and_then(|clock| clock.enter(tracee, &call));
+        Ok(pending.map_or(State::Running, State::Clock))
+    }
+
+    fn on_exec(&self) -> State {
+        match self.clock {
+            Some(_) => State::Clock(clock::Pending::Exec),
+            None => State::Running,
+        }
+    }
+
+    fn advance(&mut self, tracee: Tracee, state: State) -> io::Result<State> {
+        let next = match (state, &mut self.disk, &mut self.clock) {
+            (State::Disk(pending), Some(disk), _) => {
+                disk.leave(tracee, pending);
+                None
+            }
+            (State::Clock(pending), _, Some(clock)) => {
+                clock.advance(tracee, pending).map(State::Clock)
+            }
+            (State::Restart(wait), ..) => wait.advance(tracee)?.map(State::Restart),
+            _ => None,
+        };
+        Ok(next.unwrap_or_default())
+    }
+
+    fn resume(&mut self, tracee: Tracee, state: State, signal: i32) -> io::Result<()> {
+        let request = match state {
+            State::Held => None,
+            State::Running => Some(Control::Continue),
+            _ => Some(Control::ContinueToCall),
+        };
+        self.threads.entry(tracee).or_default().state = state;
+        request.map_or(Ok(()), |request| sys::control(tracee.0, request, signal))
+    }
+}
+
+fn on_signal(tracee: Tracee, signal: i32, state: State) -> io::Result<State> {
+    let wait = match state {
+        State::Running => None,
+        State::Restart(wait) => Some(wait),
+        other => return Ok(other),
+    };
+    Ok(restart::on_signal(tracee, signal, wait)?.map_or(State::Running, State::Restart))
+}
+
+pub(super) fn next_event(options: WaitOptions) -> io::Result<Option<(Tracee, WaitStatus)>> {
+    match retry_on_intr(|| wait(options)) {
+        Err(Errno::CHILD) => Ok(None),
+        event => Ok(event?.map(|(thread, status)| (Tracee(thread), status))),
+    }
+}
+
+/// A stopped thread can be killed at any moment; its end is then reported as an event.
+fn unless_killed(result: io::Result<()>) -> io::Result<()> {
+    match result {
+        Err(error) if error.raw_os_error() == Some(libc::ESRCH) => Ok(()),
+        result => result,
+    }
+}

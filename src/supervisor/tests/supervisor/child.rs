@@ -1,0 +1,168 @@
+//! The traced program: a copy of this one, which runs the actions that it reads from its standard input.
+
+use std::{
+    env,
+    fs::{self, File, Permissions},
+    io::{self, BufRead as _, BufReader, IoSlice, Seek as _, SeekFrom, Write as _},
+    os::{
+        fd::AsFd as _,
+        unix::{
+            fs::{FileExt as _, OpenOptionsExt as _, PermissionsExt as _},
+            net::UnixStream,
+        },
+    },
+    path::PathBuf,
+    thread,
+};
+
+use rustix::{
+    fs::{CWD, Mode, OFlags, ResolveFlags, openat2},
+    io::{ReadWriteFlags, pwritev2},
+    process::{DumpableBehavior, set_dumpable_behavior},
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{clocks, lifetime, signals, sys};
+
+pub(crate) const VARIABLE: &str = "SUPERVISOR_TEST_CHILD";
+
+/// The numbers that an action returns, or its error number.
+pub(crate) type Answer = Result<Vec<i64>, i32>;
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum Action {
+    /// Opens or creates a file with these further flags, and uses it once.
+    Open(String, i32, Use),
+    Truncate(String, i64),
+    Rename(String, String),
+    Link(String, String),
+    Unlink(String),
+    MakeFolder(String),
+    ChangeFolder(PathBuf),
+    HideDescriptors,
+    Openat2,
+    /// Runs the action on a thread of its own, which answers when it is done.
+    Background(Box<Action>),
+    /// Appends and syncs one byte at a time, and answers after each.
+    Acknowledge(String, usize),
+    ReadClocks,
+    WaitUntilSoon,
+    PollAmidSignals,
+    BecomeHarness,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum Use {
+    Nothing,
+    Write(u64, Vec<u8>),
+    Pwrite(u64, Vec<u8>),
+    Writev(u64, Vec<u8>),
+    /// With `RWF_DSYNC`.
+    DurableWrite(u64, Vec<u8>),
+    CopyFrom(String),
+    Fsync,
+    Fdatasync,
+    Syncfs,
+    Resize(u64),
+    Store {
+        byte: u8,
+        sync: bool,
+    },
+    MakeReadOnly,
+}
+
+#[test]
+#[ignore = "the other tests run it as their node"]
+fn serve() {
+    if env::var_os(VARIABLE).is_none() {
+        return;
+    }
+    let socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned().unwrap());
+    thread::scope(|scope| {
+        for line in BufReader::new(&socket).lines() {
+            match serde_json::from_str(&line.unwrap()).unwrap() {
+                Action::Background(action) => {
+                    scope.spawn(|| answer(&socket, run(*action, &socket)));
+                }
+                action => answer(&socket, run(action, &socket)),
+            }
+        }
+    });
+}
+
+fn answer(mut socket: &UnixStream, result: io::Result<Vec<i64>>) {
+    let answer: Answer = result.map_err(|error| error.raw_os_error().unwrap());
+    let line = serde_json::to_string(&answer).unwrap() + "\n";
+    socket.write_all(line.as_bytes()).unwrap();
+}
+
+fn run(action: Action, socket: &UnixStream) -> io::Result<Vec<i64>> {
+    match action {
+        Action::Open(path, flags, usage) => apply(&mut open(&path, flags)?, usage)?,
+        Action::Truncate(path, size) => sys::truncate(path.as_ref(), size)?,
+        Action::Rename(from, to) => fs::rename(from, to)?,
+        Action::Link(from, to) => fs::hard_link(from, to)?,
+        Action::Unlink(path) => fs::remove_file(path)?,
+        Action::MakeFolder(path) => fs::create_dir(path)?,
+        Action::ChangeFolder(path) => env::set_current_dir(path)?,
+        Action::HideDescriptors => set_dumpable_behavior(DumpableBehavior::NotDumpable)?,
+        Action::Openat2 => drop(openat2(
+            CWD,
+            ".",
+            OFlags::PATH,
+            Mode::empty(),
+            ResolveFlags::empty(),
+        )?),
+        Action::Background(_) => unreachable!("it is not nested"),
+        Action::Acknowledge(path, count) => {
+            let mut file = open(&path, libc::O_APPEND)?;
+            for _ in 0..count {
+                file.write_all(b"x")?;
+                file.sync_data()?;
+                answer(socket, Ok(vec![1]));
+            }
+        }
+        Action::ReadClocks => return Ok(clocks::read_all()),
+        Action::WaitUntilSoon => return clocks::wait_until_soon(),
+        Action::PollAmidSignals => return signals::poll_amid_signals(),
+        Action::BecomeHarness => return Ok(lifetime::become_harness()),
+    }
+    Ok(Vec::new())
+}
+
+fn open(path: &str, flags: i32) -> io::Result<File> {
+    File::options()
+        .read(true)
+        .write(true)
+        .custom_flags(libc::O_CREAT | flags)
+        .open(path)
+}
+
+fn apply(file: &mut File, usage: Use) -> io::Result<()> {
+    if let Use::Write(offset, _) | Use::Writev(offset, _) = usage {
+        file.seek(SeekFrom::Start(offset))?;
+    }
+    match usage {
+        Use::Nothing => Ok(()),
+        Use::Write(_, bytes) => file.write_all(&bytes),
+        Use::Pwrite(offset, bytes) => file.write_all_at(&bytes, offset),
+        Use::Writev(_, bytes) => {
+            let buffers: Vec<_> = bytes.chunks(1000).map(IoSlice::new).collect();
+            file.write_vectored(&buffers).map(drop)
+        }
+        Use::DurableWrite(offset, bytes) => {
+            pwritev2(file, &[IoSlice::new(&bytes)], offset, ReadWriteFlags::DSYNC)?;
+            Ok(())
+        }
+        Use::CopyFrom(path) => {
+            rustix::fs::sendfile(file, File::open(path)?, None, 4096)?;
+            Ok(())
+        }
+        Use::Fsync => file.sync_all(),
+        Use::Fdatasync => file.sync_data(),
+        Use::Syncfs => Ok(rustix::fs::syncfs(file)?),
+        Use::Resize(size) => file.set_len(size),
+        Use::Store { byte, sync } => sys::store(file, byte, sync),
+        Use::MakeReadOnly => file.set_permissions(Permissions::from_mode(0o400)),
+    }
+}

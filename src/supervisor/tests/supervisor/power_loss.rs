@@ -1,0 +1,279 @@
+//! What a power loss undoes, what it keeps, and when it refuses.
+
+use std::{
+    fs,
+    os::unix::fs::{PermissionsExt as _, symlink},
+    path::{Path, PathBuf},
+    time::Instant,
+};
+
+use rustix::process::geteuid;
+use trellis_supervisor::{SupervisorError, Undone};
+
+use crate::{
+    child::{Action, Use},
+    rig::{Node, Rig, append, fsync, open, wait_until},
+    sys,
+};
+
+fn losses(undone: &Undone) -> Vec<(&str, u64)> {
+    undone
+        .files
+        .iter()
+        .map(|file| (file.path.to_str().unwrap(), file.bytes))
+        .collect()
+}
+
+#[test]
+fn only_unsynced_writes_in_the_data_folder_are_undone() {
+    let (rig, began) = (Rig::new(), Instant::now());
+    let mut node = rig.start();
+    node.run(&append("log", "kept"));
+    node.run(&fsync("log"));
+    node.run(&append("log", " lost"));
+    node.run(&append("../data.log", "outside"));
+    node.run(&Action::Rename("log".into(), "renamed".into()));
+
+    let undone = rig.cut_power(node).unwrap();
+
+    assert_eq!((losses(&undone), undone.writes), (vec![("renamed", 5)], 2));
+    assert!(undone.oldest.unwrap() < began.elapsed());
+    assert_eq!(
+        [rig.text("renamed"), rig.text("../data.log")],
+        ["kept", "outside"]
+    );
+}
+
+#[test]
+fn syncs_of_many_other_files_do_not_save_a_write() {
+    let rig = Rig::new();
+    let mut node = rig.start();
+    for index in 0..20 {
+        node.run(&append(&index.to_string(), "kept"));
+        node.run(&fsync(&index.to_string()));
+        node.run(&append("0", "x"));
+    }
+
+    assert_eq!(losses(&rig.cut_power(node).unwrap()), [("0", 20)]);
+}
+
+#[test]
+fn a_file_written_with_o_dsync_is_kept_whole() {
+    let rig = Rig::new();
+    let mut node = rig.start();
+    node.run(&append("wal", "plain "));
+    node.run(&Action::Open(
+        "wal".into(),
+        libc::O_DSYNC,
+        Use::Write(6, "durable".into()),
+    ));
+
+    let undone = rig.cut_power(node).unwrap();
+
+    assert_eq!(undone.exempt, [Path::new("wal")]);
+    assert_eq!(rig.text("wal"), "plain durable");
+}
+
+#[test]
+fn a_sync_through_a_hard_link_outside_the_folder_counts() {
+    let rig = Rig::new();
+    let (mut writer, mut syncer) = (rig.start(), rig.start());
+    writer.run(&append("log", "kept"));
+    fs::hard_link(rig.path("log"), rig.path("../outside")).unwrap();
+    syncer.run(&fsync("../outside"));
+
+    assert_eq!(losses(&rig.cut_power(writer).unwrap()), []);
+    assert_eq!(rig.text("log"), "kept");
+    assert_eq!(syncer.receive(), None, "the undo ends all processes");
+}
+
+#[test]
+fn nothing_is_undone_after_a_call_that_cannot_be_inspected() {
+    let rig = Rig::new();
+    let mut node = rig.start();
+    node.run(&append("log", "kept"));
+    node.run(&Action::HideDescriptors);
+    node.run(&fsync("log"));
+
+    let result = rig.cut_power(node);
+
+    assert_eq!(rig.text("log"), "kept");
+    // Root with all its capabilities can still read the process.
+    let is_refused = matches!(result, Err(SupervisorError::Unreadable { .. }));
+    assert!(
+        is_refused || geteuid().is_root() && result.is_ok(),
+        "{result:?}"
+    );
+    let mut node = rig.start();
+    node.run(&append("log", " lost"));
+    assert_eq!(losses(&rig.cut_power(node).unwrap()), [("log", 5)]);
+}
+
+#[test]
+fn syncfs_msync_and_kernel_copies_count_as_syncs() {
+    let rig = Rig::new();
+    fs::write(rig.path("../source"), "k").unwrap();
+    for usage in [
+        Use::Syncfs,
+        Use::Store {
+            byte: b'k',
+            sync: true,
+        },
+        Use::CopyFrom("../source".into()),
+    ] {
+        let mut node = rig.start();
+        node.run(&append("log", "kept"));
+        node.run(&open("log", usage.clone()));
+        assert_eq!(losses(&rig.cut_power(node).unwrap()), [], "{usage:?}");
+    }
+}
+
+#[test]
+fn acknowledged_writes_survive_a_cut_at_any_moment() {
+    for moment in 1..=20 {
+        let rig = Rig::new();
+        let mut node = rig.start();
+        for _ in 0..3 {
+            node.send(&Action::Background(
+                Action::Acknowledge("log".into(), 10_000).into(),
+            ));
+        }
+        for _ in 0..moment {
+            node.receive().unwrap().unwrap();
+        }
+        rig.supervisor.freeze().unwrap();
+        rig.supervisor.undo().unwrap();
+
+        let acknowledged = moment + std::iter::from_fn(|| node.receive()).count();
+        assert!(rig.text("log").len() >= acknowledged);
+    }
+}
+
+#[test]
+fn nothing_starts_or_writes_between_the_cut_and_the_undo() {
+    let rig = Rig::new();
+    let mut node = rig.start();
+    node.run(&append("log", "lost"));
+    rig.supervisor.freeze().unwrap();
+    node.send(&fsync("log"));
+
+    let refusal = rig.spawn(Node::command(rig.root.path())).err().unwrap();
+    assert_eq!(refusal.raw_os_error(), Some(libc::EBUSY));
+    wait_until("the sync is entered", || is_in_fsync(&node));
+    assert_eq!(losses(&rig.supervisor.undo().unwrap()), [("log", 4)]);
+    assert_eq!(node.receive(), None);
+}
+
+fn is_in_fsync(node: &Node) -> bool {
+    let mut threads = fs::read_dir(format!("/proc/{}/task", node.process.id())).unwrap();
+    let call = |thread: PathBuf| fs::read_to_string(thread.join("syscall")).unwrap();
+    threads.any(|thread| call(thread.unwrap().path()).starts_with(&format!("{} ", libc::SYS_fsync)))
+}
+
+#[test]
+fn a_call_that_would_hide_a_truncation_is_not_implemented() {
+    let rig = Rig::new();
+    assert_eq!(rig.start().attempt(&Action::Openat2), Err(libc::ENOSYS));
+}
+
+#[test]
+fn forgotten_writes_are_kept() {
+    let rig = Rig::new();
+    let mut node = rig.start();
+    node.run(&append("log", "kept"));
+    rig.supervisor.forget().unwrap();
+    node.run(&append("log", " lost"));
+
+    rig.cut_power(node).unwrap();
+
+    assert_eq!(rig.text("log"), "kept");
+}
+
+#[test]
+fn a_node_without_write_calls_is_refused() {
+    let rig = Rig::new();
+    let result = rig.cut_power(rig.start());
+    assert_eq!(
+        result,
+        Err(SupervisorError::NoWrites { data: rig.path("") })
+    );
+
+    fs::write(rig.path("map"), "old").unwrap();
+    let mut node = rig.start();
+    node.run(&open(
+        "map",
+        Use::Store {
+            byte: b'O',
+            sync: false,
+        },
+    ));
+    let result = rig.cut_power(node);
+    assert_eq!(
+        result,
+        Err(SupervisorError::OnlyMapped {
+            example: "map".into()
+        })
+    );
+    assert_eq!(rig.text("map"), "Old");
+}
+
+#[test]
+fn a_read_only_file_is_restored() {
+    let rig = Rig::new();
+    let mut node = rig.start();
+    node.run(&append("segment", "lost"));
+    node.run(&open("segment", Use::MakeReadOnly));
+
+    rig.cut_power(node).unwrap();
+
+    let metadata = fs::metadata(rig.path("segment")).unwrap();
+    assert_eq!(
+        (metadata.len(), metadata.permissions().mode() & 0o777),
+        (0, 0o400)
+    );
+}
+
+#[test]
+fn writes_of_descendants_are_undone() {
+    let rig = Rig::new();
+    let mut node = rig.shell("sh -c 'echo lost >> log' & wait; echo done >&0; read end");
+    node.line().unwrap();
+
+    assert_eq!(losses(&rig.cut_power(node).unwrap()), [("log", 5)]);
+}
+
+#[test]
+fn the_folder_may_appear_later_behind_a_link_into_a_private_tmpfs() {
+    let root = tempfile::tempdir().unwrap();
+    let mount = root.path().join("mount");
+    fs::create_dir(&mount).unwrap();
+    symlink(mount.join("later"), root.path().join("data")).unwrap();
+    let rig = Rig::in_folder(root);
+    let command = || {
+        let mut command = Node::command(rig.root.path());
+        sys::mount_privately(&mut command, &mount);
+        command
+    };
+    if let Err(error) = Node::spawn(command()) {
+        return eprintln!("skipped, since this machine refuses user namespaces: {error}");
+    }
+    let mut node = rig.spawn(command()).unwrap();
+    node.run(&append("mount/early", "outside"));
+    node.run(&Action::MakeFolder("mount/later".into()));
+    node.run(&append("data/replaced", "old"));
+    node.run(&append("data/new", "kept"));
+    node.run(&Action::Rename("data/new".into(), "data/replaced".into()));
+    node.run(&Action::ChangeFolder(rig.path("")));
+    // The disk has room for only one of these at a time.
+    for _ in 0..2 {
+        node.run(&append("large", &"x".repeat(600_000)));
+        node.run(&Action::Unlink("large".into()));
+    }
+    node.run(&append("replaced", " lost"));
+    assert_eq!(rig.supervisor.clock().unwrap().unpatched, [""; 0]);
+    let inside = format!("/proc/{}/cwd/replaced", node.process.id());
+    let file = fs::File::open(inside).unwrap();
+
+    assert_eq!(losses(&rig.cut_power(node).unwrap()), [("replaced", 5)]);
+    assert_eq!(std::io::read_to_string(file).unwrap(), "kept");
+}

@@ -1,0 +1,138 @@
+//! The system calls of the tests that have no safe wrapper.
+
+#![expect(unsafe_code, reason = "each block gives its own")]
+
+use std::{
+    ffi::CString,
+    fs::File,
+    io,
+    os::{
+        fd::AsRawFd as _,
+        unix::{ffi::OsStrExt as _, process::CommandExt as _},
+    },
+    path::Path,
+    process::Command,
+    ptr,
+};
+
+use rustix::{
+    fs::{Mode, OFlags, open},
+    mount::{MountFlags, mount},
+    process::{Pid, getegid, geteuid, getpid},
+    thread::{UnshareFlags, unshare_unsafe},
+};
+
+/// The seconds of `gettimeofday` and `time` in the C library, and of all three raw calls.
+pub(crate) fn other_wall_clocks() -> [i64; 6] {
+    let [mut library, mut raw] = [libc::timeval {
+        tv_sec: 0,
+        tv_usec: 0,
+    }; 2];
+    let mut precise = libc::timespec {
+        tv_sec: 0,
+        tv_nsec: 0,
+    };
+    let mut stored = 0;
+    // SAFETY: each pointer is null where that is allowed, or points to a local of the right type.
+    let (seconds, raw_seconds) = unsafe {
+        libc::gettimeofday(&raw mut library, ptr::null_mut());
+        libc::syscall(libc::SYS_gettimeofday, &raw mut raw, 0_usize);
+        libc::syscall(
+            libc::SYS_clock_gettime,
+            libc::CLOCK_REALTIME,
+            &raw mut precise,
+        );
+        (
+            libc::time(&raw mut stored),
+            libc::syscall(libc::SYS_time, 0_usize),
+        )
+    };
+    assert!(library.tv_usec < 1_000_000 && raw.tv_usec < 1_000_000);
+    [
+        library.tv_sec,
+        raw.tv_sec,
+        precise.tv_sec,
+        seconds,
+        stored,
+        raw_seconds,
+    ]
+}
+
+/// Sets the first byte of a file through a mapping, and then calls `msync` if asked to.
+pub(crate) fn store(file: &File, byte: u8, sync: bool) -> io::Result<()> {
+    let access = libc::PROT_READ | libc::PROT_WRITE;
+    // SAFETY: the mapping is new and never removed, and the caller's file is not empty.
+    unsafe {
+        let page = libc::mmap(
+            ptr::null_mut(),
+            1,
+            access,
+            libc::MAP_SHARED,
+            file.as_raw_fd(),
+            0,
+        );
+        assert_ne!(page, libc::MAP_FAILED);
+        page.cast::<u8>().write_volatile(byte);
+        if sync && libc::msync(page, 1, libc::MS_SYNC) != 0 {
+            return Err(io::Error::last_os_error());
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn truncate(path: &Path, size: i64) -> io::Result<()> {
+    let path = CString::new(path.as_os_str().as_bytes())?;
+    // SAFETY: the string outlives the call.
+    match unsafe { libc::truncate(path.as_ptr(), size) } {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
+    }
+}
+
+/// Sends `SIGCHLD` to one thread of this process.
+pub(crate) fn send_child_signal(thread: Pid) {
+    // SAFETY: the call takes only numbers.
+    unsafe {
+        libc::syscall(
+            libc::SYS_tgkill,
+            getpid().as_raw_pid(),
+            thread.as_raw_pid(),
+            libc::SIGCHLD,
+        );
+    }
+}
+
+/// Gives the process of `command` a user and a mount namespace, with a tmpfs of 1 MiB on `folder`.
+pub(crate) fn mount_privately(command: &mut Command, folder: &Path) {
+    let folder = CString::new(folder.as_os_str().as_bytes()).unwrap();
+    let settings = [
+        (c"/proc/self/setgroups", "deny".to_owned()),
+        (
+            c"/proc/self/uid_map",
+            format!("{0} {0} 1", geteuid().as_raw()),
+        ),
+        (
+            c"/proc/self/gid_map",
+            format!("{0} {0} 1", getegid().as_raw()),
+        ),
+    ];
+    // SAFETY: the closure makes only system calls, and does not unshare the table of descriptors.
+    unsafe {
+        command.pre_exec(move || {
+            unshare_unsafe(UnshareFlags::NEWUSER | UnshareFlags::NEWNS)?;
+            for (path, value) in &settings {
+                rustix::io::write(
+                    open(*path, OFlags::WRONLY | OFlags::CLOEXEC, Mode::empty())?,
+                    value.as_bytes(),
+                )?;
+            }
+            Ok(mount(
+                c"test",
+                &*folder,
+                c"tmpfs",
+                MountFlags::empty(),
+                c"size=1m",
+            )?)
+        });
+    }
+}
