@@ -39,7 +39,9 @@ pub(super) const PARTS: &[Part] = &[
         modules: &[
             "Network faults",
             "Disk faults",
+            "Power and syncs",
             "Damaged files",
+            "Clocks",
             "Declared faults",
             "Random faults",
         ],

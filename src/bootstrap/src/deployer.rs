@@ -14,9 +14,9 @@ use cfgsync_core::ArtifactFile;
 use trellis_domain::{CapabilitySet, EndpointName, NodeName, Operation, OwnedNode, Permit};
 
 use crate::{
-    AbandonedRun, Address, Damage, DiskChange, FaultSupport, NetworkControl, NodeAction,
-    NodeCommand, NodeOperations, NodePort, PortSpec, ProviderError, ReapError, ReapReport,
-    RunLedger, Shutdown,
+    AbandonedRun, Address, Damage, DiskChange, FaultSupport, Interference, NetworkControl,
+    NodeAction, NodeCommand, NodeOperations, NodePort, PortSpec, ProviderError, ReapError,
+    ReapReport, RunLedger, Shutdown,
 };
 
 const CONFINED: &str = "this backend keeps a snapshot only for the cluster that took it";
@@ -270,6 +270,38 @@ pub trait NodeControl: NodeOperations {
         _damage: &Damage,
         _seed: u64,
     ) -> Result<String, ProviderError> {
+        Err(self.unsupported(permit))
+    }
+
+    /// Begins a power loss: from now on, no write or sync of the node completes. Kill it next.
+    ///
+    /// # Errors
+    /// A cluster that was not opened by a deployer [for such faults](Deployer::with_faults).
+    async fn freeze_writes(&self, permit: &Permit) -> Result<(), ProviderError> {
+        Err(self.unsupported(permit))
+    }
+
+    /// Completes it: undoes the writes that were not synced, and returns what that changed. `None` if the node has never written to its data folder.
+    ///
+    /// # Errors
+    /// It is unknown what a power loss would have done; nothing is undone then.
+    async fn undo_writes(&self, permit: &Permit) -> Result<Option<String>, ProviderError> {
+        Err(self.unsupported(permit))
+    }
+
+    /// Changes the syncs or the clock of a node in any state.
+    ///
+    /// # Errors
+    /// A cluster that was not opened by a deployer [for such faults](Deployer::with_faults).
+    async fn interfere(&self, permit: &Permit, _how: Interference) -> Result<(), ProviderError> {
+        Err(self.unsupported(permit))
+    }
+
+    /// The number of calls that the last [`NodeControl::interfere`] for the operation of `permit` has changed.
+    ///
+    /// # Errors
+    /// A process of the node that it could not reach.
+    async fn changed_calls(&self, permit: &Permit) -> Result<u64, ProviderError> {
         Err(self.unsupported(permit))
     }
 

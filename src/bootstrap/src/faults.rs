@@ -3,7 +3,7 @@
 mod damage;
 mod peers;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use trellis_domain::{NodeName, Operation};
 
@@ -23,6 +23,10 @@ pub struct FaultSupport {
     pub outside: Vec<(String, u16)>,
     /// Their files can be damaged.
     pub damage: bool,
+    /// They can lose power, and their syncs can be delayed or fail.
+    pub syncs: bool,
+    /// Their wall clocks can be set.
+    pub clocks: bool,
 }
 
 impl FaultSupport {
@@ -44,11 +48,13 @@ impl FaultSupport {
         self.network |= operation == Operation::DisturbNetwork;
         self.disks |= operation == Operation::LimitDisk;
         self.damage |= operation == Operation::DamageData;
+        self.syncs |= matches!(operation, Operation::CutPower | Operation::DisturbSyncs);
+        self.clocks |= operation == Operation::SetClock;
     }
 
     /// Whether the backend must prepare anything.
     pub fn is_needed(&self) -> bool {
-        self.network || self.disks || self.damage
+        self.network || self.disks || self.damage || self.syncs || self.clocks
     }
 
     /// Refuses all faults but those of the network, for a backend that has no others.
@@ -57,7 +63,12 @@ impl FaultSupport {
     /// The first other kind, with the remedy.
     #[doc(hidden)]
     pub fn check_network_only(&self) -> Result<(), String> {
-        let others = [(self.disks, "disk faults"), (self.damage, "damaged files")];
+        let others = [
+            (self.disks, "disk faults"),
+            (self.damage, "damaged files"),
+            (self.syncs, "power loss and sync faults"),
+            (self.clocks, "wrong clocks"),
+        ];
         match others.into_iter().find(|(is_needed, _)| *is_needed) {
             Some((_, faults)) => Err(format!(
                 "it does not support {faults}; run the scenario with `--on local`"
@@ -77,4 +88,18 @@ pub enum DiskChange {
     Fill,
     /// Gives that space back.
     Free,
+}
+
+/// How the system calls of a node behave. It lasts across restarts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Interference {
+    /// Each sync of its data waits this long.
+    SlowSyncs(Duration),
+    /// Each sync of its data fails.
+    FailingSyncs,
+    /// Syncs work.
+    NormalSyncs,
+    /// Its wall clock is this many nanoseconds ahead, or behind if the number is negative.
+    ClockOffset(i64),
 }

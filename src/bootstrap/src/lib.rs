@@ -52,7 +52,7 @@ pub use deployer::{
 };
 pub use discovery::Missing;
 pub use error::BootstrapError;
-pub use faults::{Damage, DiskChange, FaultSupport, FilePattern};
+pub use faults::{Damage, DiskChange, FaultSupport, FilePattern, Interference};
 pub use fleet::{Fleet, InitOutputs, SavedData};
 pub use init::{InitOutcome, InitRunner};
 pub use join::{JoinRequest, join};

@@ -44,6 +44,12 @@ pub enum Operation {
     ChangeMembership,
     /// Damage the data of a stopped node.
     DamageData,
+    /// Kill it, and undo its writes that were not synced.
+    CutPower,
+    /// Delay or fail its syncs.
+    DisturbSyncs,
+    /// Set its wall clock.
+    SetClock,
 }
 
 impl Operation {
@@ -63,7 +69,12 @@ impl Operation {
             Self::ReadLogs => Capability::Logs,
             Self::SaveData | Self::RestoreData => Capability::Snapshot,
             // These need a node that was started for them, which a borrowed one never is.
-            Self::DisturbNetwork | Self::LimitDisk | Self::DamageData => Capability::NetworkFault,
+            Self::DisturbNetwork
+            | Self::LimitDisk
+            | Self::DamageData
+            | Self::CutPower
+            | Self::DisturbSyncs
+            | Self::SetClock => Capability::NetworkFault,
         }
     }
 
@@ -102,6 +113,9 @@ impl fmt::Display for Operation {
             Self::InjectDeclared => "inject a fault on",
             Self::ChangeMembership => "change the membership of",
             Self::DamageData => "damage the data of",
+            Self::CutPower => "cut the power of",
+            Self::DisturbSyncs => "change the syncs of",
+            Self::SetClock => "set the clock of",
         })
     }
 }

@@ -297,10 +297,11 @@ impl Cluster {
     /// Stops all managed nodes and reads their logs to the end, which completes [`Journal::incidents`]. Nothing can be started afterwards. Files remain until [`Cluster::release`].
     pub async fn halt(&self) {
         // The tasks are cancelled after an interruption, and after an earlier call.
-        if let Some(links) = &self.inner.links
-            && !self.inner.tasks.token().is_cancelled()
-        {
-            links.finish().await;
+        if !self.inner.tasks.token().is_cancelled() {
+            if let Some(links) = &self.inner.links {
+                links.finish().await;
+            }
+            Box::pin(self.confirm_interferences()).await;
         }
         end(&self.inner.tasks).await;
         self.record_nodes();

@@ -3,8 +3,10 @@
 mod damage;
 mod declared;
 mod disk;
+mod interference;
 mod links;
 mod network;
+mod power;
 mod process;
 
 use std::fmt;
@@ -14,7 +16,9 @@ use async_trait::async_trait;
 pub use damage::*;
 pub use declared::*;
 pub use disk::*;
+pub use interference::*;
 pub(crate) use links::Links;
+pub use power::*;
 pub use process::*;
 
 use crate::{Cluster, OperationError};

@@ -87,10 +87,7 @@ impl Cluster {
             return Err(OperationError::request(format!("remove {name}"), problem).into());
         }
         let _announced = self.announce(Operation::Stop, name).await;
-        let set = |is_open| {
-            self.timeline()
-                .set_labelled(FaultKind::Removal, "removal", name, is_open)
-        };
+        let set = |is_open| self.timeline().set(FaultKind::Removal, name, is_open);
         set(true);
         self.expect_crashes(permit.node(), true).await;
         change.await.inspect_err(|_| _ = set(false))?;

@@ -33,7 +33,13 @@ impl Cluster {
     /// Does what earlier faults require before a start. Returns whether the node needs new files and a new command.
     pub(crate) async fn prepare_start(&self, permit: &Permit) -> Result<bool, OperationError> {
         let (name, node) = (permit.name(), permit.node());
-        self.expect_crashes(node, self.may_refuse(name)).await;
+        let is_disk_failing = self
+            .timeline()
+            .view()
+            .open_on(FaultKind::FailingDisk, name)
+            .is_some();
+        self.expect_crashes(node, is_disk_failing || self.may_refuse(name))
+            .await;
         let Some(fleet) = self.inner.fleet.as_ref().filter(|_| node.is_managed()) else {
             return Ok(false);
         };
@@ -55,8 +61,7 @@ impl Cluster {
         self.record_nodes();
         let how = match ready {
             Ok(node) => {
-                self.timeline()
-                    .set_labelled(FaultKind::Removal, "removal", name, false);
+                self.timeline().set(FaultKind::Removal, name, false);
                 return Ok(node);
             }
             Err(error) if !self.may_refuse(name) => return Err(failed(error)),

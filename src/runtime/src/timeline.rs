@@ -103,26 +103,13 @@ impl Timeline {
     /// Opens or ends a fault that the state of its node does not show.
     pub(crate) fn set(&self, kind: FaultKind, node: &NodeName, is_open: bool) {
         self.change(|view, now_us| view.set(kind, node, self.is_dependency, is_open, now_us));
-        if kind == FaultKind::FullDisk {
-            self.report("disk", Some(node), |it| {
-                it.kind == kind && it.nodes.contains(node)
-            });
-        }
+        self.report_of_node(kind, node);
     }
 
-    /// Opens or ends a fault that is called `label`, and reports it. Returns whether that is a change.
-    pub(crate) fn set_labelled(
-        &self,
-        kind: FaultKind,
-        label: &str,
-        node: &NodeName,
-        is_open: bool,
-    ) -> bool {
-        let is_changed =
-            self.change(|view, now_us| view.set_labelled((kind, label), node, is_open, now_us));
-        self.report("faults", Some(node), |it| {
-            matches!(it.kind, FaultKind::Removal | FaultKind::Declared) && it.nodes.contains(node)
-        });
+    /// Opens or ends the declared fault `name`. Returns whether that is a change.
+    pub(crate) fn set_declared(&self, name: &str, node: &NodeName, is_open: bool) -> bool {
+        let is_changed = self.change(|view, now_us| view.set_declared(name, node, is_open, now_us));
+        self.report_of_node(FaultKind::Declared, node);
         is_changed
     }
 
@@ -140,6 +127,20 @@ impl Timeline {
     pub(crate) fn keep_links(&self, faults: &[NetworkFault]) {
         self.change(|view, now_us| view.keep_links(faults, now_us));
         self.report("network", None, |it| it.kind.is_of_links());
+    }
+
+    fn report_of_node(&self, kind: FaultKind, node: &NodeName) {
+        // The states of nodes and the links have facts of their own.
+        let fact_of = |kind| match kind {
+            FaultKind::FullDisk => Some("disk"),
+            FaultKind::Downtime | FaultKind::Pause | FaultKind::Join => None,
+            kind => (!kind.is_of_links()).then_some("faults"),
+        };
+        if let Some(fact) = fact_of(kind) {
+            self.report(fact, Some(node), |it| {
+                fact_of(it.kind) == Some(fact) && it.nodes.contains(node)
+            });
+        }
     }
 
     /// Writes the selected open faults to the event log, from which reports draw them.

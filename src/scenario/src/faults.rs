@@ -5,6 +5,7 @@ mod cause;
 mod kinds;
 mod periodic;
 mod seeded;
+mod variant;
 
 pub use kinds::FaultKind;
 pub use periodic::{Faults, Kills, NetworkFaults, Pauses, Restarts};

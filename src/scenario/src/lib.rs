@@ -64,7 +64,9 @@ pub use runner::{Failure, Load, Report, Runner, ScenarioFailed};
 pub use scenario::{InvalidScenario, Scenario, ScenarioBuilder};
 pub use topology::{Shape, Topology};
 pub use trellis_network::{Impairment, Loss, NetworkFault, Rate};
-pub use trellis_runtime::{DamagedFiles, DeclaredFault, Fault, FullDisk};
+pub use trellis_runtime::{
+    CallFault, DamagedFiles, DeclaredFault, DiskFailure, Fault, FullDisk, PowerLoss,
+};
 pub use trellis_sessions::{Needs, ScenarioApp, StepError, StepResult, Waiter, chain, kv};
 pub use values::NodeValues;
 pub use workload::{Context, Expectation, Plan, Workload};

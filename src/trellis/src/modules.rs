@@ -21,9 +21,9 @@ pub mod bootstrap {
         AbandonedRun, Address, Application, ArtifactFile, AttachError, AttachProvider,
         ClusterRequest, Damage, Deployer, DiscoveredNode, Discovery, DiskChange, DynError,
         ExitReport, FaultSupport, FileMode, FilePattern, ForeignListener, InitOutputs, InitRunner,
-        InitStage, Instance, LogAlarms, LogTail, MissingNode, NetworkControl, NodeCommand,
-        NodeControl, NodePlan, NodePort, NodeProfile, PeerPlan, Placement, PortAccess, PortSpec,
-        Probe, ProviderError, Provisioning, ReapError, ReapReport, Resource, RunLedger,
+        InitStage, Instance, Interference, LogAlarms, LogTail, MissingNode, NetworkControl,
+        NodeCommand, NodeControl, NodePlan, NodePort, NodeProfile, PeerPlan, Placement, PortAccess,
+        PortSpec, Probe, ProviderError, Provisioning, ReapError, ReapReport, Resource, RunLedger,
         SelfDescription, SharedInventory, Shutdown, StopReport, StopSignal, Transport,
         delegate_application,
     };
@@ -105,12 +105,12 @@ pub mod scenario {
     #[doc(hidden)]
     pub use trellis_scenario::*;
     pub use trellis_scenario::{
-        AllSubmitted, Always, Clients, CommandFile, Context, Convergence, DamagedFiles,
-        DeclaredFault, DeployScenario, Expectation, Failure, Fault, FaultKind, Faults, Finally,
-        FullDisk, Impairment, Inscriptions, InvalidScenario, Kills, Latency, Linearizable,
+        AllSubmitted, Always, CallFault, Clients, CommandFile, Context, Convergence, DamagedFiles,
+        DeclaredFault, DeployScenario, DiskFailure, Expectation, Failure, Fault, FaultKind, Faults,
+        Finally, FullDisk, Impairment, Inscriptions, InvalidScenario, Kills, Latency, Linearizable,
         Liveness, Load, Loss, Monitoring, Needs, NetworkFault, NetworkFaults, NodeClient,
-        NodeClients, NodeValues, NothingLost, Observations, Pauses, Plan, RandomFaults, Rate,
-        Reads, Report, Requests, Restarts, Runner, Scenario, ScenarioApp, ScenarioBuilder,
+        NodeClients, NodeValues, NothingLost, Observations, Pauses, Plan, PowerLoss, RandomFaults,
+        Rate, Reads, Report, Requests, Restarts, Runner, Scenario, ScenarioApp, ScenarioBuilder,
         ScenarioFailed, Shape, Shows, StepError, StepResult, Topology, Transfers, Workload, Writes,
     };
 

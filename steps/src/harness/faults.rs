@@ -1,4 +1,4 @@
-//! Tries before the run whether the backend can inject the network and disk faults of the scenarios.
+//! Tries before the run whether the backend can inject the faults of the scenarios.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -34,7 +34,13 @@ pub(super) async fn check(
         if options.dry_run && plain.port_access() != PortAccess::Local {
             continue;
         }
-        let key = (plain.name(), plan.faults.network, plan.faults.disks);
+        let faults = &plan.faults;
+        let key = (
+            plain.name(),
+            faults.network,
+            faults.disks,
+            faults.syncs || faults.clocks,
+        );
         if let std::collections::hash_map::Entry::Vacant(entry) = denials.entry(key) {
             plain.check().await.map_err(refused)?;
             entry.insert(match deployer.check().await {

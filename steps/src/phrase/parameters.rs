@@ -46,7 +46,7 @@ parameter!(Within, Count, Percent, NodeRef);
 #[derive(Debug, Clone, Copy, PartialEq, Parameter)]
 #[param(
     name = "duration",
-    regex = "\\d+(?:\\.\\d+)?\\s?(?:milliseconds?|ms|seconds?|s|minutes?|min)"
+    regex = "\\d+(?:\\.\\d+)?\\s?(?:milliseconds?|ms|seconds?|s|minutes?|min|hours?|h)"
 )]
 pub struct Within(Duration);
 
@@ -79,6 +79,7 @@ impl FromStr for Within {
             "ms" | "millisecond" | "milliseconds" => number / 1_000.0,
             "s" | "second" | "seconds" => number,
             "min" | "minute" | "minutes" => number * 60.0,
+            "h" | "hour" | "hours" => number * 3_600.0,
             _ => {
                 return Err(format!(
                     "{text:?} is not a duration such as 10 seconds or 500 ms"

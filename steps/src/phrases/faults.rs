@@ -1,7 +1,9 @@
-//! Phrases that break the network, disks, files or the application itself, one by one or at random.
+//! Phrases that break the network, disks, files, clocks or the application itself, one by one or at random.
 
+mod clocks;
 mod damage;
 mod declared;
 mod disks;
 pub(crate) mod network;
+mod power;
 mod random;

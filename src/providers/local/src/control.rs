@@ -12,12 +12,13 @@ use tokio::{sync::Mutex, task::spawn_blocking};
 use tracing::warn;
 use trellis_bootstrap::{
     ArtifactFile, ClusterRequest, Damage, DiskChange, DynError, ExitReport, ForeignListener,
-    Instance, LogTail, NetworkControl, NodeAction, NodeCommand, NodeControl, NodeOperations,
-    Placement, PortSpec, ProviderError, Shutdown, StopReport,
+    Instance, Interference, LogTail, NetworkControl, NodeAction, NodeCommand, NodeControl,
+    NodeOperations, Placement, PortSpec, ProviderError, Shutdown, StopReport,
     backend::{LedgerEntry, NodeLock, PlacedNodes, node_log},
     in_one_line,
 };
 use trellis_domain::{NodeName, Operation, OwnedNode, Permit};
+use trellis_supervisor::Supervisor;
 
 use crate::{
     artifacts,
@@ -33,6 +34,7 @@ use crate::{
     reap::{FOLDER, PROCESSES},
     sandbox::Sandbox,
     spawner::Spawner,
+    supervision::{self, Supervision},
     survivors,
 };
 
@@ -48,6 +50,7 @@ pub(crate) struct LocalControl {
     spawner: Spawner,
     /// The namespaces, if faults need them. Released by the teardown.
     sandbox: std::sync::Mutex<Option<Arc<Sandbox>>>,
+    supervision: Option<Supervision>,
     nodes: PlacedNodes<Node>,
     /// Whether the cluster is removed; locked during the removal, and while an archive is read or written.
     removed: Arc<Mutex<bool>>,
@@ -60,6 +63,7 @@ impl LocalControl {
         pool: Arc<PortPool>,
         spawner: Spawner,
         sandbox: Option<Arc<Sandbox>>,
+        supervision: Option<Supervision>,
     ) -> Result<Self, ProviderError> {
         let (ledger, run) = (&request.ledger, request.ledger.run());
         let root = std::path::absolute(&request.folder).unwrap_or(request.folder);
@@ -84,6 +88,7 @@ impl LocalControl {
             pool,
             spawner,
             sandbox: sandbox.into(),
+            supervision,
             nodes: PlacedNodes::default(),
             removed: Arc::default(),
         })
@@ -105,6 +110,38 @@ impl LocalControl {
             .await
         };
         self.nodes.locked(action, name, work).await
+    }
+
+    /// Like [`LocalControl::while_stopped`], for `work` that changes the data folder. A power loss never undoes that.
+    async fn change_data<T: Send + 'static>(
+        &self,
+        action: NodeAction,
+        name: &NodeName,
+        work: impl FnOnce(&Node) -> Result<T, DynError> + Send + 'static,
+    ) -> Result<T, ProviderError> {
+        let work = |node: &Node| node.forget_writes().and_then(|()| work(node));
+        self.while_stopped(action, name, work).await
+    }
+
+    /// Runs blocking `work` on the supervisor of a node.
+    async fn supervised<T: Send + 'static>(
+        &self,
+        permit: &Permit,
+        work: impl FnOnce(&Supervisor) -> Result<T, DynError> + Send + 'static,
+    ) -> Result<T, ProviderError> {
+        let operation = permit.operation();
+        let is_covered = self.supervision.is_some_and(|it| it.covers(operation));
+        let work = move |node: &Node| {
+            match node.supervisor().filter(|_| is_covered) {
+            Some(supervisor) => work(&supervisor),
+            None => Err(format!(
+                "it was started without support for this fault; a step in Rust must declare Operation::{operation:?}"
+            )
+            .into()),
+        }
+        };
+        let work = |node: Arc<Node>, _| async move { node.blocking(work).await };
+        self.nodes.operate(permit, work).await
     }
 
     /// Runs blocking `work` on the copies of `source`. The work continues if the future is dropped, and the teardown waits for it.
@@ -228,7 +265,7 @@ impl NodeOperations for LocalControl {
         let (copies, label, source) = (self.copies.clone(), label.to_owned(), source.clone());
         let restore = move |node: &Node| copies.restore(&label, &source, &node.data());
         let action = NodeAction::Operate(permit.operation());
-        self.while_stopped(action, permit.name(), restore).await
+        self.change_data(action, permit.name(), restore).await
     }
 
     async fn log_tail(&self, name: &NodeName, lines: usize) -> Result<LogTail, ProviderError> {
@@ -245,8 +282,9 @@ impl NodeControl for LocalControl {
         let node = Node::new(name.clone(), self.folder.node(name), label);
         self.nodes.insert(name, node)?;
         let (pool, ports, sandbox) = (self.pool.clone(), ports.to_vec(), self.sandbox().clone());
+        let supervision = self.supervision;
         let placed = self.while_stopped(NodeAction::Place, name, move |node| {
-            node.create(sandbox.as_deref())?;
+            node.create(sandbox.as_deref(), supervision)?;
             node.place(&pool, &ports)
         });
         placed.await.inspect_err(|_| self.nodes.remove(name))
@@ -289,7 +327,7 @@ impl NodeControl for LocalControl {
     ) -> Result<(), ProviderError> {
         let files = files.to_vec();
         let write = move |node: &Node| artifacts::add(&node.name, &node.data(), &files);
-        self.while_stopped(NodeAction::Configure, name, write).await
+        self.change_data(NodeAction::Configure, name, write).await
     }
 
     fn set_shutdown(
@@ -366,7 +404,26 @@ impl NodeControl for LocalControl {
         let damage = damage.clone();
         let apply = move |node: &Node| damage::apply(&node.data(), &damage, seed);
         let action = NodeAction::Operate(permit.operation());
-        self.while_stopped(action, permit.name(), apply).await
+        self.change_data(action, permit.name(), apply).await
+    }
+
+    async fn freeze_writes(&self, permit: &Permit) -> Result<(), ProviderError> {
+        self.supervised(permit, |it| Ok(it.freeze()?)).await
+    }
+
+    async fn undo_writes(&self, permit: &Permit) -> Result<Option<String>, ProviderError> {
+        self.supervised(permit, supervision::undo).await
+    }
+
+    async fn interfere(&self, permit: &Permit, how: Interference) -> Result<(), ProviderError> {
+        self.supervised(permit, move |it| supervision::interfere(it, how))
+            .await
+    }
+
+    async fn changed_calls(&self, permit: &Permit) -> Result<u64, ProviderError> {
+        let operation = permit.operation();
+        self.supervised(permit, move |it| supervision::changed_calls(it, operation))
+            .await
     }
 
     async fn export_data(

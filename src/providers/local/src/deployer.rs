@@ -15,7 +15,7 @@ use trellis_domain::{Capability, CapabilitySet};
 
 use crate::{
     LocalConfig, control::LocalControl, ports::PortPool, reap::reap, sandbox::Sandbox,
-    spawner::Spawner,
+    spawner::Spawner, supervision::Supervision,
 };
 
 /// The name of this backend.
@@ -111,6 +111,9 @@ impl Deployer for LocalDeployer {
     }
 
     async fn check(&self) -> Result<(), ProviderError> {
+        if Supervision::of(&self.faults).is_some() {
+            blocking(Supervision::check).await?;
+        }
         if !Sandbox::is_needed_for(&self.faults) {
             return Ok(());
         }
@@ -138,7 +141,9 @@ impl Deployer for LocalDeployer {
     async fn open(&self, request: ClusterRequest) -> Result<Arc<dyn NodeControl>, ProviderError> {
         let (pool, spawner) = (self.pool.clone(), self.spawner()?);
         let sandbox = self.sandbox().await?;
-        let control = blocking(move || LocalControl::open(request, pool, spawner, sandbox)).await?;
+        let supervision = Supervision::of(&self.faults);
+        let open = move || LocalControl::open(request, pool, spawner, sandbox, supervision);
+        let control = blocking(open).await?;
         Ok(Arc::new(control))
     }
 }

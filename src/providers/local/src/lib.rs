@@ -29,6 +29,7 @@ mod reap;
 mod sandbox;
 mod segments;
 mod spawner;
+mod supervision;
 mod survivors;
 
 pub use config::LocalConfig;

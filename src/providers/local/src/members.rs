@@ -15,6 +15,7 @@ use rustix::{
     process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal},
 };
 use trellis_bootstrap::DynError;
+use trellis_supervisor::{Supervisor, SupervisorError};
 
 use crate::{label::Label, process::Process, procfs};
 
@@ -78,6 +79,8 @@ pub(crate) fn signal_all(members: &[Member], signal: Signal) {
 pub(crate) struct Transition {
     signal: Signal,
     is_done: fn(Pid) -> bool,
+    /// The same for a traced process, whose state in `/proc` does not tell.
+    is_done_if_traced: fn(&Supervisor, u32) -> Result<bool, SupervisorError>,
     /// The state of a process that has not reacted.
     before: &'static str,
 }
@@ -86,11 +89,13 @@ impl Transition {
     pub(crate) const PAUSE: Self = Self {
         signal: Signal::STOP,
         is_done: procfs::is_frozen,
+        is_done_if_traced: Supervisor::is_paused,
         before: "running",
     };
     pub(crate) const RESUME: Self = Self {
         signal: Signal::CONT,
         is_done: procfs::is_thawed,
+        is_done_if_traced: Supervisor::is_resumed,
         before: "paused",
     };
 
@@ -104,10 +109,15 @@ impl Transition {
         self,
         leader: &Process,
         label: &Label,
+        supervisor: Option<&Supervisor>,
         within: Duration,
     ) -> Result<(), DynError> {
         const INTERVAL: Duration = Duration::from_millis(1);
         let deadline = Instant::now() + within;
+        let is_done = |pid: Pid| match supervisor {
+            Some(it) => (self.is_done_if_traced)(it, pid.as_raw_pid().unsigned_abs()) == Ok(true),
+            None => (self.is_done)(pid),
+        };
         let mut done = HashSet::new();
         loop {
             let mut pids = leader.signal_group(self.signal);
@@ -120,7 +130,7 @@ impl Transition {
             }
             // A process may start a child before it stops, so a search after the last stop must find nothing new.
             let is_pending = |pid: &&Pid| {
-                !(self.is_done)(**pid) || (self.signal == Signal::STOP && !done.contains(*pid))
+                !is_done(**pid) || (self.signal == Signal::STOP && !done.contains(*pid))
             };
             let Some(&pending) = pids.iter().find(is_pending) else {
                 return Ok(());
@@ -130,10 +140,7 @@ impl Transition {
                 return Err(format!("{process} is still {before} after {within:?}").into());
             }
             std::thread::sleep(INTERVAL);
-            done = pids
-                .into_iter()
-                .filter(|pid| (self.is_done)(*pid))
-                .collect();
+            done = pids.into_iter().filter(|pid| is_done(*pid)).collect();
         }
     }
 }

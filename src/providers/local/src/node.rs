@@ -8,7 +8,7 @@ mod stop;
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::Command,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
@@ -23,6 +23,7 @@ use trellis_bootstrap::{
     in_one_line,
 };
 use trellis_domain::{EndpointName, NodeName};
+use trellis_supervisor::Supervisor;
 
 use crate::{
     deployer::BACKEND,
@@ -37,6 +38,7 @@ use crate::{
     sandbox::{NodeSandbox, Sandbox},
     segments::{self, Segment},
     spawner::Spawner,
+    supervision::Supervision,
 };
 
 /// The deadline for a killed process to end; only a hanging disk delays it.
@@ -62,12 +64,22 @@ struct State {
     /// The TCP ports at the last start.
     tcp_ports: Vec<TcpPort>,
     sandbox: Option<Arc<NodeSandbox>>,
+    /// Traces all its starts, if faults need that.
+    supervisor: Option<Arc<Supervisor>>,
     command: Option<NodeCommand>,
     starts: u32,
     process: Option<Arc<Process>>,
     shutdown: Option<Shutdown>,
     /// The shared memory that its ended processes have left.
     segments: Vec<Segment>,
+}
+
+/// One start of a process in the place of a node.
+struct Start {
+    command: NodeCommand,
+    log: PathBuf,
+    number: u32,
+    supervisor: Option<Arc<Supervisor>>,
 }
 
 impl State {
@@ -98,12 +110,27 @@ impl Node {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Creates its folders, and its namespaces in `sandbox`. Blocks.
-    pub(crate) fn create(&self, sandbox: Option<&Sandbox>) -> Result<(), DynError> {
+    /// Creates its folders, its namespaces in `sandbox`, and its supervisor. Blocks.
+    pub(crate) fn create(
+        &self,
+        sandbox: Option<&Sandbox>,
+        supervision: Option<Supervision>,
+    ) -> Result<(), DynError> {
         self.folder.create()?;
         let own = sandbox.map(|sandbox| sandbox.add(&self.name, &self.folder.data()));
         self.state().sandbox = own.transpose()?.map(Arc::new);
+        let supervisor = supervision.map(|it| it.start(self.folder.data()));
+        self.state().supervisor = supervisor.transpose()?.map(Arc::new);
         Ok(())
+    }
+
+    pub(crate) fn supervisor(&self) -> Option<Arc<Supervisor>> {
+        self.state().supervisor.clone()
+    }
+
+    /// Makes all its writes so far durable. Blocks.
+    pub(crate) fn forget_writes(&self) -> Result<(), DynError> {
+        Ok(self.supervisor().map_or(Ok(()), |it| it.forget())?)
     }
 
     pub(crate) fn sandbox(&self) -> Option<Arc<NodeSandbox>> {
@@ -155,10 +182,11 @@ impl Node {
         Ok(placed)
     }
 
-    /// Releases the ports and the shared memory of a node that never starts again.
+    /// Releases the ports, the supervisor and the shared memory of a node that never starts again.
     pub(crate) fn release(&self) {
         let mut state = self.state();
         state.ports.clear();
+        state.supervisor = None;
         segments::remove(&std::mem::take(&mut state.segments));
     }
 
@@ -208,10 +236,20 @@ impl Node {
         };
         let command = command.ok_or("it was never launched")?;
         let log = self.folder.log_file().to_owned();
-        self.begin(spawner, command, log, number).await
+        let supervisor = self.supervisor();
+        self.begin(
+            spawner,
+            Start {
+                command,
+                log,
+                number,
+                supervisor,
+            },
+        )
+        .await
     }
 
-    /// Starts `command` in the place of the node, with its output in `output`.
+    /// Starts `command` in the place of the node, with its output in `output`. It is not traced, so its writes are durable.
     pub(crate) async fn run(
         self: Arc<Self>,
         spawner: &Spawner,
@@ -220,17 +258,18 @@ impl Node {
     ) -> Result<Instance, DynError> {
         check_program(&command)?;
         self.check_stopped().await?;
-        self.begin(spawner, command, output, 1).await
+        self.blocking(Self::forget_writes).await?;
+        let start = Start {
+            command,
+            log: output,
+            number: 1,
+            supervisor: None,
+        };
+        self.begin(spawner, start).await
     }
 
-    async fn begin(
-        self: Arc<Self>,
-        spawner: &Spawner,
-        command: NodeCommand,
-        log: PathBuf,
-        number: u32,
-    ) -> Result<Instance, DynError> {
-        let child = self.spawn(spawner, command, log, number).await;
+    async fn begin(self: Arc<Self>, spawner: &Spawner, start: Start) -> Result<Instance, DynError> {
+        let child = self.spawn(spawner, start).await;
         let watched = child.inspect_err(|_| {
             // A port conflict does not matter, because the node did not start.
             self.reclaim_ports();
@@ -248,19 +287,11 @@ impl Node {
         Ok(instance)
     }
 
-    async fn spawn(
-        self: &Arc<Self>,
-        spawner: &Spawner,
-        command: NodeCommand,
-        log: PathBuf,
-        number: u32,
-    ) -> Result<Watched, DynError> {
+    async fn spawn(self: &Arc<Self>, spawner: &Spawner, start: Start) -> Result<Watched, DynError> {
         self.state().hand_over_ports();
-        let (node, assembled) = (self.clone(), command.clone());
+        let (node, command) = (self.clone(), start.command.clone());
         let child = spawner
-            .spawn(self.label.mark(), move || {
-                node.assemble(&assembled, &log, number)
-            })
+            .spawn(self.label.mark(), move || node.assemble(&start))
             .await?
             .map_err(|error| {
                 let program = environment::program(&command);
@@ -275,18 +306,17 @@ impl Node {
             .map_err(|error| format!("cannot watch its process: {}", in_one_line(&error)).into())
     }
 
-    /// Opens the log and builds the command of start `number`. Blocks.
-    fn assemble(
-        &self,
-        command: &NodeCommand,
-        path: &Path,
-        number: u32,
-    ) -> Result<Command, DynError> {
-        let log = node_log::open(path, number).at(path)?;
+    /// Opens the log and builds the command. Blocks.
+    fn assemble(&self, start: &Start) -> Result<Command, DynError> {
+        let (command, path) = (&start.command, &start.log);
+        let log = node_log::open(path, start.number).at(path)?;
         let mut command =
             environment::assemble(command, &self.folder, &self.label, &log).at(path)?;
         if let Some(sandbox) = self.sandbox() {
             sandbox.enter(&mut command)?;
+        }
+        if let Some(supervisor) = &start.supervisor {
+            supervisor.prepare(&mut command);
         }
         Ok(command)
     }
@@ -298,7 +328,9 @@ impl Node {
     ) -> Result<(), DynError> {
         let process = self.launched()?;
         self.blocking(move |node| {
-            let applied = transition.apply(&process, &node.label, PAUSED_WITHIN);
+            let supervisor = node.supervisor();
+            let applied =
+                transition.apply(&process, &node.label, supervisor.as_deref(), PAUSED_WITHIN);
             if !process.has_ended() {
                 return applied;
             }

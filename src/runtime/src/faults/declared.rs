@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use trellis_bootstrap::{AdminRequest, in_one_line};
 use trellis_domain::{NodeName, Operation};
 
-use crate::{Cluster, Fault, FaultKind, OperationError};
+use crate::{Cluster, Fault, OperationError};
 
 /// A fault of a table `[faults.NAME]` in the application file. One without `heal` is over when it has been injected.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,7 +28,7 @@ impl DeclaredFault {
 
     /// Returns whether that is a change.
     fn set_open(&self, cluster: &Cluster, is_open: bool) -> bool {
-        (cluster.timeline()).set_labelled(FaultKind::Declared, &self.name, &self.node, is_open)
+        (cluster.timeline()).set_declared(&self.name, &self.node, is_open)
     }
 
     fn failed(&self, verb: &str, problem: impl fmt::Display) -> OperationError {

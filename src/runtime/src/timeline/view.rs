@@ -47,6 +47,12 @@ pub enum FaultKind {
     Removal,
     /// A fault that the application declares.
     Declared,
+    /// The syncs of the node are slow.
+    SlowDisk,
+    /// They fail.
+    FailingDisk,
+    /// The wall clock of the node is wrong.
+    WrongClock,
 }
 
 /// A fault and its time.
@@ -124,15 +130,15 @@ impl TimelineView {
         Some(&self.faults[self.find(kind, node, false)?])
     }
 
-    /// Opens or ends a fault that is called `label`. A node can have several of one kind. Returns whether that is a change.
-    pub(super) fn set_labelled(
+    /// Opens or ends the declared fault `name`, of which a node can have several. Returns whether that is a change.
+    pub(super) fn set_declared(
         &mut self,
-        (kind, label): (FaultKind, &str),
+        name: &str,
         node: &NodeName,
         is_open: bool,
         at_us: u64,
     ) -> bool {
-        let name = format!("{label} of {node}");
+        let (kind, name) = (FaultKind::Declared, format!("{name} of {node}"));
         let is_it = |it: &FaultPeriod| it.kind == kind && it.name == name;
         let found = self.open.iter().find(|index| is_it(&self.faults[**index]));
         match (found.copied(), is_open) {
@@ -310,6 +316,9 @@ impl fmt::Display for FaultKind {
             Self::Join => "first start",
             Self::Removal => "removal",
             Self::Declared => "declared fault",
+            Self::SlowDisk => "slow disk",
+            Self::FailingDisk => "failing disk",
+            Self::WrongClock => "wrong clock",
         })
     }
 }

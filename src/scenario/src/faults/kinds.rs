@@ -8,8 +8,9 @@ use trellis_apps::AppFile;
 use trellis_bootstrap::Damage;
 use trellis_domain::{NodeName, Operation};
 use trellis_network::NetworkFault;
-use trellis_runtime::Fault;
+use trellis_runtime::{CallFault, Fault};
 
+use super::variant::Variant;
 use crate::{Context, kv::MemberChange};
 
 /// Stands for the victim in the text of a step.
@@ -113,6 +114,46 @@ fault_kinds! {
             ["I stop {node}\nAnd I flip a bit in \"*\" of {node}", "I start {node}"],
         ).alone()
     },
+    /// Cuts the power of a node.
+    PowerLosses => Mapping::new(
+        "power losses",
+        |it| Box::new(trellis_runtime::PowerLoss::of(it.node)),
+        &[Operation::CutPower, Operation::Start],
+        ["I cut the power of {node}", "I start the stopped nodes"],
+    ),
+    /// Delays the syncs of a node.
+    SlowDisks => Mapping {
+        variants: |_| Variant::delays(),
+        ..Mapping::new(
+            "slow disks",
+            |it| Box::new(CallFault::slow_disk(it.node, it.variant.duration())),
+            &[Operation::DisturbSyncs],
+            ["the disk of {node} takes {variant} to sync", "I repair the disk of {node}"],
+        )
+    },
+    /// Makes the syncs of a node fail, and then cuts its power.
+    FailingDisks => Mapping::new(
+        "failing disks",
+        |it| Box::new(trellis_runtime::DiskFailure::of(it.node)),
+        &[Operation::DisturbSyncs, Operation::CutPower, Operation::Start],
+        [
+            "the disk of {node} fails to sync",
+            "I cut the power of {node}\nAnd I repair the disk of {node}\nAnd I start {node}",
+        ],
+    ).alone(),
+    /// Sets the wall clock of a node ahead or back.
+    ClockJumps => Mapping {
+        variants: |_| Variant::offsets(),
+        ..Mapping::new(
+            "clock jumps",
+            |it| {
+                let fault = if it.variant.is_negative() { CallFault::clock_behind } else { CallFault::clock_ahead };
+                Box::new(fault(it.node, it.variant.duration()))
+            },
+            &[Operation::SetClock],
+            ["the clock of {node} is {variant}", "I correct the clock of {node}"],
+        )
+    },
 }
 
 /// Everything that the schedulers know about a kind.
@@ -135,29 +176,6 @@ struct Target<'a> {
     context: &'a Context,
     node: NodeName,
     variant: &'a Variant,
-}
-
-/// One form of a kind of fault.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(super) struct Variant {
-    /// Its words in a step.
-    text: String,
-    /// Whether it is over at once, and needs no healing.
-    is_instant: bool,
-}
-
-impl Variant {
-    fn declared(file: &AppFile) -> Vec<Self> {
-        let variant = |(name, is_lasting): (&str, bool)| Self {
-            text: name.to_owned(),
-            is_instant: !is_lasting,
-        };
-        file.faults().into_iter().map(variant).collect()
-    }
-
-    pub(super) fn is_default(&self) -> bool {
-        *self == Self::default()
-    }
 }
 
 impl Mapping {

@@ -269,7 +269,7 @@ impl Faults {
     fn fault_of(&self, context: &Context, node: &NodeName) -> Box<dyn Fault> {
         let node = node.clone();
         match &self.kind {
-            Kind::Node(kind) => kind.of(context, node, &super::kinds::Variant::default()),
+            Kind::Node(kind) => kind.of(context, node, &super::variant::Variant::default()),
             Kind::Network(fault) => Box::new(fault.for_node(node)),
         }
     }

@@ -13,7 +13,7 @@ use std::{collections::BTreeMap, fmt, ops::RangeInclusive, time::Duration};
 use serde::{Deserialize, Serialize};
 use trellis_domain::NodeName;
 
-use super::{FaultKind, kinds::Variant};
+use super::{FaultKind, variant::Variant};
 pub use inject::RecordedRound;
 pub use workload::RandomFaults;
 

@@ -132,7 +132,9 @@ impl Planner<'_> {
 
     fn plan_operation(&mut self, node: NodeName, operation: Operation, step: &Step) {
         match operation {
-            Operation::Stop | Operation::Kill => self.down.extend([node.clone()]),
+            Operation::Stop | Operation::Kill | Operation::CutPower => {
+                self.down.extend([node.clone()])
+            }
             Operation::Start | Operation::Restart => self.down.retain(|down| *down != node),
             _ => {}
         }

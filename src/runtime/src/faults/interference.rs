@@ -1,0 +1,284 @@
+//! Faults that change the system calls of a node: slow and failing syncs, and wrong clocks. All last across restarts.
+
+use std::{
+    fmt, slice,
+    time::{Duration, Instant},
+};
+
+use async_trait::async_trait;
+use futures::future::join_all;
+use tokio::time::sleep;
+use trellis_bootstrap::{Interference, in_one_line};
+use trellis_domain::{NodeName, Operation};
+use trellis_report::ClusterEvent;
+
+use crate::{Cluster, Fault, FaultKind, OperationError};
+
+/// How long a running node may take to make a call that a fault changes.
+const TOUCHED_WITHIN: Duration = Duration::from_secs(10);
+const CONFIRM_EVERY: Duration = Duration::from_millis(50);
+const DISK_FAULTS: &[FaultKind] = &[FaultKind::SlowDisk, FaultKind::FailingDisk];
+const CLOCK_FAULTS: &[FaultKind] = &[FaultKind::WrongClock];
+
+/// A slow disk, a failing disk, or a wrong clock. It replaces an earlier fault of the same disk or clock.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CallFault {
+    node: NodeName,
+    kind: FaultKind,
+    how: Interference,
+}
+
+/// Makes the syncs of a node fail. Healing cuts its power, which takes what those syncs did not store, and starts it with a working disk.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DiskFailure(CallFault);
+
+impl CallFault {
+    /// Each sync of the data of `node` takes `delay`.
+    pub fn slow_disk(node: NodeName, delay: Duration) -> Self {
+        let (kind, how) = (FaultKind::SlowDisk, Interference::SlowSyncs(delay));
+        Self { node, kind, how }
+    }
+
+    /// Each sync of the data of `node` fails. The node may then end or panic.
+    pub fn failing_disk(node: NodeName) -> Self {
+        let (kind, how) = (FaultKind::FailingDisk, Interference::FailingSyncs);
+        Self { node, kind, how }
+    }
+
+    /// The wall clock of `node` is ahead by `offset`.
+    pub fn clock_ahead(node: NodeName, offset: Duration) -> Self {
+        Self::clock(node, nanoseconds(offset))
+    }
+
+    /// The wall clock of `node` is behind by `offset`.
+    pub fn clock_behind(node: NodeName, offset: Duration) -> Self {
+        Self::clock(node, -nanoseconds(offset))
+    }
+
+    fn clock(node: NodeName, offset_ns: i64) -> Self {
+        let (kind, how) = (FaultKind::WrongClock, Interference::ClockOffset(offset_ns));
+        Self { node, kind, how }
+    }
+}
+
+impl fmt::Display for CallFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {}", self.kind, self.node)
+    }
+}
+
+#[async_trait]
+impl Fault for CallFault {
+    async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
+        let earlier = cluster.open_among(rivals(self.kind), &self.node);
+        if let Some(earlier) = earlier {
+            cluster.confirm_calls(earlier, &self.node).await?;
+        }
+        if self.kind != FaultKind::WrongClock {
+            // It may silence the node as a pause does, so observers take their last look.
+            cluster.announce(Operation::Pause, &self.node).await;
+        }
+        if self.kind == FaultKind::FailingDisk {
+            cluster
+                .expect_crashes(&cluster.node(&self.node)?, true)
+                .await;
+        }
+        cluster.timeline().set(self.kind, &self.node, true);
+        let changed = cluster.interfere(self.kind, &self.node, self.how).await;
+        let ended = if changed.is_ok() {
+            earlier
+        } else {
+            Some(self.kind)
+        };
+        if let Some(ended) = ended.filter(|_| earlier != Some(self.kind)) {
+            cluster.timeline().set(ended, &self.node, false);
+        }
+        changed
+    }
+
+    async fn confirm(&self, cluster: &Cluster) -> Result<(), OperationError> {
+        cluster.confirm_calls(self.kind, &self.node).await
+    }
+
+    async fn heal(&self, cluster: &Cluster) -> Result<(), OperationError> {
+        cluster.end_interference(self.kind, &self.node).await
+    }
+}
+
+impl DiskFailure {
+    /// The fault of `node`.
+    pub fn of(node: NodeName) -> Self {
+        Self(CallFault::failing_disk(node))
+    }
+}
+
+impl fmt::Display for DiskFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+#[async_trait]
+impl Fault for DiskFailure {
+    async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
+        self.0.inject(cluster).await
+    }
+
+    async fn confirm(&self, cluster: &Cluster) -> Result<(), OperationError> {
+        self.0.confirm(cluster).await
+    }
+
+    async fn heal(&self, cluster: &Cluster) -> Result<(), OperationError> {
+        cluster.cut_power(slice::from_ref(&self.0.node)).await?;
+        self.0.heal(cluster).await?;
+        cluster.start(&self.0.node).await.map(drop)
+    }
+}
+
+impl Cluster {
+    /// Confirms that the slow or failing disk of a node has had an effect, and ends that fault.
+    ///
+    /// # Errors
+    /// No such fault, or one without an effect.
+    pub async fn repair_disk(&self, name: &NodeName) -> Result<(), OperationError> {
+        self.confirm_and_end(DISK_FAULTS, name, "repair the disk")
+            .await
+    }
+
+    /// The same for its wrong clock, which jumps to the true time.
+    ///
+    /// # Errors
+    /// No such fault, or one without an effect.
+    pub async fn correct_clock(&self, name: &NodeName) -> Result<(), OperationError> {
+        self.confirm_and_end(CLOCK_FAULTS, name, "correct the clock")
+            .await
+    }
+
+    /// Makes it an incident if one of these faults was never ended, and has had no effect.
+    pub(crate) async fn confirm_interferences(&self) {
+        let view = self.timeline().view();
+        let is_ours = |kind| DISK_FAULTS.contains(kind) || CLOCK_FAULTS.contains(kind);
+        // The clusters of dependencies share the timeline.
+        let open = view
+            .open()
+            .filter(|it| is_ours(&it.kind) && self.node(&it.nodes[0]).is_ok());
+        let confirmed = join_all(open.map(|it| self.confirm_calls(it.kind, &it.nodes[0]))).await;
+        for error in confirmed.into_iter().filter_map(Result::err) {
+            let error = in_one_line(&error);
+            self.journal()
+                .record_incident(ClusterEvent::FaultFailed { error });
+        }
+    }
+
+    async fn confirm_and_end(
+        &self,
+        kinds: &[FaultKind],
+        name: &NodeName,
+        action: &str,
+    ) -> Result<(), OperationError> {
+        let lacking = || OperationError::request(format!("{action} of {name}"), "it has no fault");
+        let kind = self.open_among(kinds, name).ok_or_else(lacking)?;
+        let confirmed = self.confirm_calls(kind, name).await;
+        self.end_interference(kind, name).await.and(confirmed)
+    }
+
+    fn open_among(&self, kinds: &[FaultKind], name: &NodeName) -> Option<FaultKind> {
+        let view = self.timeline().view();
+        kinds
+            .iter()
+            .copied()
+            .find(|kind| view.open_on(*kind, name).is_some())
+    }
+
+    async fn end_interference(
+        &self,
+        kind: FaultKind,
+        name: &NodeName,
+    ) -> Result<(), OperationError> {
+        let normal = match kind {
+            FaultKind::WrongClock => Interference::ClockOffset(0),
+            _ => Interference::NormalSyncs,
+        };
+        self.interfere(kind, name, normal).await?;
+        self.timeline().set(kind, name, false);
+        Ok(())
+    }
+
+    async fn interfere(
+        &self,
+        kind: FaultKind,
+        name: &NodeName,
+        how: Interference,
+    ) -> Result<(), OperationError> {
+        let (permit, begun) = (self.permit(name, operation(kind))?, Instant::now());
+        let changed = self.fleet(&permit)?.control().interfere(&permit, how).await;
+        changed.map_err(OperationError::provider(&permit))?;
+        self.record_operation(&permit, begun.elapsed(), &describe(how));
+        Ok(())
+    }
+
+    /// Waits while the node runs, since many systems sync only every second or so.
+    async fn confirm_calls(&self, kind: FaultKind, name: &NodeName) -> Result<(), OperationError> {
+        let permit = self.permit(name, operation(kind))?;
+        let (control, deadline) = (
+            self.fleet(&permit)?.control(),
+            Instant::now() + TOUCHED_WITHIN,
+        );
+        loop {
+            let is_last = Instant::now() >= deadline || !self.node(name)?.state.is_running();
+            let count = control.changed_calls(&permit).await;
+            if count.map_err(OperationError::provider(&permit))? > 0 {
+                return Ok(());
+            }
+            if is_last {
+                break;
+            }
+            sleep(CONFIRM_EVERY).await;
+        }
+        let seen = match kind {
+            FaultKind::WrongClock => "the node did not read its wall clock meanwhile",
+            _ => {
+                "the node did not sync its data meanwhile; write during the fault, and configure the node to call fsync"
+            }
+        };
+        Err(OperationError::Unconfirmed {
+            fault: format!("{kind} of {name}"),
+            seen: seen.to_owned(),
+        })
+    }
+}
+
+/// The kinds of which a node can have only one together with `kind`.
+fn rivals(kind: FaultKind) -> &'static [FaultKind] {
+    match kind {
+        FaultKind::WrongClock => CLOCK_FAULTS,
+        _ => DISK_FAULTS,
+    }
+}
+
+fn operation(kind: FaultKind) -> Operation {
+    match kind {
+        FaultKind::WrongClock => Operation::SetClock,
+        _ => Operation::DisturbSyncs,
+    }
+}
+
+fn describe(how: Interference) -> String {
+    match how {
+        Interference::SlowSyncs(delay) => format!("each takes {delay:?}"),
+        Interference::FailingSyncs => "each fails".to_owned(),
+        Interference::ClockOffset(offset_ns) if offset_ns != 0 => {
+            let offset = humantime::format_duration(Duration::from_nanos(offset_ns.unsigned_abs()));
+            format!(
+                "{offset} {}",
+                if offset_ns > 0 { "ahead" } else { "behind" }
+            )
+        }
+        _ => "normal".to_owned(),
+    }
+}
+
+/// The backend refuses an offset that is this large.
+fn nanoseconds(offset: Duration) -> i64 {
+    i64::try_from(offset.as_nanos()).unwrap_or(i64::MAX)
+}

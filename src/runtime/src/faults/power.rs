@@ -1,0 +1,99 @@
+//! Power loss: a kill that also takes the writes that were not synced.
+
+use std::{fmt, slice, time::Instant};
+
+use async_trait::async_trait;
+use futures::future::{join_all, try_join_all};
+use trellis_domain::{NodeName, NodeState, Operation, Permit};
+
+use crate::{Cluster, Fault, OperationError};
+
+/// Cuts the power of a node; healing starts it with the data that is left.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PowerLoss(NodeName);
+
+impl PowerLoss {
+    /// The fault of `node`.
+    pub fn of(node: NodeName) -> Self {
+        Self(node)
+    }
+}
+
+impl fmt::Display for PowerLoss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "power loss of {}", self.0)
+    }
+}
+
+#[async_trait]
+impl Fault for PowerLoss {
+    async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
+        cluster.cut_power(slice::from_ref(&self.0)).await
+    }
+
+    /// Injecting it fails unless the node has ended, and had written.
+    async fn confirm(&self, _: &Cluster) -> Result<(), OperationError> {
+        Ok(())
+    }
+
+    async fn heal(&self, cluster: &Cluster) -> Result<(), OperationError> {
+        cluster.start(&self.0).await.map(drop)
+    }
+}
+
+impl Cluster {
+    /// Kills these nodes, in any state, and undoes their writes that were not synced. None of them syncs once it could see the end of another.
+    ///
+    /// # Errors
+    /// A refusal, nodes that have never written to their data folders, or writes whose fate is unknown.
+    pub async fn cut_power(&self, names: &[NodeName]) -> Result<(), OperationError> {
+        let permits = names.iter().map(|it| self.permit(it, Operation::CutPower));
+        let permits: Vec<Permit> = permits.collect::<Result<_, _>>()?;
+        let up = || permits.iter().filter(|it| !it.node().state.is_down());
+        let _announced = join_all(up().map(|it| self.announce(Operation::Kill, it.name()))).await;
+        let begin = |permit: &Permit| self.timeline().begin(Operation::Kill, permit.name());
+        let _injections: Vec<_> = up().map(begin).collect();
+        let freeze = async |permit: &Permit| {
+            let frozen = self.fleet(permit)?.control().freeze_writes(permit).await;
+            frozen.map_err(OperationError::provider(permit))
+        };
+        try_join_all(permits.iter().map(freeze)).await?;
+        let have_written = join_all(permits.iter().map(|it| self.lose_power(it))).await;
+        if have_written
+            .into_iter()
+            .collect::<Result<Vec<_>, _>>()?
+            .contains(&true)
+        {
+            return Ok(());
+        }
+        let names: Vec<&str> = names.iter().map(NodeName::as_str).collect();
+        Err(OperationError::Unconfirmed {
+            fault: format!("power loss of {}", names.join(", ")),
+            seen: "no write to the data folder was seen; keep the data in {{ node.data }}, and write first".to_owned(),
+        })
+    }
+
+    /// Ends a frozen node. Returns whether it had written.
+    async fn lose_power(&self, permit: &Permit) -> Result<bool, OperationError> {
+        let (name, begun) = (permit.name(), Instant::now());
+        let (control, failed) = (
+            self.fleet(permit)?.control(),
+            OperationError::provider(permit),
+        );
+        if !permit.node().state.is_down()
+            && let Err(error) = control.kill(permit).await
+        {
+            self.await_own_end(name, failed(error)).await?;
+        }
+        let undone = control.undo_writes(permit).await;
+        let result = match &undone {
+            Ok(Some(undone)) => undone,
+            Ok(None) => "it had not written",
+            Err(_) => "nothing was undone",
+        };
+        self.record_state(permit, begun.elapsed(), NodeState::Stopped, result)?;
+        self.timeline().explain_downtime(name, "power loss");
+        self.progress().note(&format!("{name}: {result}"));
+        Ok(undone.map_err(failed)?.is_some())
+    }
+}

@@ -1,0 +1,79 @@
+//! Clocks: phrases that [set the wall clock](../how-to/disks-and-clocks.md#clocks) of a local node. Monotonic clocks, file times and the clock of this machine stay true.
+
+use std::time::Duration;
+
+use cucumber::when;
+use trellis_domain::{NodeName, Operation};
+use trellis_runtime::{CallFault, Fault as _};
+use trellis_sessions::{StepError, StepResult};
+
+use crate::{
+    phrase::{Companion, Effect, NodeRef, Position, StepArguments, Topic, Within, declare},
+    world::TrellisWorld,
+};
+
+/// About 45 years, so that no clock shows a time before 1970.
+const OFFSET_MAX: Duration = Duration::from_hours(400_000);
+
+const WRONG_CLOCK: Companion = Companion(&[
+    "the clock of .. is .. ahead",
+    "the clock of .. is .. behind",
+]);
+
+declare! {
+    Topic::Faults.phrase();
+    "the clock of {node} is {duration} ahead" => counts_as(&[WRONG_CLOCK]).effects(sets),
+    "the clock of {node} is {duration} behind" => counts_as(&[WRONG_CLOCK]).effects(sets),
+    "I correct the clock of {node}" =>
+        companions(&[(Position::Earlier, WRONG_CLOCK)])
+        .effects(|step| step.does(Operation::SetClock, 0)),
+}
+
+fn sets(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    offset(step.get(1)?).and(step.does(Operation::SetClock, 0))
+}
+
+fn offset(offset: Within) -> Result<Duration, String> {
+    if offset.is_zero() || *offset > OFFSET_MAX {
+        return Err(
+            "expected an offset of more than 0 seconds, and at most 400000 hours".to_owned(),
+        );
+    }
+    Ok(*offset)
+}
+
+/// The wall clock of the node jumps to the true time plus this offset, and keeps it across restarts. The scenario fails if the node does not read the clock before the correction or the end.
+#[when(expr = "the clock of {node} is {duration} ahead")]
+async fn ahead(world: &mut TrellisWorld, node: NodeRef, by: Within) -> StepResult {
+    set(world, &node, by, CallFault::clock_ahead).await
+}
+
+/// The same with the true time minus this offset.
+#[when(expr = "the clock of {node} is {duration} behind")]
+async fn behind(world: &mut TrellisWorld, node: NodeRef, by: Within) -> StepResult {
+    set(world, &node, by, CallFault::clock_behind).await
+}
+
+/// The clock jumps to the true time. If the node has not read the wrong one yet, it gets 10 seconds for that.
+#[when(expr = "I correct the clock of {node}")]
+async fn correct(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
+    let name = world.resolve(&node).await?;
+    Ok(world
+        .interruptible(world.cluster()?.correct_clock(&name))
+        .await??)
+}
+
+async fn set(
+    world: &TrellisWorld,
+    node: &NodeRef,
+    by: Within,
+    fault: fn(NodeName, Duration) -> CallFault,
+) -> StepResult {
+    let fault = fault(
+        world.resolve(node).await?,
+        offset(by).map_err(StepError::new)?,
+    );
+    Ok(world
+        .interruptible(fault.inject(world.cluster()?))
+        .await??)
+}
