@@ -1,9 +1,12 @@
 //! The `trellis` command as users install it, in empty folders.
 
+mod administration;
 mod answers;
 mod anvil;
 mod canned_chains;
 mod clusters;
+mod damage;
+mod durability;
 mod ecosystem;
 mod explore;
 mod faults;
@@ -30,6 +33,7 @@ mod schemas;
 mod selection;
 mod snapshots;
 mod subsets;
+mod supervised;
 mod systems;
 mod terminal;
 mod timeline;
@@ -37,7 +41,12 @@ mod tls;
 mod unconsumed;
 mod upgrades;
 
-use std::{fs, path::Path};
+use std::{
+    env, fs,
+    path::Path,
+    thread,
+    time::{Duration, Instant},
+};
 
 use test_support::trellis_command::TrellisCommand;
 
@@ -54,6 +63,23 @@ fn with_file(file: &str) -> TrellisCommand {
     let trellis = trellis();
     trellis.write("apps/mine.toml", file);
     trellis
+}
+
+/// The number in a variable, if that is set.
+fn number(variable: &str) -> Option<usize> {
+    env::var(variable).ok().map(|text| {
+        let number = text.parse();
+        number.unwrap_or_else(|_| panic!("{variable} is {text:?}; expected a number"))
+    })
+}
+
+#[track_caller]
+fn eventually(goal: &str, is_true: impl Fn() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while !is_true() {
+        assert!(Instant::now() < deadline, "waited for {goal}");
+        thread::sleep(Duration::from_millis(20));
+    }
 }
 
 /// The contents of all files below `folder`.

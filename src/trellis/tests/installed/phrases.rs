@@ -4,7 +4,7 @@ use std::{fmt::Write as _, fs, path::Path};
 
 use super::{assert_steps, trellis};
 
-const SAMPLES: [(&str, &str); 18] = [
+const SAMPLES: [(&str, &str); 19] = [
     ("amount", "exactly 3"),
     ("anomaly", "a stale read"),
     ("condition", "metric up = 1"),
@@ -23,6 +23,7 @@ const SAMPLES: [(&str, &str); 18] = [
     ("string", "\"NODE_1\""),
     ("touched", "reconfigured"),
     ("value", "metric up"),
+    ("word", "defragmentation"),
 ];
 
 /// A step for each phrase in the sources below `path`, and whether it is about chains.
@@ -70,6 +71,7 @@ fn unsupported(chain: &str, other: &str) -> Vec<String> {
         let app = match (is_chain, step.starts_with("I mine")) {
             (true, true) => "litecoin",
             (true, false) => chain,
+            (false, _) if step.contains("defragmentation") => "etcd",
             (false, _) => other,
         };
         writeln!(
@@ -97,6 +99,7 @@ fn unsupported(chain: &str, other: &str) -> Vec<String> {
         "for this step",
         "cannot run this step",
         "does not have",
+        "declares no fault",
         &unknown[0],
         &unknown[1],
     ];
@@ -113,12 +116,8 @@ fn every_phrase_is_supported_by_a_shipped_application() {
 }
 
 #[test]
-fn the_file_of_etcd_lacks_only_the_change_of_voters() {
-    let problems = unsupported("devchain", "etcd");
-    assert!(
-        matches!(&problems[..], [one] if one.contains("port in Rust")),
-        "{problems:?}"
-    );
+fn the_file_of_etcd_supports_every_phrase_about_keys_and_voters() {
+    assert_eq!(unsupported("devchain", "etcd"), [""; 0]);
 }
 
 #[test]

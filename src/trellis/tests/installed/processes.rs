@@ -1,22 +1,10 @@
 //! Processes that end from outside, and those that commands start.
 
-use std::{
-    fs, thread,
-    time::{Duration, Instant},
-};
+use std::fs;
 
 use test_support::trellis_command::is_alive;
 
-use super::{SLEEPER, with_file};
-
-#[track_caller]
-fn eventually(goal: &str, is_true: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(30);
-    while !is_true() {
-        assert!(Instant::now() < deadline, "waited for {goal}");
-        thread::sleep(Duration::from_millis(20));
-    }
-}
+use super::{SLEEPER, eventually, with_file};
 
 #[test]
 fn a_node_that_was_just_killed_is_not_running() {

@@ -3,14 +3,14 @@
 //! `TRELLIS_TEST_ROUNDS=30` sets the runs of the correct store; each bug gets a third as many.
 //! The seeds count up from `TRELLIS_TEST_SEED`.
 
-use std::{env, fs, iter, path::Path, sync::Mutex, thread};
+use std::{fs, iter, path::Path, sync::Mutex, thread};
 
 use test_support::{
     machine::{has, has_namespaces},
     trellis_command::Printed,
 };
 
-use super::trellis;
+use super::{number, trellis};
 
 /// Its schedule is short, and restarts only some of the nodes.
 const FIRST_SEED: usize = 9;
@@ -72,14 +72,6 @@ fn the_correct_store_always_passes_and_each_bug_is_found_in_nine_of_ten_runs() {
         }
     }
     assert!(missed.is_empty(), "too many wrong verdicts on {missed:?}");
-}
-
-/// The number in a variable, if that is set.
-fn number(variable: &str) -> Option<usize> {
-    env::var(variable).ok().map(|text| {
-        let number = text.parse();
-        number.unwrap_or_else(|_| panic!("{variable} is {text:?}; expected a number"))
-    })
 }
 
 /// Runs as many at one time as one round has.

@@ -1,0 +1,247 @@
+//! Power loss, sync faults and clocks: their guards, other faults beside them, and the end of traced nodes.
+//!
+//! `TRELLIS_TEST_ROUNDS=10` kills the harness 20 times instead of twice.
+
+use std::fs;
+
+use test_support::{
+    machine::{has_etcd, has_namespaces},
+    trellis_command::{TrellisCommand, is_alive},
+};
+
+use super::{SLEEPER, assert_steps, eventually, number, trellis};
+
+/// Logs what its two files have at each start, and then appends a letter to both. Only one is synced.
+const WRITER: &str = r#"
+program = "sh"
+args = ["-c", """cd {{ node.data }}; echo "found synced=$(cat synced) cached=$(cat cached) ."
+printf x >>cached; printf x | dd of=synced oflag=append conv=notrunc,fsync; echo up; exec sleep 1000"""]
+ready = ["log up"]
+"#;
+
+/// Syncs all the time, and logs how far its clock is ahead of the times of files. It panics when a sync fails.
+const SYNCER: &str = r#"
+program = "sh"
+args = ["-c", """cd {{ node.data }}; echo up
+while printf x | dd of=file conv=fsync status=none; do echo "hours ahead: $(( ($(date +%s) - $(stat -c %Y file) + 1800) / 3600 ))"; sleep 0.1; done
+echo 'panic: cannot sync'; exit 1"""]
+ready = ["log up"]
+"#;
+
+fn with_file(file: &str) -> TrellisCommand {
+    let trellis = trellis().without_root();
+    trellis.write("apps/mine.toml", file);
+    trellis
+}
+
+#[test]
+fn a_power_loss_takes_what_a_kill_has_kept_and_says_so() {
+    let steps = r#"Given a cluster of 1 node
+        When I kill NODE_1
+        And I start NODE_1
+        Then NODE_1 has logged "synced=x cached=x ."
+        When I pause NODE_1
+        And I resume NODE_1
+        And I pause NODE_1
+        And I cut the power of NODE_1
+        Then NODE_1 is stopped
+        When I start NODE_1
+        Then NODE_1 has logged "synced=xx cached= .""#;
+    assert_steps(
+        &with_file(WRITER),
+        steps,
+        0,
+        &["NODE_1: undid 2 unsynced bytes, up to", "old, in cached"],
+    );
+}
+
+#[test]
+fn a_power_loss_works_on_a_limited_disk_and_keeps_a_restored_snapshot() {
+    if !has_namespaces() {
+        return;
+    }
+    let steps = r#"Given NODE_1 has a disk of 8 MiB
+        And a cluster of 1 node
+        When I stop NODE_1
+        And I create a snapshot "first" of NODE_1
+        And I restore NODE_1 from snapshot "first" of NODE_1
+        And I start NODE_1
+        And I cut the power of NODE_1
+        And I start NODE_1
+        Then NODE_1 has logged "synced=xx cached=x .""#;
+    assert_steps(&with_file(WRITER), steps, 0, &["undid 1 unsynced bytes"]);
+}
+
+#[test]
+fn a_fault_without_an_effect_fails_the_scenario() {
+    let trellis = with_file(SLEEPER);
+    for (steps, message) in [
+        (
+            "I cut the power of NODE_1",
+            "the power loss of NODE_1 had no effect: no write",
+        ),
+        (
+            "I stop NODE_1\nAnd the disk of NODE_1 fails to sync\nAnd I repair the disk of NODE_1",
+            "the failing disk of NODE_1 had no effect",
+        ),
+        (
+            "the disk of NODE_1 takes 1 s to sync\nAnd I kill NODE_1",
+            "the slow disk of NODE_1 had no effect",
+        ),
+        (
+            "I kill NODE_1\nAnd the clock of NODE_1 is 1 h behind",
+            "the wrong clock of NODE_1 had no effect",
+        ),
+    ] {
+        assert_steps(
+            &trellis,
+            &format!("Given a cluster of 1 node\nWhen {steps}"),
+            1,
+            &[message],
+        );
+    }
+}
+
+#[test]
+fn steps_that_cannot_work_are_refused_before_the_run() {
+    let trellis = with_file(SLEEPER);
+    for (step, message) in [
+        ("I repair the disk of NODE_1", "needs a step `the disk of"),
+        (
+            "I correct the clock of NODE_1",
+            "needs a step `the clock of",
+        ),
+        ("the clock of NODE_1 is 0 s ahead", "more than 0 seconds"),
+        (
+            "the disk of NODE_1 takes 1 hour to sync",
+            "at most 10 minutes",
+        ),
+    ] {
+        assert_steps(
+            &trellis,
+            &format!("Given a cluster of 1 node\nWhen {step}"),
+            2,
+            &[message],
+        );
+    }
+    for (step, faults) in [
+        ("I cut the power of NODE_1", "power loss and sync faults"),
+        ("the clock of NODE_1 is 1 s ahead", "wrong clocks"),
+        (
+            "I wipe the data of NODE_1\nAnd I start NODE_1",
+            "damaged files",
+        ),
+    ] {
+        trellis.write_scenario(&format!("Given a cluster of 1 node\nWhen {step}"));
+        for backend in ["docker", "kubernetes"] {
+            let message = format!("does not support {faults}; run the scenario with `--on local`");
+            trellis
+                .call(&["test", "--dry-run", "--on", backend])
+                .assert(2, &[&message]);
+        }
+    }
+}
+
+#[test]
+fn a_failing_disk_excuses_a_crash_only_until_a_start_with_a_repaired_disk() {
+    let trellis = with_file(SYNCER);
+    let steps = r#"Given a cluster of 1 node
+        When the disk of NODE_1 fails to sync
+        Then NODE_1 logs "cannot sync" within 30 seconds
+        When I cut the power of NODE_1
+        And I repair the disk of NODE_1
+        And I start NODE_1
+        Then NODE_1 logs "hours ahead" within 30 seconds"#;
+    assert_steps(&trellis, steps, 0, &["1 passed"]);
+    let later = r#"When I run "sh -c 'until mkdir $0/file; do rm $0/file; done' {{ node.data }}" on NODE_1
+        Then NODE_1 logs "cannot sync" within 30 seconds"#;
+    assert_steps(
+        &trellis,
+        &format!("{steps}\n{later}"),
+        1,
+        &["1 failed", "panic: cannot sync"],
+    );
+}
+
+#[test]
+fn a_clock_is_wrong_on_one_node_across_restarts_until_it_is_corrected() {
+    let steps = r#"Given a cluster of 2 nodes
+        When the clock of NODE_1 is 5 hours ahead
+        And I restart NODE_1
+        Then NODE_1 logs "hours ahead: 5" within 30 seconds
+        And NODE_2 logs "hours ahead: 0" within 30 seconds
+        When I correct the clock of NODE_1
+        Then NODE_1 logs "hours ahead: 0" within 30 seconds"#;
+    assert_steps(&with_file(SYNCER), steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn a_random_schedule_and_its_printed_steps_both_run_beside_partitions() {
+    if !has_etcd() || !has_namespaces() {
+        return;
+    }
+    let trellis = trellis().without_root();
+    trellis.ok(&["init", "etcd"]);
+    let begin = "Given a cluster of 3 nodes\nAnd I keep writing";
+    let kinds = "partitions, power losses, slow disks, failing disks and clock jumps";
+    let run = |steps: &str| {
+        trellis.write_scenario(&format!(
+            "{begin}\n{steps}\nThen no acknowledged write is lost"
+        ));
+        trellis
+            .call(&["test", "features/a.feature", "--seed", "1", "--keep"])
+            .assert(0, &["1 passed"]);
+    };
+    run(&format!("When I inject random {kinds} for 1 second"));
+    let folder = trellis.path("target/trellis/latest/scenarios/features-a/2-s");
+    let schedule = fs::read_to_string(folder.join("faults-1.txt")).unwrap();
+    for step in [
+        "I isolate",
+        "I cut the power",
+        "ms to sync",
+        "fails to sync",
+        "I correct the clock",
+    ] {
+        assert!(schedule.contains(step), "{schedule}");
+    }
+    run(&schedule);
+}
+
+#[test]
+fn a_killed_harness_leaves_no_supervisor_and_no_traced_or_stopped_process() {
+    let pids =
+        "echo $$ $! $(grep TracerPid /proc/$$/status | cut -f2) >{{ app.dir }}/../{{ node.name }}";
+    let trellis =
+        with_file(&SLEEPER.replace("echo up", &format!("setsid sleep 1000 & {pids}; echo up")));
+    trellis.write_scenario(
+        r#"Given a cluster of 2 nodes
+        When I pause NODE_2
+        And I run "touch paused" on NODE_1
+        And the cluster runs for 100 seconds
+        And I cut the power of NODE_1"#,
+    );
+    for _ in 0..2 * number("TRELLIS_TEST_ROUNDS").unwrap_or(1) {
+        let run = trellis.start(&["test"]);
+        eventually("the pause", || {
+            fs::remove_file(trellis.path("paused")).is_ok()
+        });
+        let pids = ["NODE_1", "NODE_2"]
+            .map(|it| fs::read_to_string(trellis.path(it)).unwrap())
+            .join(" ");
+        let alive = || pids.split_whitespace().filter(|pid| is_alive(pid)).count();
+        assert_eq!(alive(), 6, "{pids}");
+        run.signal("KILL");
+        run.wait();
+        eventually("the end of all processes", || alive() == 0);
+    }
+}
+
+#[test]
+fn a_scenario_without_these_faults_is_not_traced() {
+    let trellis = with_file(&SLEEPER.replace(
+        "echo up",
+        "grep TracerPid /proc/$$/status | tr -d \\\\t; echo up",
+    ));
+    let steps = "Given a cluster of 1 node\nThen NODE_1 has logged \"TracerPid:0\"";
+    assert_steps(&trellis, steps, 0, &["1 passed"]);
+}
