@@ -11,6 +11,7 @@
 //! | a rename over an existing file | syncs its source, like ext4's `auto_da_alloc` |
 //! | `O_TRUNC` on a file with contents | keeps all writes until the next sync, likewise |
 //! | a write with `O_SYNC`, `O_DSYNC`, `O_DIRECT` or `RWF_DSYNC` | keeps the file whole |
+//! | a change by another program, while the node is down | syncs that file |
 //! | creations, renames, links, deletions | are always kept |
 //! | a store through a mapping | is kept, unless a write touched the same page |
 
@@ -84,6 +85,12 @@ impl Disk {
     /// A new process may see other mounts and links.
     pub(crate) fn on_start(&mut self) {
         self.folder.forget_location();
+        self.log.drop_changed();
+    }
+
+    /// The last process of the node has ended, so later changes are those of other programs.
+    pub(crate) fn on_end(&mut self) {
+        self.log.stamp();
     }
 
     /// Records a call before it runs. With `hold_syncs`, syncs in the data folder are returned instead.
@@ -147,6 +154,7 @@ impl Disk {
 
     /// Restores the files. All processes of the node must have ended.
     pub(crate) fn undo(&mut self, cut: Instant) -> Result<Undone, SupervisorError> {
+        self.log.drop_changed();
         let log = mem::take(&mut self.log);
         let mapped = Vec::from_iter(mem::take(&mut self.mapped));
         if let Some(doubt) = self.doubt.take() {

@@ -53,6 +53,22 @@ impl Inode {
     }
 }
 
+/// The size of a file and the time of its last change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Stamp(u64, i64, u32);
+
+impl Stamp {
+    pub(super) fn of(handle: &OwnedFd) -> Option<Self> {
+        let wanted = StatxFlags::SIZE | StatxFlags::CTIME;
+        let status = statx(handle, "", AtFlags::EMPTY_PATH, wanted).ok()?;
+        Some(Self(
+            status.stx_size,
+            status.stx_ctime.tv_sec,
+            status.stx_ctime.tv_nsec,
+        ))
+    }
+}
+
 /// A path in the memory of a thread, relative to one of its descriptors.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PathArgument {

@@ -11,7 +11,7 @@ use std::{
 };
 
 use super::{
-    files::{self, FileId, Folder, Inode},
+    files::{self, FileId, Folder, Inode, Stamp},
     snapshot::Snapshot,
 };
 use crate::{SupervisorError, Undone, UndoneFile, error::During as _, tracee::if_found};
@@ -36,6 +36,8 @@ struct Entry {
     reader: Option<File>,
     name: PathBuf,
     state: State,
+    /// As of the end of the node's last process.
+    stamp: Option<Stamp>,
 }
 
 #[derive(Debug)]
@@ -74,6 +76,7 @@ impl Log {
                         reader: None,
                         name,
                         state,
+                        stamp: None,
                     },
                 );
                 Ok(true)
@@ -134,6 +137,23 @@ impl Log {
     pub(super) fn sync_all(&mut self) {
         self.files.retain(|_, entry| entry.is_exempt());
         self.saved_bytes = 0;
+    }
+
+    /// Notes the state of all files, when no process of the node is left.
+    pub(super) fn stamp(&mut self) {
+        for entry in self.files.values_mut() {
+            entry.stamp = Stamp::of(&entry.handle);
+        }
+    }
+
+    /// Drops the files that have changed since [`Log::stamp`]. Another program has written them, and may have synced them.
+    pub(super) fn drop_changed(&mut self) {
+        let is_changed = |entry: &mut Entry| {
+            let stamp = entry.stamp.take();
+            stamp.is_some() && stamp != Stamp::of(&entry.handle)
+        };
+        let changed = self.files.extract_if(|_, entry| is_changed(entry));
+        self.saved_bytes -= changed.map(|(_, it)| it.saved_bytes()).sum::<usize>();
     }
 
     /// Follows a rename, and releases a deleted file, whose space the node expects back.

@@ -72,6 +72,9 @@ impl Tracer {
         self.syncs.remove(tracee);
         let Some(signal) = status.stopping_signal() else {
             self.threads.remove(&tracee);
+            if let Some(disk) = self.disk.as_mut().filter(|_| self.threads.is_empty()) {
+                disk.on_end();
+            }
             return Ok(());
         };
         let thread = self.threads.entry(tracee).or_default();

@@ -73,6 +73,23 @@ fn a_power_loss_works_on_a_limited_disk_and_keeps_a_restored_snapshot() {
 }
 
 #[test]
+fn a_power_loss_keeps_a_file_that_a_command_has_changed_while_the_node_was_down() {
+    let trellis = with_file(WRITER);
+    for (command, cached) in [("cat $0/cached", ""), ("printf y >>$0/cached", "xy")] {
+        let steps = format!(
+            r#"Given a cluster of 1 node
+            When I kill NODE_1
+            And I run "sh -c '{command}' {{{{ node.data }}}}" on NODE_1
+            And I start NODE_1
+            And I cut the power of NODE_1
+            And I start NODE_1
+            Then NODE_1 has logged "synced=xx cached={cached} .""#
+        );
+        assert_steps(&trellis, &steps, 0, &["1 passed"]);
+    }
+}
+
+#[test]
 fn a_fault_without_an_effect_fails_the_scenario() {
     let trellis = with_file(SLEEPER);
     for (steps, message) in [
