@@ -38,6 +38,9 @@ const IDLE_UPGRADES: ([&str; 2], [&str; 2]) = (
     ],
 );
 
+/// A shipped application, and a phrase that it has supported since the release.
+const LATER_SUPPORT: (&str, &str) = ("etcd", "I add {node} to the voters");
+
 /// A line of `phrases.tsv`, whose header explains the columns.
 struct Row {
     phrase: String,
@@ -55,7 +58,9 @@ fn phrases_are_listed_under_their_topics_for_the_same_applications() {
     for (column, app) in apps.iter().enumerate() {
         let topics = topics(&trellis.ok(&["steps", "--app", app]));
         for row in &rows {
-            let released = matches!(row.marks[column], '+' | 'l').then_some(&row.topic);
+            let is_listed =
+                matches!(row.marks[column], '+' | 'l') || LATER_SUPPORT == (app, &row.phrase);
+            let released = is_listed.then_some(&row.topic);
             let today = topics.get(&row.phrase);
             if today != released {
                 changes.push(format!("{}\t{app}\t{released:?}\t{today:?}", row.phrase));
@@ -87,7 +92,8 @@ fn the_check_accepts_phrases_for_the_same_applications() {
         for (row, common) in rows.iter().zip(&common) {
             let is_idle = IDLE_UPGRADES.0.contains(&app.as_str())
                 && IDLE_UPGRADES.1.contains(&row.phrase.as_str());
-            let released = matches!(row.marks[column], '+' | 'a') && !is_idle;
+            let released = matches!(row.marks[column], '+' | 'a') && !is_idle
+                || LATER_SUPPORT == (app, &row.phrase);
             let today = problems(&checker, row).is_subset(common);
             if today != released {
                 changes.push(format!("{}\t{app}\t{released}\t{today}", row.phrase));

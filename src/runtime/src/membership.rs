@@ -90,7 +90,7 @@ impl Cluster {
         let set = |is_open| self.timeline().set(FaultKind::Removal, name, is_open);
         set(true);
         self.expect_crashes(permit.node(), true).await;
-        change.await.inspect_err(|_| _ = set(false))?;
+        change.await.inspect_err(|_| set(false))?;
         if let Some(fleet) = &self.inner.fleet {
             fleet.set_removed(name);
         }

@@ -202,7 +202,9 @@ mod tests {
         let data = tempfile::tempdir().unwrap();
         let mut content = vec![0; 3 * CHUNK_BYTES];
         let offsets = [7, CHUNK_BYTES * 2, CHUNK_BYTES * 3 - 1];
-        offsets.iter().for_each(|it| content[*it] = 0x55);
+        for offset in offsets {
+            content[offset] = 0x55;
+        }
         fs::create_dir(data.path().join("wal")).unwrap();
         fs::write(data.path().join("wal/empty.log"), [0; 9]).unwrap();
         fs::write(data.path().join("other"), "x").unwrap();
@@ -243,9 +245,9 @@ mod tests {
     fn links_do_not_lead_out_of_the_data_folder() {
         let root = tempfile::tempdir().unwrap();
         let [data, outside] = ["data", "outside"].map(|it| root.path().join(it));
-        [&data, &outside]
-            .iter()
-            .for_each(|it| fs::create_dir(it).unwrap());
+        for folder in [&data, &outside] {
+            fs::create_dir(folder).unwrap();
+        }
         let file = outside.join("file");
         fs::write(&file, "kept").unwrap();
         fs::write(data.join("own"), [0]).unwrap();

@@ -107,7 +107,7 @@ fn with_nats() -> Option<TrellisCommand> {
         let found = env::split_paths(&path)
             .map(|it| it.join(&program))
             .find(|it| it.is_file());
-        copy_program(&found.unwrap(), &trellis.path("bin").join(&program));
+        copy_program(found.unwrap(), trellis.path("bin").join(&program));
     }
     has(&["nc.openbsd", "-h"], "apt-get install netcat-openbsd").then_some(trellis)
 }

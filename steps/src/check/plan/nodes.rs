@@ -133,7 +133,7 @@ impl Planner<'_> {
     fn plan_operation(&mut self, node: NodeName, operation: Operation, step: &Step) {
         match operation {
             Operation::Stop | Operation::Kill | Operation::CutPower => {
-                self.down.extend([node.clone()])
+                self.down.extend([node.clone()]);
             }
             Operation::Start | Operation::Restart => self.down.retain(|down| *down != node),
             _ => {}
