@@ -302,6 +302,7 @@ impl Cluster {
                 links.finish().await;
             }
             Box::pin(self.confirm_interferences()).await;
+            self.show_excused_ends();
         }
         end(&self.inner.tasks).await;
         self.record_nodes();

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use trellis_domain::{NodeHandle, NodeName, NodeState};
+use trellis_report::ClusterEvent;
 
 use crate::{Cluster, OperationError};
 
@@ -22,6 +23,19 @@ impl Cluster {
             };
             self.journal().excuse_ends(name, last);
             self.inner.logs.excuse(name, are_expected).await;
+        }
+    }
+
+    /// Shows each excused end, since its cause may be another one than the fault.
+    pub(crate) fn show_excused_ends(&self) {
+        for end in self.journal().excused_ends() {
+            if let ClusterEvent::NodeEnded { node, status, .. } = end
+                && self.node(&node).is_ok()
+            {
+                self.progress().note(&format!(
+                    "{node} ended by itself ({status}), which a fault allows"
+                ));
+            }
         }
     }
 

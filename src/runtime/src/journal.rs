@@ -267,6 +267,16 @@ impl Journal {
         self.0.state.borrow().may_end.get(node) == Some(&u32::MAX)
     }
 
+    /// The ends that a fault explains and that no step has expected.
+    pub(crate) fn excused_ends(&self) -> Vec<ClusterEvent> {
+        let state = self.0.state.borrow();
+        let ends = state
+            .incidents
+            .iter()
+            .filter(|it| it.is_excused && !it.is_expected);
+        ends.map(|it| it.event.clone()).collect()
+    }
+
     /// Allows nodes with damaged data to refuse to start, and to end later.
     pub fn allow_refusals(&self) {
         self.0

@@ -66,7 +66,7 @@ impl Cluster {
             }
             Err(error) if !self.may_refuse(name) => return Err(failed(error)),
             Err(BootstrapError::Exited { report, .. }) => {
-                format!("it ended with {}", report.status)
+                format!("it ended by itself ({})", report.status)
             }
             Err(BootstrapError::NotReady { within, .. }) => {
                 format!("it was not ready within {within:?}, and was killed")

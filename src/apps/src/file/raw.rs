@@ -80,7 +80,7 @@ pub(super) struct RawFile {
     pub(super) chain: Option<Spanned<RawChain>>,
     /// Faults that requests or commands cause, by their names in steps.
     pub(super) faults: BTreeMap<String, Spanned<RawFault>>,
-    /// Requests that add a node to the running cluster and remove one. Another node gets them, and they name the `member`.
+    /// Requests that add a node to the running cluster and remove one. They name that `member`; `node` is the one that is asked.
     pub(super) membership: Option<Spanned<RawMembership>>,
     /// The watched values that identify a node and its cluster.
     pub(super) identity: RawIdentity,

@@ -116,9 +116,29 @@ fn an_accepted_change_that_the_voters_do_not_show_fails() {
             &with_file(&CLUSTER.replace(old, new)),
             &steps,
             1,
-            &["do not show the change for the id NODE_"],
+            &["do not show the change for the id \"NODE_"],
         );
     }
+}
+
+#[test]
+fn voters_with_ids_of_another_form_confirm_no_removal() {
+    let file = CLUSTER
+        .replace("rm $1; exit 1", "true")
+        .replace("touch voters/", "touch voters/x");
+    let steps = "Given a cluster of 3 nodes\nWhen I remove NODE_1 from the voters";
+    assert_steps(
+        &with_file(&file),
+        steps,
+        1,
+        &["they must list the values of `replica.id`"],
+    );
+}
+
+#[test]
+fn a_member_is_asked_to_remove_itself_if_no_other_one_does() {
+    let steps = "Given a cluster of 3 nodes\nWhen I remove NODE_2 from the voters";
+    assert_steps(&with_file(CLUSTER), steps, 0, &["1 passed"]);
 }
 
 #[test]

@@ -50,12 +50,15 @@ fn only_a_damaged_node_may_refuse_to_start_and_only_if_the_scenario_allows_it() 
         1,
         &["of checked", "NODE_1 ended before it was ready"],
     );
-    let refused = "NODE_1 refused to start with its damaged data: it ended with exit code 1";
+    let refused = "NODE_1 refused to start with its damaged data: it ended by itself (exit code 1)";
     assert_steps(
         &trellis,
         &format!("{allowed}\n{flip}\nThen NODE_1 is stopped"),
         0,
-        &[refused],
+        &[
+            refused,
+            "NODE_1 ended by itself (exit code 1), which a fault allows",
+        ],
     );
     let other = "When I run \"rm {{ node.data }}/checked\" on NODE_2\nAnd I restart NODE_2";
     assert_steps(

@@ -101,11 +101,10 @@ impl FileApp {
         let own = self.client(member);
         let membership = own.file.membership.as_ref();
         let within = membership.ok_or("its kind has no [membership]")?.within;
-        let id = own.cluster.traits(member.name()).id;
         let mut change = Change {
             request,
-            variables: Variables::from([("member".to_owned(), node_variable(member))]),
-            id: id.filter(|_| request != AdminRequest::Announce),
+            variables: Variables::new(),
+            id: None,
             is_accepted: own.file.admin_request(request).is_none(),
             was_voter: false,
         };
@@ -114,8 +113,21 @@ impl FileApp {
         if clients.is_empty() {
             return Err("no other member is running".to_owned());
         }
+        if request == AdminRequest::Remove && member.state.is_running() {
+            // Last, for a leader that must step down first.
+            clients.push(own.clone());
+        }
         let deadline = Instant::now() + within;
         loop {
+            if request == AdminRequest::Add {
+                // Some nodes know their id only once they are added. Without an answer, the last one stays.
+                let _ = self.learn_member_id(member).await;
+            }
+            let id = own.cluster.traits(member.name()).id;
+            change.id = id.filter(|_| request != AdminRequest::Announce);
+            change
+                .variables
+                .insert("member".to_owned(), node_variable(member));
             let mut seen = Vec::new();
             for client in &clients {
                 // One node that hangs must not use up the time of the others.
@@ -153,7 +165,7 @@ impl Change<'_> {
         }
         let (node, id) = (client.node(), self.id.as_deref().unwrap_or_default());
         Err(format!(
-            "the `replica.voters` of {node} do not show the change for the id {id}"
+            "the `replica.voters` of {node} do not show the change for the id {id:?}; they must list the values of `replica.id`"
         ))
     }
 
@@ -163,11 +175,16 @@ impl Change<'_> {
         let Some(id) = self.id.as_ref().filter(|_| has_voters) else {
             return Ok(self.is_accepted);
         };
-        let voters = client.replica_state().await?.voters.unwrap_or_default();
+        let state = client.replica_state().await?;
+        let voters = state.voters.unwrap_or_default();
         let is_voter = voters.contains(id);
         self.was_voter |= is_voter;
         Ok(match self.request {
-            AdminRequest::Remove => !is_voter && (self.is_accepted || self.was_voter),
+            AdminRequest::Remove => {
+                // An id of another form is never among the voters, so its absence would prove nothing.
+                let has_such_ids = voters.contains(&state.id);
+                !is_voter && (self.was_voter || self.is_accepted && has_such_ids)
+            }
             _ => is_voter,
         })
     }

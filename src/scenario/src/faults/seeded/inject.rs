@@ -109,7 +109,12 @@ impl Round {
             return Ok(false);
         };
         require_health(cluster)?;
-        let Some(round) = self.among(&available(cluster)) else {
+        let available = available(cluster);
+        // A cluster that lacks a member may have no quorum for a change.
+        let has_refused = |it: &NodeName| !available.contains(it) && !cluster.is_removed(it);
+        let lacks_quorum =
+            self.faults[0].kind == FaultKind::MemberChanges && nodes.iter().any(has_refused);
+        let Some(round) = self.among(&available).filter(|_| !lacks_quorum) else {
             let text = format!("{goal} is left out: a node that it needs has refused to start");
             cluster.journal().note(text);
             return Ok(true);
