@@ -1,53 +1,34 @@
 //! Coverage: whether the clients did enough for a history without violations to mean anything.
 
+mod gap;
+
 use std::{collections::BTreeMap, fmt};
 
 use serde::{Deserialize, Serialize};
 
+pub use self::gap::Gap;
 use crate::{
-    FaultSpan, History, Outcome,
-    history::{Entry, Kind, Register},
+    ClientKind, FaultSpan, History, Isolation, Outcome,
+    history::{Call, Entry, Kind, Register},
 };
 
 /// How many reads, and how many writes, must succeed.
 const SUCCESSES_MIN: u64 = 10;
+/// How many transactions must commit. The first write skew of PostgreSQL can take 150.
+pub(crate) const COMMITS_MIN: u64 = 200;
 
 /// The operations of clients, by result.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Counts {
-    /// Successful reads.
+    /// Successful reads, polls, and transactions that only read.
     pub reads: u64,
-    /// Successful writes and swaps.
+    /// All other successful operations.
     pub writes: u64,
     /// Operations that did not take effect.
     pub failed: u64,
     /// Operations without a definite result.
     pub unknown: u64,
-}
-
-/// Evidence that a history lacks.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Gap {
-    /// All faults ended before the first operation.
-    FaultsBeforeClients,
-    /// No operation ran during this fault.
-    IdleFault(FaultSpan),
-    /// Too few operations succeeded.
-    FewSuccesses(Counts),
-    /// No read or no write succeeded after this fault began or ended, which was the last change.
-    NoRecovery(FaultSpan),
-    /// No read or no write succeeded in the end.
-    Unavailable,
-    /// This node has neither performed nor refused an operation in the end.
-    SilentNode(String),
-    /// No successful write overlapped with a successful operation of another client on its key.
-    NoContention,
-    /// No client read a value of another one.
-    NoSharedValue,
-    /// Swaps were tried, and none succeeded.
-    NoSwap,
 }
 
 /// The answers that a claim about a history needs in the end. It is stored with the history.
@@ -57,7 +38,7 @@ pub(crate) struct Claim {
     healthy: Vec<String>,
 }
 
-/// The keys that the check of linearizability judges. Only their operations are evidence.
+/// The operations that a checker judges. Only they are evidence.
 struct Judged<'a> {
     history: &'a History,
     registers: Vec<&'a Register>,
@@ -77,7 +58,7 @@ impl History {
     /// The number of operations, without those on [unchecked keys](History::unchecked_keys).
     pub fn judged_len(&self) -> usize {
         let registers = self.judged().registers.into_iter();
-        registers.map(|it| it.entries.len()).sum()
+        registers.map(|it| it.entries.len()).sum::<usize>() + self.other_calls().count()
     }
 
     /// The time from the first operation of a client to the last one.
@@ -86,20 +67,57 @@ impl History {
         begins().max().unwrap_or_default() - begins().min().unwrap_or_default()
     }
 
-    /// The first kind of evidence that it lacks; permanent gaps come first. A read and a write must also have begun at `since_us` or later, and succeeded, and each of the `healthy` nodes must have performed or refused an operation since then.
+    /// The first kind of evidence that it lacks; permanent gaps come first. A read and a write must also have begun at `since_us` or later, and succeeded, and each of the `healthy` nodes must have performed or refused an operation since then; for transactions and logs, it must have served a read.
     ///
     /// Operations on [unchecked keys](History::unchecked_keys) do not count.
     pub fn gap(&self, since_us: u64, healthy: &[&str]) -> Option<Gap> {
         let judged = self.judged();
-        let silent = || {
+        let of_nodes = || {
             let counts = self.counts_of(judged.since(since_us));
-            let is_silent = |node: &&&str| !counts.get(**node).is_some_and(Counts::has_answer);
-            let silent = healthy.iter().find(is_silent);
-            silent.map(|node| Gap::SilentNode((*node).to_owned()))
+            healthy.iter().find_map(|node| {
+                let counts = counts.get(node).copied().unwrap_or_default();
+                match self.kind() {
+                    ClientKind::Keys if counts.has_answer() => None,
+                    ClientKind::Keys => Some(Gap::SilentNode((*node).to_owned())),
+                    _ => (counts.reads == 0).then(|| Gap::UnreadNode((*node).to_owned())),
+                }
+            })
         };
         let gap = judged.gap_of_faults();
-        gap.or_else(|| judged.gap_of_operations(since_us))
-            .or_else(silent)
+        let gap = gap.or_else(|| judged.gap_of_successes(since_us));
+        match self.kind() {
+            ClientKind::Keys => gap.or_else(|| judged.gap_of_keys()).or_else(of_nodes),
+            // Their own gaps take the longest to find.
+            ClientKind::Transactions => gap
+                .or_else(of_nodes)
+                .or_else(|| self.gap_of_transactions(judged.counts_since(0))),
+            ClientKind::Logs => gap.or_else(of_nodes).or_else(|| self.gap_of_logs()),
+        }
+    }
+
+    /// Stores the isolation that is claimed of its transactions.
+    pub fn claim_isolation(&mut self, isolation: Isolation) {
+        self.isolation = Some(isolation);
+    }
+
+    /// The isolation that was last claimed.
+    pub fn claimed_isolation(&self) -> Option<Isolation> {
+        self.isolation
+    }
+
+    /// Stores the claim that no message is doubled.
+    pub fn forbid_doubles(&mut self) {
+        self.forbids_doubles = true;
+    }
+
+    /// Whether that was claimed.
+    pub fn forbids_doubles(&self) -> bool {
+        self.forbids_doubles
+    }
+
+    /// When the last fault began or ended.
+    pub(crate) fn last_change_us(&self) -> u64 {
+        self.faults.iter().map(changed_us).max().unwrap_or(0)
     }
 
     /// Stores the arguments of [`History::gap`] with which a claim is judged.
@@ -110,8 +128,13 @@ impl History {
 
     /// The gap for the [stored claim](History::set_claim).
     ///
-    /// Without one, each node that was asked after the last change of the faults must have answered, unless an open fault names it.
+    /// Without one, each node that was asked after the last change of the faults must have answered, unless an open fault names it. Each list and log also needs a final read.
     pub fn stored_gap(&self) -> Option<Gap> {
+        let unread = || self.unread().map(|key| Gap::NoFinalRead(key.to_owned()));
+        self.gap_of_claim().or_else(unread)
+    }
+
+    fn gap_of_claim(&self) -> Option<Gap> {
         if let Some(Claim { since_us, healthy }) = &self.claim {
             let healthy: Vec<&str> = healthy.iter().map(String::as_str).collect();
             return self.gap(*since_us, &healthy);
@@ -121,7 +144,7 @@ impl History {
             let mut words = open.flat_map(|it| it.fault.split([' ', ',']));
             words.any(|word| word == node)
         };
-        let since_us = self.faults.iter().map(changed_us).max().unwrap_or(0);
+        let since_us = self.last_change_us();
         let mut asked: Vec<&str> = self.counts_since(since_us).into_keys().collect();
         asked.retain(|node| !is_faulty(node));
         self.gap(since_us, &asked)
@@ -135,24 +158,32 @@ impl History {
         }
     }
 
-    fn counts_of<'a>(&self, entries: impl Iterator<Item = &'a Entry>) -> BTreeMap<&str, Counts> {
+    fn counts_of(&self, calls: impl Iterator<Item = Call>) -> BTreeMap<&str, Counts> {
         let mut counts = vec![Counts::default(); self.nodes.len()];
-        entries.for_each(|it| counts[it.node()].add(it));
+        calls.for_each(|it| counts[it.node as usize].add(it));
         let all = self.nodes.iter().map(AsRef::as_ref).zip(counts);
         all.filter(|(_, it)| *it != Counts::default()).collect()
     }
 
-    fn of_clients(&self) -> impl Iterator<Item = &Entry> {
+    fn of_clients(&self) -> impl Iterator<Item = Call> {
         let entries = self.keys.values().flat_map(|register| &register.entries);
-        entries.filter(|it| it.client.is_some())
+        let calls = entries.map(Entry::call).chain(self.other_calls());
+        calls.filter(|it| it.client.is_some())
     }
 }
 
 impl Judged<'_> {
     /// The operations of clients that began at `begin_us` or later.
-    fn since(&self, begin_us: u64) -> impl Iterator<Item = &Entry> {
+    fn since(&self, begin_us: u64) -> impl Iterator<Item = Call> {
         let entries = self.registers.iter().flat_map(|it| &it.entries);
-        entries.filter(move |it| it.client.is_some() && it.begin_us >= begin_us)
+        let calls = entries.map(Entry::call).chain(self.history.other_calls());
+        calls.filter(move |it| it.client.is_some() && it.begin_us >= begin_us)
+    }
+
+    fn counts_since(&self, begin_us: u64) -> Counts {
+        let mut counts = Counts::default();
+        self.since(begin_us).for_each(|it| counts.add(it));
+        counts
     }
 
     fn gap_of_faults(&self) -> Option<Gap> {
@@ -179,27 +210,24 @@ impl Judged<'_> {
         faults.iter().find(is_idle).cloned().map(Gap::IdleFault)
     }
 
-    fn gap_of_operations(&self, since_us: u64) -> Option<Gap> {
-        let since = |at_us| {
-            let mut counts = Counts::default();
-            self.since(at_us).for_each(|it| counts.add(it));
-            counts
-        };
-        let all = since(0);
+    fn gap_of_successes(&self, since_us: u64) -> Option<Gap> {
+        let all = self.counts_since(0);
         if all.reads.min(all.writes) < SUCCESSES_MIN {
             return Some(Gap::FewSuccesses(all));
         }
         if let Some(last) = self.history.faults.iter().max_by_key(|it| changed_us(it)) {
-            let later = since(changed_us(last));
+            let later = self.counts_since(changed_us(last));
             if later.reads.min(later.writes) == 0 {
                 return Some(Gap::NoRecovery(last.clone()));
             }
         }
-        let lately = since(since_us);
-        if lately.reads.min(lately.writes) == 0 {
-            return Some(Gap::Unavailable);
-        }
-        let swaps = || self.since(0).filter(|it| it.kind == Kind::Cas);
+        let lately = self.counts_since(since_us);
+        (lately.reads.min(lately.writes) == 0).then_some(Gap::Unavailable)
+    }
+
+    fn gap_of_keys(&self) -> Option<Gap> {
+        let entries = || self.registers.iter().flat_map(|it| &it.entries);
+        let swaps = || entries().filter(|it| it.client.is_some() && it.kind == Kind::Cas);
         if !self.registers.iter().any(|it| it.has_contention()) {
             Some(Gap::NoContention)
         } else if !self.registers.iter().any(|it| it.has_shared_value()) {
@@ -256,9 +284,9 @@ impl Counts {
         self.successes() + self.failed > 0
     }
 
-    fn add(&mut self, entry: &Entry) {
-        *match entry.outcome {
-            Outcome::Ok if entry.is_read() => &mut self.reads,
+    fn add(&mut self, call: Call) {
+        *match call.outcome {
+            Outcome::Ok if call.is_read => &mut self.reads,
             Outcome::Ok => &mut self.writes,
             Outcome::Failed => &mut self.failed,
             Outcome::Unknown => &mut self.unknown,
@@ -273,47 +301,6 @@ impl fmt::Display for Counts {
             "{} reads and {} writes ok, {} failed, {} unknown",
             self.reads, self.writes, self.failed, self.unknown
         )
-    }
-}
-
-impl Gap {
-    /// Whether further operations cannot close it.
-    pub fn is_permanent(&self) -> bool {
-        matches!(self, Self::FaultsBeforeClients | Self::IdleFault(_))
-    }
-}
-
-impl fmt::Display for Gap {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("too little evidence: ")?;
-        match self {
-            Self::FaultsBeforeClients => {
-                f.write_str("all faults ended before the clients began; start the clients first")
-            }
-            Self::IdleFault(fault) => {
-                write!(f, "no client worked during a fault: {fault}; each claim about the history stops the clients")
-            }
-            Self::FewSuccesses(counts) => write!(
-                f,
-                "{SUCCESSES_MIN} reads and {SUCCESSES_MIN} writes must succeed; there were {counts}"
-            ),
-            Self::NoRecovery(fault) => write!(
-                f,
-                "a read and a write must succeed after the last fault: {fault}"
-            ),
-            Self::Unavailable => f.write_str("a read and a write must succeed in the end"),
-            Self::SilentNode(node) => write!(
-                f,
-                "{node} must perform or refuse an operation in the end; if its error means that it is not the leader, list that in `refused`"
-            ),
-            Self::NoContention => f.write_str(
-                "no write overlapped with another operation on its key; use more clients, or fewer keys",
-            ),
-            Self::NoSharedValue => f.write_str(
-                "no client read a value that another one wrote; use more clients, or fewer keys",
-            ),
-            Self::NoSwap => f.write_str("no compare-and-swap succeeded; use more keys"),
-        }
     }
 }
 

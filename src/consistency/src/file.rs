@@ -1,29 +1,99 @@
 //! The text form of a history: a header, and then one JSON object in each line.
 
-use std::{borrow::Cow, collections::HashMap};
+use std::{
+    borrow::Cow,
+    collections::{HashMap, HashSet},
+};
 
 use serde::{Deserialize, Serialize};
 use smol_str::{SmolStr, format_smolstr};
 use thiserror::Error;
 
-use crate::{Action, FaultSpan, History, Operation, Outcome, coverage::Claim};
+use crate::{
+    Action, ClientKind, FaultSpan, History, Isolation, ListAction, OPERATIONS_MAX, Operation,
+    Outcome, coverage::Claim,
+};
 
-/// The version of the text form, which is in its header.
-pub const FORMAT_VERSION: u64 = 1;
+/// The latest version of the text form, which is in its header.
+pub const FORMAT_VERSION: u64 = 2;
+/// The version of a history without transactions and logs.
+const VERSION_OF_KEYS: u64 = 1;
 
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 enum Line {
-    /// `lines` counts the others, so that a file that was cut off cannot pass.
-    History {
-        version: u64,
-        lines: usize,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        claim: Option<Claim>,
-    },
+    History(Header),
     Fault(FaultSpan),
     Operation(Operation),
     FinalRead(Operation),
+    Transaction(TransactionLine),
+    FinalTransaction(TransactionLine),
+}
+
+#[derive(Serialize, Deserialize)]
+struct Header {
+    version: u64,
+    /// The number of further lines, so that a file that was cut off cannot pass.
+    lines: usize,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    claim: Option<Claim>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    isolation: Option<Isolation>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    forbids_doubles: bool,
+}
+
+/// An [`Operation`] without a key.
+#[derive(Serialize, Deserialize)]
+struct TransactionLine {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    client: Option<u32>,
+    node: SmolStr,
+    ops: Vec<ListAction>,
+    outcome: Outcome,
+    begin_us: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    end_us: Option<u64>,
+}
+
+impl Line {
+    fn of(operation: Operation, is_final: bool) -> Self {
+        let Action::Transaction { ops } = operation.action else {
+            let line = if is_final {
+                Self::FinalRead
+            } else {
+                Self::Operation
+            };
+            return line(operation);
+        };
+        let line = if is_final {
+            Self::FinalTransaction
+        } else {
+            Self::Transaction
+        };
+        line(TransactionLine {
+            client: operation.client,
+            node: operation.node,
+            ops,
+            outcome: operation.outcome,
+            begin_us: operation.begin_us,
+            end_us: operation.end_us,
+        })
+    }
+}
+
+impl From<TransactionLine> for Operation {
+    fn from(line: TransactionLine) -> Self {
+        Self {
+            client: line.client,
+            node: line.node,
+            key: SmolStr::default(),
+            action: Action::Transaction { ops: line.ops },
+            outcome: line.outcome,
+            begin_us: line.begin_us,
+            end_us: line.end_us,
+        }
+    }
 }
 
 /// A text that is no complete history.
@@ -51,46 +121,48 @@ impl History {
                 *text = format_smolstr!("{shown}#{number}");
             }
         };
-        let header = Line::History {
-            version: FORMAT_VERSION,
+        let header = Line::History(Header {
+            version: match self.kind() {
+                ClientKind::Keys => VERSION_OF_KEYS,
+                _ => FORMAT_VERSION,
+            },
             lines: self.faults.len() + self.len() + self.final_reads.len(),
             claim: self.claim.clone(),
-        };
+            isolation: self.isolation,
+            forbids_doubles: self.forbids_doubles,
+        });
+        let operations = self.operations().map(|it| (it, false));
+        let operations = operations.chain(self.final_reads.iter().map(|it| (it.clone(), true)));
+        let operations = operations.map(move |(mut operation, is_final)| {
+            change_texts(&mut operation, &mut mask);
+            Line::of(operation, is_final)
+        });
         std::iter::once(header)
             .chain(self.faults.iter().cloned().map(Line::Fault))
-            .chain(self.operations().map(Line::Operation))
-            .chain(self.final_reads.iter().cloned().map(Line::FinalRead))
-            .map(move |mut line| {
-                if let Line::Operation(operation) | Line::FinalRead(operation) = &mut line {
-                    mask(&mut operation.key);
-                    match &mut operation.action {
-                        Action::Write { value } => mask(value),
-                        Action::Read { value } => value.iter_mut().for_each(&mut mask),
-                        Action::Cas { old, value } => [old, value].into_iter().for_each(&mut mask),
-                    }
-                }
-                serde_json::to_string(&line).expect("all keys are strings")
-            })
+            .chain(operations)
+            .map(|line| serde_json::to_string(&line).expect("all keys are strings"))
     }
 
     /// Reads the text form. Empty lines after the header are ignored.
     ///
     /// # Errors
-    /// A later version, an invalid line, or missing lines.
+    /// A later version, an invalid line, missing lines, or a history past the limits.
     pub fn from_lines(lines: impl IntoIterator<Item: AsRef<str>>) -> Result<Self, FormatError> {
         let mut lines = lines.into_iter();
         let header = lines.next();
-        let (expected, claim) = announced(header.as_ref().map_or("", AsRef::as_ref))
+        let header = announced(header.as_ref().map_or("", AsRef::as_ref))
             .map_err(|problem| FormatError { line: 1, problem })?;
         let (mut history, mut line, mut found) = (Self::default(), 1, 0);
-        history.claim = claim;
+        (history.claim, history.isolation) = (header.claim, header.isolation);
+        history.forbids_doubles = header.forbids_doubles;
+        let (expected, mut sent) = (header.lines, HashSet::new());
         for text in lines {
             line += 1;
             if text.as_ref().trim().is_empty() {
                 continue;
             }
             found += 1;
-            let added = history.add_line(text.as_ref());
+            let added = history.add_line(text.as_ref(), &mut sent);
             added.map_err(|problem| FormatError { line, problem })?;
         }
         if found != expected {
@@ -101,20 +173,68 @@ impl History {
         Ok(history)
     }
 
-    fn add_line(&mut self, text: &str) -> Result<(), String> {
+    /// `sent` has the messages so far, with their logs.
+    fn add_line(&mut self, text: &str, sent: &mut HashSet<[SmolStr; 2]>) -> Result<(), String> {
         let line = serde_json::from_str(text).map_err(|error| error.to_string())?;
-        match line {
-            Line::History { .. } => return Err("a second header".to_owned()),
-            Line::Fault(fault) => self.faults.push(fault),
-            Line::Operation(operation) => _ = self.push(&checked(operation, text)?),
-            Line::FinalRead(read) => self.final_reads.push(checked(read, text)?),
+        let (operation, is_final) = match line {
+            Line::History(_) => return Err("a second header".to_owned()),
+            Line::Fault(fault) => {
+                self.faults.push(fault);
+                return Ok(());
+            }
+            Line::Operation(operation) => (operation, false),
+            Line::Transaction(line) => (line.into(), false),
+            Line::FinalRead(read) => (read, true),
+            Line::FinalTransaction(line) => (line.into(), true),
+        };
+        let operation = checked(operation, text)?;
+        match &operation.action {
+            action if is_final && !action.is_read() => return Err("a final read writes".into()),
+            _ if is_final => {
+                self.final_reads.push(operation);
+                return Ok(());
+            }
+            _ if self.len() >= OPERATIONS_MAX => {
+                return Err(format!("a history has at most {OPERATIONS_MAX} operations"));
+            }
+            Action::Transaction { ops } => self.transactions.admit(ops)?,
+            Action::Send { value, .. } if !sent.insert([operation.key.clone(), value.clone()]) => {
+                return Err(format!("{value:?} is sent again; messages must be unique"));
+            }
+            _ => {}
+        }
+        self.push(&operation);
+        if self.kind() == ClientKind::Transactions && !self.of_logs.is_empty() {
+            return Err("a history has transactions or logs, not both".to_owned());
         }
         Ok(())
     }
 }
 
-/// The number of lines after `header`, and its claim.
-fn announced(header: &str) -> Result<(usize, Option<Claim>), String> {
+/// Calls `change` with each key and value of `operation`.
+fn change_texts(operation: &mut Operation, change: &mut impl FnMut(&mut SmolStr)) {
+    change(&mut operation.key);
+    match &mut operation.action {
+        Action::Write { value } | Action::Send { value, .. } => change(value),
+        Action::Read { value } => value.iter_mut().for_each(change),
+        Action::Cas { old, value } => [old, value].into_iter().for_each(change),
+        Action::Poll { messages, .. } => messages.iter_mut().for_each(|it| change(&mut it.1)),
+        Action::Transaction { ops } => {
+            for op in ops {
+                match op {
+                    ListAction::Append { key, value } => {
+                        [key, value].into_iter().for_each(&mut *change);
+                    }
+                    ListAction::Read { key, value } => {
+                        value.iter_mut().chain([key]).for_each(&mut *change);
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn announced(header: &str) -> Result<Header, String> {
     let fields: serde_json::Value = serde_json::from_str(header).unwrap_or_default();
     let version = fields["version"]
         .as_u64()
@@ -125,7 +245,8 @@ fn announced(header: &str) -> Result<(usize, Option<Claim>), String> {
         ));
     }
     match serde_json::from_value(fields) {
-        Ok(Line::History { lines, claim, .. }) => Ok((lines, claim)),
+        Ok(Line::History(header)) => Ok(header),
+        Err(error) if version.is_some() => Err(format!("invalid header: {error}")),
         _ => Err(r#"expected a header such as {"type":"history","version":1,"lines":100}"#.into()),
     }
 }
@@ -139,6 +260,11 @@ fn checked(operation: Operation, text: &str) -> Result<Operation, String> {
         operation.outcome == Outcome::Ok && operation.action == Action::Read { value: None };
     if has_read_nothing && !has_value() {
         return Err("a read that is ok needs `value`; that of an absent key is null".to_owned());
+    }
+    if operation.outcome == Outcome::Ok
+        && matches!(operation.action, Action::Send { offset: None, .. })
+    {
+        return Err("a send that is ok needs `offset`".to_owned());
     }
     match operation.end_us {
         Some(end_us) if end_us < operation.begin_us => Err("it ends before it begins".to_owned()),
@@ -178,6 +304,72 @@ mod tests {
         assert_eq!(masked.lost_writes().len(), 1);
     }
 
+    const TRANSACTIONS: &str = r#"{"type":"history","version":2,"lines":3,"isolation":"snapshot isolated"}
+{"type":"transaction","client":1,"node":"A","ops":[{"op":"append","key":"k","value":"a"},{"op":"read","key":"k","value":["a"]}],"outcome":"ok","begin_us":1,"end_us":2}
+{"type":"transaction","node":"A","ops":[{"op":"append","key":"k","value":"b"}],"outcome":"unknown","begin_us":3}
+{"type":"final_transaction","node":"B","ops":[{"op":"read","key":"k","value":[]}],"outcome":"ok","begin_us":6,"end_us":7}"#;
+
+    const LOGS: &str = r#"{"type":"history","version":2,"lines":4,"forbids_doubles":true}
+{"type":"operation","client":1,"node":"A","key":"l","op":"send","value":"a","offset":"17-3","outcome":"ok","begin_us":1,"end_us":2}
+{"type":"operation","client":1,"node":"A","key":"l","op":"send","value":"b","outcome":"unknown","begin_us":3}
+{"type":"operation","client":2,"node":"A","key":"l","op":"poll","after":4,"messages":[["17-3","a"]],"outcome":"ok","begin_us":4,"end_us":5}
+{"type":"final_read","node":"B","key":"l","op":"poll","after":null,"messages":[],"outcome":"ok","begin_us":6,"end_us":7}"#;
+
+    #[test]
+    fn transactions_and_logs_are_read_and_written_unchanged_and_can_be_masked() {
+        for text in [TRANSACTIONS, LOGS] {
+            let history = History::from_lines(text.lines()).unwrap();
+            assert_eq!(history.lines().collect::<Vec<_>>().join("\n"), text);
+            let lines: Vec<String> = history.masked_lines(|_| "***".to_owned().into()).collect();
+            assert!(!lines.concat().contains(r#""a""#), "{lines:?}");
+            let masked = History::from_lines(lines).unwrap();
+            assert_eq!([history, masked].map(|it| it.lost_writes().len()), [1, 1]);
+        }
+    }
+
+    #[test]
+    fn transactions_and_logs_that_cannot_be_judged_are_refused() {
+        let append = |n| format!(r#"{{"op":"append","key":"k","value":"{n}"}},"#);
+        let appends = format!(r#""ops":[{}"#, (0..300).map(append).collect::<String>());
+        for (text, from, to, expected) in [
+            (
+                TRANSACTIONS,
+                r#""b""#,
+                r#""a""#,
+                "line 3: \"a\" is appended to \"k\" again",
+            ),
+            (
+                TRANSACTIONS,
+                r#","value":["a"]"#,
+                "",
+                "line 2: missing field `value`",
+            ),
+            (
+                TRANSACTIONS,
+                "snapshot",
+                "half",
+                "line 1: invalid header: unknown isolation",
+            ),
+            (
+                TRANSACTIONS,
+                r#""ops":["#,
+                &appends,
+                "line 2: a key has at most 256 appends",
+            ),
+            (LOGS, r#""b""#, r#""a""#, "line 3: \"a\" is sent again"),
+            (
+                LOGS,
+                r#""offset""#,
+                r#""ofset""#,
+                "line 2: a send that is ok needs `offset`",
+            ),
+            (LOGS, "17-3", "0x1f", "line 2: \"0x1f\" is no offset"),
+        ] {
+            let error = History::from_lines(text.replacen(from, to, 1).lines()).unwrap_err();
+            assert!(error.to_string().contains(expected), "{expected}: {error}");
+        }
+    }
+
     #[test]
     fn empty_lines_are_ignored() {
         let spaced = TEXT.replace('\n', "\n\n") + "\n \n";
@@ -191,7 +383,7 @@ mod tests {
         let (cut, _) = TEXT.rsplit_once('\n').unwrap();
         for (text, expected) in [
             (String::new(), "line 1: expected a header"),
-            (TEXT.replace(r#"n":1,"l"#, r#"n":2,"x"#), "upgrade Trellis"),
+            (TEXT.replace(r#"n":1,"l"#, r#"n":3,"x"#), "upgrade Trellis"),
             (cut.to_owned(), "announces 5 more lines, and there are 4"),
             (TEXT.replace("cas", "swap"), "line 5: unknown variant"),
             (TEXT.replace(":4}", ":2}"), "line 4: it ends before"),

@@ -1,10 +1,14 @@
-//! The history: all operations by key, in a compact form.
+//! The history: all operations, those on keys and lists in a compact form.
 
 use indexmap::{IndexMap, IndexSet};
 use smol_str::SmolStr;
 
-use crate::{Action, FaultSpan, Operation, Outcome, coverage::Claim};
+use crate::{
+    Action, FaultSpan, Isolation, Operation, Outcome, coverage::Claim, transactions::Transactions,
+};
 
+/// The size limit of a history.
+pub const OPERATIONS_MAX: usize = 5_000_000;
 /// The number of the value of a key that was never written.
 pub(crate) const ABSENT: usize = 0;
 /// The end of an operation whose client still waits.
@@ -14,20 +18,54 @@ pub(crate) const NEVER: u64 = u64::MAX;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct History {
     pub(crate) keys: IndexMap<SmolStr, Register>,
+    pub(crate) transactions: Transactions,
+    /// The sends and polls of all logs.
+    pub(crate) of_logs: Vec<Operation>,
     pub(crate) nodes: IndexSet<SmolStr>,
     pub(crate) faults: Vec<FaultSpan>,
-    /// The last reads of the check for lost writes. They may be stale, so they are no part of the linearizability check.
+    /// The last reads of each key, list or log. They may be stale, so no order is required of them.
     pub(crate) final_reads: Vec<Operation>,
     /// What the last claim about it required.
     pub(crate) claim: Option<Claim>,
+    /// The isolation that was last claimed of its transactions.
+    pub(crate) isolation: Option<Isolation>,
+    /// Whether it was claimed that no message is doubled.
+    pub(crate) forbids_doubles: bool,
     len: usize,
+}
+
+/// What the clients of a history do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ClientKind {
+    /// They read, write and swap single keys.
+    Keys,
+    /// They run transactions on lists.
+    Transactions,
+    /// They send to logs, and poll them.
+    Logs,
 }
 
 /// Identifies an operation that has begun.
 #[derive(Debug)]
-pub struct Ticket {
-    key: usize,
-    entry: usize,
+pub struct Ticket(Slot);
+
+#[derive(Debug)]
+enum Slot {
+    Register { key: usize, entry: usize },
+    Transaction(usize),
+    Log(usize),
+}
+
+/// What operations of all kinds have in common.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Call {
+    pub(crate) begin_us: u64,
+    pub(crate) end_us: u64,
+    pub(crate) client: Option<u32>,
+    pub(crate) outcome: Outcome,
+    pub(crate) is_read: bool,
+    pub(crate) node: u32,
 }
 
 /// The operations on one key.
@@ -62,14 +100,23 @@ impl History {
     /// Adds an operation. Add it before it is sent, so that one that hangs is counted.
     pub fn push(&mut self, operation: &Operation) -> Ticket {
         let (node, _) = self.nodes.insert_full(operation.node.clone());
-        let slot = self.keys.entry(operation.key.clone());
-        let key = slot.index();
-        let register = slot.or_default();
+        self.len += 1;
         let (kind, old) = match &operation.action {
             Action::Write { .. } => (Kind::Write, None),
             Action::Read { .. } => (Kind::Read, None),
             Action::Cas { old, .. } => (Kind::Cas, Some(old.as_str())),
+            Action::Transaction { ops } => {
+                let index = self.transactions.push(Call::of(operation, node), ops);
+                return Ticket(Slot::Transaction(index));
+            }
+            Action::Send { .. } | Action::Poll { .. } => {
+                self.of_logs.push(operation.clone());
+                return Ticket(Slot::Log(self.of_logs.len() - 1));
+            }
         };
+        let slot = self.keys.entry(operation.key.clone());
+        let key = slot.index();
+        let register = slot.or_default();
         let entry = Entry {
             begin_us: operation.begin_us,
             end_us: operation.end_us.unwrap_or(NEVER),
@@ -81,19 +128,58 @@ impl History {
             value: register.number(operation.action.value()),
         };
         register.entries.push(entry);
-        self.len += 1;
         let entry = register.entries.len() - 1;
-        Ticket { key, entry }
+        Ticket(Slot::Register { key, entry })
     }
 
-    /// Completes an operation. `read` is the result of a read.
+    /// Completes an operation on a key. `read` is the result of a read.
     pub fn end(&mut self, ticket: Ticket, outcome: Outcome, read: Option<&str>, end_us: u64) {
-        let register = &mut self.keys[ticket.key];
-        let read = register.number(read);
-        let entry = &mut register.entries[ticket.entry];
-        (entry.outcome, entry.end_us) = (outcome, end_us);
-        if entry.kind == Kind::Read {
-            entry.value = read;
+        let value = read.map(Into::into);
+        self.complete(ticket, outcome, Some(&Action::Read { value }), end_us);
+    }
+
+    /// Completes any operation. `done` is its action with the results, if it has any.
+    pub fn complete(
+        &mut self,
+        ticket: Ticket,
+        outcome: Outcome,
+        done: Option<&Action>,
+        end_us: u64,
+    ) {
+        match ticket.0 {
+            Slot::Register { key, entry: index } => {
+                let register = &mut self.keys[key];
+                if register.entries[index].is_read() {
+                    register.entries[index].value = register.number(done.and_then(Action::value));
+                }
+                let entry = &mut register.entries[index];
+                (entry.outcome, entry.end_us) = (outcome, end_us);
+            }
+            Slot::Transaction(index) => {
+                let ops = match done {
+                    Some(Action::Transaction { ops }) => &ops[..],
+                    _ => &[],
+                };
+                self.transactions.complete(index, outcome, ops, end_us);
+            }
+            Slot::Log(index) => {
+                let operation = &mut self.of_logs[index];
+                (operation.outcome, operation.end_us) = (outcome, Some(end_us));
+                if let Some(done @ (Action::Send { .. } | Action::Poll { .. })) = done {
+                    operation.action = done.clone();
+                }
+            }
+        }
+    }
+
+    /// The kind of its clients, by the operations that it has.
+    pub fn kind(&self) -> ClientKind {
+        if !self.transactions.all.is_empty() {
+            ClientKind::Transactions
+        } else if self.of_logs.is_empty() {
+            ClientKind::Keys
+        } else {
+            ClientKind::Logs
         }
     }
 
@@ -133,13 +219,32 @@ impl History {
 
     /// All operations, in the order of their begin.
     pub fn operations(&self) -> impl Iterator<Item = Operation> {
-        let keys = self.keys.values().enumerate();
-        let mut all: Vec<(usize, &Entry)> = keys
-            .flat_map(|(key, it)| it.entries.iter().map(move |entry| (key, entry)))
+        let of_keys = self.keys.values().enumerate().flat_map(|(key, it)| {
+            let entries = it.entries.iter().enumerate();
+            entries.map(move |(entry, it)| (it.begin_us, Slot::Register { key, entry }))
+        });
+        let transactions = self.transactions.all.iter().enumerate();
+        let of_logs = self.of_logs.iter().enumerate();
+        let mut all: Vec<(u64, Slot)> = of_keys
+            .chain(transactions.map(|(index, it)| (it.call.begin_us, Slot::Transaction(index))))
+            .chain(of_logs.map(|(index, it)| (it.begin_us, Slot::Log(index))))
             .collect();
-        all.sort_by_key(|(_, entry)| entry.begin_us);
-        let all = all.into_iter();
-        all.map(|(key, entry)| self.operation(key, entry))
+        all.sort_by_key(|(begin_us, _)| *begin_us);
+        all.into_iter().map(|(_, slot)| match slot {
+            Slot::Register { key, entry } => self.operation(key, &self.keys[key].entries[entry]),
+            Slot::Transaction(index) => self.transaction(index),
+            Slot::Log(index) => self.of_logs[index].clone(),
+        })
+    }
+
+    /// The transactions, and the operations on logs.
+    pub(crate) fn other_calls(&self) -> impl Iterator<Item = Call> {
+        let of_logs = self.of_logs.iter().map(|it| {
+            let node = self.nodes.get_index_of(&it.node);
+            Call::of(it, node.expect("`push` has added it"))
+        });
+        let transactions = self.transactions.all.iter();
+        transactions.map(|it| it.call).chain(of_logs)
     }
 
     pub(crate) fn operation(&self, key: usize, entry: &Entry) -> Operation {
@@ -168,6 +273,23 @@ impl History {
     }
 }
 
+impl Call {
+    fn of(operation: &Operation, node: usize) -> Self {
+        Self {
+            begin_us: operation.begin_us,
+            end_us: operation.end_us.unwrap_or(NEVER),
+            client: operation.client,
+            outcome: operation.outcome,
+            is_read: operation.action.is_read(),
+            node: small(node),
+        }
+    }
+
+    pub(crate) fn is_ok(&self) -> bool {
+        self.outcome == Outcome::Ok
+    }
+}
+
 impl Register {
     fn number(&mut self, value: Option<&str>) -> u32 {
         value.map_or(0, |it| small(self.values.insert_full(it.into()).0 + 1))
@@ -179,6 +301,17 @@ impl Register {
 }
 
 impl Entry {
+    pub(crate) fn call(&self) -> Call {
+        Call {
+            begin_us: self.begin_us,
+            end_us: self.end_us,
+            client: self.client,
+            outcome: self.outcome,
+            is_read: self.is_read(),
+            node: self.node,
+        }
+    }
+
     pub(crate) fn node(&self) -> usize {
         self.node as usize
     }
@@ -210,6 +343,6 @@ impl Entry {
     }
 }
 
-fn small(number: usize) -> u32 {
+pub(crate) fn small(number: usize) -> u32 {
     u32::try_from(number).expect("memory ends before 32 bits do")
 }

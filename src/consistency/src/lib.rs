@@ -1,8 +1,15 @@
-//! Histories of key-value clients, and their checkers. This crate does no I/O.
+//! Histories of clients, and their checkers. This crate does no I/O.
 //!
-//! A [`History`] has every [`Operation`] with its interval and its [`Outcome`].
-//! [`History::violations`] checks that it is linearizable, and [`History::lost_writes`] that final reads show all acknowledged writes; neither implies the other.
-//! [`History::gap`] tells whether it has enough operations for a pass to mean anything.
+//! A [`History`] has every [`Operation`] with its interval and its [`Outcome`]. Its clients are of one [`ClientKind`]:
+//!
+//! | operations on | checked by |
+//! | --- | --- |
+//! | single keys | [`History::violations`], for linearizability |
+//! | lists, in transactions | [`History::check_transactions`], for an [`Isolation`] |
+//! | logs | [`History::log_violations`] |
+//!
+//! [`History::lost_writes`] checks that final reads show all acknowledged writes, which linearizability and isolation do not imply.
+//! [`History::gap`] tells whether a history has enough operations for a pass to mean anything.
 //!
 //! ```
 //! use trellis_consistency::{Action, Anomaly, History, Operation, Outcome};
@@ -19,12 +26,16 @@ mod coverage;
 mod file;
 mod history;
 mod linearizable;
+mod logs;
 mod lost;
 mod operation;
+mod transactions;
 mod violation;
 
 pub use coverage::{Counts, Gap};
 pub use file::{FORMAT_VERSION, FormatError};
-pub use history::{History, Ticket};
-pub use operation::{Action, FaultSpan, Operation, Outcome};
+pub use history::{ClientKind, History, OPERATIONS_MAX, Ticket};
+pub use logs::Offset;
+pub use operation::{Action, FaultSpan, ListAction, Operation, Outcome};
+pub use transactions::{Isolation, IsolationReport};
 pub use violation::{Anomaly, Violation};

@@ -2,8 +2,10 @@
 //!
 //! Unlike linearizability, it allows stale reads before the end, and values that were written twice.
 
+use std::collections::HashSet;
+
 use crate::{
-    Anomaly, History, Operation, Outcome, Violation,
+    Action, Anomaly, History, ListAction, Operation, Outcome, Violation,
     history::{Entry, Register},
 };
 
@@ -36,7 +38,35 @@ impl History {
         self.final_reads.len() - self.final_reads()
     }
 
-    fn answered_final_reads(&self) -> impl Iterator<Item = &Operation> {
+    /// Removes the final reads of keys, and keeps those of lists and logs.
+    pub fn clear_final_reads_of_keys(&mut self) {
+        let reads = &mut self.final_reads;
+        reads.retain(|it| !matches!(it.action, Action::Read { .. }));
+    }
+
+    /// Removes the final reads of lists and logs from `node`, or from all nodes.
+    pub fn clear_final_reads_of_lists(&mut self, node: Option<&str>) {
+        self.final_reads.retain(|it| {
+            matches!(it.action, Action::Read { .. }) || node.is_some_and(|node| it.node != node)
+        });
+    }
+
+    /// A list or a log that may have a value, and has no final read with a result.
+    pub(crate) fn unread(&self) -> Option<&str> {
+        let mut read = HashSet::new();
+        for operation in self.answered_final_reads() {
+            match &operation.action {
+                Action::Transaction { ops } => {
+                    read.extend(ops.iter().map(ListAction::key).map(AsRef::<str>::as_ref));
+                }
+                _ => _ = read.insert(operation.key.as_str()),
+            }
+        }
+        let mut all = self.lists().chain(self.logs());
+        all.find(|key| !read.contains(key))
+    }
+
+    pub(crate) fn answered_final_reads(&self) -> impl Iterator<Item = &Operation> {
         let reads = self.final_reads.iter();
         reads.filter(|it| it.outcome == Outcome::Ok)
     }
@@ -45,6 +75,7 @@ impl History {
     pub fn lost_writes(&self) -> Vec<Violation> {
         let lost = self.answered_final_reads().filter_map(|read| {
             let (key, _, register) = self.keys.get_full(&read.key)?;
+            matches!(read.action, Action::Read { .. }).then_some(())?;
             let write = register.last_acknowledged(read.begin_us)?;
             let can_be_last = |it: &Entry| {
                 it.may_write()
@@ -57,6 +88,8 @@ impl History {
             })
         });
         let mut lost: Vec<Violation> = lost.collect();
+        lost.extend(self.lost_appends());
+        lost.extend(self.lost_messages());
         lost.sort_by_key(|it| it.operations[0].begin_us);
         lost
     }

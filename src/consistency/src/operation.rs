@@ -5,16 +5,21 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
+use crate::Offset;
+
+/// How many values of a list or a poll a summary shows.
+const VALUES_SHOWN: usize = 3;
+
 /// One request of a client, from its call to its result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Operation {
-    /// The number of the client; none for the requests of single steps.
+    /// The number of the client; none for other requests, such as those of single steps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client: Option<u32>,
     /// The node that got it.
     pub node: SmolStr,
-    /// The key.
+    /// The key, or the log; empty for a transaction.
     pub key: SmolStr,
     /// What it does to the key.
     #[serde(flatten)]
@@ -49,6 +54,47 @@ pub enum Action {
         old: SmolStr,
         /// The new value.
         value: SmolStr,
+    },
+    /// Appends to lists and reads them, in one transaction.
+    Transaction {
+        /// Its parts, in order.
+        ops: Vec<ListAction>,
+    },
+    /// Sends a message to the log.
+    Send {
+        /// The message, which no other one equals.
+        value: SmolStr,
+        /// The result; none unless it is ok.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        offset: Option<Offset>,
+    },
+    /// Reads the next messages of the log.
+    Poll {
+        /// The offset after which it reads; none for the beginning.
+        after: Option<Offset>,
+        /// The result; empty unless it is ok.
+        messages: Vec<(Offset, SmolStr)>,
+    },
+}
+
+/// One part of a transaction. Each key holds a list, which is empty at first.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "op", rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum ListAction {
+    /// Adds a value to the end of the list.
+    Append {
+        /// The key of the list.
+        key: SmolStr,
+        /// The value, which is appended to this key only once.
+        value: SmolStr,
+    },
+    /// Reads the whole list.
+    Read {
+        /// The key of the list.
+        key: SmolStr,
+        /// The result; empty unless the transaction is ok.
+        value: Vec<SmolStr>,
     },
 }
 
@@ -113,30 +159,114 @@ impl Operation {
     /// Its client, node, action and outcome, without its key and times.
     pub fn summary(&self) -> String {
         let client = self.client.map(|client| format!("client {client} on "));
-        let action = match &self.action {
-            Action::Write { value } => format!("write {value:?}"),
-            Action::Read { value: Some(value) } => format!("read {value:?}"),
-            Action::Read { value: None } => "read nothing".to_owned(),
-            Action::Cas { old, value } => format!("swap {old:?} for {value:?}"),
-        };
         let outcome = match self.outcome {
             Outcome::Ok => "ok",
             Outcome::Failed => "failed",
             Outcome::Unknown => "unknown",
         };
         let (client, node) = (client.unwrap_or_default(), &self.node);
+        let action = self.action.summary(self.outcome == Outcome::Ok);
         format!("{client}{node}: {action}, {outcome}")
+    }
+
+    /// Its key, or the first one of its transaction.
+    pub(crate) fn first_key(&self) -> &SmolStr {
+        match &self.action {
+            Action::Transaction { ops } => ops.first().map_or(&self.key, ListAction::key),
+            _ => &self.key,
+        }
     }
 }
 
 impl Action {
-    /// The value that it writes or has read.
+    /// The one value that it writes, sends or has read.
     pub fn value(&self) -> Option<&str> {
         match self {
-            Self::Write { value } | Self::Cas { value, .. } => Some(value),
+            Self::Write { value } | Self::Cas { value, .. } | Self::Send { value, .. } => {
+                Some(value)
+            }
             Self::Read { value } => value.as_deref(),
+            Self::Transaction { .. } | Self::Poll { .. } => None,
         }
     }
+
+    /// Whether it changes nothing.
+    pub fn is_read(&self) -> bool {
+        match self {
+            Self::Read { .. } | Self::Poll { .. } => true,
+            Self::Transaction { ops } => ops.iter().all(|it| it.appended().is_none()),
+            Self::Write { .. } | Self::Cas { .. } | Self::Send { .. } => false,
+        }
+    }
+
+    fn summary(&self, has_result: bool) -> String {
+        match self {
+            Self::Write { value } => format!("write {value:?}"),
+            Self::Read { value: Some(value) } => format!("read {value:?}"),
+            Self::Read { value: None } => "read nothing".to_owned(),
+            Self::Cas { old, value } => format!("swap {old:?} for {value:?}"),
+            Self::Transaction { ops } => {
+                let parts: Vec<String> = ops.iter().map(|it| it.summary(has_result)).collect();
+                parts.join(", ")
+            }
+            Self::Send { value, offset } => {
+                let offset = offset.as_ref().map(|it| format!(" at offset {it}"));
+                format!("send {value}{}", offset.unwrap_or_default())
+            }
+            Self::Poll { after, messages } => {
+                let from = after.as_ref().map(|it| format!("after {it}"));
+                let from = from.as_deref().unwrap_or("from the beginning");
+                let shown = last_of(messages, |(offset, value)| format!("{value} at {offset}"));
+                format!("poll {from} {shown}")
+            }
+        }
+    }
+}
+
+impl ListAction {
+    /// A read of `key` without a result.
+    pub fn read(key: &str) -> Self {
+        let (key, value) = (key.into(), Vec::new());
+        Self::Read { key, value }
+    }
+
+    /// An append of `value` to `key`.
+    pub fn append(key: &str, value: &str) -> Self {
+        let (key, value) = (key.into(), value.into());
+        Self::Append { key, value }
+    }
+
+    /// The key of its list.
+    pub fn key(&self) -> &SmolStr {
+        let (Self::Append { key, .. } | Self::Read { key, .. }) = self;
+        key
+    }
+
+    /// The value that it appends.
+    pub fn appended(&self) -> Option<&str> {
+        match self {
+            Self::Append { value, .. } => Some(value),
+            Self::Read { .. } => None,
+        }
+    }
+
+    fn summary(&self, has_result: bool) -> String {
+        match self {
+            Self::Append { key, value } => format!("append {value} to {key}"),
+            Self::Read { key, .. } if !has_result => format!("read {key}"),
+            Self::Read { key, value } => {
+                format!("read {key} {}", last_of(value, SmolStr::to_string))
+            }
+        }
+    }
+}
+
+/// The end of a list, as in `[.., 7, 8, 9]`.
+fn last_of<T>(all: &[T], show: impl Fn(&T) -> String) -> String {
+    let (hidden, shown) = all.split_at(all.len().saturating_sub(VALUES_SHOWN));
+    let more = (!hidden.is_empty()).then(|| "..".to_owned());
+    let texts: Vec<String> = more.into_iter().chain(shown.iter().map(show)).collect();
+    format!("[{}]", texts.join(", "))
 }
 
 impl fmt::Display for Operation {

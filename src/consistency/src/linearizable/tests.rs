@@ -91,6 +91,7 @@ fn has_an_order(left: &[&Operation], value: Option<&str>) -> bool {
             Action::Write { .. } => true,
             Action::Read { value: read } => read.as_deref() == value,
             Action::Cas { old, .. } => Some(old.as_str()) == value,
+            _ => unreachable!("only operations on keys are generated"),
         };
         let rest = || [&left[..index], &left[index + 1..]].concat();
         fits && next.begin_us <= first_end && has_an_order(&rest(), next.action.value())
