@@ -36,7 +36,9 @@
 //! | compare nodes with public peers | [`sync`] |
 
 mod agreement;
+mod audit;
 mod error;
+mod finals;
 mod graph;
 mod id;
 mod inclusion;
@@ -58,7 +60,9 @@ mod testing;
 
 #[doc(hidden)]
 pub use crate::{
+    audit::LedgerViolation,
     error::optional,
+    finals::FinalTransaction,
     position::{BlockPosition, NetworkIdentity},
 };
 pub use crate::{

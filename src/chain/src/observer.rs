@@ -113,7 +113,7 @@ impl Observer for ChainObserver {
     type Event = ChainEvent;
 
     async fn init(&self, _: &[ObservedSource<Self::Source>]) -> Result<ChainState, DynError> {
-        Ok(ChainState::new(self.config.ledger.clone()))
+        Ok(ChainState::new(&self.config))
     }
 
     async fn poll(

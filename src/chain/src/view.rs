@@ -9,6 +9,8 @@ use thiserror::Error;
 
 use crate::{
     agreement::{agreed, majority_of},
+    audit::LedgerViolation,
+    finals::Finals,
     graph::{BlockRef, Graph},
     id::{BlockId, Owner, TxId},
     inclusion::{Inclusion, Inclusions},
@@ -33,6 +35,8 @@ pub struct ChainView {
     pub(crate) is_finality_open: bool,
     pub(crate) ledger: Option<Ledger>,
     pub(crate) inclusions: Inclusions,
+    pub(crate) ledger_violations: Arc<Vec<LedgerViolation>>,
+    pub(crate) finals: Finals,
     pub(crate) reports: Option<Arc<Reports>>,
 }
 
@@ -175,6 +179,12 @@ impl ChainView {
     /// The final blocks that nodes have replaced since the observation began, oldest first.
     pub fn replaced_finals(&self) -> &[ReplacedFinal] {
         &self.replaced_finals
+    }
+
+    /// The first double spends and overpayments, on a chain with wallets.
+    #[doc(hidden)]
+    pub fn ledger_violations(&self) -> &[LedgerViolation] {
+        &self.ledger_violations
     }
 
     /// Whether a node has reported a final block above height 0, which it could replace.

@@ -15,6 +15,8 @@ use crate::{
 
 /// A transfer; and a deposit, a withdrawal and a transfer of a channel.
 const MOVES: [u64; 4] = [0, 18, 19, 20];
+/// Without outputs, a withdrawal spends nothing: its notes leave the channel, and keep their ids.
+const WITHDRAWAL: u64 = 19;
 /// The claims of leaders and miners, who receive value that the block does not list.
 const CLAIMS: [u64; 2] = [48, 64];
 
@@ -110,7 +112,10 @@ impl MantleTx {
             for (index, op) in self.ops.iter().enumerate() {
                 let payload = op.payload.get().as_bytes();
                 if MOVES.contains(&op.opcode) {
-                    add(index, decode(payload)?);
+                    let moves: Moves = decode(payload)?;
+                    if op.opcode != WITHDRAWAL || !moves.outputs.is_empty() {
+                        add(index, moves);
+                    }
                 } else if CLAIMS.contains(&op.opcode) {
                     unlisted.push(decode::<Claim>(payload)?.pk);
                 }

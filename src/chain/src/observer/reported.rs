@@ -76,6 +76,9 @@ impl ReportedWallets {
         let mut answers = stream::iter(requests).buffer_unordered(CONCURRENT_MAX);
         let collected = async {
             while let Some((key, report)) = answers.next().await {
+                if let (Some(audit), Ok(outputs)) = (&mut state.audit, &report) {
+                    outputs.iter().for_each(|(id, it)| audit.learn(id, *it));
+                }
                 reports.insert(key, report);
             }
         };

@@ -6,13 +6,18 @@ use std::{
     sync::Arc,
 };
 
-use super::{event::Reorg, finality::Finality, pace::Paces, pruned::PrunedChain, reorgs::Retreats};
+use super::{
+    config::ChainObserverConfig, event::Reorg, finality::Finality, pace::Paces,
+    pruned::PrunedChain, reorgs::Retreats,
+};
 use crate::{
     agreement::agreed,
+    audit::Audit,
+    finals::Finals,
     graph::{BlockRef, Entry, Graph},
     id::{BlockId, TxId},
     inclusion::Inclusions,
-    ledger::{Ledger, LedgerConfig},
+    ledger::Ledger,
     model::{Block, Head},
     view::{ChainView, NodeView},
 };
@@ -41,6 +46,9 @@ pub struct ChainState {
     retreats: Retreats,
     common_final: Option<BlockRef>,
     ledger: Option<Ledger>,
+    /// On a chain with wallets.
+    pub(super) audit: Option<Audit>,
+    finals: Finals,
     inclusions: Inclusions,
     pub(super) reports: Option<Arc<super::Reports>>,
 }
@@ -50,7 +58,9 @@ impl UnwindSafe for ChainState {}
 impl RefUnwindSafe for ChainState {}
 
 impl ChainState {
-    pub(super) fn new(ledger: Option<LedgerConfig>) -> Self {
+    pub(super) fn new(config: &ChainObserverConfig) -> Self {
+        let ledger = config.ledger.clone();
+        let has_wallets = ledger.is_some() || config.reported.is_some();
         Self {
             graph: Graph::default(),
             nodes: BTreeMap::new(),
@@ -63,6 +73,8 @@ impl ChainState {
             pruned: PrunedChain::default(),
             retreats: Retreats::default(),
             common_final: None,
+            audit: has_wallets.then(|| Audit::new(ledger.clone().unwrap_or_default())),
+            finals: Finals::default(),
             ledger: ledger.map(Ledger::new),
             inclusions: Inclusions::default(),
             reports: None,
@@ -70,6 +82,7 @@ impl ChainState {
     }
 
     pub(super) fn view(&self) -> ChainView {
+        let violations = self.audit.as_ref().map(|it| Arc::clone(&it.violations));
         ChainView {
             graph: self.graph.clone(),
             nodes: Arc::new(self.nodes.clone()),
@@ -80,6 +93,8 @@ impl ChainState {
             is_finality_open: self.finality.is_open(),
             ledger: self.ledger.clone(),
             inclusions: self.inclusions.clone(),
+            ledger_violations: violations.unwrap_or_default(),
+            finals: self.finals.clone(),
             reports: self.reports.clone(),
         }
     }
@@ -166,6 +181,9 @@ impl ChainState {
         if let Some(ledger) = &mut self.ledger {
             ledger.add(entry);
         }
+        if let Some(audit) = &mut self.audit {
+            audit.add(entry, &self.graph);
+        }
     }
 
     /// Updates heads and final blocks to the reported ones, if the graph contains them.
@@ -185,6 +203,9 @@ impl ChainState {
             }
             node.head = head.or(node.head);
             node.finalised = finalised.or(node.finalised);
+            if self.audit.is_some() {
+                self.finals.update(node, &self.graph);
+            }
         }
         let running = self.nodes.values().filter(|node| node.is_running());
         let finals: Option<Vec<_>> = running.map(|node| Some(node.finalised?.id)).collect();
@@ -223,6 +244,10 @@ impl ChainState {
             let is_final = chain.contains(&id);
             if is_final {
                 self.pruned.push(&entry);
+                self.finals.settle(&entry);
+            }
+            if let Some(audit) = &mut self.audit {
+                audit.prune(&entry, is_final);
             }
             self.inclusions.prune(&entry, is_final);
             if let Some(ledger) = &mut self.ledger {

@@ -62,7 +62,8 @@ async fn node(release: &str) -> LogosSource {
     let new = json!({"hash": hex(9), "ops": [
         {"opcode": 17, "payload": {"inscription": "00"}},
         {"opcode": 0, "payload": {"inputs": ["note"], "outputs": outputs}},
-        {"opcode": 48, "payload": {"pk": "leader"}}]});
+        {"opcode": 48, "payload": {"pk": "leader"}},
+        {"opcode": 19, "payload": {"inputs": ["released"]}}]});
     let is_new = release == "0.3.0";
     let info = match release {
         "0.1.2" => with("mode", "Online".into()),
