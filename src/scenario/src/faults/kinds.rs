@@ -1,13 +1,13 @@
 //! The kinds of faults that schedulers draw. A new kind is one entry at the end of the table.
 
-use std::{fmt, str::FromStr};
+use std::{fmt, str::FromStr, time::Duration};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use trellis_apps::AppFile;
 use trellis_bootstrap::Damage;
 use trellis_domain::{NodeName, Operation};
-use trellis_network::NetworkFault;
+use trellis_network::{Impairment, NetworkFault};
 use trellis_runtime::{CallFault, Fault};
 
 use super::variant::Variant;
@@ -15,6 +15,8 @@ use crate::{Context, kv::MemberChange};
 
 /// Stands for the victim in the text of a step.
 const NODE: &str = "{node}";
+/// Stands for the other end of its link.
+const PEER: &str = "{peer}";
 /// Stands for the [`Variant`] there.
 const VARIANT: &str = "{variant}";
 
@@ -154,6 +156,33 @@ fault_kinds! {
             ["the clock of {node} is {variant}", "I correct the clock of {node}"],
         )
     },
+    /// Delays the packets to and from a node.
+    Delays => Mapping {
+        nodes_min: 2,
+        variants: |_| Variant::latencies(),
+        ..Mapping::new(
+            "delays",
+            |it| {
+                let (delay, jitter) = (it.variant.duration(), Duration::ZERO);
+                Box::new(NetworkFault::Impair(it.node, Impairment::Delay { delay, jitter }))
+            },
+            &[Operation::DisturbNetwork],
+            ["the links of {node} have {variant} delay", "I heal the network"],
+        ).alone()
+    },
+    /// Cuts one direction of one link; with a leader, between it and a follower.
+    Cuts => Mapping {
+        nodes_min: 2,
+        ..Mapping::new(
+            "cuts",
+            |it| {
+                let (from, to) = (it.node, it.peer.expect("a cut is drawn with its other end"));
+                Box::new(NetworkFault::Cut { from, to })
+            },
+            &[Operation::DisturbNetwork],
+            ["I cut the link from {node} to {peer}", "I heal the network"],
+        ).alone()
+    },
 }
 
 /// Everything that the schedulers know about a kind.
@@ -172,10 +201,12 @@ struct Mapping {
 }
 
 /// What one fault is made from.
-struct Target<'a> {
-    context: &'a Context,
-    node: NodeName,
-    variant: &'a Variant,
+pub(super) struct Target<'a> {
+    pub(super) context: &'a Context,
+    pub(super) node: NodeName,
+    /// The other end of its link, for a kind that has one.
+    pub(super) peer: Option<NodeName>,
+    pub(super) variant: &'a Variant,
 }
 
 impl Mapping {
@@ -235,22 +266,25 @@ impl FaultKind {
         }
     }
 
-    /// The fault of this kind for `node`.
-    pub(super) fn of(self, context: &Context, node: NodeName, variant: &Variant) -> Box<dyn Fault> {
-        (self.mapping().fault)(Target {
-            context,
-            node,
-            variant,
-        })
+    /// The fault of this kind.
+    pub(super) fn of(self, target: Target<'_>) -> Box<dyn Fault> {
+        (self.mapping().fault)(target)
+    }
+
+    /// Whether it hits a link between two nodes.
+    pub(super) fn has_peer(self) -> bool {
+        self.mapping().steps[0].contains(PEER)
     }
 
     pub(super) fn variants(self, file: &AppFile) -> Vec<Variant> {
         (self.mapping().variants)(file)
     }
 
-    pub(super) fn step(self, victim: &str, variant: &Variant) -> String {
+    pub(super) fn step(self, victim: &str, peer: &str, variant: &Variant) -> String {
         let [step, _] = self.mapping().steps;
-        step.replace(VARIANT, &variant.text).replace(NODE, victim)
+        step.replace(PEER, peer)
+            .replace(VARIANT, &variant.text)
+            .replace(NODE, victim)
     }
 
     pub(super) fn healing_step(self, victim: &str, variant: &Variant) -> Option<String> {

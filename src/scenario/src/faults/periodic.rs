@@ -17,6 +17,8 @@ use super::{
     FaultKind,
     arbiter::Lease,
     cause::{Stage, cause},
+    kinds::Target,
+    variant::Variant,
 };
 use crate::{Context, Plan, StepResult, Workload, workload::random_duration};
 
@@ -269,7 +271,12 @@ impl Faults {
     fn fault_of(&self, context: &Context, node: &NodeName) -> Box<dyn Fault> {
         let node = node.clone();
         match &self.kind {
-            Kind::Node(kind) => kind.of(context, node, &super::variant::Variant::default()),
+            Kind::Node(kind) => kind.of(Target {
+                context,
+                node,
+                peer: None,
+                variant: &Variant::default(),
+            }),
             Kind::Network(fault) => Box::new(fault.for_node(node)),
         }
     }

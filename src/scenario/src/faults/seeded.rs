@@ -47,6 +47,9 @@ struct Planned {
     kind: FaultKind,
     /// The victim, or one half of a split.
     nodes: Vec<NodeName>,
+    /// The other end of the link of the victim. With a role, it has the other one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    peer: Option<NodeName>,
     /// The role that stands for the victim, if [`Round::role`] allows that.
     role: Option<Role>,
     /// The time until the next fault, or the end of the round.
@@ -160,7 +163,11 @@ impl Round {
         kinds.sort();
         let faults = kinds.iter().enumerate().map(|(index, kind)| {
             let splits = *kind == FaultKind::Partitions && nodes.len() >= 4 && random.u8(..3) == 0;
-            let role = random.usize(..=victims.roles.len());
+            let mut role = random.usize(..=victims.roles.len());
+            if kind.has_peer() {
+                // Two followers may exchange no packet.
+                role = role.min(victims.roles.len().saturating_sub(1));
+            }
             let is_last = index + 1 == kinds.len();
             Planned {
                 kind: *kind,
@@ -170,6 +177,7 @@ impl Round {
                     index..index + 1
                 }]
                 .to_vec(),
+                peer: nodes.get(1).filter(|_| kind.has_peer()).cloned(),
                 role: victims.roles.get(role).copied().filter(|_| !splits),
                 lasting_ms: tenths(
                     random,
@@ -220,11 +228,15 @@ impl Planned {
         self.nodes.len() > 1
     }
 
-    /// Its nodes, as a step names them.
     fn names(&self) -> String {
-        let nodes = self.nodes.iter().map(|it| format!("\"{it}\""));
-        nodes.collect::<Vec<_>>().join(", ")
+        names(&self.nodes)
     }
+}
+
+/// Nodes as a step names them.
+fn names(nodes: &[NodeName]) -> String {
+    let nodes = nodes.iter().map(|it| format!("\"{it}\""));
+    nodes.collect::<Vec<_>>().join(", ")
 }
 
 impl fmt::Display for Schedule {
@@ -243,16 +255,16 @@ impl fmt::Display for Round {
             writeln!(f, "And a leader is agreed on within {within} s")?;
         }
         for fault in &self.faults {
-            let victim = match role.take() {
-                Some(Role::Leader) => "the leader".to_owned(),
-                Some(Role::Follower) => "a follower".to_owned(),
-                None => fault.names(),
+            let [victim, peer] = match role.take() {
+                Some(Role::Leader) => ["the leader", "a follower"].map(str::to_owned),
+                Some(Role::Follower) => ["a follower", "the leader"].map(str::to_owned),
+                None => [fault.names(), names(fault.peer.as_slice())],
             };
             if fault.is_split() {
                 writeln!(f, "And I partition the network into:")?;
                 writeln!(f, "  | {victim} |\n  | the other nodes |")?;
             } else {
-                writeln!(f, "And {}", fault.kind.step(&victim, &fault.variant))?;
+                writeln!(f, "And {}", fault.kind.step(&victim, &peer, &fault.variant))?;
             }
             writeln!(
                 f,

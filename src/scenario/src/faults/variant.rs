@@ -27,9 +27,16 @@ impl Variant {
 
     /// From a busy disk to one that outlasts usual election timeouts.
     pub(super) fn delays() -> Vec<Self> {
-        [50, 500, 2_000]
-            .map(|ms| Self::of(format!("{ms} ms"), ms))
-            .into()
+        [50, 500, 2_000].map(Self::of_ms).into()
+    }
+
+    /// From a neighbouring region to a round trip near usual election timeouts.
+    pub(super) fn latencies() -> Vec<Self> {
+        [20, 100, 400].map(Self::of_ms).into()
+    }
+
+    fn of_ms(ms: i64) -> Self {
+        Self::of(format!("{ms} ms"), ms)
     }
 
     /// From beyond usual limits of skew to beyond usual leases and expiry times.

@@ -34,7 +34,7 @@ use super::{
 /// Searches for a failure with random faults, and shrinks it to a short feature.
 ///
 /// The scenario needs a step `I inject random ..`, and runs with one seed after the other.
-/// At the first failure, faults are removed and shortened for as long as the same failure remains.
+/// At the first failure, it tries the faults that were active then, and removes and shortens more for as long as the same failure remains.
 /// The result is a feature without random steps, beside the original, with the command that runs it. Ctrl-C keeps the best one so far.
 ///
 /// Exit code: 0 no failure was found, 1 one was found, 2 the scenario cannot be explored, 130 interrupted.

@@ -11,7 +11,10 @@ use trellis_runtime::{Cluster, Fault};
 use super::{FaultKind, LEADER_WITHIN, Planned, Role, Round, Schedule, Victims};
 use crate::{
     Context, Needs, StepError, StepResult, Waiter,
-    faults::cause::{Stage, cause},
+    faults::{
+        cause::{Stage, cause},
+        kinds::Target,
+    },
     kv::KvFeature,
 };
 
@@ -146,6 +149,10 @@ impl Round {
                     .filter(|_| fault.kind != FaultKind::DamagedFiles);
                 fault.nodes = vec![other?.clone()];
             }
+            let is_usable = |peer: &NodeName| available.contains(peer) && *peer != fault.nodes[0];
+            if fault.peer.as_ref().is_some_and(|it| !is_usable(it)) {
+                fault.peer = Some(available.iter().find(|it| is_usable(it))?.clone());
+            }
         }
         Some(round)
     }
@@ -184,10 +191,18 @@ impl Round {
                 .map(|_| Role::Follower),
         };
         if let Some(role) = self.role() {
-            let mut names = replicas.iter().map(NodeHandle::name);
-            let holder = names.find(|node| role_of(node) == Some(role));
-            let holder = holder.ok_or_else(|| StepError::new("no running node has the role"))?;
-            round.faults[0].nodes = vec![holder.clone()];
+            let holder = |has_role: bool| {
+                let mut names = replicas.iter().map(NodeHandle::name);
+                let holder = names.find(|node| (role_of(node) == Some(role)) == has_role);
+                holder
+                    .cloned()
+                    .ok_or_else(|| StepError::new("no running node has the role"))
+            };
+            let first = &mut round.faults[0];
+            first.nodes = vec![holder(true)?];
+            if first.peer.is_some() {
+                first.peer = Some(holder(false)?);
+            }
         }
         for fault in &mut round.faults {
             fault.role = role_of(&fault.nodes[0]).filter(|_| fault.nodes.len() == 1);
@@ -199,7 +214,12 @@ impl Round {
 impl Planned {
     fn fault(&self, context: &Context, all: &[NodeName]) -> Box<dyn Fault> {
         if !self.is_split() {
-            return self.kind.of(context, self.nodes[0].clone(), &self.variant);
+            return self.kind.of(Target {
+                context,
+                node: self.nodes[0].clone(),
+                peer: self.peer.clone(),
+                variant: &self.variant,
+            });
         }
         let is_named = |node: &NodeName| self.nodes.contains(node);
         let halves: (BTreeSet<_>, _) = all.iter().cloned().partition(is_named);

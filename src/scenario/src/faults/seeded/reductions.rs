@@ -6,6 +6,26 @@ use super::{Round, Schedule};
 const WAIT_MS_MIN: u64 = 500;
 
 impl Schedule {
+    /// The rounds that explain a violation at `at_us` best: the one nearest to it, the second nearest, and both. `begun_us` has the time of the first fault of each round.
+    #[doc(hidden)]
+    pub fn suspects(&self, begun_us: &[u64], at_us: u64) -> Vec<Self> {
+        let distance_us = |index: &usize| {
+            let (round, begin_us) = (&self.rounds[*index], begun_us[*index]);
+            let end_us = begin_us + (round.duration_ms() - round.quiet_ms) * 1_000;
+            at_us.abs_diff(at_us.clamp(begin_us, end_us))
+        };
+        let mut nearest: Vec<usize> = (0..self.rounds.len().min(begun_us.len())).collect();
+        nearest.sort_by_key(distance_us);
+        nearest.truncate(2);
+        let mut choices: Vec<Vec<usize>> = nearest.iter().map(|it| vec![*it]).collect();
+        nearest.sort_unstable();
+        choices.push(nearest);
+        let suspects = choices.into_iter().map(|indices| Self {
+            rounds: indices.iter().map(|it| self.rounds[*it].clone()).collect(),
+        });
+        suspects.filter(|it| it.faults() < self.faults()).collect()
+    }
+
     /// Schedules with fewer faults, the most promising first: none at all, the last round alone, and then without ever smaller parts.
     pub fn with_fewer_faults(&self) -> Vec<Self> {
         let count = self.rounds.len();

@@ -78,6 +78,7 @@ fn damage_stays_within_a_minority_and_overlaps_with_nothing() {
 #[test]
 fn a_round_prints_as_steps() {
     let fault = |kind, node: &str| Planned {
+        peer: None,
         kind,
         nodes: vec![node.parse().unwrap()],
         role: Some(Role::Leader),
@@ -131,4 +132,47 @@ fn a_stored_seed_prints_the_same_schedule() {
     let random = crate::workload::random_of(7, "random faults 0");
     let drawn = Schedule::expand(random, 0, &ALL, Duration::from_mins(1), &victims);
     assert_eq!(drawn.to_string(), include_str!("seed-7.txt"));
+}
+
+#[test]
+fn a_cut_has_two_ends_and_with_roles_one_is_the_leader() {
+    for roles in [&[][..], &[Role::Leader, Role::Follower]] {
+        let victims = Victims {
+            nodes: ["A", "B", "C"].map(|it| it.parse().unwrap()).into(),
+            roles,
+            ..Victims::default()
+        };
+        let (random, kinds) = (
+            fastrand::Rng::with_seed(1),
+            [FaultKind::Cuts, FaultKind::Kills],
+        );
+        let drawn = Schedule::expand(random, 0, &kinds, Duration::from_mins(10), &victims);
+        let text = drawn.to_string();
+        let cuts = text
+            .lines()
+            .filter_map(|it| it.strip_prefix("And I cut the link from "));
+        let ends: Vec<_> = cuts.map(|it| it.split_once(" to ").unwrap()).collect();
+        assert!(ends.len() > 20, "{text}");
+        for (from, to) in ends {
+            assert_ne!(from, to);
+            assert_eq!(
+                [from, to].contains(&"the leader"),
+                !roles.is_empty(),
+                "{from} {to}"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_first_suspect_is_the_round_of_the_violation_or_the_one_just_after_it() {
+    let drawn = schedule(1, 3, 60);
+    let begun_us: Vec<u64> = (0..drawn.rounds.len() as u64)
+        .map(|it| it * 10_000_000)
+        .collect();
+    for at_us in [29_980_000, 30_500_000] {
+        let suspects = drawn.suspects(&begun_us, at_us);
+        assert_eq!(suspects[0].rounds, drawn.rounds[3..4]);
+        assert_eq!(suspects[2].rounds.len(), 2);
+    }
 }

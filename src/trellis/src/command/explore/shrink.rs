@@ -5,6 +5,7 @@ use std::{
     fs::{self, File},
     io,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use futures::{StreamExt as _, stream};
@@ -24,6 +25,8 @@ use crate::command::{console::print_progress, exit::Failure};
 const REMOVAL: Test = Test { runs: 4, hits: 1 };
 /// Shorter waits are kept only if they cost no reliability.
 const SHORTENING: Test = Test { runs: 4, hits: 4 };
+/// Runs without faults get one of so many parts of the time. They rarely fail, and then each of them is needed.
+const PARTS_WITHOUT_FAULTS: u32 = 10;
 
 #[derive(Debug, Clone, Copy)]
 struct Test {
@@ -48,6 +51,9 @@ struct Shrinker<'a> {
     /// The last run of `best` that failed.
     example: Option<Ended>,
     output: PathBuf,
+    tried: HashSet<Schedule>,
+    /// Whether all simpler schedules were tried.
+    is_complete: bool,
 }
 
 /// Returns the last lines of the command.
@@ -63,6 +69,8 @@ pub(super) async fn shrink(
         output: create_beside(&trials.template.path)?,
         best: found.schedule.clone(),
         example: None,
+        tried: HashSet::new(),
+        is_complete: false,
         trials,
         found,
         kind,
@@ -75,15 +83,12 @@ pub(super) async fn shrink(
         counted(shrinker.best.faults(), "fault")
     ));
     let stop = trials.interrupt.child_token();
-    let budget = async {
-        tokio::time::sleep(arguments.shrink_for).await;
-        print_progress("the time for shrinking is over");
-        stop.cancel();
-        std::future::pending::<()>().await;
-    };
     tokio::select! {
-        reduced = shrinker.reduce(&stop) => reduced?,
-        () = budget => {}
+        reduced = shrinker.reduce(arguments.shrink_for, &stop) => reduced?,
+        () = cancel_after(arguments.shrink_for, &stop) => {}
+    }
+    if stop.is_cancelled() && !trials.interrupt.is_cancelled() {
+        print_progress("the time for shrinking is over");
     }
     let rate = shrinker.measure(arguments.confirm.get()).await?;
     let comment = shrinker.save(&rate)?;
@@ -94,38 +99,99 @@ pub(super) async fn shrink(
 }
 
 impl Shrinker<'_> {
-    /// Takes the first simpler schedule that still fails, until there is none.
-    async fn reduce(&mut self, stop: &CancellationToken) -> Result<(), Failure> {
-        let mut tried = HashSet::new();
-        while !stop.is_cancelled() {
-            let fewer = self
-                .best
-                .with_fewer_faults()
-                .into_iter()
-                .map(|it| (it, REMOVAL));
-            let shorter = self.best.with_shorter_waits().into_iter();
-            let mut candidates = fewer.chain(shorter.map(|it| (it, SHORTENING)));
-            let Some((candidate, test)) = candidates.find(|(it, _)| tried.insert(it.clone()))
-            else {
-                break;
-            };
+    /// Begins with the faults around the violation. Then it takes the first simpler schedule that still fails, until there is none.
+    async fn reduce(&mut self, budget: Duration, stop: &CancellationToken) -> Result<(), Failure> {
+        self.take_first(self.found.suspects.clone(), REMOVAL, stop)
+            .await?;
+        while self
+            .take_first(self.with_fewer_faults(), REMOVAL, stop)
+            .await?
+        {}
+        self.try_without_faults(budget / PARTS_WITHOUT_FAULTS, stop)
+            .await?;
+        self.is_complete = !stop.is_cancelled();
+        while self
+            .take_first(self.best.with_shorter_waits(), SHORTENING, stop)
+            .await?
+        {}
+        Ok(())
+    }
+
+    fn with_fewer_faults(&self) -> Vec<Schedule> {
+        let mut fewer = self.best.with_fewer_faults();
+        fewer.retain(|it| it.faults() > 0);
+        fewer
+    }
+
+    async fn try_without_faults(
+        &mut self,
+        within: Duration,
+        stop: &CancellationToken,
+    ) -> Result<(), Failure> {
+        let shortest = self
+            .found
+            .took
+            .saturating_sub(self.found.schedule.duration());
+        let took = self
+            .example
+            .as_ref()
+            .map(|it| it.took.saturating_sub(self.best.duration()));
+        if self.best.faults() == 0 || took.unwrap_or(shortest) > within {
+            return Ok(());
+        }
+        let stop = stop.child_token();
+        tokio::select! {
+            taken = self.take_first(vec![Schedule::default()], REMOVAL, &stop) => taken.map(drop),
+            () = cancel_after(within, &stop) => Ok(()),
+        }
+    }
+
+    /// Makes the first of the `candidates` that passes `test` the best. Returns whether there is one.
+    async fn take_first(
+        &mut self,
+        candidates: Vec<Schedule>,
+        test: Test,
+        stop: &CancellationToken,
+    ) -> Result<bool, Failure> {
+        for candidate in candidates {
+            if stop.is_cancelled() || !self.tried.insert(candidate.clone()) {
+                continue;
+            }
             let subject = Subject::Candidate(&candidate, test);
             let (mut hits, runs) = self.repeat(subject, test.runs, stop).await?;
-            if runs == 0 {
-                break;
+            if runs > 0 {
+                print_progress(format_args!(
+                    "  {} in {:.1} s: {} of {runs} runs fail",
+                    counted(candidate.faults(), "fault"),
+                    candidate.duration().as_secs_f64(),
+                    hits.len()
+                ));
             }
-            print_progress(format_args!(
-                "  {} in {:.1} s: {} of {runs} runs fail",
-                counted(candidate.faults(), "fault"),
-                candidate.duration().as_secs_f64(),
-                hits.len()
-            ));
             if hits.len() >= test.hits {
                 (self.best, self.example) = (candidate, hits.pop());
                 self.save("not measured")?;
+                return Ok(true);
             }
         }
-        Ok(())
+        Ok(false)
+    }
+
+    /// What shrinking has achieved.
+    fn progress(&self) -> String {
+        let (before, now) = (self.found.injected, self.best.faults());
+        let faults = counted(before, "fault");
+        if now < before || before == 1 {
+            return format!("Shrunk from {faults} to {now}");
+        }
+        if self.is_complete {
+            return format!("Not shrunk from {faults}: no run with fewer failed in the same way");
+        }
+        let runs = self.with_fewer_faults().len() * REMOVAL.runs;
+        let rounds = runs.div_ceil(self.trials.jobs.min(REMOVAL.runs)) as u64;
+        let minutes = (self.found.took.as_secs().max(1) * rounds).div_ceil(60);
+        format!(
+            "Not shrunk from {faults}: the time was too short; allow about --shrink-for {minutes}m"
+        )
     }
 
     /// By new runs, because those that selected the schedule would overstate it.
@@ -193,13 +259,12 @@ impl Shrinker<'_> {
     fn save(&self, rate: &str) -> Result<String, Failure> {
         let (template, found) = (&self.trials.template, &self.found);
         let comment = format!(
-            "Found in {}:{} with the seed {}: {}.\nShrunk from {} to {}. Hit rate: {rate}.\nRun it with: {}",
+            "Found in {}:{} with the seed {}: {}.\n{}. Hit rate: {rate}.\nRun it with: {}",
             template.path.display(),
             template.line,
             found.seed,
             self.kind,
-            counted(found.injected, "fault"),
-            self.best.faults(),
+            self.progress(),
             self.replay(),
         );
         let fresh = self.output.with_extension("new");
@@ -208,6 +273,13 @@ impl Shrinker<'_> {
         written.map_err(cannot_write(&self.output))?;
         Ok(comment)
     }
+}
+
+/// Never ends, so that the runs beside it can release their nodes.
+async fn cancel_after(limit: Duration, stop: &CancellationToken) {
+    tokio::time::sleep(limit).await;
+    stop.cancel();
+    std::future::pending::<()>().await;
 }
 
 /// Creates `NAME-shrunk.feature`, or the first free name with a number after that.

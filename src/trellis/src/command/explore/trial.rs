@@ -7,6 +7,7 @@ use std::{
     io,
     path::{Path, PathBuf},
     process::Stdio,
+    time::{Duration, Instant},
 };
 
 use rustix::process::{Pid, Signal, kill_process};
@@ -41,6 +42,9 @@ pub(super) struct Ended {
     pub(super) injected: usize,
     /// Those of them that began before its failure.
     pub(super) schedule: Schedule,
+    /// The parts of these that were nearest to its cause.
+    pub(super) suspects: Vec<Schedule>,
+    pub(super) took: Duration,
     folder: PathBuf,
     removal: Temporary,
 }
@@ -131,6 +135,7 @@ impl Trials {
         let log = path.join("output.txt");
         let output = fs::create_dir(&path).and_then(|()| File::create(&log));
         let output = output.map_err(cannot_write(&log))?;
+        let began = Instant::now();
         let mut child = Command::new(env::current_exe()?)
             .args(call.arguments())
             .args(["--missing", "fail", "--out"])
@@ -171,6 +176,8 @@ impl Trials {
             verdict: record.verdict,
             injected: record.injected,
             schedule: record.schedule,
+            suspects: record.suspects,
+            took: began.elapsed(),
             folder: path,
             removal,
         })

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use trellis_report::{ClusterEvent, Event, EventReader, Status};
-use trellis_scenario::{RecordedRound, Schedule};
+use trellis_report::{ClusterEvent, Event, EventReader, OperationRecord, Status};
+use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
 
 use super::scenario::Template;
 use crate::command::exit::Failure;
@@ -25,6 +25,44 @@ pub(super) struct Record {
     pub(super) verdict: Verdict,
     pub(super) injected: usize,
     pub(super) schedule: Schedule,
+    /// The parts of that schedule that were nearest to the cause of the failure.
+    pub(super) suspects: Vec<Schedule>,
+}
+
+/// The first failure of a run. Its times are those of the run.
+struct Failed {
+    kind: String,
+    /// When it showed.
+    at_us: u64,
+    /// When it was most likely caused.
+    cause_us: u64,
+}
+
+impl Failed {
+    fn at(kind: String, at_us: u64) -> Self {
+        Self {
+            kind,
+            at_us,
+            cause_us: at_us,
+        }
+    }
+
+    /// An anomaly of a history. `origin_us` is the time from which those of its operations count.
+    fn anomaly(kind: String, operations: &[OperationRecord], origin_us: u64) -> Self {
+        // A slow operation shows only with its answer.
+        let ends = || operations.iter().map(|it| it.end_us.unwrap_or(it.begin_us));
+        // A loss shows only in the final read, long after its write.
+        let is_loss = matches!(
+            kind.parse(),
+            Ok(Anomaly::LostWrite | Anomaly::VanishedMessage)
+        );
+        let cause_us = if is_loss { ends().min() } else { ends().max() };
+        Self {
+            kind,
+            at_us: origin_us + ends().max().unwrap_or_default(),
+            cause_us: origin_us + cause_us.unwrap_or_default(),
+        }
+    }
 }
 
 impl Record {
@@ -32,7 +70,6 @@ impl Record {
     pub(super) fn read(folder: &Path, template: &Template) -> Result<Option<Self>, Failure> {
         let mut events = EventReader::open(folder)?;
         let (mut rounds, mut ends) = (Vec::new(), Vec::new());
-        // Each with the time of the run at which it happened.
         let (mut anomaly, mut failure) = (None, None);
         while let Some(recorded) = events.next_event()? {
             let at_us = recorded.at_us;
@@ -46,14 +83,14 @@ impl Record {
                     attempt_us,
                     ..
                 }) => {
-                    // A lost write shows only at the end, and a slow operation only with its answer.
-                    let ends = operations.iter().map(|it| it.end_us.unwrap_or(it.begin_us));
-                    let age_us = attempt_us.saturating_sub(ends.max().unwrap_or(attempt_us));
-                    anomaly = anomaly.or(Some((name, at_us.saturating_sub(age_us))));
+                    let origin_us = at_us.saturating_sub(attempt_us);
+                    anomaly.get_or_insert_with(|| Failed::anomaly(name, &operations, origin_us));
                 }
                 // `the history shows ..` has expected it.
                 Event::Cluster(ClusterEvent::Passed { .. }) => anomaly = None,
-                Event::Cluster(event) => failure = failure.or(incident(&event).zip(Some(at_us))),
+                Event::Cluster(event) => {
+                    failure = failure.or(incident(&event).map(|it| Failed::at(it, at_us)));
+                }
                 Event::StepFinished(step) if step.status == Status::Failed => {
                     let kind = if template.has_step(&step.text) {
                         let error = beginning(&step.error.unwrap_or_default());
@@ -61,18 +98,23 @@ impl Record {
                     } else {
                         "a fault cannot be injected or healed".to_owned()
                     };
-                    failure = failure.or(anomaly.take()).or(Some((kind, at_us)));
+                    failure = failure.or(anomaly.take()).or(Some(Failed::at(kind, at_us)));
                 }
                 Event::AttemptFinished { status, reason, .. } => ends.push((status, reason)),
                 _ => {}
             }
         }
-        let (verdict, failed_us) = match &ends[..] {
-            [(Status::Passed, _)] => (Verdict::Passed, u64::MAX),
+        let (verdict, failed_us, cause_us) = match &ends[..] {
+            [(Status::Passed, _)] => (Verdict::Passed, u64::MAX, u64::MAX),
             [(Status::Failed, Some(reason))] => {
-                let (kind, at_us) = failure.unwrap_or((beginning(&reason.message), u64::MAX));
+                let at_the_end = || Failed::at(beginning(&reason.message), u64::MAX);
+                let Failed {
+                    kind,
+                    at_us,
+                    cause_us,
+                } = failure.unwrap_or_else(at_the_end);
                 let report = reason.details.clone();
-                (Verdict::Failed { kind, report }, at_us)
+                (Verdict::Failed { kind, report }, at_us, cause_us)
             }
             _ => return Ok(None),
         };
@@ -82,10 +124,13 @@ impl Record {
                 begun.map(|(_, round)| serde_json::from_value::<RecordedRound>(round.clone()));
             begun.collect::<Result<Schedule, _>>()
         };
+        let schedule = until(failed_us)?;
+        let begun_us: Vec<u64> = rounds.iter().map(|(at_us, _)| *at_us).collect();
         Ok(Some(Self {
             verdict,
             injected: until(u64::MAX)?.faults(),
-            schedule: until(failed_us)?,
+            suspects: schedule.suspects(&begun_us, cause_us),
+            schedule,
         }))
     }
 }
