@@ -49,7 +49,14 @@ pub(super) const PARTS: &[Part] = &[
     Part {
         title: "Leaders and keys",
         note: None,
-        modules: &["Leaders", "Members", "Keys", "Histories"],
+        modules: &[
+            "Leaders",
+            "Members",
+            "Keys",
+            "Histories",
+            "Isolation",
+            "Message logs",
+        ],
     },
     Part {
         title: "Chains",
@@ -68,6 +75,7 @@ pub(super) const PARTS: &[Part] = &[
             "Funding",
             "Faucets",
             "Workloads",
+            "Ledgers",
             "Declared scenarios",
             "Manual control",
         ],

@@ -75,6 +75,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "opaque",
             "readable",
             "trellis-bootstrap",
+            "trellis-consistency",
             "trellis-domain",
             "trellis-network",
             "trellis-observation",

@@ -1,5 +1,7 @@
 //! The puppet: a node whose values and log lines the scenario sets, and its client.
 
+mod lists;
+
 use std::{
     future::ready,
     io::{Read as _, Write as _},
@@ -34,7 +36,8 @@ pub(crate) async fn serve(address: &str, name: &str) -> ExitCode {
         .route("/metrics", get(metrics))
         .route("/clock", get(move || ready(clock(began))))
         .route("/slow", get(|| tokio::time::sleep(SLOW)))
-        .with_state(Arc::new(Mutex::new(values)));
+        .with_state(Arc::new(Mutex::new(values)))
+        .merge(lists::router());
     let listener = TcpListener::bind(address).await.expect("the port is free");
     axum::serve(listener, router).await.expect("it serves");
     ExitCode::SUCCESS

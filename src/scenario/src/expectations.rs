@@ -6,6 +6,6 @@ mod chain;
 mod kv;
 mod values;
 
-pub use chain::{AllSubmitted, Convergence, Liveness};
+pub use chain::{AllSubmitted, Convergence, FinalTransactions, Liveness};
 pub use kv::NothingLost;
 pub use values::{Always, Finally};

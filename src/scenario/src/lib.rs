@@ -50,7 +50,9 @@ mod workloads;
 pub use clients::{NodeClient, NodeClients};
 pub use command_file::CommandFile;
 pub use deployment::DeployScenario;
-pub use expectations::{AllSubmitted, Always, Convergence, Finally, Liveness, NothingLost};
+pub use expectations::{
+    AllSubmitted, Always, Convergence, FinalTransactions, Finally, Liveness, NothingLost,
+};
 pub use faults::{
     FaultKind, Faults, Kills, NetworkFaults, Pauses, RandomFaults, RecordedRound, Restarts,
     Schedule,
@@ -71,5 +73,6 @@ pub use trellis_sessions::{Needs, ScenarioApp, StepError, StepResult, Waiter, ch
 pub use values::NodeValues;
 pub use workload::{Context, Expectation, Plan, Workload};
 pub use workloads::{
-    Clients, Inscriptions, Linearizable, Reads, Requests, Shows, Transfers, Writes, keep_mining,
+    Clients, ConsistentLogs, Inscriptions, Isolated, Linearizable, Reads, Requests, Shows,
+    Transfers, Writes, keep_mining,
 };

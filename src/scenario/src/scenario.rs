@@ -23,6 +23,7 @@ use crate::{
     Expectation, Load, Plan, ScenarioApp, Topology, Workload,
     chain::{ChainOptions, WalletResource},
     kv::KvFeature,
+    workloads::history::HistoryUse,
 };
 
 /// The balance of a wallet that no workload funds.
@@ -243,6 +244,9 @@ impl ScenarioBuilder {
         let has_chain = app.is_some_and(|app| app.chain.is_some());
         let mut plan = Plan::new(names, self.chain.clone(), has_kv, has_chain);
         plan.mistakes.clone_from(&self.mistakes);
+        if let Some(kv) = app.and_then(|app| app.kv.as_deref()) {
+            plan.history = HistoryUse::of(kv);
+        }
         plan.chain.nodes.extend(plan.nodes.iter().cloned());
         if let Some(chain) = app.and_then(|app| app.chain.as_ref()) {
             plan.genesis_outputs_max = chain.genesis_outputs_max(plan.chain.nodes.len());

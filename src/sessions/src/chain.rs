@@ -10,6 +10,7 @@ mod feature;
 mod file;
 mod finality;
 mod invariants;
+mod ledger;
 mod options;
 mod peers;
 mod port;

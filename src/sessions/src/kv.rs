@@ -3,7 +3,9 @@
 mod client;
 mod clients;
 mod file;
+mod finals;
 mod judge;
+mod lists;
 mod observer;
 mod port;
 mod preflight;
@@ -12,13 +14,16 @@ mod session;
 mod verify;
 mod view;
 mod voters;
+mod work;
 mod writer;
 
 pub use file::FileKv;
 pub use observer::ReplicaObserver;
 pub use port::{KvError, KvFeature, Read, ReplicatedKv};
 pub use session::KvSession;
-pub use trellis_consistency::{self as consistency, Anomaly};
+pub use trellis_consistency::{
+    self as consistency, Anomaly, ClientKind, Isolation, ListAction, Offset,
+};
 pub use view::{MemberView, ReplicaView};
 pub use voters::MemberChange;
 pub use writer::WriteCounts;

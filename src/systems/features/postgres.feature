@@ -14,3 +14,10 @@ Feature: PostgreSQL keeps acknowledged writes
     And the leader has status/replicas = 1 within 15 seconds
     And writes are accepted within 15 seconds
     And no acknowledged write is lost
+
+  Scenario: Transactions are serializable
+    Given a cluster of 1 primary node
+    And 6 clients keep running transactions on 4 keys
+    When the clients work for 5 seconds
+    Then the transactions are serializable
+    And no acknowledged write is lost

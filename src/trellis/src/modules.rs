@@ -68,7 +68,8 @@ pub mod kv {
     #[doc(hidden)]
     pub use trellis_scenario::kv::*;
     pub use trellis_scenario::kv::{
-        KvError, KvFeature, KvSession, MemberChange, MemberView, Read, ReplicaView, ReplicatedKv,
+        Anomaly, Isolation, KvError, KvFeature, KvSession, ListAction, MemberChange, MemberView,
+        Offset, Read, ReplicaView, ReplicatedKv,
     };
 }
 
@@ -105,13 +106,14 @@ pub mod scenario {
     #[doc(hidden)]
     pub use trellis_scenario::*;
     pub use trellis_scenario::{
-        AllSubmitted, Always, CallFault, Clients, CommandFile, Context, Convergence, DamagedFiles,
-        DeclaredFault, DeployScenario, DiskFailure, Expectation, Failure, Fault, FaultKind, Faults,
-        Finally, FullDisk, Impairment, Inscriptions, InvalidScenario, Kills, Latency, Linearizable,
-        Liveness, Load, Loss, Monitoring, Needs, NetworkFault, NetworkFaults, NodeClient,
-        NodeClients, NodeValues, NothingLost, Observations, Pauses, Plan, PowerLoss, RandomFaults,
-        Rate, Reads, Report, Requests, Restarts, Runner, Scenario, ScenarioApp, ScenarioBuilder,
-        ScenarioFailed, Shape, Shows, StepError, StepResult, Topology, Transfers, Workload, Writes,
+        AllSubmitted, Always, CallFault, Clients, CommandFile, ConsistentLogs, Context,
+        Convergence, DamagedFiles, DeclaredFault, DeployScenario, DiskFailure, Expectation,
+        Failure, Fault, FaultKind, Faults, FinalTransactions, Finally, FullDisk, Impairment,
+        Inscriptions, InvalidScenario, Isolated, Kills, Latency, Linearizable, Liveness, Load,
+        Loss, Monitoring, Needs, NetworkFault, NetworkFaults, NodeClient, NodeClients, NodeValues,
+        NothingLost, Observations, Pauses, Plan, PowerLoss, RandomFaults, Rate, Reads, Report,
+        Requests, Restarts, Runner, Scenario, ScenarioApp, ScenarioBuilder, ScenarioFailed, Shape,
+        Shows, StepError, StepResult, Topology, Transfers, Workload, Writes,
     };
 
     // The same module as at the root, so that globs of both do not conflict.

@@ -12,6 +12,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("duration", "10 seconds"),
     ("faults", "kills and partitions"),
     ("float", "0.5"),
+    ("isolation", "serializable"),
     ("node_kind", "replica"),
     ("node_kinds", "1 primary and 2 replica"),
     ("nodes", "every node"),

@@ -4,6 +4,7 @@ mod branches;
 mod declared;
 mod faucet;
 mod genesis;
+mod ledgers;
 mod manual_control;
 mod mining;
 mod network;

@@ -7,9 +7,11 @@ use super::cluster::require_reachable;
 use crate::world::TrellisWorld;
 
 mod histories;
+mod isolation;
 mod keys;
 mod leaders;
 mod members;
+mod messages;
 
 /// The nodes of a claim about all running nodes. Fails if there are none, since any claim would pass, and if one is unreachable.
 fn running_nodes(world: &TrellisWorld) -> StepResult<Vec<NodeHandle>> {

@@ -9,8 +9,8 @@ use crate::data::{
     template::{self, Variables},
 };
 
-/// The variables of the requests in `[client]`.
-pub(crate) const OPERANDS: [&str; 3] = ["key", "value", "old"];
+/// The variables in `[client]` that are always text.
+pub(crate) const OPERANDS: [&str; 5] = ["key", "value", "old", "log", "mark"];
 
 /// The escaping of inserted values. The filter `safe` turns it off for one value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

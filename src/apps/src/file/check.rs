@@ -2,6 +2,7 @@
 
 mod administration;
 mod chain;
+mod consoles;
 mod environment;
 mod kinds;
 mod literals;

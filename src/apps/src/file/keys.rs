@@ -1,11 +1,16 @@
 //! The `[client]` table.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use schemars::JsonSchema;
 use serde::Deserialize;
+use serde_json::{Value, json};
+use trellis_consistency::{ClientKind, ListAction};
 
 use crate::{file::AppFile, request::Request};
+
+/// The default time from the start of a driver or a console to its first answer.
+pub(crate) const START_WITHIN: Duration = Duration::from_secs(30);
 
 /// The `[client]` table.
 #[derive(Debug, Clone)]
@@ -17,13 +22,27 @@ pub(crate) enum KeyAccess {
 /// A `[client]` table with a request for each operation.
 #[derive(Debug, Clone)]
 pub(crate) struct KeyRequests {
-    pub(crate) write: Request,
-    pub(crate) read: Request,
+    /// It has both `write` and `read`, or neither.
+    pub(crate) write: Option<Request>,
+    pub(crate) read: Option<Request>,
     pub(crate) local_read: Option<Request>,
     pub(crate) cas: Option<Request>,
+    pub(crate) transaction: Option<Request>,
+    pub(crate) transaction_console: Option<Console>,
+    pub(crate) send: Option<Request>,
+    pub(crate) poll: Option<Request>,
+    pub(crate) log_console: Option<Console>,
     pub(crate) signs: Signs,
     /// Whether redirects to other nodes are followed.
     pub(crate) follows_redirects: bool,
+}
+
+/// A command that reads statements.
+#[derive(Debug, Clone)]
+pub(crate) struct Console {
+    pub(crate) command: Request,
+    /// The template of each statement, by its key in the file.
+    pub(crate) statements: BTreeMap<&'static str, String>,
 }
 
 /// The lists by which answers are recognised.
@@ -50,6 +69,8 @@ pub(crate) enum Sign {
 #[derive(Debug, Clone)]
 pub(crate) struct DriverCommand {
     pub(crate) command: Request,
+    /// Never empty.
+    pub(crate) kinds: Vec<ClientKind>,
     pub(crate) has_cas: bool,
     /// The time from its start to its first answer.
     pub(crate) start_within: Duration,
@@ -81,7 +102,28 @@ impl Sign {
     }
 }
 
+impl KeyAccess {
+    pub(crate) fn serves(&self, kind: ClientKind) -> bool {
+        match (self, kind) {
+            (Self::Driver(driver), _) => driver.kinds.contains(&kind),
+            (Self::Requests(it), ClientKind::Keys) => it.write.is_some(),
+            (Self::Requests(it), ClientKind::Transactions) => {
+                it.transaction.is_some() || it.transaction_console.is_some()
+            }
+            (Self::Requests(it), ClientKind::Logs) => it.send.is_some() || it.log_console.is_some(),
+            _ => false,
+        }
+    }
+}
+
 impl AppFile {
+    /// Whether it has `[client]` tables, and each serves clients of this kind.
+    #[doc(hidden)]
+    pub fn serves(&self, kind: ClientKind) -> bool {
+        let mut clients = self.with_kinds().filter_map(|(_, it)| it.client.as_ref());
+        self.has_client() && clients.all(|client| client.serves(kind))
+    }
+
     /// Whether each of its `[client]` tables has a compare-and-swap.
     pub fn has_cas(&self) -> bool {
         let mut clients = self.with_kinds().filter_map(|(_, it)| it.client.as_ref());
@@ -91,4 +133,13 @@ impl AppFile {
                 KeyAccess::Driver(driver) => driver.has_cas,
             })
     }
+}
+
+/// The parts of a transaction, as drivers and templates get them.
+pub(crate) fn ops_json(ops: &[ListAction]) -> Value {
+    let part = |op: &ListAction| match op.appended() {
+        Some(value) => json!({ "op": "append", "key": op.key().as_str(), "value": value }),
+        None => json!({ "op": "read", "key": op.key().as_str() }),
+    };
+    ops.iter().map(part).collect()
 }

@@ -1,6 +1,7 @@
 //! The TOML schema of an application file. Editors show the comments of its fields.
 
 mod administration;
+mod client;
 
 use std::{collections::BTreeMap, ops::Range, path::PathBuf, time::Duration};
 
@@ -10,9 +11,12 @@ use toml::Table;
 use trellis_domain::NodeName;
 use trellis_settings::{FileVersion, deserialize_duration};
 
-pub(super) use self::administration::{RawFault, RawMembership};
+pub(super) use self::{
+    administration::{RawFault, RawMembership},
+    client::{RawClient, RawDriver, RawLog, RawTransaction},
+};
 pub(super) use super::spanned::Spanned;
-use crate::file::{keys::Sign, replica::ReplicaField};
+use crate::file::replica::ReplicaField;
 
 /// A string with its span.
 pub(super) type Text = Spanned<String>;
@@ -74,7 +78,7 @@ pub(super) struct RawFile {
     pub(super) roles: BTreeMap<String, Text>,
     /// Watched values for the steps about leaders, followers and voters.
     pub(super) replica: BTreeMap<ReplicaField, Text>,
-    /// Requests for the steps about keys.
+    /// Requests for the steps about keys, transactions and logs.
     pub(super) client: Option<Spanned<RawClient>>,
     /// Requests for the steps about heights, finality and forks.
     pub(super) chain: Option<Spanned<RawChain>>,
@@ -244,53 +248,6 @@ pub(super) struct RawAlarms {
 
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(super) struct RawClient {
-    /// Writes `value` at `key`.
-    pub(super) write: Option<Spanned<RawRequest>>,
-    /// Reads `key`.
-    pub(super) read: Option<Spanned<RawRequest>>,
-    /// Writes `value` at `key` if that has the value `old`; its result tells whether it had.
-    pub(super) cas: Option<Spanned<RawRequest>>,
-    /// Instead of requests, a program that reads operations as JSON lines.
-    pub(super) driver: Option<Spanned<RawDriver>>,
-    /// Reads `key` from the node's own copy.
-    pub(super) local_read: Option<Spanned<RawRequest>>,
-    /// Texts and statuses of answers that mean that nothing was done.
-    #[serde(default)]
-    pub(super) refused: Vec<Spanned<Sign>>,
-    /// Texts and statuses of answers that mean that there is no quorum.
-    #[serde(default)]
-    pub(super) no_quorum: Vec<Spanned<Sign>>,
-    /// Texts and statuses of answers to `cas` that mean that the key has another value.
-    #[serde(default)]
-    pub(super) mismatch: Vec<Spanned<Sign>>,
-    /// Whether a redirect with 307 or 308 to a node of the cluster is followed, except for `local_read`.
-    pub(super) follow_redirects: Option<Spanned<bool>>,
-}
-
-#[derive(Debug, Clone, Deserialize, JsonSchema)]
-#[serde(
-    untagged,
-    deny_unknown_fields,
-    expecting = "expected a command such as \"run ./client\", or { command = \"run ./client\", cas = true, start_within = \"30s\" }"
-)]
-pub(super) enum RawDriver {
-    Short(String),
-    Long {
-        /// The command, such as "run ./client {{ node.client.address }}".
-        command: String,
-        /// Whether it has a compare-and-swap.
-        #[serde(default)]
-        cas: bool,
-        /// The time from its start to its first answer. The default is "30s".
-        #[serde(default, deserialize_with = "deserialize_duration")]
-        #[schemars(with = "Option<String>")]
-        start_within: Option<Duration>,
-    },
-}
-
-#[derive(Debug, Clone, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
 pub(super) struct RawChain {
     /// Gives the id of the newest block.
     pub(super) head: Spanned<RawRequest>,
@@ -338,20 +295,6 @@ impl RawChain {
         requests
             .map(|it| (it.get_ref(), it.span()))
             .chain(finalized)
-    }
-}
-
-impl RawClient {
-    pub(super) fn signs(&self) -> impl Iterator<Item = &Spanned<Sign>> {
-        self.refused
-            .iter()
-            .chain(&self.no_quorum)
-            .chain(&self.mismatch)
-    }
-
-    pub(super) fn requests(&self) -> impl Iterator<Item = &Spanned<RawRequest>> {
-        let all = [&self.write, &self.read, &self.local_read, &self.cas];
-        all.into_iter().flatten()
     }
 }
 

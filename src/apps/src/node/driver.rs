@@ -1,4 +1,4 @@
-//! Drivers: programs that keep a connection to a node, and perform the operations that they read as JSON lines.
+//! Drivers: programs that keep a connection to a node, and perform the operations that they read as JSON lines. A console is run in the same way, and reads statements.
 //!
 //! A new driver first gets an operation that changes nothing. Its answer ends the start, which has a deadline of its own.
 
@@ -10,12 +10,15 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-pub(crate) use self::{pool::Drivers, process::Reply};
-use self::{pool::Lease, process::Launch};
+use self::process::Launch;
+pub(crate) use self::{
+    pool::{Drivers, Lease},
+    process::{First, MARK, Reply},
+};
 use crate::{
     file::keys::{DriverCommand, KeyAccess},
     node::{client::NodeClient, keys::KeyError},
-    request::{answer::Received, error::RequestError},
+    request::{Request, answer::Received, error::RequestError},
 };
 
 impl NodeClient {
@@ -38,11 +41,25 @@ impl NodeClient {
     ) -> Result<Lease, KeyError> {
         let missing = || KeyError::Driver("the application file has no `client.driver`".to_owned());
         let driver = self.driver().ok_or_else(missing)?;
+        let first = First::Operation(first);
+        self.lease(drivers, &driver.command, first, driver.start_within, within)
+            .await
+    }
+
+    /// The same for any command.
+    pub(super) async fn lease(
+        &self,
+        drivers: &Drivers,
+        command: &Request,
+        first: First,
+        start_within: Duration,
+        within: Duration,
+    ) -> Result<Lease, KeyError> {
         let launch = Launch {
-            words: self.words(&driver.command).map_err(KeyError::Driver)?,
+            words: self.words(command).map_err(KeyError::Driver)?,
             folder: &self.file.folder,
             first,
-            start_within: driver.start_within,
+            start_within,
         };
         drivers.lease(&launch, within).await
     }

@@ -1,17 +1,24 @@
-//! Writes and reads of keys, by the `[client]` table of an application file.
+//! Operations on keys, lists and logs, by the `[client]` table of an application file.
 
+mod call;
 mod classify;
+mod console;
+mod lists;
 
 use std::{sync::Arc, time::Duration};
 
 use node_http::Connections;
-use serde_json::{Value, json};
+use serde_json::Value;
 use thiserror::Error;
 use tokio::time::timeout;
+use trellis_consistency::{ClientKind, ListAction};
 
-use self::classify::{Class, Content, Doubt, Operation, Said, classify};
+use self::{
+    call::Call,
+    classify::{Class, Content, Doubt, Operation, Said, classify},
+};
 use crate::{
-    data::{escape::OPERANDS, template::Variables, text::shortened},
+    data::{template::Variables, text::shortened},
     file::keys::{DriverCommand, KeyAccess, KeyRequests},
     node::{
         client::{NodeClient, Unfollowed},
@@ -26,6 +33,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 const PATIENT_WITHIN: Duration = Duration::from_hours(24);
 /// The key that is read to see whether a node or a new driver answers.
 const PROBE_KEY: &str = "trellis-probe";
+/// The same for a driver that has only logs. It is the first log of the clients, since others may not exist.
+const PROBE_LOG: &str = "log-1";
 const SHOWN_CHARS_MAX: usize = 200;
 
 /// What one user of `[client]` keeps between its operations. Clones share it.
@@ -54,7 +63,7 @@ impl KeyConnection {
     }
 }
 
-/// A failed write or read.
+/// A failed operation of a client.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum KeyError {
@@ -73,24 +82,6 @@ pub enum KeyError {
     /// Any other failure.
     #[error("{0}")]
     Other(String),
-}
-
-/// An operation with its operands.
-#[derive(Clone, Copy)]
-enum Call<'a> {
-    Write {
-        key: &'a str,
-        value: &'a str,
-    },
-    Read {
-        key: &'a str,
-        is_local: bool,
-    },
-    Swap {
-        key: &'a str,
-        old: &'a str,
-        value: &'a str,
-    },
 }
 
 const PROBE: Call<'_> = Call::Read {
@@ -137,20 +128,24 @@ impl NodeClient {
     /// The driver is broken, or has not answered `within` this time or its own limit.
     #[doc(hidden)]
     pub async fn connect(&self, within: Option<Duration>) -> Result<(), KeyError> {
-        if let (Some(connection), Some(_)) = (&self.connection, self.driver()) {
+        if let (Some(connection), Some(driver)) = (&self.connection, self.driver()) {
             let within = within.unwrap_or(PATIENT_WITHIN);
-            let lease = self.lease_driver(&connection.drivers, PROBE.to_json(), within);
+            let lease = self.lease_driver(&connection.drivers, probe(driver), within);
             lease.await?.release();
         }
         Ok(())
     }
 
-    /// Checks that the node answers a local read, even if it refuses it.
+    /// Checks that the node answers a local read, even if it refuses it. Without keys there is nothing to ask.
     ///
     /// # Errors
     /// Why it does not `within` this time.
     #[doc(hidden)]
     pub async fn probe_keys(&self, within: Duration) -> Result<(), String> {
+        let access = self.file.client.as_ref();
+        if access.is_some_and(|it| !it.serves(ClientKind::Keys)) {
+            return Ok(());
+        }
         self.connect(Some(within))
             .await
             .map_err(|it| it.to_string())?;
@@ -169,6 +164,9 @@ impl NodeClient {
 
     /// The value of `call`, as [`Class::Value`] has it; `null` for a missing key.
     async fn perform(&self, call: Call<'_>) -> Result<Value, KeyError> {
+        if let Some(console) = self.console(call.kind()) {
+            return Box::pin(self.by_console(console, call)).await;
+        }
         match &self.file.client {
             Some(KeyAccess::Requests(keys)) => self.by_request(keys, call).await,
             Some(KeyAccess::Driver(driver)) => self.by_driver(driver, call).await,
@@ -182,7 +180,7 @@ impl NodeClient {
         let connection = self.connection.clone().unwrap_or_default();
         let (within, operation) = (connection.answer_within(), call.to_json());
         let free_within = driver.start_within.saturating_add(within);
-        let lease = self.lease_driver(&connection.drivers, PROBE.to_json(), free_within);
+        let lease = self.lease_driver(&connection.drivers, probe(driver), free_within);
         let reply = timeout(within, lease.await?.ask(&operation)).await;
         let late = |_| KeyError::NoAnswer(format!("no answer within {within:?}"));
         let reply = reply.map_err(late)??;
@@ -204,8 +202,7 @@ impl NodeClient {
 
     async fn by_request(&self, keys: &KeyRequests, call: Call<'_>) -> Result<Value, KeyError> {
         let (request, operands) = (call.request(keys)?, call.operands());
-        let (Call::Write { key, .. } | Call::Read { key, .. } | Call::Swap { key, .. }) = call;
-        let entry = |value: &str| (key.to_owned(), value.to_owned());
+        let entry = |value: &str| (call.key().to_owned(), value.to_owned());
         if let Call::Write { value, .. } | Call::Swap { value, .. } = call
             && (keys.signs.occur_in(value) || matches!(value, "" | "null"))
         {
@@ -275,52 +272,13 @@ impl NodeClient {
     }
 }
 
-impl Call<'_> {
-    fn operation(self) -> Operation {
-        match self {
-            Self::Write { .. } => Operation::Write,
-            Self::Read { .. } => Operation::Read,
-            Self::Swap { .. } => Operation::Swap,
-        }
-    }
-
-    fn request(self, keys: &KeyRequests) -> Result<&Request, KeyError> {
-        let missing = || KeyError::Other("the [client] table has no `cas`".to_owned());
-        match self {
-            Self::Write { .. } => Ok(&keys.write),
-            Self::Read { is_local, .. } => Ok(keys
-                .local_read
-                .as_ref()
-                .filter(|_| is_local)
-                .unwrap_or(&keys.read)),
-            Self::Swap { .. } => keys.cas.as_ref().ok_or_else(missing),
-        }
-    }
-
-    /// The variables `key`, `value` and `old`, as far as it has them.
-    fn operands(self) -> Variables {
-        let texts: &[&str] = match self {
-            Self::Write { key, value } => &[key, value],
-            Self::Read { key, .. } => &[key],
-            Self::Swap { key, old, value } => &[key, value, old],
-        };
-        // `collect` would sort them first.
-        let mut operands = Variables::new();
-        for (name, text) in OPERANDS.iter().zip(texts) {
-            operands.insert((*name).to_owned(), (*text).into());
-        }
-        operands
-    }
-
-    /// Its line for a driver.
-    fn to_json(self) -> Value {
-        match self {
-            Self::Write { key, value } => json!({ "op": "write", "key": key, "value": value }),
-            Self::Read { key, is_local } => json!({ "op": "read", "key": key, "local": is_local }),
-            Self::Swap { key, old, value } => {
-                json!({ "op": "cas", "key": key, "old": old, "value": value })
-            }
-        }
+/// The first operation of a new driver, which changes nothing.
+fn probe(driver: &DriverCommand) -> Value {
+    let (log, after) = (PROBE_LOG, None);
+    match driver.kinds[0] {
+        ClientKind::Transactions => Call::Transaction(&[ListAction::read(PROBE_KEY)]).to_json(),
+        ClientKind::Logs => Call::Poll { log, after }.to_json(),
+        _ => PROBE.to_json(),
     }
 }
 

@@ -13,6 +13,9 @@ pub struct OperationRecord {
     /// When its client got the result or gave up; none if it did neither.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end_us: Option<u64>,
+    /// In a cycle, why it must come before the next operation; for the last one, before the first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub before_next: Option<String>,
 }
 
 impl OperationRecord {
@@ -22,6 +25,7 @@ impl OperationRecord {
             text,
             begin_us,
             end_us,
+            before_next: None,
         }
     }
 }

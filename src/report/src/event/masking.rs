@@ -127,7 +127,8 @@ impl ClusterEvent {
                 operations,
                 attempt_us: _,
             } => {
-                let texts = operations.iter_mut().map(|it| &mut it.text);
+                let texts = operations.iter_mut();
+                let texts = texts.flat_map(|it| it.before_next.iter_mut().chain([&mut it.text]));
                 texts.chain([key]).for_each(mask);
             }
             Self::Exchange(Exchange {

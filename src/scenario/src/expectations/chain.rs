@@ -5,7 +5,10 @@ use std::{fmt, time::Duration};
 use async_trait::async_trait;
 use trellis_chain::Inclusion;
 
-use crate::{Context, Expectation, Needs, Plan, StepResult, chain::Witnesses};
+use crate::{
+    Context, Expectation, Needs, Plan, StepResult,
+    chain::{ChainFeature, Witnesses},
+};
 
 /// The chain gets new blocks all the time, also during faults.
 #[derive(Debug, Clone, Copy)]
@@ -99,7 +102,7 @@ impl Expectation for Convergence {
     }
 }
 
-/// Every transaction that a node accepted is in a block that is final for all nodes. Those that were lost with the mempool of a restarted node are submitted again, as wallets do.
+/// Every transaction that a node accepted is in a block that is final for all nodes. Those that were lost with the mempool of a restarted node are submitted again, as wallets do, unless they were ever final.
 #[derive(Debug, Clone, Copy)]
 pub struct AllSubmitted(Duration);
 
@@ -128,6 +131,38 @@ impl Expectation for AllSubmitted {
         let is_settled = |inclusion: &Inclusion| matches!(inclusion, Inclusion::Finalised { .. });
         let settled = chain.confirm_transactions(None, "settled", self.0, is_settled);
         context.record_evidence(self, settled.await?);
+        Ok(())
+    }
+}
+
+/// Every transaction that was ever final for a node is on the chain of all nodes. One must have become final before a fault, and one after the last.
+#[derive(Debug, Clone, Copy)]
+pub struct FinalTransactions(Duration);
+
+impl FinalTransactions {
+    /// The deadline, counted from the end of the workloads.
+    pub fn everywhere_within(duration: Duration) -> Self {
+        Self(duration)
+    }
+}
+
+impl fmt::Display for FinalTransactions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("every node has every final transaction")
+    }
+}
+
+#[async_trait]
+impl Expectation for FinalTransactions {
+    fn plan(&self, plan: &mut Plan) {
+        plan.require_chain(self);
+        plan.require_feature(self, ChainFeature::Wallets);
+        plan.require_feature(self, ChainFeature::Finality);
+    }
+
+    async fn evaluate(&self, context: &Context) -> StepResult {
+        let evidence = context.chain()?.confirm_finals_everywhere(self.0).await?;
+        context.record_evidence(self, evidence);
         Ok(())
     }
 }

@@ -26,7 +26,9 @@ impl fmt::Display for NothingLost {
 #[async_trait]
 impl Expectation for NothingLost {
     fn plan(&self, plan: &mut Plan) {
-        plan.require_kv(self);
+        if !plan.history.serves_any() {
+            plan.require_kv(self);
+        }
         plan.history.is_judged = true;
     }
 

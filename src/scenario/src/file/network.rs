@@ -14,7 +14,7 @@ use crate::{Faults, NetworkFaults, ScenarioBuilder};
 #[serde(deny_unknown_fields)]
 pub(super) struct NetworkTable {
     fault: FaultName,
-    #[serde(deserialize_with = "super::interval")]
+    #[serde(deserialize_with = "super::tables::interval")]
     #[schemars(with = "String")]
     every: Range<Duration>,
     #[serde(deserialize_with = "super::duration")]

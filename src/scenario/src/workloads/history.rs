@@ -6,26 +6,42 @@ use async_trait::async_trait;
 
 use crate::{
     Context, Expectation, Plan, StepResult, Workload,
-    kv::{Anomaly, KvSession},
+    kv::{Anomaly, ClientKind, Isolation, KvSession, ReplicatedKv},
 };
 
 /// How long the clients may need to complete their evidence after the workloads.
 const EVIDENCE_WITHIN: Duration = Duration::from_secs(30);
 
-/// Clients that stay with one node each, and read, write and swap shared keys with unique values.
+/// Clients that stay with one node each, and write unique values to shared keys, lists or logs.
 ///
-/// An expectation must judge their history: [`Linearizable`], [`NothingLost`](crate::NothingLost) or [`Shows`].
+/// An expectation must judge their history: [`Linearizable`], [`Isolated`], [`ConsistentLogs`], [`NothingLost`](crate::NothingLost) or [`Shows`].
 #[derive(Debug, Clone, Copy)]
 pub struct Clients {
+    kind: ClientKind,
     count: usize,
     keys: usize,
     give_up_after: Option<Duration>,
 }
 
 impl Clients {
-    /// `count` clients that share this many keys.
+    /// `count` clients that read, write and swap this many keys.
     pub fn sharing(count: usize, keys: usize) -> Self {
+        Self::of(ClientKind::Keys, count, keys)
+    }
+
+    /// `count` clients that run transactions on this many lists at a time.
+    pub fn with_transactions(count: usize, keys: usize) -> Self {
+        Self::of(ClientKind::Transactions, count, keys)
+    }
+
+    /// `count` clients that send to this many logs, and poll them.
+    pub fn with_logs(count: usize, logs: usize) -> Self {
+        Self::of(ClientKind::Logs, count, logs)
+    }
+
+    fn of(kind: ClientKind, count: usize, keys: usize) -> Self {
         Self {
+            kind,
             count,
             keys,
             give_up_after: None,
@@ -42,15 +58,35 @@ impl Clients {
 
 impl fmt::Display for Clients {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} clients on {} keys", self.count, self.keys)
+        let shared = match self.kind {
+            ClientKind::Transactions => "lists",
+            ClientKind::Logs => "logs",
+            _ => "keys",
+        };
+        write!(f, "{} clients on {} {shared}", self.count, self.keys)
     }
 }
 
 #[async_trait]
 impl Workload for Clients {
     fn plan(&self, plan: &mut Plan) {
-        plan.require_kv(self);
-        plan.history.has_clients = true;
+        match plan.history.lacking.iter().find(|it| it.0 == self.kind) {
+            Some((_, needed)) if self.kind != ClientKind::Keys => {
+                plan.refuse(format!("{self}: the application needs {needed}"));
+            }
+            None if self.kind != ClientKind::Keys && plan.history.has_port => {}
+            _ => plan.require_kv(self),
+        }
+        if plan
+            .history
+            .clients
+            .replace(self.kind)
+            .is_some_and(|it| it != self.kind)
+        {
+            plan.refuse(format!(
+                "{self}: other clients need a scenario of their own"
+            ));
+        }
         if let Err(mistake) = KvSession::check_clients(self.count, self.keys) {
             plan.refuse(format!("{self}: {mistake}"));
         }
@@ -64,7 +100,8 @@ impl Workload for Clients {
         if let Some(limit) = self.give_up_after {
             kv.give_up_after(limit);
         }
-        kv.start_clients(self.count, self.keys).await?;
+        kv.start_clients_of(self.kind, self.count, self.keys)
+            .await?;
         context.stop.cancelled().await;
         // A fault that has begun goes on until it is healed, and would prove nothing without clients.
         let _healed = context.arbiter.all().await;
@@ -74,22 +111,51 @@ impl Workload for Clients {
 }
 
 /// What the workloads and expectations of a plan do with a history.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct HistoryUse {
-    has_clients: bool,
-    needs_clients: bool,
+    has_port: bool,
+    /// The kinds of clients that this port does not serve, with what it would need.
+    lacking: Vec<(ClientKind, &'static str)>,
+    pub(crate) clients: Option<ClientKind>,
+    /// The clients that each expectation needs; none for any.
+    needed: Vec<Option<ClientKind>>,
     pub(crate) is_judged: bool,
 }
 
 impl HistoryUse {
-    pub(crate) fn mistake(self) -> Option<&'static str> {
-        match (self.has_clients, self.needs_clients) {
-            (false, true) => Some("an expectation about the history needs the workload `clients`"),
-            (true, false) if !self.is_judged => Some(
-                "nothing judges the history of the clients; expect `linearizable` or `nothing_lost`",
-            ),
-            _ => None,
+    /// The state before any workload, for an application with this port.
+    pub(crate) fn of(port: &dyn ReplicatedKv) -> Self {
+        let kinds = [ClientKind::Keys, ClientKind::Transactions, ClientKind::Logs];
+        let lacking = kinds.map(|it| port.lacks(it.into()).map(|needed| (it, needed)));
+        Self {
+            has_port: true,
+            lacking: lacking.into_iter().flatten().collect(),
+            ..Self::default()
         }
+    }
+
+    /// Whether the application serves clients of any kind.
+    pub(crate) fn serves_any(&self) -> bool {
+        self.has_port && self.lacking.len() < 3
+    }
+
+    pub(crate) fn mistake(&self) -> Option<&'static str> {
+        let is_unmet = |needed: &&Option<ClientKind>| {
+            self.clients.is_none() || needed.is_some() && **needed != self.clients
+        };
+        Some(match (self.needed.iter().find(is_unmet), self.clients) {
+            (Some(Some(ClientKind::Transactions)), _) => {
+                "an expectation about isolation needs the workload `transactions`"
+            }
+            (Some(Some(ClientKind::Logs)), _) => {
+                "an expectation about logs needs the workload `logs`"
+            }
+            (Some(_), _) => "an expectation about the history needs the workload `clients`",
+            (None, Some(_)) if self.needed.is_empty() && !self.is_judged => {
+                "nothing judges the history of the clients; expect `linearizable`, `isolation`, `consistent_logs` or `nothing_lost`"
+            }
+            (None, _) => return None,
+        })
     }
 }
 
@@ -114,11 +180,93 @@ impl fmt::Display for Linearizable {
 #[async_trait]
 impl Expectation for Linearizable {
     fn plan(&self, plan: &mut Plan) {
-        plan.history.needs_clients = true;
+        plan.history.needed.push(Some(ClientKind::Keys));
     }
 
     async fn evaluate(&self, context: &Context) -> StepResult {
         let evidence = context.kv()?.confirm_linearizable(EVIDENCE_WITHIN).await?;
+        context.record_evidence(self, evidence);
+        Ok(())
+    }
+}
+
+/// The transactions of the [`Clients`] have an isolation level, and are enough to show it.
+#[derive(Debug, Clone, Copy)]
+pub struct Isolated(Isolation);
+
+impl Isolated {
+    /// This level, or a stronger one.
+    pub fn at(isolation: Isolation) -> Self {
+        Self(isolation)
+    }
+}
+
+impl fmt::Display for Isolated {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the transactions are {}", self.0)
+    }
+}
+
+#[async_trait]
+impl Expectation for Isolated {
+    fn plan(&self, plan: &mut Plan) {
+        plan.history.needed.push(Some(ClientKind::Transactions));
+    }
+
+    async fn evaluate(&self, context: &Context) -> StepResult {
+        let evidence = context
+            .kv()?
+            .confirm_isolation(self.0, EVIDENCE_WITHIN)
+            .await?;
+        context.record_evidence(self, evidence);
+        Ok(())
+    }
+}
+
+/// No message of the [`Clients`] is lost, skipped or reordered, and each offset has only one.
+#[derive(Debug, Clone, Copy)]
+pub struct ConsistentLogs {
+    allows_doubles: bool,
+}
+
+impl ConsistentLogs {
+    /// A message may be in its log twice.
+    pub fn at_least_once() -> Self {
+        Self {
+            allows_doubles: true,
+        }
+    }
+
+    /// No message may be doubled either.
+    pub fn exactly_once() -> Self {
+        Self {
+            allows_doubles: false,
+        }
+    }
+}
+
+impl fmt::Display for ConsistentLogs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let more = if self.allows_doubles {
+            ""
+        } else {
+            ", and no message is doubled"
+        };
+        write!(f, "the logs are consistent{more}")
+    }
+}
+
+#[async_trait]
+impl Expectation for ConsistentLogs {
+    fn plan(&self, plan: &mut Plan) {
+        plan.history.needed.push(Some(ClientKind::Logs));
+    }
+
+    async fn evaluate(&self, context: &Context) -> StepResult {
+        let mut evidence = context.kv()?.confirm_logs(EVIDENCE_WITHIN).await?;
+        if !self.allows_doubles {
+            evidence = context.kv()?.confirm_no_doubles(EVIDENCE_WITHIN).await?;
+        }
         context.record_evidence(self, evidence);
         Ok(())
     }
@@ -144,7 +292,7 @@ impl fmt::Display for Shows {
 #[async_trait]
 impl Expectation for Shows {
     fn plan(&self, plan: &mut Plan) {
-        plan.history.needs_clients = true;
+        plan.history.needed.push(None);
     }
 
     async fn evaluate(&self, context: &Context) -> StepResult {

@@ -1,5 +1,7 @@
 //! Transfers: payments between wallets at a constant rate.
 
+mod conflicts;
+
 use std::{
     fmt,
     sync::atomic::{AtomicUsize, Ordering},
@@ -27,8 +29,8 @@ const PAID_WITHIN: Duration = Duration::from_mins(1);
 const TURN: Duration = Duration::from_secs(5);
 /// The number of outputs of each wallet in the genesis block, if that has room, so that it can pay again before its change is in a block.
 const OUTPUTS: u64 = 10;
-/// The value of each payment.
-const VALUE: u64 = 1;
+/// How long a payment waits for pending coins among conflicts, where faults often hold up one wallet.
+const CONTESTED_WITHIN: Duration = Duration::from_secs(1);
 
 /// Payments between random wallets.
 ///
@@ -38,6 +40,9 @@ pub struct Transfers {
     rate: Rate,
     wallets: u64,
     funds: u64,
+    /// The value of each payment.
+    value: u64,
+    has_conflicts: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -62,6 +67,8 @@ impl Transfers {
             rate,
             wallets: 2,
             funds: 1_000_000,
+            value: 1,
+            has_conflicts: false,
         }
     }
 
@@ -76,6 +83,20 @@ impl Transfers {
     #[must_use]
     pub fn funded_with(mut self, funds: u64) -> Self {
         self.funds = funds;
+        self
+    }
+
+    /// Sets the value of each payment; 1 by default.
+    #[must_use]
+    pub fn paying(mut self, value: u64) -> Self {
+        self.value = value;
+        self
+    }
+
+    /// With conflicts, the last wallet makes no ordinary payments. Each second it gives every node another payment out of the same coin, so both sides of a partition get one.
+    #[must_use]
+    pub fn with_conflicts(mut self, has_conflicts: bool) -> Self {
+        self.has_conflicts = has_conflicts;
         self
     }
 
@@ -111,7 +132,7 @@ impl Workload for Transfers {
         plan.require_chain(self);
         plan.require_feature(self, ChainFeature::Wallets);
         let (Rate::PerSecond(rate) | Rate::PerBlock(rate)) = self.rate;
-        if rate == 0 || self.wallets < 2 || self.funds < OUTPUTS {
+        if rate == 0 || self.value == 0 || self.wallets < 2 || self.funds < OUTPUTS {
             plan.refuse(format!("{self}: it needs a rate, two wallets, and funds"));
         }
         plan.require_limit(self, Limit::RATE, rate);
@@ -134,21 +155,59 @@ impl Workload for Transfers {
     }
 
     async fn run(&self, context: &Context) -> StepResult {
+        self.run_between(context, &self.wallets(context).await?)
+            .await
+    }
+}
+
+impl Transfers {
+    /// Runs between these two or more wallets, in place of its own.
+    ///
+    /// # Errors
+    /// As for [`Workload::run`].
+    #[doc(hidden)]
+    pub async fn run_between(&self, context: &Context, wallets: &[WalletView]) -> StepResult {
+        let (spender, payers) = match wallets.split_last() {
+            Some((last, others)) if self.has_conflicts => (Some(last), others),
+            _ => (None, wallets),
+        };
+        let conflicts = async {
+            match spender {
+                Some(wallet) => conflicts::spend_until_stopped(context, wallet, self.value).await,
+                None => Ok(()),
+            }
+        };
+        let resubmitted = context
+            .stop
+            .run_until_cancelled(resubmit_after_faults(context));
+        let paid = self.pay_and_judge(context, wallets, payers.len());
+        let (paid, conflicts, _) = tokio::join!(paid, conflicts, resubmitted);
+        paid.and(conflicts)
+    }
+
+    /// The first `payers` of the wallets pay.
+    async fn pay_and_judge(
+        &self,
+        context: &Context,
+        wallets: &[WalletView],
+        payers: usize,
+    ) -> StepResult {
         let delivery = Delivery::begin(context);
-        let wallets = self.wallets(context).await?;
         let Payments {
             accepted,
             failed,
             unsent,
             last_error,
-        } = self.pay_until_stopped(context, &wallets, &delivery).await?;
+        } = self
+            .pay_until_stopped(context, wallets, payers, &delivery)
+            .await?;
         let counts = format!("{accepted} accepted, {failed} failed, {unsent} not sent");
         context.cluster.journal().note(format!("{self}: {counts}"));
         let problem = match accepted {
             0 if failed == 0 => "no transfer was sent: there was no new block".to_owned(),
             0 => "no transfer was accepted".to_owned(),
             _ if delivery.is_met(Share::HALF) => {
-                return pay_after_faults(context, &wallets, &delivery).await;
+                return pay_after_faults(context, wallets, payers, self.value, &delivery).await;
             }
             _ => format!(
                 "more than half of the transfers failed or were not sent, and no fault explains it ({counts}); lower the rate, or add wallets"
@@ -161,16 +220,31 @@ impl Workload for Transfers {
     }
 }
 
+/// A node loses its mempool when it restarts, and the coins of those payments would never be free again.
+async fn resubmit_after_faults(context: &Context) -> StepResult {
+    let (chain, mut changes) = (context.chain()?, context.cluster.timeline().watch());
+    while changes.changed().await.is_ok() {
+        let is_healed = changes.borrow_and_update().open().next().is_none();
+        if is_healed {
+            // The next payment reports a chain that cannot be observed.
+            drop(chain.resubmit().await);
+        }
+    }
+    Ok(())
+}
+
 /// Unless a payment was accepted after the last fault, the wallets try in turn until one is.
 async fn pay_after_faults(
     context: &Context,
     wallets: &[WalletView],
+    payers: usize,
+    value: u64,
     delivery: &Delivery,
 ) -> StepResult {
     let (chain, turn) = (context.chain()?, AtomicUsize::new(0));
     let pay = |_| {
-        let from = turn.fetch_add(1, Ordering::Relaxed) % wallets.len();
-        let output = [(wallets[(from + 1) % wallets.len()].owner.clone(), VALUE)];
+        let from = turn.fetch_add(1, Ordering::Relaxed) % payers;
+        let output = [(wallets[(from + 1) % wallets.len()].owner.clone(), value)];
         async move { chain.pay(&wallets[from], &output, TURN).await }
     };
     let recovery = Recovery {
@@ -195,18 +269,24 @@ impl Transfers {
         &self,
         context: &Context,
         wallets: &[WalletView],
+        payers: usize,
         delivery: &Delivery,
     ) -> StepResult<Payments> {
+        let within = if self.has_conflicts {
+            CONTESTED_WITHIN
+        } else {
+            PAID_WITHIN
+        };
         let chain = context.chain()?;
         let mut random = context.random(self);
         let mut payments = Payments::default();
         let mut queue = Queue::new(self.rate);
         let paying = async {
             while let Some(due) = queue.next(context, chain).await {
-                let from = random.usize(..wallets.len());
+                let from = random.usize(..payers);
                 let to = (from + random.usize(1..wallets.len())) % wallets.len();
-                let output = [(wallets[to].owner.clone(), VALUE)];
-                match chain.pay(&wallets[from], &output, PAID_WITHIN).await {
+                let output = [(wallets[to].owner.clone(), self.value)];
+                match chain.pay(&wallets[from], &output, within).await {
                     Ok(()) => {
                         payments.accepted += 1;
                         delivery.succeed(None, 1, due);

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use trellis_chain::{ChainView, OutputId, Owner};
+use futures::future::join_all;
+use trellis_chain::{ChainView, OutputId, Owner, TxId};
 
 use super::{BuiltTransaction, ChainSession, Payload, WalletView, describe_chain};
 use crate::{Needs, StepError, StepResult};
@@ -134,6 +135,46 @@ impl ChainSession {
             moved += u128::from(outputs[0].1);
         }
         Ok(moved)
+    }
+
+    /// Gives each running node another payment of about `value`, from `wallet` to itself and all out of the same coins. Returns how many nodes accepted theirs.
+    ///
+    /// At most one can become final, so none counts as submitted. They are added to `built`, and the coins count as spent until these are [given up](ChainSession::give_up).
+    ///
+    /// # Errors
+    /// No coins `within` the time, or a payment that cannot be signed.
+    #[doc(hidden)]
+    pub async fn spend_on_each_node(
+        &self,
+        wallet: &WalletView,
+        value: u64,
+        within: Duration,
+        built: &mut Vec<TxId>,
+    ) -> StepResult<usize> {
+        let nodes = self.cluster().running();
+        let outputs = |index: usize| [(wallet.owner.clone(), value.saturating_add(index as u64))];
+        let (largest, gateway) = (outputs(nodes.len()), self.gateway(wallet)?);
+        let fee = self
+            .signer()?
+            .fee(&gateway, Payload::Payment(&largest), 1, 0);
+        let fee = fee.await?;
+        let needed = |inputs| u128::from(largest[0].1) + u128::from(fee(inputs));
+        let coins = self.coins(wallet, &needed, within).await?;
+        let mut submissions = Vec::new();
+        for (index, node) in nodes.iter().enumerate() {
+            let (outputs, source) = (outputs(index), self.source(node)?);
+            let signed = self.sign(
+                wallet,
+                &coins,
+                Payload::Payment(&outputs),
+                &[],
+                fee(coins.len()),
+            );
+            let BuiltTransaction { signed, effect, .. } = signed.await?;
+            built.push(effect.id);
+            submissions.push(async move { source.submit(&signed).await });
+        }
+        Ok(join_all(submissions).await.iter().flatten().count())
     }
 
     /// Signs `payload` out of `coins`, with coins of the sponsor for the fee.

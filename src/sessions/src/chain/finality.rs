@@ -11,7 +11,7 @@ use trellis_domain::{NodeName, Operation};
 use trellis_report::ClusterEvent;
 use trellis_runtime::{Journal, OperationHook};
 
-use super::ChainSession;
+use super::{ChainSession, ledger::LedgerGuard};
 
 /// The number of polls at the end, while a node's head cannot be compared with its final block.
 const LAST_POLLS_MAX: usize = 3;
@@ -20,6 +20,8 @@ const LAST_POLLS_MAX: usize = 3;
 pub(super) struct FinalityGuard {
     journal: Journal,
     recorded: Mutex<usize>,
+    /// It gets the same views.
+    pub(super) ledger: LedgerGuard,
 }
 
 /// Checks the final blocks while a node can still show that it has replaced one.
@@ -51,6 +53,7 @@ impl FinalityGuard {
         Self {
             journal,
             recorded: Mutex::default(),
+            ledger: LedgerGuard::default(),
         }
     }
 
@@ -60,6 +63,7 @@ impl FinalityGuard {
             self.journal.violated(replaced.to_string());
             *recorded += 1;
         }
+        self.ledger.check(view, &self.journal);
     }
 }
 
@@ -77,7 +81,7 @@ impl ChainSession {
         });
     }
 
-    /// [`ChainSession::check_finality`] at the end of a scenario. Shows and records a note for each node that could not be checked.
+    /// [`ChainSession::check_finality`] at the end of a scenario, and then the check that no final transaction is lost. Shows and records a note for each node that could not be checked.
     #[doc(hidden)]
     pub async fn finish_finality(&self) {
         let cluster = self.cluster();
@@ -88,6 +92,7 @@ impl ChainSession {
             cluster.progress().note(&text);
             cluster.journal().note(text);
         }
+        Box::pin(self.finish_ledger()).await;
     }
 
     /// Polls once more before nodes go down, because the last action may have replaced a final block.

@@ -67,6 +67,8 @@ pub(super) struct State {
     pub(super) sent: Vec<SentTransaction>,
     /// Their inputs, and those of transactions that are built, count as spent.
     pub(super) spent: Submitted,
+    /// Whether a step has made nodes refuse each other as peers.
+    pub(super) has_refusals: bool,
 }
 
 impl ChainSession {

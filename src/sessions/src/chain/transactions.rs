@@ -77,7 +77,7 @@ impl ChainSession {
         });
     }
 
-    /// Resubmits transactions that no running node has. A node loses its mempool when it restarts.
+    /// Resubmits transactions that no running node has. A node loses its mempool when it restarts. One that was ever final is left out, since that would hide its loss.
     ///
     /// # Errors
     /// The poll timed out.
@@ -87,7 +87,9 @@ impl ChainSession {
         let is_lost = |sent: &SentTransaction| {
             let inclusion = view.inclusion(&sent.id, &nodes);
             // The bytes of a transaction that a node has built are not known.
-            matches!(inclusion, Some(Inclusion::Unseen)) && !sent.signed.is_empty()
+            matches!(inclusion, Some(Inclusion::Unseen))
+                && !sent.signed.is_empty()
+                && !view.was_final(&sent.id)
         };
         let Some(node) = self.cluster().running().into_iter().next() else {
             return Ok(());

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -15,10 +15,11 @@ use tokio::{
     time::{Instant, timeout},
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use trellis_consistency::ClientKind;
 use trellis_domain::{Evidence, NodeName};
 use trellis_settings::Limit;
 
-use super::{KvError, KvFeature, KvSession, client::Client};
+use super::{KvError, KvSession, client::Client, work::Work};
 use crate::{Needs, StepError, StepResult};
 
 /// How long a client waits for an answer by default.
@@ -56,7 +57,7 @@ struct Layout {
     clients: usize,
     /// The number of nodes that share these clients. Each later one gets clients of its own.
     nodes: usize,
-    keys: Arc<[String]>,
+    work: Work,
 }
 
 impl Layout {
@@ -81,9 +82,9 @@ impl Clients {
         self.state().give_up_after.unwrap_or(GIVE_UP_AFTER)
     }
 
-    /// A value that no other write has.
-    pub(super) fn next_value(&self, client: u32) -> String {
-        format!("c{client}-{}", self.values.fetch_add(1, Ordering::Relaxed))
+    /// A number that no other write has.
+    pub(super) fn next_value(&self) -> String {
+        (self.values.fetch_add(1, Ordering::Relaxed) + 1).to_string()
     }
 
     /// Counts an answer.
@@ -136,19 +137,35 @@ impl KvSession {
             limit.check(count).map_err(|error| error.to_string())?;
         }
         if clients < 2 || keys == 0 {
-            return Err("expected at least 2 clients and 1 key".to_owned());
+            return Err("expected at least 2 clients and 1 key or log".to_owned());
         }
         Ok(())
     }
 
-    /// Tries each kind of operation, and then starts clients that read and write `keys` shared keys, each through its own node. A node that joins later gets as many clients as the others have.
+    /// [`KvSession::start_clients_of`] for clients that read and write `keys` shared keys.
     ///
     /// # Errors
-    /// Clients that run already, fewer clients than nodes, or an operation that does not work.
+    /// As for that method.
     pub async fn start_clients(&self, clients: usize, keys: usize) -> StepResult {
+        self.start_clients_of(ClientKind::Keys, clients, keys).await
+    }
+
+    /// Tries each kind of operation, and then starts clients that share this many keys or logs, each through its own node. A node that joins later gets as many clients as the others have. Each node also gets a client that only writes.
+    ///
+    /// # Errors
+    /// Clients that run already, earlier ones of another kind, fewer clients than nodes, or an operation that does not work.
+    pub async fn start_clients_of(
+        &self,
+        kind: ClientKind,
+        clients: usize,
+        keys: usize,
+    ) -> StepResult {
         Self::check_clients(clients, keys).map_err(StepError::new)?;
-        if let Some(needed) = self.port().lacks(KvFeature::Keys) {
+        if let Some(needed) = self.port().lacks(kind.into()) {
             return Err(StepError::new(format!("the application needs {needed}")));
+        }
+        if self.had_clients() {
+            self.require_kind(kind)?;
         }
         if self.clients.state().running.is_some() {
             return Err(StepError::new("clients are running already"));
@@ -159,24 +176,25 @@ impl KvSession {
                 "each of the {nodes} nodes needs a client; use at least {nodes} clients"
             )));
         }
-        self.preflight().await?;
+        let work = Work::new(self, kind, keys);
+        self.preflight(&work).await?;
         self.clients.state().layout = Some(Layout {
             clients,
             nodes,
-            keys: (0..keys).map(|_| self.next_key()).collect(),
+            work,
         });
         self.clients.connected.send_replace(0);
         self.resume_clients()?;
         // A fault of the next step must not come before their drivers have started.
         let (stop, mut connected) = (self.require_running()?, self.clients.connected.subscribe());
-        let all = async { drop(connected.wait_for(|count| *count >= clients).await) };
+        let all = async { drop(connected.wait_for(|count| *count >= clients + nodes).await) };
         self.waiter()
             .interruptible(stop.run_until_cancelled(all))
             .await?;
         Ok(())
     }
 
-    /// Sets how long clients wait for an answer. The first client of each node waits longer while that node is paused.
+    /// Sets how long clients wait for an answer. The first client of each node, and the one that only writes, wait longer while that node is paused.
     pub fn give_up_after(&self, limit: Duration) {
         self.clients.state().give_up_after = Some(limit);
     }
@@ -184,6 +202,27 @@ impl KvSession {
     /// Whether clients were started, even if they have stopped.
     pub fn had_clients(&self) -> bool {
         self.clients.state().layout.is_some()
+    }
+
+    /// The kind of the clients; that of keys if there were none.
+    pub(super) fn client_kind(&self) -> ClientKind {
+        let state = self.clients.state();
+        let layout = state.layout.as_ref();
+        layout.map_or(ClientKind::Keys, |it| it.work.kind())
+    }
+
+    /// Fails unless there were clients, and of this kind.
+    pub(super) fn require_kind(&self, kind: ClientKind) -> StepResult {
+        let doing = match self.client_kind() {
+            _ if !self.had_clients() => return Err(no_clients()),
+            own if own == kind => return Ok(()),
+            ClientKind::Transactions => "run transactions",
+            ClientKind::Logs => "use logs",
+            _ => "use single keys",
+        };
+        Err(StepError::new(format!(
+            "the clients of this cluster {doing}; other clients need a scenario of their own"
+        )))
     }
 
     /// Starts the last clients again, unless they run.
@@ -211,18 +250,18 @@ impl KvSession {
         let mut served = 0;
         loop {
             for (index, node) in self.members().iter().enumerate().skip(served) {
-                for (number, turn) in layout.numbers(index).into_iter().zip(0_usize..) {
+                let numbers = layout.numbers(index).into_iter().map(Some);
+                for (number, turn) in numbers.chain([None]).zip(0_usize..) {
                     let client = Client {
                         session: self.clone(),
                         number,
                         node: node.clone(),
-                        is_patient: turn == 0,
-                        keys: Arc::clone(&layout.keys),
+                        is_patient: turn == 0 || number.is_none(),
+                        work: layout.work.clone(),
                     };
+                    let name = client.name();
                     let work = tracker.track_future(work(client, stop.clone()));
-                    self.cluster()
-                        .tasks()
-                        .spawn(format!("client {number}"), work);
+                    self.cluster().tasks().spawn(name, work);
                 }
                 served = index + 1;
             }
@@ -372,7 +411,7 @@ mod tests {
         let layout = Layout {
             clients: 3,
             nodes: 2,
-            keys: Arc::default(),
+            work: Work::Keys([].into()),
         };
         let numbers = [0, 1, 2, 3].map(|index| layout.numbers(index));
         assert_eq!(numbers, [vec![1, 3], vec![2], vec![4, 5], vec![6, 7]]);

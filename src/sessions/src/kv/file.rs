@@ -10,6 +10,7 @@ use std::{
 use async_trait::async_trait;
 use futures::future::join_all;
 use trellis_apps::{FileApp, KeyConnection, KeyError, NodeClient, ReplicaField, ReplicaState};
+use trellis_consistency::{ClientKind, ListAction, Offset};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_observation::ObservedSource;
 
@@ -111,7 +112,21 @@ impl ReplicatedKv for FileKv {
     fn lacks(&self, feature: KvFeature) -> Option<&'static str> {
         let file = self.app.file();
         let (has, needed) = match feature {
-            KvFeature::Keys => (file.has_client(), "a [client] table in its file"),
+            KvFeature::Keys if file.has_client() => (
+                file.serves(ClientKind::Keys),
+                "`write` and `read` in each [client] table of its file",
+            ),
+            KvFeature::Keys | KvFeature::Clients => {
+                (file.has_client(), "a [client] table in its file")
+            }
+            KvFeature::Transactions => (
+                file.serves(ClientKind::Transactions),
+                "a table `transaction` in each [client] table of its file, or a driver with `transactions = true`",
+            ),
+            KvFeature::Logs => (
+                file.serves(ClientKind::Logs),
+                "a table `log` in each [client] table of its file, or a driver with `log = true`",
+            ),
             KvFeature::Leader => (file.has_leader(), "`roles.leader` in its file"),
             KvFeature::Followers => (
                 file.reports(ReplicaField::Leader),
@@ -141,8 +156,14 @@ impl ReplicatedKv for FileKv {
         }))
     }
 
-    async fn connect(&self, node: &NodeHandle) -> Result<(), KvError> {
-        self.client(node).connect(None).await.map_err(Self::error)
+    async fn connect(&self, node: &NodeHandle, kind: ClientKind) -> Result<(), KvError> {
+        let client = self.client(node);
+        client.connect_console(kind).await.map_err(Self::error)?;
+        client.connect(None).await.map_err(Self::error)
+    }
+
+    async fn check_aborts(&self, node: &NodeHandle) -> Result<(), KvError> {
+        self.client(node).check_console().await.map_err(Self::error)
     }
 
     fn request_group(&self, node: &NodeHandle) -> usize {
@@ -195,6 +216,34 @@ impl ReplicatedKv for FileKv {
     ) -> Result<bool, KvError> {
         let swapped = self.client(node).swap_key(key, old, value).await;
         swapped.map_err(Self::error)
+    }
+
+    async fn transact(
+        &self,
+        node: &NodeHandle,
+        ops: &[ListAction],
+    ) -> Result<Vec<Vec<String>>, KvError> {
+        self.client(node).transact(ops).await.map_err(Self::error)
+    }
+
+    async fn send_message(
+        &self,
+        node: &NodeHandle,
+        log: &str,
+        value: &str,
+    ) -> Result<Offset, KvError> {
+        let sent = self.client(node).send_message(log, value).await;
+        sent.map_err(Self::error)
+    }
+
+    async fn poll_messages(
+        &self,
+        node: &NodeHandle,
+        log: &str,
+        after: Option<&Offset>,
+    ) -> Result<Vec<(Offset, String)>, KvError> {
+        let polled = self.client(node).poll_messages(log, after).await;
+        polled.map_err(Self::error)
     }
 
     async fn add_learner(&self, leader: &NodeHandle, _: &NodeHandle) -> Result<(), KvError> {

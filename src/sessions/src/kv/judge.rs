@@ -3,10 +3,10 @@
 use std::{path::PathBuf, time::Duration};
 
 use tokio::time::timeout;
-use trellis_consistency::{Anomaly, History};
+use trellis_consistency::{Anomaly, ClientKind, History, Violation};
 use trellis_domain::{Evidence, NodeName};
 
-use super::{KvSession, verify::Failure};
+use super::{KvSession, finals::Purpose, verify::Failure};
 use crate::{Needs, StepError, StepResult};
 
 /// Each search for gaps reads the whole history, so the next one waits until that has grown by one part in so many.
@@ -19,13 +19,14 @@ impl KvSession {
     /// The violations; the missing evidence; or no clients.
     pub async fn confirm_linearizable(&self, within: Duration) -> StepResult<Evidence> {
         self.check_linearizable(None)?;
+        self.require_kind(ClientKind::Keys)?;
         let completed = self.complete_history(within).await;
         self.check_linearizable(None)?;
         completed?;
         self.evidence()
     }
 
-    /// Stops the background writer. If there are clients, completes their history as [`KvSession::confirm_linearizable`] does. Then checks the same as [`KvSession::confirm_everywhere`].
+    /// Stops the background writer. If there are clients, completes their history as [`KvSession::confirm_linearizable`] does. Then checks the same as [`KvSession::confirm_everywhere`], also of lists and logs.
     ///
     /// # Errors
     /// As for these two.
@@ -36,7 +37,17 @@ impl KvSession {
             completed = completed.and(self.complete_history(within).await);
         }
         // A lost write is certain with any amount of evidence.
-        match self.confirm_everywhere(within).await {
+        let confirmed = match self.client_kind() {
+            ClientKind::Keys => self.confirm_everywhere(within).await,
+            _ => match self.confirm_lists_everywhere(within).await {
+                Ok(of_lists) if !self.acknowledged().is_empty() => {
+                    let of_keys = self.confirm_everywhere(within).await;
+                    of_keys.map(|it| it.and(of_lists))
+                }
+                of_lists => of_lists,
+            },
+        };
+        match confirmed {
             Err(lost) if !self.recorder.history().lost_writes().is_empty() => Err(lost),
             confirmed => completed.and(confirmed),
         }
@@ -52,15 +63,28 @@ impl KvSession {
         within: Duration,
     ) -> StepResult<Evidence> {
         let find = || {
-            let violations = self.recorder.history().violations();
+            let mut violations = self.violations();
+            violations.extend(self.recorder.history().lost_writes());
             violations.into_iter().find(|it| it.anomaly == anomaly)
         };
-        let completed = match find() {
+        let early = find();
+        let mut completed = match early {
             None => self.complete_history(within).await,
             Some(_) => Ok(()),
         };
         self.stop_clients().await;
-        let found = if anomaly == Anomaly::LostWrite {
+        let is_loss = matches!(anomaly, Anomaly::LostWrite | Anomaly::VanishedMessage);
+        let found = if self.client_kind() != ClientKind::Keys {
+            if early.is_none() {
+                let purpose = if is_loss {
+                    Purpose::Losses
+                } else {
+                    Purpose::Order
+                };
+                completed = completed.and(self.read_finally(purpose, within).await.map(drop));
+            }
+            early.or_else(find)
+        } else if anomaly == Anomaly::LostWrite {
             match self.read_everywhere(within).await {
                 Ok(_) => None,
                 Err(Failure::Lost(_, violation)) => Some(*violation),
@@ -71,11 +95,10 @@ impl KvSession {
         };
         let Some(violation) = found else {
             completed?;
-            let history = self.recorder.history();
-            let others = history.violations().into_iter().map(|it| format!("\n{it}"));
+            let others = self.violations().into_iter().map(|it| format!("\n{it}"));
             return Err(StepError::new(format!(
                 "the history does not show {anomaly} in its {} operations{}",
-                history.len(),
+                self.recorder.history().len(),
                 others.collect::<String>()
             )));
         };
@@ -97,10 +120,15 @@ impl KvSession {
             Some(key) => self.recorder.history().violations_of_key(key),
             None => self.recorder.history().violations(),
         };
+        self.refuse(&violations)
+    }
+
+    /// Records `violations`, and fails with them if there are any.
+    pub(super) fn refuse(&self, violations: &[Violation]) -> StepResult {
         if violations.is_empty() {
             return Ok(());
         }
-        for violation in &violations {
+        for violation in violations {
             self.recorder.record(violation);
         }
         let texts: Vec<String> = violations.iter().map(ToString::to_string).collect();
@@ -124,7 +152,7 @@ impl KvSession {
     }
 
     /// Lets the clients work until the history has no gap, and stops them.
-    async fn complete_history(&self, within: Duration) -> StepResult {
+    pub(super) async fn complete_history(&self, within: Duration) -> StepResult {
         // Earlier successes say nothing about a system that hangs by now.
         let since_us = self.recorder.now_us();
         let healthy = self.healthy_nodes();
@@ -170,7 +198,7 @@ impl KvSession {
     }
 
     /// The successful operations of the clients that were judged.
-    fn evidence(&self) -> StepResult<Evidence> {
+    pub(super) fn evidence(&self) -> StepResult<Evidence> {
         let history: &History = &self.recorder.history();
         let (served, silent): (Vec<_>, Vec<_>) = history
             .judged_counts()

@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use thiserror::Error;
+use trellis_consistency::{ClientKind, ListAction, Offset};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_observation::ObservedSource;
 use trellis_runtime::Cluster;
@@ -62,15 +63,36 @@ pub enum KvFeature {
     Voters,
     /// The voters can be changed.
     Membership,
+    /// Transactions on lists.
+    Transactions,
+    /// Sends to logs, and polls.
+    Logs,
+    /// Any of keys, transactions and logs.
+    Clients,
+}
+
+impl From<ClientKind> for KvFeature {
+    fn from(kind: ClientKind) -> Self {
+        match kind {
+            ClientKind::Transactions => Self::Transactions,
+            ClientKind::Logs => Self::Logs,
+            _ => Self::Keys,
+        }
+    }
 }
 
 /// The port of key-value applications.
 #[async_trait]
 pub trait ReplicatedKv: Send + Sync + 'static {
     /// What the application would need for `feature`; `None` if it has it. Steps that depend on a missing feature are refused.
+    ///
+    /// By default it lacks only transactions and logs.
     fn lacks(&self, feature: KvFeature) -> Option<&'static str> {
-        let _ = feature;
-        None
+        match feature {
+            KvFeature::Transactions => Some("a port with transactions"),
+            KvFeature::Logs => Some("a port with logs"),
+            _ => None,
+        }
     }
 
     /// The port for one cluster, if it keeps state between polls.
@@ -83,9 +105,16 @@ pub trait ReplicatedKv: Send + Sync + 'static {
         None
     }
 
-    /// Prepares operations on `node`, so that the time for that is not part of the first one. Must be cancel-safe, and quick if there is nothing to do.
+    /// Prepares operations of this `kind` on `node`, so that the time for that is not part of the first one. Must be cancel-safe, and quick if there is nothing to do.
     #[doc(hidden)]
-    async fn connect(&self, node: &NodeHandle) -> Result<(), KvError> {
+    async fn connect(&self, node: &NodeHandle, kind: ClientKind) -> Result<(), KvError> {
+        let _ = (node, kind);
+        Ok(())
+    }
+
+    /// Checks that the port would notice an aborted transaction on `node`.
+    #[doc(hidden)]
+    async fn check_aborts(&self, node: &NodeHandle) -> Result<(), KvError> {
         let _ = node;
         Ok(())
     }
@@ -161,8 +190,45 @@ pub trait ReplicatedKv: Send + Sync + 'static {
         value: &str,
     ) -> Result<bool, KvError> {
         let _ = (node, key, old, value);
-        let text = "the port does not implement `ReplicatedKv::swap`";
-        Err(KvError::Client(text.to_owned()))
+        Err(not_implemented("swap"))
+    }
+
+    /// Runs `ops` as one transaction, without a retry. Returns a list for each, which is empty for an append.
+    ///
+    /// # Errors
+    /// [`KvError::NotLeader`] stands for any certain abort. After another error, it may have committed.
+    async fn transact(
+        &self,
+        node: &NodeHandle,
+        ops: &[ListAction],
+    ) -> Result<Vec<Vec<String>>, KvError> {
+        let _ = (node, ops);
+        Err(not_implemented("transact"))
+    }
+
+    /// Sends `value` to `log`, and returns its offset.
+    ///
+    /// # Errors
+    /// As for [`ReplicatedKv::put`].
+    async fn send_message(
+        &self,
+        node: &NodeHandle,
+        log: &str,
+        value: &str,
+    ) -> Result<Offset, KvError> {
+        let _ = (node, log, value);
+        Err(not_implemented("send_message"))
+    }
+
+    /// Some of the next messages of `log`: those after an offset, or from its beginning.
+    async fn poll_messages(
+        &self,
+        node: &NodeHandle,
+        log: &str,
+        after: Option<&Offset>,
+    ) -> Result<Vec<(Offset, String)>, KvError> {
+        let _ = (node, log, after);
+        Err(not_implemented("poll_messages"))
     }
 
     /// Adds `node` as a learner, through `leader`.
@@ -170,4 +236,10 @@ pub trait ReplicatedKv: Send + Sync + 'static {
 
     /// Replaces the voters, through `leader`.
     async fn set_voters(&self, leader: &NodeHandle, voters: &[NodeHandle]) -> Result<(), KvError>;
+}
+
+fn not_implemented(method: &str) -> KvError {
+    KvError::Client(format!(
+        "the port does not implement `ReplicatedKv::{method}`"
+    ))
 }

@@ -1,5 +1,7 @@
 //! The preflight of clients: shows that each operation does what it is taken for, before any verdict rests on it.
 
+mod lists;
+
 use std::{
     collections::BTreeSet,
     sync::{Mutex, PoisonError},
@@ -8,9 +10,10 @@ use std::{
 
 use futures::future::{BoxFuture, join_all};
 use tokio::time::timeout;
+use trellis_consistency::ClientKind;
 use trellis_domain::NodeHandle;
 
-use super::{KvError, KvSession, Read, verify::shown};
+use super::{KvError, KvSession, Read, verify::shown, work::Work};
 use crate::{Needs, StepError, StepResult};
 
 /// Much longer than an election.
@@ -23,12 +26,14 @@ const TRIES_MAX: usize = 3;
 struct Problem(Mutex<String>);
 
 impl KvSession {
-    /// Tries all operations on new keys, until one node gets them all right. Then reads one of the keys locally, through each group of requests.
-    pub(super) async fn preflight(&self) -> StepResult {
-        self.connect().await?;
+    /// Tries all operations of `work`, until one node gets them all right. A key is then read locally, through each group of requests.
+    pub(super) async fn preflight(&self, work: &Work) -> StepResult {
+        self.connect_for(work.kind()).await?;
         let problem = Problem(Mutex::new("no answer".to_owned()));
         let tries = timeout(PASSED_WITHIN, async {
-            let (key, value) = self.until_operations_work(&problem).await?;
+            let Some((key, value)) = self.until_operations_work(work, &problem).await? else {
+                return Ok(());
+            };
             let running = self.running();
             let groups: BTreeSet<_> = running
                 .iter()
@@ -56,20 +61,36 @@ impl KvSession {
     /// The error of the last node; or an interruption.
     #[doc(hidden)]
     pub async fn connect(&self) -> StepResult {
+        self.connect_for(ClientKind::Keys).await
+    }
+
+    async fn connect_for(&self, kind: ClientKind) -> StepResult {
         let running = self.running();
-        let all: Vec<_> = running.iter().map(|it| self.port().connect(it)).collect();
+        let all: Vec<_> = running
+            .iter()
+            .map(|it| self.port().connect(it, kind))
+            .collect();
         let results = self.waiter().interruptible(join_all(all)).await?;
         let any = results.into_iter().reduce(Result::or);
         Ok(any.ok_or_else(no_node)??)
     }
 
-    /// Returns a key with its value.
-    async fn until_operations_work(&self, problem: &Problem) -> StepResult<(String, &'static str)> {
+    /// For work on keys, returns a key with its value.
+    async fn until_operations_work(
+        &self,
+        work: &Work,
+        problem: &Problem,
+    ) -> StepResult<Option<(String, &'static str)>> {
         let mut turn = 0;
         loop {
             let (node, key) = (self.leader_or(turn).ok_or_else(no_node)?, self.next_key());
-            match self.try_operations(&node, &key).await {
-                Ok(value) => return Ok((key, value)),
+            let tried = match work {
+                Work::Keys(_) => self.try_operations(&node, &key).await.map(Some),
+                Work::Transactions(_) => self.try_transactions(&node, &key).await.map(|()| None),
+                Work::Logs(logs) => self.try_log(&node, logs.name(0)).await.map(|()| None),
+            };
+            match tried {
+                Ok(value) => return Ok(value.map(|value| (key, value))),
                 Err(error) => problem.note(&node, error)?,
             }
             self.await_leader().await;

@@ -112,10 +112,14 @@ impl Recorder {
     pub(super) fn record(&self, violation: &Violation) {
         self.0.has_anomaly.store(true, Ordering::Relaxed);
         let record = |it: &Operation| OperationRecord::new(it.summary(), it.begin_us, it.end_us);
+        let mut operations: Vec<_> = violation.operations.iter().map(record).collect();
+        for (operation, reason) in operations.iter_mut().zip(&violation.reasons) {
+            operation.before_next = Some(reason.clone());
+        }
         self.0.journal.record(ClusterEvent::Anomaly {
             anomaly: violation.anomaly.to_string(),
-            key: violation.operations[0].key.to_string(),
-            operations: violation.operations.iter().map(record).collect(),
+            key: violation.key.to_string(),
+            operations,
             attempt_us: self.now_us(),
         });
     }
@@ -171,14 +175,20 @@ impl Pending<'_> {
         result: Result<Option<String>, KvError>,
     ) -> Result<Option<String>, KvError> {
         let value = result.as_ref().ok().and_then(Option::as_deref);
-        self.end(outcome(&result), value);
+        let value = value.map(Into::into);
+        self.end(outcome(&result), Some(&Action::Read { value }));
         result
     }
 
-    pub(super) fn swapped(mut self, result: Result<bool, KvError>) -> Result<bool, KvError> {
-        match result {
-            Ok(false) => self.end(Outcome::Failed, None),
-            _ => self.end(outcome(&result), None),
+    /// Ends it with the result of [`perform`](super::client::perform).
+    pub(super) fn performed(
+        mut self,
+        result: Result<Option<Action>, KvError>,
+    ) -> Result<Option<Action>, KvError> {
+        match &result {
+            Ok(Some(done)) => self.end(Outcome::Ok, Some(done)),
+            Ok(None) => self.end(Outcome::Failed, None),
+            Err(_) => self.end(outcome(&result), None),
         }
         result
     }
@@ -188,10 +198,11 @@ impl Pending<'_> {
         self.end(Outcome::Failed, None);
     }
 
-    fn end(&mut self, outcome: Outcome, read: Option<&str>) {
+    fn end(&mut self, outcome: Outcome, done: Option<&Action>) {
         if let Some(ticket) = self.ticket.take() {
             let end_us = self.recorder.now_us();
-            self.recorder.history().end(ticket, outcome, read, end_us);
+            let mut history = self.recorder.history();
+            history.complete(ticket, outcome, done, end_us);
         }
     }
 }

@@ -252,18 +252,16 @@ impl KvSession {
     pub fn next_key(&self) -> String {
         let mut state = self.state();
         state.keys_used += 1;
-        let key = format!("key-{:05}", state.keys_used);
-        if self
-            .cluster
-            .inventory()
-            .snapshot()
-            .nodes()
-            .all(NodeHandle::is_managed)
-        {
-            return key;
+        self.own_name(format!("key-{:05}", state.keys_used))
+    }
+
+    /// `name`, made unique on borrowed nodes. There the same key of an earlier run would hide a lost write.
+    pub(super) fn own_name(&self, name: String) -> String {
+        let nodes = self.cluster.inventory().snapshot();
+        if nodes.nodes().all(NodeHandle::is_managed) {
+            return name;
         }
-        // On borrowed nodes, the same key of an earlier run would hide a lost write.
-        format!("{key}-{}", self.cluster.id())
+        format!("{name}-{}", self.cluster.id())
     }
 
     /// Writes a key once, through the leader, or through any running node where no leader is known.

@@ -137,7 +137,7 @@ impl KvSession {
 
     fn to_verify(&self) -> StepResult<Acknowledged> {
         let mut history = self.recorder.history();
-        history.clear_final_reads();
+        history.clear_final_reads_of_keys();
         let keys = history.acknowledged().map(|(key, _)| key.to_owned());
         let (keys, at_us): (Vec<_>, _) = (keys.collect(), self.recorder.now_us());
         if keys.is_empty() {
@@ -158,7 +158,7 @@ impl KvSession {
         if running.is_empty() {
             return Err(StepError::new("no node is running").into());
         }
-        self.recorder.history().clear_final_reads();
+        self.recorder.history().clear_final_reads_of_keys();
         for node in &running {
             let is_gone = || !self.is_running(node);
             match self

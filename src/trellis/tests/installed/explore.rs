@@ -22,6 +22,14 @@ fn shrunk(trellis: &TrellisCommand, name: &str) -> String {
     fs::read_to_string(trellis.path(&format!("features/{name}-shrunk.feature"))).unwrap()
 }
 
+/// Explores from `seed` on, one run at a time, until a simpler schedule has failed too. Returns the output.
+pub(super) fn until_shrunk(trellis: &TrellisCommand, feature: &str, seed: &str) -> String {
+    let mut explore = trellis.start(&["explore", feature, "--seed", seed, "-j", "1"]);
+    explore.wait_for(" s: 1 of ");
+    explore.signal("INT");
+    explore.wait().1
+}
+
 #[test]
 fn a_deposed_leader_that_serves_reads_is_found_and_shrunk() {
     if !has_namespaces() {
@@ -92,6 +100,15 @@ fn the_result_names_the_command_with_which_its_hit_rate_was_measured() {
     let command = lines.find_map(|line| line.strip_prefix("# Run it with: trellis "));
     let again = trellis.call(&command.unwrap().split(' ').collect::<Vec<_>>());
     again.assert(1, &["ended by itself"]);
+}
+
+#[test]
+fn a_failure_that_was_not_shrunk_says_so_with_the_time_that_it_needs() {
+    let trellis = with_file(SLEEPER);
+    trellis.write_scenario(&FAULTS.replace("the cluster runs for 500 ms", "NODE_1 is stopped"));
+    let line = "explore features/a.feature --seed 1 -j 1 --shrink-for 0s --confirm 1";
+    let printed = trellis.call(&line.split(' ').collect::<Vec<_>>());
+    printed.assert(1, &["Not shrunk from ", "allow about --shrink-for "]);
 }
 
 #[test]

@@ -263,7 +263,7 @@ fn steps_that_would_check_nothing_are_refused() {
 }
 
 #[test]
-fn the_first_client_of_a_node_outwaits_its_pause() {
+fn the_first_client_of_a_node_and_its_writer_outwait_its_pause() {
     let trellis = trellis();
     trellis.write_scenario(
         "Given a cluster of 1 node
@@ -280,7 +280,9 @@ fn the_first_client_of_a_node_outwaits_its_pause() {
     let lines = lines.lines().map(|it| it.parse::<Value>().unwrap());
     let took_us = |it: &Value| it["end_us"].as_u64().unwrap() - it["begin_us"].as_u64().unwrap();
     let long = lines.filter(|it| it["type"] == "operation" && took_us(it) > 2_900_000);
-    assert_eq!(long.map(|it| it["client"].clone()).collect::<Vec<_>>(), [1]);
+    let mut clients: Vec<_> = long.map(|it| it["client"].as_u64()).collect();
+    clients.sort_unstable();
+    assert_eq!(clients, [None, Some(1)]);
 }
 
 #[test]

@@ -16,6 +16,8 @@ mod invariants;
 mod joining;
 mod keys;
 mod kinds;
+mod ledgers;
+mod lists;
 mod litecoin;
 mod logos;
 mod long_chains;

@@ -8,7 +8,7 @@ use test_support::{
     trellis_command::{Printed, TrellisCommand},
 };
 
-use super::{SLEEPER, assert_steps, node, trellis, with_file};
+use super::{SLEEPER, assert_steps, lists, node, trellis, with_file};
 
 const LATEST: &str = "target/trellis/latest";
 /// Markup, and characters that control terminals or reorder text.
@@ -87,6 +87,24 @@ fn results_steps_and_logs_are_shown_and_text_stays_text() {
     let printed = trellis.call(&["test", "--retry", "1"]);
     printed.assert(1, &["2 passed (1 flaky), 1 failed"]);
     check(&trellis, LATEST, "results");
+}
+
+#[test]
+fn a_cycle_of_transactions_is_drawn() {
+    if has_browser() && lists::has_postgres() {
+        let trellis = lists::with_app("transactions");
+        let steps = "Given a cluster of 1 repeatable-read node
+            And 6 clients keep running transactions on 4 keys
+            When 1000 more operations succeed within 120 seconds
+            Then the transactions are serializable";
+        let expected = [
+            "write skew (G2-item)",
+            "A is before B: ",
+            "holds: snapshot isolated",
+        ];
+        assert_steps(&trellis, steps, 1, &expected);
+        check(&trellis, LATEST, "cycle");
+    }
 }
 
 #[test]

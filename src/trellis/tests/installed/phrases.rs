@@ -4,7 +4,7 @@ use std::{fmt::Write as _, fs, path::Path};
 
 use super::{assert_steps, trellis};
 
-const SAMPLES: [(&str, &str); 19] = [
+const SAMPLES: [(&str, &str); 20] = [
     ("amount", "exactly 3"),
     ("anomaly", "a stale read"),
     ("condition", "metric up = 1"),
@@ -13,6 +13,7 @@ const SAMPLES: [(&str, &str); 19] = [
     ("faults", "kills"),
     ("float", "1.5"),
     ("int", "3"),
+    ("isolation", "serializable"),
     ("node", "NODE_1"),
     ("node_kind", "validator"),
     ("node_kinds", "3 validator"),
@@ -72,6 +73,14 @@ fn unsupported(chain: &str, other: &str) -> Vec<String> {
             (true, true) => "litecoin",
             (true, false) => chain,
             (false, _) if step.contains("defragmentation") => "etcd",
+            (false, _) if step.contains("transactions") => "postgres",
+            (false, _)
+                if ["polling", "logs are", "message is"]
+                    .iter()
+                    .any(|it| step.contains(it)) =>
+            {
+                "redis-sentinel"
+            }
             (false, _) => other,
         };
         writeln!(
@@ -81,7 +90,9 @@ fn unsupported(chain: &str, other: &str) -> Vec<String> {
         .unwrap();
     }
     let trellis = trellis();
-    trellis.ok(&["init", "etcd"]);
+    for app in ["etcd", "postgres", "redis-sentinel"] {
+        trellis.ok(&["init", app]);
+    }
     trellis.write("all.feature", &feature);
     let output = trellis
         .command(&["test", "--dry-run", "all.feature"])

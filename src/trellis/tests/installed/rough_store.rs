@@ -7,10 +7,10 @@ use std::{fs, iter, path::Path, sync::Mutex, thread};
 
 use test_support::{
     machine::{has, has_namespaces},
-    trellis_command::Printed,
+    trellis_command::{Printed, TrellisCommand},
 };
 
-use super::{number, trellis};
+use super::{explore::until_shrunk, number, trellis};
 
 /// Its schedule is short, and restarts only some of the nodes.
 const FIRST_SEED: usize = 9;
@@ -74,6 +74,55 @@ fn the_correct_store_always_passes_and_each_bug_is_found_in_nine_of_ten_runs() {
     assert!(missed.is_empty(), "too many wrong verdicts on {missed:?}");
 }
 
+#[test]
+fn writes_that_only_the_leader_has_are_found_with_one_isolation() {
+    if !has_namespaces() {
+        return;
+    }
+    let random = "When I inject random partitions and delays for 22 seconds";
+    let isolation = "When a leader is agreed on within 30 seconds
+        And I isolate the leader
+        And the clients work for 3 seconds
+        And I heal the network";
+    let feature = read("explore/leader-ack.feature").replace(random, isolation);
+    let (trellis, rounds) = (
+        with_feature(&feature),
+        number("TRELLIS_TEST_ROUNDS").unwrap_or(1),
+    );
+    let runs = (0..rounds).map(|_| trellis.call(&["test"]));
+    let found = runs
+        .filter(|it| it.out.contains("the history shows a lost write"))
+        .count();
+    println!("found in {found} of {rounds} runs");
+    assert!(rounds - found <= rounds / 10);
+}
+
+#[test]
+fn their_loss_is_shrunk_to_its_fault_at_the_first_attempt() {
+    if !has_namespaces() {
+        return;
+    }
+    let trellis = with_feature(&read("explore/leader-ack.feature"));
+    let output = until_shrunk(&trellis, "features/a.feature", "1");
+    assert_eq!(output.matches(" runs fail").count(), 1, "{output}");
+    assert!(output.contains("Shrunk from 5 faults to 1"), "{output}");
+}
+
+fn read(file: &str) -> String {
+    let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/rough-store");
+    fs::read_to_string(fixture.join(file)).unwrap()
+}
+
+/// The command with the files of the store, and with this feature.
+fn with_feature(feature: &str) -> TrellisCommand {
+    let (trellis, program) = (trellis(), format!("{:?}", env!("CARGO_BIN_EXE_trellis")));
+    let file = read("apps/rough-store.toml").replacen("\"trellis\"", &program, 1);
+    trellis.write("apps/rough-store.toml", &file);
+    trellis.write("apps/driver.py", &read("apps/driver.py"));
+    trellis.write("features/a.feature", feature);
+    trellis
+}
+
 /// Runs as many at one time as one round has.
 fn run_side_by_side(due: impl Iterator<Item = (&'static str, usize)> + Send) -> Vec<Run> {
     let due = Mutex::new(due);
@@ -100,17 +149,8 @@ struct Run {
 
 impl Run {
     fn new(bug: &'static str, seed: usize) -> Self {
-        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/rough-store");
-        let read = |file| fs::read_to_string(fixture.join(file)).unwrap();
-        let trellis = trellis();
-        let program = format!("{:?}", env!("CARGO_BIN_EXE_trellis"));
-        for (file, from, to) in [
-            ("apps/rough-store.toml", "\"trellis\"", program),
-            ("features/faults.feature", "\"none\"", format!("{bug:?}")),
-        ] {
-            trellis.write(file, &read(file).replacen(from, &to, 1));
-        }
-        trellis.write("apps/driver.py", &read("apps/driver.py"));
+        let feature = read("features/faults.feature");
+        let trellis = with_feature(&feature.replacen("\"none\"", &format!("{bug:?}"), 1));
         let printed = trellis.call(&["test", "--seed", &seed.to_string()]);
         trellis.assert_clean();
         Self { bug, seed, printed }

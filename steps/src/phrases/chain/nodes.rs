@@ -254,6 +254,7 @@ async fn split(world: &mut TrellisWorld, step: &Step) -> StepResult {
     if ones.is_empty() || others.is_empty() {
         return Err(StepError::new("one of the two groups has no running node"));
     }
+    chain.note_refusals(true);
     for (side, opposite) in [(&ones, &others), (&others, &ones)] {
         let refused: Vec<&str> = opposite.iter().map(|node| node.name().as_str()).collect();
         let result = format!("refuses {} as peers", refused.join(", "));
@@ -269,6 +270,7 @@ async fn split(world: &mut TrellisWorld, step: &Step) -> StepResult {
 #[given(expr = "all nodes accept each other as peers again")]
 async fn join_again(world: &mut TrellisWorld) -> StepResult {
     let chain = world.chain()?;
+    chain.note_refusals(false);
     for node in chain.cluster().running() {
         let acceptance = chain.deployment().refuse_peers(&node, &[]);
         change_peers(

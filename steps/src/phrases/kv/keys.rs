@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use trellis_domain::{Evidence, NodeHandle};
 use trellis_sessions::{
     StepError, StepResult,
-    kv::{KvError, KvFeature, KvSession, Read},
+    kv::{ClientKind, KvError, KvFeature, KvSession, Read},
 };
 
 use super::histories::JUDGEMENT;
@@ -32,7 +32,7 @@ declare! {
     "I write {string} to key {string}",
     "key {string} reads {string} on {node}",
     "every node has every acknowledged write within {duration}",
-    "no acknowledged write is lost" => counts_as(&[JUDGEMENT]),
+    "no acknowledged write is lost" => needs_kv(&[KvFeature::Clients]).counts_as(&[JUDGEMENT]),
     "a linearizable read of every acknowledged key gives its value",
     "I keep writing" => counts_as(&[LOAD]),
     "I stop writing",
@@ -93,7 +93,7 @@ async fn replicated(world: &mut TrellisWorld, within: Within) -> Verdict {
     world.passed(world.kv()?.confirm_everywhere(*within).await?)
 }
 
-/// Stops the background writer, if there is one, and the clients, like `the history is linearizable`. Then checks the same as `every node has every acknowledged write within {duration}`, with 30 seconds. Unreachable nodes are left out: a write that all others have is not lost.
+/// Stops the background writer, if there is one, and the clients, like `the history is linearizable`. Then checks the same as `every node has every acknowledged write within {duration}`, with 30 seconds; after transactions or logs, also of each append or message. Unreachable nodes are left out: a write that all others have is not lost.
 #[then(expr = "no acknowledged write is lost")]
 async fn nothing_lost(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_nothing_lost(REPLICATE_WITHIN).await?)
@@ -167,7 +167,7 @@ async fn refusal(kv: &KvSession, node: &NodeHandle, within: Within) -> StepResul
     let failed = |text: &str| Err(StepError::new(format!("{node} {text}")));
     let key = kv.next_key();
     // The start of a driver is not the time of the node.
-    kv.port().connect(node).await?;
+    kv.port().connect(node, ClientKind::Keys).await?;
     let refusal = match timeout(*within, kv.port().put(node, &key, REFUSED_VALUE)).await {
         Ok(Err(refusal @ KvError::NoQuorum(_))) => return Ok(refusal),
         Ok(Err(refusal @ KvError::NotLeader { .. })) => refusal,

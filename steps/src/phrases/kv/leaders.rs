@@ -1,4 +1,4 @@
-//! Leaders: phrases about leaders, followers and voters. An application file [defines them](../how-to/bring-your-own.md#leaders); without its `replica.voters`, a quorum is a majority of the running nodes.
+//! Leaders: phrases about leaders, followers and voters. An application file [defines them](../reference/application-file.md#leaders); without its `replica.voters`, a quorum is a majority of the running nodes.
 
 use cucumber::then;
 use trellis_domain::NodeName;

@@ -17,7 +17,7 @@ use crate::{
 
 /// How long the first successful answer may take.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
-/// For random decisions, which requests do not make.
+/// For the random decisions of transfers.
 const SEED: u64 = 0;
 pub(crate) const LOAD: Companion = Companion(&["I keep sending", "I keep writing"]);
 
@@ -61,6 +61,19 @@ impl Extension for Load {
 }
 
 impl Load {
+    /// Runs a workload until the scenario ends. Its error is a violation.
+    fn spawn(&self, name: String, work: impl Future<Output = StepResult> + Send + 'static) {
+        let (cluster, reported) = (self.context.cluster.clone(), self.reported.clone());
+        let shown = name.clone();
+        let work = async move {
+            if let Some(Err(error)) = reported.run_until_cancelled(work).await {
+                cluster.journal().violated(error.within(shown).to_string());
+            }
+        };
+        let tasks = self.context.cluster.tasks();
+        tasks.spawn(name, self.running.track_future(work));
+    }
+
     fn report<T>(&self, result: StepResult<T>) -> StepResult<T> {
         result.inspect_err(|_| self.reported.cancel())
     }
@@ -79,7 +92,18 @@ fn current_load(world: &mut TrellisWorld) -> StepResult<Load> {
     Ok(load)
 }
 
-fn checked_rate(rate: Count) -> Result<u32, String> {
+/// Runs the workload that `start` makes until the scenario ends. Its error fails the scenario.
+pub(crate) fn run_in_background<W: Future<Output = StepResult> + Send + 'static>(
+    world: &mut TrellisWorld,
+    name: String,
+    start: impl FnOnce(Arc<Context>) -> W,
+) -> StepResult {
+    let load = current_load(world)?;
+    load.spawn(name, start(Arc::clone(&load.context)));
+    Ok(())
+}
+
+pub(crate) fn checked_rate(rate: Count) -> Result<u32, String> {
     let rate = Limit::RATE
         .check(*rate)
         .map_err(|error| error.to_string())?;
@@ -97,19 +121,9 @@ async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Coun
     let requests = Requests::per_second(rate, state.template(&request.to_string())?)
         .with_headers(state.headers.clone());
     let goal = format!("a success for {requests}");
-    let (shared, workload) = (load.clone(), requests.clone());
-    let work = async move {
-        let Load {
-            context, reported, ..
-        } = &shared;
-        let sent = workload.run_in_background(context);
-        if let Some(Err(error)) = reported.run_until_cancelled(sent).await {
-            let journal = context.cluster.journal();
-            journal.violated(error.within(&workload).to_string());
-        }
-    };
-    let tasks = context.cluster.tasks();
-    tasks.spawn(requests.to_string(), load.running.track_future(work));
+    let (shared, workload) = (Arc::clone(context), requests.clone());
+    let work = async move { workload.run_in_background(&shared).await };
+    load.spawn(requests.to_string(), work);
     let latencies = context.latencies();
     let seen = || {
         latencies

@@ -17,14 +17,14 @@ impl Checker<'_> {
         let args = raw.args.iter().map(|it| (it.get_ref().text(), it.span()));
         let env = raw.env.values();
         let texts = args.chain(env.map(|text| (text.get_ref().as_str(), text.span())));
-        let client = raw.client.iter().flat_map(|it| it.get_ref().requests());
+        let client = raw.client.as_ref().map(|it| it.get_ref().requests());
         let chain = raw.chain.iter().flat_map(|it| it.get_ref().requests());
         let requests = raw
             .watch
             .values()
             .chain(raw.requests.values())
             .chain(&raw.setup)
-            .chain(client)
+            .chain(client.iter().flatten())
             .map(|request| (request.get_ref(), request.span()));
         let headers = requests.chain(chain).flat_map(|(request, span)| {
             let headers = match request {

@@ -1,26 +1,27 @@
 //! Validates the tables `[client]` and `[replica]`.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, ops::Range};
+
+use minijinja::value::Serde;
+use trellis_consistency::{ClientKind, ListAction};
 
 use super::{Checked, Checker};
 use crate::{
     data::{template, value::ValueRef},
     file::{
-        keys::{DriverCommand, KeyAccess, KeyRequests, Sign, Signs},
-        raw::{RawClient, RawDriver, RawFile, RawRequest, Spanned},
+        keys::{DriverCommand, KeyAccess, KeyRequests, START_WITHIN, Sign, Signs, ops_json},
+        raw::{RawClient, RawDriver, RawFile, RawRequest, Spanned, Text},
         replica::ReplicaField,
     },
     request::Request,
 };
 
-/// The default of `client.driver.start_within`.
-const DRIVER_START_WITHIN: Duration = Duration::from_secs(30);
-
 impl Checker<'_> {
     pub(super) fn client(&self, table: &Spanned<RawClient>) -> Checked<KeyAccess> {
         let raw = table.get_ref();
         if let Some(driver) = &raw.driver {
-            let others = raw.requests().map(Spanned::span);
+            let others = raw.requests().into_iter().map(|it| it.span());
+            let others = others.chain(raw.transaction.iter().map(Spanned::span));
             let others = others.chain(raw.signs().map(Spanned::span));
             return match others
                 .chain(raw.follow_redirects.iter().map(Spanned::span))
@@ -30,29 +31,57 @@ impl Checker<'_> {
                 None => self.driver(driver),
             };
         }
-        let (Some(write), Some(read)) = (&raw.write, &raw.read) else {
+        let of_keys = [&raw.write, &raw.read, &raw.local_read, &raw.cas];
+        let needs_keys =
+            of_keys.iter().any(|it| it.is_some()) || raw.transaction.is_none() && raw.log.is_none();
+        if needs_keys && (raw.write.is_none() || raw.read.is_none()) {
             let key = if raw.write.is_none() { "write" } else { "read" };
             let error = self.at(table.span(), format!("missing key `{key}`"));
-            return Err(error.with_help("[client] needs `write` and `read`, or a `driver`"));
-        };
-        let optional = |raw: &Option<_>, operands| {
-            let request = raw.as_ref().map(|raw| self.key_request(raw, operands));
+            return Err(error.with_help(
+                "[client] needs `write` and `read`, a table `transaction` or `log`, or a `driver`",
+            ));
+        }
+        let console = raw
+            .transaction
+            .as_ref()
+            .map(|it| self.transaction_console(it));
+        let log_console = raw.log.as_ref().map(|it| self.log_console(it));
+        let transaction = raw
+            .transaction
+            .as_ref()
+            .and_then(|it| it.get_ref().request());
+        let log = raw.log.as_ref().map(Spanned::get_ref);
+        let log = log.filter(|it| it.console.is_none());
+        let optional = |raw: Option<&Spanned<RawRequest>>, operands: &'static [&'static str]| {
+            let request = raw.map(|raw| self.key_request(raw, operands));
             request.transpose()
         };
         let keys = KeyRequests {
-            write: self.key_request(write, &["key", "value"])?,
-            read: self.key_request(read, &["key"])?,
-            local_read: optional(&raw.local_read, &["key"][..])?,
-            cas: optional(&raw.cas, &["key", "value", "old"][..])?,
+            write: optional(raw.write.as_ref(), &["key", "value"])?,
+            read: optional(raw.read.as_ref(), &["key"])?,
+            local_read: optional(raw.local_read.as_ref(), &["key"])?,
+            cas: optional(raw.cas.as_ref(), &["key", "value", "old"])?,
+            transaction_console: console.transpose()?.flatten(),
+            log_console: log_console.transpose()?.flatten(),
+            transaction: optional(transaction.as_ref(), &["ops"])?,
+            send: optional(log.map(|it| &it.send), &["log", "value"])?,
+            poll: optional(log.map(|it| &it.poll), &["log", "after"])?,
             signs: self.signs(raw)?,
             follows_redirects: raw
                 .follow_redirects
                 .as_ref()
                 .is_some_and(|it| *it.get_ref()),
         };
-        let requests = [Some(&keys.write), Some(&keys.read), keys.cas.as_ref()];
+        let requests = [
+            &keys.write,
+            &keys.read,
+            &keys.cas,
+            &keys.transaction,
+            &keys.send,
+            &keys.poll,
+        ];
         if let Some(key) = &raw.follow_redirects
-            && requests.iter().flatten().all(|it| it.port().is_none())
+            && requests.into_iter().flatten().all(|it| it.port().is_none())
         {
             let error = self.at(key.span(), "commands have no redirects");
             return Err(error.with_help("remove `follow_redirects`"));
@@ -61,30 +90,56 @@ impl Checker<'_> {
     }
 
     fn driver(&self, raw: &Spanned<RawDriver>) -> Checked<KeyAccess> {
-        let (text, has_cas, start_within) = match raw.get_ref() {
-            RawDriver::Short(command) => (command, false, None),
+        let (text, has_cas, served, start_within) = match raw.get_ref() {
+            RawDriver::Short(command) => (command, false, [true, false, false], None),
             RawDriver::Long {
                 command,
                 cas,
+                transactions,
+                log,
+                keys,
                 start_within,
-            } => (command, *cas, *start_within),
+            } => {
+                let keys = keys.unwrap_or(*cas || !(*transactions || *log));
+                (command, *cas, [keys, *transactions, *log], *start_within)
+            }
         };
-        let request = Spanned::new(raw.span(), RawRequest::Short(text.clone()));
-        let command = self.key_request(&request, &[])?;
-        if command.port().is_some() || command.filter.is_some() {
-            let error = self.at(raw.span(), "a driver is a command without a filter");
-            return Err(error.with_help("for example \"run ./client {{ node.client.address }}\""));
+        let all = [ClientKind::Keys, ClientKind::Transactions, ClientKind::Logs];
+        let kinds = all.into_iter().zip(served).filter(|it| it.1);
+        let kinds: Vec<ClientKind> = kinds.map(|it| it.0).collect();
+        if kinds.is_empty() || has_cas && !served[0] {
+            let span = self.span_of(&raw.span(), "keys");
+            return Err(self.at(
+                span,
+                "a driver without keys needs `transactions` or `log`, and has no `cas`",
+            ));
         }
-        let start_within = start_within.unwrap_or(DRIVER_START_WITHIN);
+        let command = self.lasting_command(&Spanned::new(raw.span(), text.clone()), "driver")?;
+        let start_within = start_within.unwrap_or(START_WITHIN);
         if start_within.is_zero() {
             let span = self.span_of(&raw.span(), "start_within");
             return Err(self.at(span, "no driver starts within 0 seconds"));
         }
         Ok(KeyAccess::Driver(Box::new(DriverCommand {
             command,
+            kinds,
             has_cas,
             start_within,
         })))
+    }
+
+    /// The command of a driver or a console.
+    pub(super) fn lasting_command(&self, text: &Text, noun: &str) -> Checked<Request> {
+        let request = Spanned::new(text.span(), RawRequest::Short(text.get_ref().clone()));
+        let command = self.key_request(&request, &[])?;
+        if command.port().is_some() || command.filter.is_some() {
+            let error = self.at(
+                text.span(),
+                format!("a {noun} is a command without a filter"),
+            );
+            return Err(error.with_help("for example \"run ./client {{ node.client.address }}\""));
+        }
+        Ok(command)
     }
 
     pub(super) fn replica(&self, raw: &RawFile) -> Checked<BTreeMap<ReplicaField, ValueRef>> {
@@ -119,32 +174,49 @@ impl Checker<'_> {
         raw: &Spanned<RawRequest>,
         operands: &'static [&'static str],
     ) -> Checked<Request> {
-        let mut checker = self.clone();
-        checker.known.operands = operands;
-        let samples = operands
-            .iter()
-            .map(|name| ((*name).to_owned(), (*name).into()));
-        checker.variables.extend(samples);
+        let checker = self.with_operands(operands);
         let mut request = checker.request(raw, None)?.with_plain_jq();
         request.escapes = true;
-        let texts = request.templates().into_iter();
-        let used: Vec<String> = texts
-            .flat_map(|text| template::variables_in(text).unwrap_or_default())
-            .collect();
-        let uses = |name: &str| used.iter().any(|used| used.split('.').next() == Some(name));
-        if let Some(unused) = operands.iter().find(|name| !uses(name)) {
-            let error = self.at(raw.span(), format!("the request does not use `{unused}`"));
-            return Err(error.with_help(format!(
-                "write {{{{ {unused} }}}} into its path, body or arguments"
-            )));
-        }
-        if request.port().is_none() && !uses("node") {
+        self.require_operands(&request.templates(), operands, raw.span())?;
+        if request.port().is_none() && !uses(&request.templates(), "node") {
             let error = self.at(raw.span(), "the command is the same for all nodes");
             return Err(
                 error.with_help("pass the address of the node, as in {{ node.client.address }}")
             );
         }
         Ok(request)
+    }
+
+    /// A checker for templates that have these operands.
+    pub(super) fn with_operands(&self, operands: &'static [&'static str]) -> Self {
+        let sample = |name: &str| match name {
+            "after" => 1.into(),
+            "ops" => {
+                let ops = [ListAction::append("key", "1"), ListAction::read("key")];
+                minijinja::Value::from(Serde(ops_json(&ops)))
+            }
+            _ => name.into(),
+        };
+        let mut checker = self.clone();
+        checker.known.operands = operands;
+        let samples = operands.iter().map(|it| ((*it).to_owned(), sample(it)));
+        checker.variables.extend(samples);
+        checker
+    }
+
+    pub(super) fn require_operands(
+        &self,
+        templates: &[&str],
+        operands: &[&str],
+        span: Range<usize>,
+    ) -> Checked {
+        let Some(unused) = operands.iter().find(|name| !uses(templates, name)) else {
+            return Ok(());
+        };
+        let error = self.at(span, format!("the request does not use `{unused}`"));
+        Err(error.with_help(format!(
+            "write {{{{ {unused} }}}} into its path, body, arguments or statement"
+        )))
     }
 
     fn signs(&self, raw: &RawClient) -> Checked<Signs> {
@@ -178,4 +250,9 @@ impl Checker<'_> {
             mismatch: list(&raw.mismatch),
         })
     }
+}
+
+fn uses(templates: &[&str], name: &str) -> bool {
+    let mut used = (templates.iter()).flat_map(|it| template::variables_in(it).unwrap_or_default());
+    used.any(|used| used.split('.').next() == Some(name))
 }

@@ -65,7 +65,7 @@ impl Drivers {
             } else {
                 "is busy with other operations"
             };
-            return Err(KeyError::NoAnswer(format!("the driver `{launch}` {state}")));
+            return Err(KeyError::NoAnswer(format!("{launch} {state}")));
         };
         Ok(Lease {
             driver: driver?,
@@ -125,6 +125,11 @@ impl Lease {
         let reply = self.driver.0.ask(operation).await?;
         self.release();
         Ok(reply)
+    }
+
+    /// What a console prints for `lines`, or its error output if it ends.
+    pub(crate) async fn say(&mut self, lines: &str) -> Result<String, String> {
+        self.driver.0.say(lines).await
     }
 
     /// Leaves the driver for the next operation.

@@ -1,4 +1,4 @@
-//! The process of one driver, and the lines that it reads and writes.
+//! The process of one driver or console, and the lines that it reads and writes.
 
 use std::{fmt, io, mem, path::Path, process::Stdio, time::Duration};
 
@@ -25,19 +25,28 @@ const ERRORS_BYTES_MAX: usize = 1_000;
 /// How long the rest of it may take to arrive.
 const ERRORS_WITHIN: Duration = Duration::from_secs(1);
 const SHOWN_CHARS_MAX: usize = 200;
+/// What a console prints after each answer.
+pub(crate) const MARK: &str = "trellis_end_of_answer";
 
 /// How a driver is started.
 pub(super) struct Launch<'a> {
     pub(super) words: Vec<String>,
     /// The base of a relative program.
     pub(super) folder: &'a Path,
-    /// An operation that changes nothing. Any answer to it ends the start.
-    pub(super) first: Value,
+    pub(super) first: First,
     pub(super) start_within: Duration,
 }
 
+/// The first line for a new process, which changes nothing. Its answer ends the start.
+pub(crate) enum First {
+    /// For a driver.
+    Operation(Value),
+    /// For a console: the statement that prints [`MARK`].
+    Echo(String),
+}
+
 pub(super) struct Driver {
-    /// Its command, for messages.
+    /// Its kind and command, for messages.
     name: String,
     /// Kills its whole group, since it may be a script. `None` once its start has taken too long.
     tether: Option<Tether>,
@@ -62,15 +71,27 @@ pub(crate) enum Reply {
 
 impl fmt::Display for Launch<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&escape::joined(&self.words))
+        let noun = match self.first {
+            First::Operation(_) => "driver",
+            First::Echo(_) => "console",
+        };
+        write!(f, "the {noun} `{}`", escape::joined(&self.words))
+    }
+}
+
+impl fmt::Display for First {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Operation(operation) => operation.fmt(f),
+            Self::Echo(statement) => f.write_str(statement),
+        }
     }
 }
 
 impl Driver {
     pub(super) fn start(launch: &Launch<'_>) -> Result<Self, KeyError> {
-        let (mut process, tether) = spawn(launch).map_err(|error| {
-            KeyError::Driver(format!("the driver `{launch}` cannot be started: {error}"))
-        })?;
+        let (mut process, tether) = spawn(launch)
+            .map_err(|error| KeyError::Driver(format!("{launch} cannot be started: {error}")))?;
         Ok(Self {
             name: launch.to_string(),
             input: process.stdin.take().expect("it is piped"),
@@ -93,21 +114,60 @@ impl Driver {
         } = launch;
         let left = start_within.saturating_sub(self.began.elapsed());
         if self.tether.is_some()
-            && let Ok(exchanged) = timeout(left, self.exchange()).await
+            && let Ok(answered) = timeout(left, self.first_answer(launch)).await
         {
-            return self.reply(first, exchanged).await.map(drop);
+            return answered;
         }
         self.tether = None;
         let errors = self.errors().await;
+        let slower = match first {
+            First::Operation(_) => ", and a slower one needs `start_within`",
+            First::Echo(_) => "",
+        };
         Err(KeyError::NoAnswer(format!(
-            "the driver `{launch}` never answered since its start {start_within:?} ago; it must answer {first} with a flushed line, and a slower one needs `start_within`{errors}"
+            "{launch} never answered since its start {start_within:?} ago; it must answer {first} with a flushed line{slower}{errors}"
         )))
+    }
+
+    async fn first_answer(&mut self, launch: &Launch<'_>) -> Result<(), KeyError> {
+        match &launch.first {
+            First::Operation(operation) => {
+                let exchanged = self.exchange().await;
+                self.reply(operation, exchanged).await.map(drop)
+            }
+            // It ends if its node is down.
+            First::Echo(_) => self.until_mark().await.map(drop).map_err(|errors| {
+                KeyError::NoAnswer(format!("{launch} ended at its start:{errors}"))
+            }),
+        }
     }
 
     pub(super) async fn ask(&mut self, operation: &Value) -> Result<Reply, KeyError> {
         self.unsent = format!("{operation}\n").into();
         let exchanged = self.exchange().await;
         self.reply(operation, exchanged).await
+    }
+
+    /// Sends statements to a console, the last of which prints [`MARK`]. Returns the output before that, or the error output if it ends.
+    pub(super) async fn say(&mut self, lines: &str) -> Result<String, String> {
+        self.unsent = format!("{lines}\n").into();
+        self.until_mark().await
+    }
+
+    /// Cancel-safe.
+    async fn until_mark(&mut self) -> Result<String, String> {
+        while let Ok(1..) = self.exchange().await {
+            let before = self.line.strip_suffix(b"\n").unwrap_or(&self.line);
+            let last = before
+                .iter()
+                .rposition(|it| *it == b'\n')
+                .map_or(0, |it| it + 1);
+            if String::from_utf8_lossy(&self.line[last..]).contains(MARK) {
+                let output = mem::take(&mut self.line);
+                return Ok(String::from_utf8_lossy(&output[..last]).into_owned());
+            }
+        }
+        Err(self.errors().await)
     }
 
     /// Sends the current operation, and reads a line. Cancel-safe.
@@ -129,7 +189,7 @@ impl Driver {
         if !matches!(exchanged, Ok(1..)) {
             let errors = self.errors().await;
             return Err(KeyError::Driver(format!(
-                "the driver `{}` ended without an answer to {operation}; it must answer errors with `unknown`, and keep running{errors}",
+                "{} ended without an answer to {operation}; it must answer errors with `unknown`, and keep running{errors}",
                 self.name
             )));
         }
@@ -138,7 +198,7 @@ impl Driver {
         line.extend(self.output.buffer());
         serde_json::from_slice(&line).map_err(|_| {
             KeyError::Driver(format!(
-                r#"the driver `{}` answered {:?}; expected one line with {{"ok": RESULT}}, {{"failed": "REASON"}} or {{"unknown": "REASON"}}"#,
+                r#"{} answered {:?}; expected one line with {{"ok": RESULT}}, {{"failed": "REASON"}} or {{"unknown": "REASON"}}"#,
                 self.name,
                 shortened(String::from_utf8_lossy(&line).trim_end(), SHOWN_CHARS_MAX)
             ))

@@ -16,6 +16,8 @@ pub(super) enum Operation {
     Write,
     Read,
     Swap,
+    /// One on lists or logs, whose caller reads the result.
+    Other,
 }
 
 /// An answer, with what is needed to read it.
@@ -45,7 +47,7 @@ pub(super) enum Content<'a> {
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Class {
-    /// The text of a read, `true` for a write, and whether a swap has found the old value.
+    /// The text of a read, `true` for a write, whether a swap has found the old value, and any other result as it is.
     Value(Value),
     /// A read has found no such key.
     Missing,
@@ -123,6 +125,10 @@ fn of_content(operation: Operation, content: Content<'_>) -> Class {
         (_, Content::Nothing) => return unknown,
         (Operation::Write, Content::Filtered(result)) if !confirms(&result) => return unknown,
         (Operation::Write, _) => return Class::Value(true.into()),
+        (Operation::Other, Content::Filtered(result)) => return Class::Value(result),
+        (Operation::Other, Content::Plain(body) | Content::Text(body)) => {
+            return Class::Value(json::read(body).unwrap_or_else(|_| body.trim().into()));
+        }
         (_, Content::Filtered(result)) => as_text(result),
         (Operation::Swap, Content::Plain(body) | Content::Text(body)) => {
             Some(body.trim().to_owned())
@@ -145,6 +151,7 @@ fn of_content(operation: Operation, content: Content<'_>) -> Class {
 fn of_driver(operation: Operation, result: &str) -> Class {
     let expected = |text| Class::Unknown(Doubt::Expected(text));
     match (operation, serde_json::from_str(result)) {
+        (Operation::Other, _) => json::read(result).map_or(expected("JSON"), Class::Value),
         (Operation::Write, Ok(Value::Bool(false))) => expected("true or null"),
         (Operation::Write, _) => Class::Value(true.into()),
         (Operation::Read, Ok(Value::Null)) => Class::Missing,

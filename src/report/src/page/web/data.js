@@ -90,7 +90,7 @@
  * @property {string} [error]
  */
 
-/** @typedef {{text: string, origin_us: number, operations: {text: string, begin_us: number, end_us?: number}[]}} Anomaly */
+/** @typedef {{text: string, origin_us: number, operations: {text: string, begin_us: number, end_us?: number, before_next?: string}[]}} Anomaly */
 /** @typedef {{from_us: number, to_us: number | null, value: unknown}} Span */
 /** @typedef {[number, number]} Point A time, and the value from then on. */
 

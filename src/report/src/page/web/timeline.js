@@ -231,11 +231,39 @@ function anomalyChart({ text, operations }) {
   const times = [...new Set(operations.flatMap(it => [it.begin_us, it.end_us ?? Infinity]))].sort((a, b) => a - b);
   const percent = (/** @type {number} */ at) => times.indexOf(at) / Math.max(times.length - 1, 1) * 99;
   const seconds = (/** @type {number} */ at) => (at === Infinity ? 'no result' : `${(at / 1e6).toFixed(4)} s`);
-  const rows = operations.map(({ text, begin_us, end_us = Infinity }) => html('div', {},
-    text, html('span', { class: 'soft' }, ` · ${seconds(begin_us)} to ${seconds(end_us)}`),
+  const isCycle = operations.some(it => it.before_next);
+  const rows = operations.map(({ text, begin_us, end_us = Infinity }, index) => html('div', {},
+    isCycle && html('b', {}, `${letter(index)} `), text, html('span', { class: 'soft' }, ` · ${seconds(begin_us)} to ${seconds(end_us)}`),
     svg('svg', { height: 12 }, svg('rect', {
       x: `${percent(begin_us)}%`, width: `${Math.max(percent(end_us) - percent(begin_us), 1)}%`, height: 8, rx: 3, fill: 'var(--bad)',
     }))));
   return html('section', { class: 'anomaly' },
-    html('h2', {}, text), html('p', { class: 'soft' }, 'The bars show the order of the operations, and are not to scale.'), rows);
+    html('h2', {}, text), isCycle && cycleChart(operations), html('p', { class: 'soft' }, 'The bars show the order of the operations, and are not to scale.'), rows);
+}
+
+/** The name of a transaction in a cycle. @param {number} index */
+const letter = index => (index < 26 ? String.fromCharCode(65 + index) : `${index + 1}`);
+
+/** A ring of the transactions with an arrow from each to the next, and the reason of each arrow. @param {Anomaly['operations']} operations */
+function cycleChart(operations) {
+  const count = operations.length;
+  const radius = Math.max(56, count * 9);
+  const size = 2 * radius + 32;
+  const point = (/** @type {number} */ angle) => [size / 2 + radius * Math.sin(angle), size / 2 - radius * Math.cos(angle)];
+  const parts = operations.flatMap((_, index) => {
+    const [angle, next] = [index, index + 1].map(it => (2 * Math.PI * it) / count);
+    const gap = 20 / radius;
+    const [x, y] = point(angle);
+    const [from, to] = [point(angle + gap), point(next - gap)];
+    const turn = `translate(${to}) rotate(${((next - gap) * 180) / Math.PI})`;
+    return [
+      svg('path', { d: `M${from} A${radius},${radius} 0 0 1 ${to}`, fill: 'none', stroke: 'var(--bad)', 'stroke-width': 2 }),
+      svg('path', { d: 'M4,0 L-6,-5 L-6,5 Z', transform: turn, fill: 'var(--bad)' }),
+      svg('circle', { cx: x, cy: y, r: 14, fill: 'none', stroke: 'var(--ink)' }),
+      svg('text', { x, y: y + 4, 'text-anchor': 'middle', fill: 'var(--ink)' }, letter(index)),
+    ];
+  });
+  const reasons = operations.map((it, index) => html('li', {}, `${letter(index)} is before ${letter((index + 1) % count)}: ${it.before_next}`));
+  const ring = svg('svg', { viewBox: `0 0 ${size} ${size}`, role: 'img', 'aria-label': `A cycle of ${count} transactions` }, parts);
+  return html('figure', { class: 'cycle' }, ring, html('ul', {}, reasons));
 }

@@ -38,7 +38,7 @@ fn each(at: &str, filters: &Value, row: &Row) -> Result<Vec<bool>, String> {
 fn member(at: &str, path: &str, row: &Row) -> Result<Option<Value>, String> {
     let counter = |value: Option<u64>| match value {
         None if !row.view.is_null() => Err(format!(
-            "{at} exists only in records of 9009a13; filter by a time such as at_ms"
+            "{at} exists only in records of 0.0.1; filter by a time such as at_ms"
         )),
         value => Ok(value.map(Value::from)),
     };

@@ -126,6 +126,15 @@ exports.heights = async page => {
   assert.match((await texts(page, '#values'))[0], /height: NODE_1 [1-9]\d*, NODE_2 [1-9]/);
 };
 
+exports.cycle = async page => {
+  await follow(page, '#scenarios a');
+  await has(page, '.anomaly h2', 'write skew');
+  const [letters, reasons] = [await texts(page, '.cycle svg text'), await texts(page, '.cycle li')];
+  assert.deepEqual(letters.slice(0, 2), ['A', 'B']);
+  assert.equal(reasons.length, letters.length);
+  assert.match(reasons.at(-1), / is before A: \w/);
+};
+
 exports.many = async (page, { url }) => {
   assert.deepEqual(await texts(page, '#totals button'), ['1000all', '1failed', '1interrupted', '2not run', '0flaky', '1skipped', '995passed']);
   await has(page, '.notice', 'The run had not ended');

@@ -1,0 +1,121 @@
+//! An operation of a client, and its forms for a request and for a driver.
+
+use minijinja::value::Serde;
+use serde_json::{Value, json};
+use trellis_consistency::{ClientKind, ListAction, Offset};
+
+use super::{KeyError, classify::Operation};
+use crate::{
+    data::{escape::OPERANDS, template::Variables},
+    file::keys::{KeyRequests, ops_json},
+    request::Request,
+};
+
+/// An operation with its operands.
+#[derive(Clone, Copy)]
+pub(super) enum Call<'a> {
+    Write {
+        key: &'a str,
+        value: &'a str,
+    },
+    Read {
+        key: &'a str,
+        is_local: bool,
+    },
+    Swap {
+        key: &'a str,
+        old: &'a str,
+        value: &'a str,
+    },
+    Transaction(&'a [ListAction]),
+    Send {
+        log: &'a str,
+        value: &'a str,
+    },
+    Poll {
+        log: &'a str,
+        after: Option<&'a Offset>,
+    },
+}
+
+impl Call<'_> {
+    pub(super) fn operation(self) -> Operation {
+        match self {
+            Self::Write { .. } => Operation::Write,
+            Self::Read { .. } => Operation::Read,
+            Self::Swap { .. } => Operation::Swap,
+            Self::Transaction(_) | Self::Send { .. } | Self::Poll { .. } => Operation::Other,
+        }
+    }
+
+    pub(super) fn kind(self) -> ClientKind {
+        match self {
+            Self::Write { .. } | Self::Read { .. } | Self::Swap { .. } => ClientKind::Keys,
+            Self::Transaction(_) => ClientKind::Transactions,
+            Self::Send { .. } | Self::Poll { .. } => ClientKind::Logs,
+        }
+    }
+
+    pub(super) fn request(self, keys: &KeyRequests) -> Result<&Request, KeyError> {
+        let (request, name) = match self {
+            Self::Write { .. } => (&keys.write, "write"),
+            Self::Read { is_local: true, .. } if keys.local_read.is_some() => {
+                (&keys.local_read, "local_read")
+            }
+            Self::Read { .. } => (&keys.read, "read"),
+            Self::Swap { .. } => (&keys.cas, "cas"),
+            Self::Transaction(_) => (&keys.transaction, "transaction"),
+            Self::Send { .. } => (&keys.send, "log"),
+            Self::Poll { .. } => (&keys.poll, "log"),
+        };
+        let missing = || KeyError::Other(format!("the [client] table has no `{name}`"));
+        request.as_ref().ok_or_else(missing)
+    }
+
+    /// Its key or log; empty for a transaction.
+    pub(super) fn key(&self) -> &str {
+        match self {
+            Self::Write { key, .. } | Self::Read { key, .. } | Self::Swap { key, .. } => key,
+            Self::Send { log, .. } | Self::Poll { log, .. } => log,
+            Self::Transaction(_) => "",
+        }
+    }
+
+    /// The variables of its request.
+    pub(super) fn operands(self) -> Variables {
+        let texts: &[&str] = match self {
+            Self::Write { key, value } => &[key, value],
+            Self::Read { key, .. } => &[key],
+            Self::Swap { key, old, value } => &[key, value, old],
+            Self::Transaction(_) | Self::Send { .. } | Self::Poll { .. } => {
+                let line = self.to_json();
+                let fields = line.as_object().into_iter().flatten();
+                let fields = fields.filter(|(name, _)| *name != "op");
+                let variable = |value| minijinja::Value::from(Serde(value));
+                return fields
+                    .map(|(name, it)| (name.clone(), variable(it)))
+                    .collect();
+            }
+        };
+        // `collect` would sort them first.
+        let mut operands = Variables::new();
+        for (name, text) in OPERANDS.iter().zip(texts) {
+            operands.insert((*name).to_owned(), (*text).into());
+        }
+        operands
+    }
+
+    /// Its line for a driver.
+    pub(super) fn to_json(self) -> Value {
+        match self {
+            Self::Write { key, value } => json!({ "op": "write", "key": key, "value": value }),
+            Self::Read { key, is_local } => json!({ "op": "read", "key": key, "local": is_local }),
+            Self::Swap { key, old, value } => {
+                json!({ "op": "cas", "key": key, "old": old, "value": value })
+            }
+            Self::Transaction(ops) => json!({ "op": "transaction", "ops": ops_json(ops) }),
+            Self::Send { log, value } => json!({ "op": "send", "log": log, "value": value }),
+            Self::Poll { log, after } => json!({ "op": "poll", "log": log, "after": after }),
+        }
+    }
+}

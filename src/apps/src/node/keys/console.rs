@@ -1,0 +1,203 @@
+//! Transactions and logs through a console: a command such as `psql`, which reads statements and prints their results.
+//!
+//! Each statement is followed by one that prints a mark, so the output before the mark is its answer. A console ends at an error, and is replaced.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::time::timeout;
+use trellis_consistency::ClientKind;
+
+use super::{Call, KeyError, PATIENT_WITHIN};
+use crate::{
+    data::{
+        escape::Escape,
+        template::{self, Variables},
+    },
+    file::keys::{Console, KeyAccess, START_WITHIN, Signs},
+    node::{
+        client::NodeClient,
+        driver::{First, Lease, MARK},
+    },
+};
+
+/// No language has this statement.
+const INVALID: &str = "trellis checks that an error ends this console;";
+
+impl NodeClient {
+    /// Waits until its connection has a console for clients of this kind that has started, if the file has one. Cancel-safe.
+    ///
+    /// # Errors
+    /// The console cannot be started, or has ended.
+    #[doc(hidden)]
+    pub async fn connect_console(&self, kind: ClientKind) -> Result<(), KeyError> {
+        if let Some((console, _)) = self.console(kind) {
+            self.lease_console(console, PATIENT_WITHIN).await?.release();
+        }
+        Ok(())
+    }
+
+    /// Checks that its console for transactions, if it has one, ends at an error. Otherwise an aborted transaction would count as committed.
+    ///
+    /// # Errors
+    /// It goes on, or does not start.
+    #[doc(hidden)]
+    pub async fn check_console(&self) -> Result<(), KeyError> {
+        let Some((console, _)) = self.console(ClientKind::Transactions) else {
+            return Ok(());
+        };
+        let mut lease = self.lease_console(console, START_WITHIN).await?;
+        let lines = format!("{INVALID}\n{}", self.echo(console)?);
+        match lease.say(&lines).await {
+            Ok(_) => Err(KeyError::Driver(
+                "the console goes on after an error; it must end, as psql does with `-v ON_ERROR_STOP=1`".to_owned(),
+            )),
+            Err(_) => Ok(()),
+        }
+    }
+
+    pub(super) fn console(&self, kind: ClientKind) -> Option<(&Console, &Signs)> {
+        let KeyAccess::Requests(requests) = self.file.client.as_ref()? else {
+            return None;
+        };
+        let console = match kind {
+            ClientKind::Transactions => &requests.transaction_console,
+            ClientKind::Logs => &requests.log_console,
+            _ => &None,
+        };
+        Some((console.as_ref()?, &requests.signs))
+    }
+
+    /// The result of `call`, in the form that a driver gives.
+    pub(super) async fn by_console(
+        &self,
+        (console, signs): (&Console, &Signs),
+        call: Call<'_>,
+    ) -> Result<Value, KeyError> {
+        let statement = |name, operands| self.statement(console, name, &operands);
+        let Call::Transaction(ops) = call else {
+            let is_send = matches!(call, Call::Send { .. });
+            let statement = statement(if is_send { "send" } else { "poll" }, call.operands())?;
+            let answer = self.say(console, signs, &[statement]).await?.concat();
+            let lines = answer.lines().map(str::trim).filter(|it| !it.is_empty());
+            let message = |line: &str| {
+                json!(
+                    line.split_once(['|', ',', '\t', ' '])
+                        .map(|it| [it.0, it.1])
+                )
+            };
+            return Ok(if is_send {
+                answer.trim().into()
+            } else {
+                lines.map(message).collect()
+            });
+        };
+        let mut statements = vec![statement("begin", Variables::new())?];
+        for op in ops {
+            let (key, is_local) = (op.key().as_str(), false);
+            statements.push(match op.appended() {
+                Some(value) => statement("append", Call::Write { key, value }.operands())?,
+                None => statement("read", Call::Read { key, is_local }.operands())?,
+            });
+        }
+        statements.push(statement("commit", Variables::new())?);
+        let answers = self.say(console, signs, &statements).await?;
+        let list = |answer: &String| {
+            let values = answer.split([',', '\n']).map(str::trim);
+            values.filter(|it| !it.is_empty()).collect::<Value>()
+        };
+        Ok(answers[1..=ops.len()].iter().map(list).collect())
+    }
+
+    /// The answer to each of the `statements`, all from one process.
+    async fn say(
+        &self,
+        console: &Console,
+        signs: &Signs,
+        statements: &[String],
+    ) -> Result<Vec<String>, KeyError> {
+        let within = self.connection.clone().unwrap_or_default().answer_within();
+        let echo = self.echo(console)?;
+        let lease = self.lease_console(console, START_WITHIN.saturating_add(within));
+        let mut lease = lease.await?;
+        let run = async {
+            let mut answers = Vec::new();
+            for statement in statements {
+                let answer = lease.say(&format!("{statement}\n{echo}")).await;
+                answers.push(answer.map_err(|errors| ended(statement, &errors, signs))?);
+            }
+            Ok(answers)
+        };
+        let late = |_| KeyError::NoAnswer(format!("no answer within {within:?}"));
+        let answers = timeout(within, run).await.map_err(late)??;
+        lease.release();
+        Ok(answers)
+    }
+
+    async fn lease_console(&self, console: &Console, within: Duration) -> Result<Lease, KeyError> {
+        let drivers = self.connection.clone().unwrap_or_default().drivers;
+        let first = First::Echo(self.echo(console)?);
+        self.lease(&drivers, &console.command, first, START_WITHIN, within)
+            .await
+    }
+
+    fn echo(&self, console: &Console) -> Result<String, KeyError> {
+        let mark = Variables::from([("mark".to_owned(), MARK.into())]);
+        self.statement(console, "echo", &mark)
+    }
+
+    fn statement(
+        &self,
+        console: &Console,
+        name: &str,
+        operands: &Variables,
+    ) -> Result<String, KeyError> {
+        let mut texts = operands.values().filter_map(minijinja::Value::as_str);
+        if let Some(text) = texts.find(|it| !needs_no_quoting(it)) {
+            return Err(KeyError::Driver(format!(
+                "{text:?} cannot be inserted into a statement; expected letters and digits, with one of -.:/_ between them"
+            )));
+        }
+        let text = &console.statements[name];
+        if let Some(statement) = Escape::Nothing.insert_operands(text, operands) {
+            return Ok(statement);
+        }
+        let failed = |error| format!("cannot render {text:?}: {}", template::explain(&error));
+        let rendered = template::render(text, &self.variables(operands));
+        rendered.map_err(|error| KeyError::Driver(failed(error)))
+    }
+}
+
+/// Trellis does not know how a console quotes. So it inserts only texts that cannot end a string or begin a comment.
+fn needs_no_quoting(text: &str) -> bool {
+    let mut words = text.split(['-', '.', ':', '/', '_']);
+    words.all(|it| !it.is_empty() && it.bytes().all(|it| it.is_ascii_alphanumeric()))
+}
+
+/// The error of a console that has ended at `statement`. Only a listed text shows that nothing was committed.
+fn ended(statement: &str, errors: &str, signs: &Signs) -> KeyError {
+    let errors = errors.split_whitespace().collect::<Vec<_>>().join(" ");
+    let text = format!("the console ended at `{statement}`: {errors}");
+    if signs.refused.iter().any(|sign| sign.is_in(&errors)) {
+        KeyError::Refused(text)
+    } else {
+        KeyError::NoAnswer(text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_texts_without_syntax_are_inserted() {
+        assert!(
+            ["key-00001-a1", "17", "17-3", MARK]
+                .into_iter()
+                .all(needs_no_quoting)
+        );
+        for text in ["", "a'b", "a--b", "-1", "a b", "a;", "a\\", "a//b", "a\n"] {
+            assert!(!needs_no_quoting(text), "{text:?}");
+        }
+    }
+}

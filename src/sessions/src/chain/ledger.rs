@@ -1,0 +1,245 @@
+//! The invariants of a chain with wallets: no double spend, no overpayment, and no lost final transaction.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use trellis_chain::{BlockRef, ChainView, FinalTransaction, Mode, NodeView};
+use trellis_domain::{Evidence, NodeHandle, Operation};
+use trellis_report::ClusterEvent;
+use trellis_runtime::{FaultKind, FaultPeriod, Journal};
+
+use super::{ChainSession, Witnesses};
+use crate::{Needs, StepError, StepResult};
+
+/// How long a node may take to get the final transactions at the end of a scenario.
+const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(30);
+const GOAL: &str = "every node to have every final transaction";
+
+/// Records each invalid transaction as a violation, once, and when transactions became final.
+#[derive(Default)]
+pub(super) struct LedgerGuard(Mutex<Seen>);
+
+#[derive(Default, Clone, Copy)]
+struct Seen {
+    violations: usize,
+    finals: u64,
+    first_final_us: Option<u64>,
+    last_final_us: Option<u64>,
+}
+
+impl LedgerGuard {
+    pub(super) fn check(&self, view: &ChainView, journal: &Journal) {
+        let mut seen = self.seen();
+        for violation in view.ledger_violations().iter().skip(seen.violations) {
+            let has_block = |node: &&NodeView| {
+                let on_chain =
+                    |head: BlockRef| view.graph.is_on_chain_of(&violation.block.id, &head.id);
+                node.head.and_then(on_chain) == Some(true)
+            };
+            let nodes: Vec<&str> = view
+                .nodes
+                .values()
+                .filter(has_block)
+                .map(|it| &*it.name)
+                .collect();
+            journal.violated(match &nodes[..] {
+                [] => violation.to_string(),
+                nodes => format!("{violation}; it is on the chain of {}", nodes.join(", ")),
+            });
+            seen.violations += 1;
+        }
+        if view.final_transactions() > seen.finals {
+            seen.finals = view.final_transactions();
+            seen.last_final_us = Some(journal.elapsed_us());
+            seen.first_final_us = seen.first_final_us.or(seen.last_final_us);
+        }
+    }
+
+    fn seen(&self) -> MutexGuard<'_, Seen> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl ChainSession {
+    /// Waits until `count` more transactions are final for any node. Those that only mint do not count.
+    ///
+    /// # Errors
+    /// As for [`ChainSession::confirm`].
+    pub async fn confirm_more_finals(&self, count: u64, within: Duration) -> StepResult<Evidence> {
+        let before = self.waiter().interruptible(self.now()).await??;
+        let due = before.final_transactions().saturating_add(count);
+        let goal = format!("{count} more transactions to be final");
+        let is_reached = |view: &ChainView| view.final_transactions() >= due;
+        self.confirm(Witnesses::Any, &goal, within, is_reached)
+            .await
+    }
+
+    /// Waits until each running node has each transaction that was ever final for any node, and their final blocks are on one chain. Nothing is submitted again.
+    ///
+    /// # Errors
+    /// A missing transaction; as for [`ChainSession::confirm`]; or no transaction that became final before a fault, or after the last one.
+    pub async fn confirm_finals_everywhere(&self, within: Duration) -> StepResult<Evidence> {
+        let timeline = self.cluster().timeline().view();
+        let faults = || {
+            timeline
+                .faults()
+                .iter()
+                .filter(|it| it.kind != FaultKind::Join)
+        };
+        let changed_us = faults().map(FaultPeriod::changed_us).max().unwrap_or(0);
+        let (guard, mut problem) = (&self.finality().ledger, None);
+        let is_reached = |view: &ChainView| {
+            guard.check(view, self.cluster().journal());
+            problem = loss(view, |_, _| true).or_else(|| split(view));
+            if problem.is_none() && guard.seen().last_final_us < Some(changed_us) {
+                let when = if changed_us == 0 {
+                    ""
+                } else {
+                    " after the last fault"
+                };
+                problem = Some(format!(
+                    "too little evidence: no transaction became final{when}"
+                ));
+            }
+            problem.is_none() && view.running().all(|it| it.current_head().is_some())
+        };
+        let confirmed = self.confirm(Witnesses::All, GOAL, within, is_reached).await;
+        let evidence = confirmed.map_err(|error| explained(problem, error))?;
+        let last_begin_us = faults().map(|it| it.begin_us).max();
+        if last_begin_us.is_some() && guard.seen().first_final_us > last_begin_us {
+            return Err(StepError::new(
+                "too little evidence: no transaction was final before a fault; wait for one first, as with `1 more transaction is final within 60 seconds`",
+            ));
+        }
+        Ok(evidence)
+    }
+
+    /// The same at the end of every scenario, for the nodes that can be expected to have a transaction. A loss is a violation.
+    ///
+    /// A node must keep what was final for itself. It must also get what was final for another node, unless the scenario keeps them apart.
+    pub(super) async fn finish_ledger(&self) {
+        let Some(last) = self.chain().latest() else {
+            return;
+        };
+        if loss(&last.snapshot, |_, _| true).is_none() {
+            return;
+        }
+        let (intact, connected) = (self.intact_nodes(), self.connected_nodes().await);
+        let group_of = |node: &str| {
+            let node = node.parse().ok()?;
+            Some(self.with_registry(|it| it.group_of(&node)))
+        };
+        let is_due = |node: &NodeView, transaction: &FinalTransaction| {
+            let can_get_from = |other: &str| {
+                [&*node.name, other]
+                    .iter()
+                    .all(|it| connected.contains(*it))
+                    && node.mode() == Some(&Mode::Online)
+                    && group_of(other) == group_of(&node.name)
+            };
+            let mut others = transaction
+                .nodes
+                .iter()
+                .filter(|it| intact.contains(&***it));
+            intact.contains(&*node.name) && others.any(|it| *it == node.name || can_get_from(it))
+        };
+        let mut problem = None;
+        let is_reached = |view: &ChainView| {
+            problem = loss(view, is_due);
+            problem.is_none()
+        };
+        let waited = self
+            .wait_for(Needs::Nothing, GOAL, CAUGHT_UP_WITHIN, is_reached)
+            .await;
+        if let (Err(error), Some(_)) = (waited, &problem) {
+            let journal = self.cluster().journal();
+            journal.violated(explained(problem, error).to_string());
+        }
+    }
+
+    /// The running managed nodes whose data no step has replaced or damaged.
+    fn intact_nodes(&self) -> BTreeSet<String> {
+        let running = self.cluster().running().into_iter();
+        let managed = running.filter(NodeHandle::is_managed);
+        let mut nodes: BTreeSet<String> = managed.map(|it| it.name().to_string()).collect();
+        let changes = [Operation::RestoreData, Operation::DamageData].map(|it| it.to_string());
+        for entry in self.cluster().journal().entries() {
+            if let ClusterEvent::Operation {
+                operation, node, ..
+            } = entry.event
+                && changes.contains(&operation)
+            {
+                nodes.remove(node.as_str());
+            }
+        }
+        nodes
+    }
+
+    /// The running nodes that have a peer; none while links are disturbed, or nodes refuse each other.
+    async fn connected_nodes(&self) -> BTreeSet<String> {
+        let (timeline, mut nodes) = (self.cluster().timeline().view(), BTreeSet::new());
+        if self.state().has_refusals || timeline.open().any(|it| it.kind.is_of_links()) {
+            return nodes;
+        }
+        for node in self.cluster().running() {
+            let Ok(source) = self.source(&node) else {
+                continue;
+            };
+            if source.peers().await.is_ok_and(|it| it.count > 0) {
+                nodes.insert(node.name().to_string());
+            }
+        }
+        nodes
+    }
+
+    /// Notes whether nodes refuse each other as peers, and so need not have the same transactions in the end.
+    #[doc(hidden)]
+    pub fn note_refusals(&self, has_refusals: bool) {
+        self.state().has_refusals = has_refusals;
+    }
+}
+
+/// The first final transaction that a node lacks, although it `is_due` there.
+fn loss(view: &ChainView, is_due: impl Fn(&NodeView, &FinalTransaction) -> bool) -> Option<String> {
+    view.running().find_map(|node| {
+        let mut missing = view.missing_finals(node)?;
+        missing.retain(|it| is_due(node, it));
+        let FinalTransaction { id, block, nodes, .. } = missing.first()?;
+        let more = match missing.len() - 1 {
+            0 => String::new(),
+            more => format!("; it lacks {more} more"),
+        };
+        Some(format!(
+            "a final transaction is missing: {} was final in block {block} for {}, and is not on the chain of {}{more}",
+            id.short(),
+            nodes.join(", "),
+            node.name
+        ))
+    })
+}
+
+/// Two nodes whose final blocks are on different branches.
+fn split(view: &ChainView) -> Option<String> {
+    let finals = || {
+        view.running()
+            .filter_map(|it| Some((it.current_final()?, &it.name)))
+    };
+    let (highest, one) = finals().max()?;
+    let is_beside =
+        |block: &BlockRef| view.graph.is_on_chain_of(&block.id, &highest.id) == Some(false);
+    let (block, other) = finals().find(|it| is_beside(&it.0))?;
+    Some(format!(
+        "final blocks are on different branches: {highest} of {one}, and {block} of {other}"
+    ))
+}
+
+/// Puts the `problem` of the last view before the `error` of a wait.
+fn explained(problem: Option<String>, error: StepError) -> StepError {
+    match problem {
+        Some(problem) => StepError::new(format!("{problem}\n{error}")),
+        None => error,
+    }
+}

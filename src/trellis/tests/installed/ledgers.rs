@@ -1,0 +1,87 @@
+//! The invariants of ledgers, on devchain with and without its planted bugs.
+
+use std::fs;
+
+use test_support::{machine::has_namespaces, trellis_command::TrellisCommand};
+
+use super::{explore::until_shrunk, histories::copy, trellis};
+
+const FEATURE: &str = "explore/ledger.feature";
+
+/// The files of devchain with this bug, and the scenario of the fixture with this name, as `FILE:LINE`.
+fn with_bug(bug: &str, scenario: &str) -> (TrellisCommand, String) {
+    let trellis = trellis().without_root();
+    trellis.ok(&["init", "devchain"]);
+    let file = fs::read_to_string(trellis.path("apps/devchain.toml")).unwrap();
+    let env = format!("env = {{ DEVCHAIN_BUG = {bug:?},");
+    trellis.write("apps/devchain.toml", &file.replacen("env = {", &env, 1));
+    copy(&trellis, FEATURE);
+    // The result of `explore` is written beside it.
+    let feature = fs::read_to_string(trellis.path(FEATURE)).unwrap();
+    trellis.write("ledger.feature", &feature);
+    let line = feature.lines().position(|it| it.ends_with(scenario));
+    (trellis, format!("ledger.feature:{}", line.unwrap() + 1))
+}
+
+#[track_caller]
+fn assert_found_and_shrunk(bug: &str, scenario: &str, expected: &str) {
+    let (trellis, scenario) = with_bug(bug, scenario);
+    let output = until_shrunk(&trellis, &scenario, "2");
+    assert!(output.contains(expected), "{output}");
+    let shrunk = fs::read_to_string(trellis.path("ledger-shrunk.feature")).unwrap();
+    let faults = shrunk.matches("I kill").count() + shrunk.matches("I isolate").count();
+    assert!((1..=3).contains(&faults), "{shrunk}");
+}
+
+#[test]
+fn an_input_that_is_spent_again_after_a_reorg_is_found() {
+    if has_namespaces() {
+        assert_found_and_shrunk(
+            "respends-after-reorg",
+            "Partitions",
+            "an input was spent twice",
+        );
+    }
+}
+
+#[test]
+fn final_blocks_that_are_forgotten_at_a_restart_are_found() {
+    assert_found_and_shrunk("forgets-final", "Kills", "a final transaction is missing");
+}
+
+#[test]
+fn a_lost_final_transaction_fails_a_scenario_that_claims_nothing_about_it() {
+    let steps = r#"Given the cluster uses cryptarchia security parameter 2
+        And the genesis block has the following wallet resources:
+          | account_index | token_count | token_amount |
+          | 1             | 1           | 500          |
+        And I start nodes with wallet resources:
+          | node_name | account_index | wallet_name | connected_to |
+          | NODE_1    | 1             | ALICE       |              |
+        When I send 1 transactions of 100 LGO each from wallet "ALICE" to wallet "ALICE"
+        And wallet "ALICE" has all submitted transactions settled in 30 seconds
+        And I restart NODE_1"#;
+    for (bug, code, expected) in [
+        ("", 0, "1 passed"),
+        ("forgets-final", 1, "a final transaction is missing"),
+    ] {
+        let (trellis, _) = with_bug(bug, "Kills");
+        // Slow blocks, so that few more are final before the restart.
+        let slow = "Given I have deployment config override \"block_time_ms\" as \"600\"";
+        super::assert_steps(&trellis, &format!("{slow}\n{steps}"), code, &[expected]);
+    }
+}
+
+#[test]
+fn a_scenario_file_has_conflicting_spends_and_checks_final_transactions() {
+    let trellis = trellis();
+    let file = "app = 'devchain'\nnodes = 2\nrun_for = '4s'
+        [[workload]]\ntype = 'transfers'\nper_second = 2\nconflicts = true
+        [[expect]]\ntype = 'final_transactions'\nwithin = '60s'
+        [[expect]]\ntype = 'all_submitted'\nsettled_within = '60s'";
+    trellis.write("a.toml", file);
+    let printed = trellis.call(&["run", "a.toml", "-v"]);
+    printed.assert(0, &["passed: every node has every final transaction"]);
+    let events = fs::read_to_string(trellis.path("target/trellis/latest/events.ndjson")).unwrap();
+    assert!(events.contains("conflicting spends of WALLET_2: "));
+}

@@ -1,0 +1,64 @@
+//! Ledgers: phrases that keep wallets paying during faults, and check that [final transactions stay](../how-to/ledgers.md).
+
+use cucumber::{then, when};
+use trellis_scenario::Transfers;
+use trellis_sessions::{StepError, StepResult, chain::ChainFeature};
+
+use super::wallets::Wallets;
+use crate::{
+    phrase::{Count, Topic, Within, declare},
+    phrases::values::load::{LOAD, checked_rate, run_in_background},
+    world::{TrellisWorld, Verdict},
+};
+
+const FINAL_PAYMENTS: &[ChainFeature] = &[ChainFeature::Wallets, ChainFeature::Finality];
+
+declare! {
+    Topic::Chains.phrase().needs_chain(FINAL_PAYMENTS);
+    "the wallets keep sending {count} transfer(s) of {int} LGO a second" =>
+        needs_chain(&[ChainFeature::Wallets])
+        .counts_as(&[LOAD])
+        .effects(|step| transfers(step.get(0)?, step.get(1)?).map(|_| Vec::new())),
+    "{count} more transaction(s) is/are final within {duration}" => effects(|step| {
+        let is_zero = step.get::<u64>(0)? == 0;
+        (!is_zero).then(Vec::new).ok_or_else(|| "expected at least 1 transaction".to_owned())
+    }),
+    "every node has every final transaction within {duration}",
+}
+
+fn transfers(rate: Count, value: u64) -> Result<Transfers, String> {
+    if *rate == 0 || value == 0 {
+        return Err("expected at least 1 transfer of at least 1 LGO".to_owned());
+    }
+    let transfers = Transfers::per_second(checked_rate(rate)?);
+    Ok(transfers.paying(value).with_conflicts(true))
+}
+
+/// Makes the named wallets, at least two, pay each other until the scenario ends. The last one by name spends twice instead: each second, every node gets another payment out of the same coin, so both sides of a partition get one. The scenario fails in the end if more than half of the transfers failed without a fault, or if none is accepted after the last fault. For example `the wallets keep sending 4 transfers of 1 LGO a second`.
+#[when(expr = "the wallets keep sending {count} transfer(s) of {int} LGO a second")]
+async fn keep_transferring(world: &mut TrellisWorld, rate: Count, value: u64) -> StepResult {
+    let wallets = Wallets::User.open(world).await?;
+    if wallets.len() < 2 {
+        return Err(StepError::new(
+            "transfers need two named wallets with funds",
+        ));
+    }
+    let transfers = transfers(rate, value).map_err(StepError::new)?;
+    let transfers = transfers.between(wallets.len() as u64);
+    run_in_background(world, transfers.to_string(), |context| async move {
+        transfers.run_between(&context, &wallets).await
+    })
+}
+
+/// Waits until this many transactions have become final for any node during this step. Those that only mint do not count.
+#[then(expr = "{count} more transaction(s) is/are final within {duration}")]
+async fn more_are_final(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
+    let confirmed = world.chain()?.confirm_more_finals(*count as u64, *within);
+    world.passed(confirmed.await?)
+}
+
+/// Waits until each transaction that was ever final for any node is on the chain of every running node, and their final blocks are on one chain. Nothing is submitted again. A transaction must have become final, and after faults one before a fault and one after the last.
+#[then(expr = "every node has every final transaction within {duration}")]
+async fn finals_are_everywhere(world: &mut TrellisWorld, within: Within) -> Verdict {
+    world.passed(world.chain()?.confirm_finals_everywhere(*within).await?)
+}
