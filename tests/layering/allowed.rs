@@ -66,6 +66,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "readable",
             "trellis-domain",
             "trellis-network",
+            "trellis-supervisor",
         ],
     ),
     (
@@ -158,6 +159,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-bootstrap",
             "trellis-domain",
             "trellis-network",
+            "trellis-supervisor",
         ],
     ),
     // Its pods run images that are built from programs like those of containers.

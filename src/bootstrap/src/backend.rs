@@ -8,6 +8,8 @@ pub mod node_log;
 mod node_run;
 mod placed_nodes;
 mod saved_copies;
+#[doc(hidden)]
+pub mod supervision;
 
 pub use container::{ContainerCluster, ContainerNode, StartRequest, container_ports, host_name};
 pub use container_control::ContainerControl;

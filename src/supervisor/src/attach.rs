@@ -27,12 +27,13 @@ use crate::{Scope, filter, sys};
 #[derive(Debug)]
 pub(crate) struct Hook {
     filter: Vec<libc::sock_filter>,
-    supervisor: Pid,
+    /// Yama must be told about one that has no privilege.
+    supervisor: Option<Pid>,
     announce: OwnedFd,
 }
 
 impl Hook {
-    pub(crate) fn new(scope: &Scope, supervisor: Pid, announce: OwnedFd) -> Self {
+    pub(crate) fn new(scope: &Scope, supervisor: Option<Pid>, announce: OwnedFd) -> Self {
         let filter = filter::compile(scope);
         Self {
             filter,
@@ -43,8 +44,10 @@ impl Hook {
 
     /// Runs between fork and exec, so it must not lock or allocate.
     pub(crate) fn run(&self) -> io::Result<()> {
-        // This fails without Yama, where it is not needed.
-        let _ = set_ptracer(PTracer::ProcessID(self.supervisor));
+        if let Some(supervisor) = self.supervisor {
+            // This fails without Yama, where it is not needed.
+            let _ = set_ptracer(PTracer::ProcessID(supervisor));
+        }
         let answers = self.announce()?;
         let mut answer = [0];
         match (retry_on_intr(|| read(&answers, &mut answer))?, answer) {

@@ -8,7 +8,7 @@ use std::{
     sync::OnceLock,
 };
 
-use crate::{Scope, Supervisor, SupervisorError, Syncs, error::During as _, sys};
+use crate::{ContainerRole, Scope, Supervisor, SupervisorError, Syncs, error::During as _, sys};
 
 /// Checks that nodes can run under a supervisor here. The first call traces a short process; later ones repeat its result.
 pub fn check() -> Result<(), SupervisorError> {
@@ -54,12 +54,12 @@ fn yama(scope: &str) -> Result<(), SupervisorError> {
     })
 }
 
-fn trace_probe() -> Result<(), SupervisorError> {
+pub(crate) fn trace_probe() -> Result<(), SupervisorError> {
     let supervisor = Supervisor::start(Scope::new(Some("/proc".into()), false))?;
     supervisor.set_syncs(Syncs::Failing)?;
     let mut command = Command::new("/proc/self/exe");
     command
-        .arg("--trellis-supervisor")
+        .arg(ContainerRole::ARGUMENT)
         .env(sys::ROLE, sys::PROBE);
     command
         .stdin(Stdio::null())

@@ -4,8 +4,9 @@
 //! So a request never overlaps the inspection of a call.
 
 use std::{
+    fs::File,
     io::{self, BufReader},
-    os::{fd::AsFd as _, unix::net::UnixStream},
+    os::fd::AsFd,
 };
 
 use rustix::{
@@ -22,13 +23,13 @@ use crate::{
     tracer::Tracer,
 };
 
-/// Serves requests on the standard input, and new processes on the standard output.
+/// Serves the requests of `input`, and the new processes that announce themselves on `arrivals`.
 ///
-/// It returns when the harness closes its socket, also after `kill -9`. The kernel then kills all traced processes.
-pub(crate) fn serve() -> io::Result<()> {
-    let socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
-    let arrivals = io::stdout();
-    let mut requests = BufReader::new(&socket);
+/// It returns when the harness closes `input`, also after `kill -9`. The kernel then kills all traced processes.
+pub(crate) fn serve(input: impl AsFd, output: impl AsFd, arrivals: impl AsFd) -> io::Result<()> {
+    let input = File::from(input.as_fd().try_clone_to_owned()?);
+    let output = File::from(output.as_fd().try_clone_to_owned()?);
+    let mut requests = BufReader::new(&input);
     let Request::Start(scope) = protocol::receive(&mut requests)? else {
         return Err(io::ErrorKind::InvalidData.into());
     };
@@ -36,13 +37,13 @@ pub(crate) fn serve() -> io::Result<()> {
     let _ = rustix::thread::set_name(c"supervisor");
     let stops = sys::child_signals()?;
     let tracer = Tracer::new(scope);
-    protocol::send(&socket, &tracer.as_ref().map(drop))?;
+    protocol::send(&output, &tracer.as_ref().map(drop))?;
     let mut tracer = tracer.map_err(io::Error::other)?;
     loop {
         let timeout = tracer
             .next_release()
             .and_then(|wait| Timespec::try_from(wait).ok());
-        let sources = [stops.as_fd(), arrivals.as_fd(), socket.as_fd()];
+        let sources = [stops.as_fd(), arrivals.as_fd(), input.as_fd()];
         let mut sources = sources.map(|source| PollFd::from_borrowed_fd(source, PollFlags::IN));
         retry_on_intr(|| poll(&mut sources, timeout.as_ref()))?;
         let [stopped, arrived, asked] = sources.map(|source| !source.revents().is_empty());
@@ -56,34 +57,34 @@ pub(crate) fn serve() -> io::Result<()> {
             attach::admit(&arrivals, |process| tracer.seize(process))?;
         }
         if asked {
-            answer(&mut tracer, protocol::receive(&mut requests)?, &socket)?;
+            answer(&mut tracer, protocol::receive(&mut requests)?, &output)?;
         }
         tracer.release_syncs()?;
     }
 }
 
-fn answer(tracer: &mut Tracer, request: Request, socket: &UnixStream) -> io::Result<()> {
+fn answer(tracer: &mut Tracer, request: Request, output: &File) -> io::Result<()> {
     type Answer<T> = Result<T, SupervisorError>;
     match request {
         Request::Start(_) => Err(io::ErrorKind::InvalidData.into()),
-        Request::Freeze => protocol::send(socket, &tracer.freeze()),
-        Request::Undo => protocol::send(socket, &tracer.undo()),
+        Request::Freeze => protocol::send(output, &tracer.freeze()),
+        Request::Undo => protocol::send(output, &tracer.undo()),
         Request::Forget => {
             tracer.forget();
-            protocol::send(socket, &Answer::Ok(()))
+            protocol::send(output, &Answer::Ok(()))
         }
-        Request::SetSyncs(syncs) => protocol::send(socket, &tracer.set_syncs(syncs)),
-        Request::DisturbedSyncs => protocol::send(socket, &Answer::Ok(tracer.disturbed_syncs())),
+        Request::SetSyncs(syncs) => protocol::send(output, &tracer.set_syncs(syncs)),
+        Request::DisturbedSyncs => protocol::send(output, &Answer::Ok(tracer.disturbed_syncs())),
         Request::SetClock(offset_ns) => protocol::send(
-            socket,
+            output,
             &tracer.clock().and_then(|clock| clock.set(offset_ns)),
         ),
-        Request::Clock => protocol::send(socket, &tracer.clock().map(Clock::report)),
+        Request::Clock => protocol::send(output, &tracer.clock().map(Clock::report)),
         Request::IsPaused(process) => {
-            protocol::send(socket, &Answer::Ok(tracer.is_paused(process)))
+            protocol::send(output, &Answer::Ok(tracer.is_paused(process)))
         }
         Request::IsResumed(process) => {
-            protocol::send(socket, &Answer::Ok(tracer.is_resumed(process)))
+            protocol::send(output, &Answer::Ok(tracer.is_resumed(process)))
         }
     }
 }

@@ -2,12 +2,13 @@
 
 use std::{
     io::{self, BufReader, ErrorKind},
+    net::Shutdown,
     os::{
         fd::OwnedFd,
         unix::{net::UnixStream, process::CommandExt as _},
     },
     path,
-    process::{Child, Command, Stdio},
+    process::{Child, Command, ExitStatus, Stdio},
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
@@ -19,7 +20,7 @@ use rustix::{
 use serde::de::DeserializeOwned;
 
 use crate::{
-    ClockReport, Scope, SupervisorError, Syncs, Undone,
+    ClockReport, ContainerRole, Scope, SupervisorError, Syncs, Undone,
     attach::Hook,
     error::During as _,
     protocol::{self, Request},
@@ -33,12 +34,13 @@ const ANSWER_WITHIN: Duration = Duration::from_mins(1);
 #[derive(Debug)]
 pub struct Supervisor {
     connection: Mutex<Connection>,
-    hook: Arc<Hook>,
+    /// None for one in a container, whose processes come under it by themselves.
+    hook: Option<Arc<Hook>>,
 }
 
 #[derive(Debug)]
 struct Connection {
-    process: Child,
+    process: Option<Child>,
     socket: BufReader<UnixStream>,
 }
 
@@ -53,12 +55,21 @@ impl Supervisor {
         Ok(supervisor)
     }
 
+    /// Controls a [supervisor in a container](crate::ContainerRole) through `stream`, which leads to its standard input and output.
+    pub fn connect(scope: Scope, stream: UnixStream) -> Result<Self, SupervisorError> {
+        require_entry().during("start")?;
+        let supervisor = Self::new(stream, None, None).during("start")?;
+        supervisor.ask::<()>("start", &Request::Start(scope))?;
+        Ok(supervisor)
+    }
+
     /// Makes the process of `command`, and all its descendants, run under this supervisor.
     ///
     /// Call it after adding hooks that enter namespaces. The process stays a child of the caller.
     /// Spawning fails with `EPERM` if tracing is refused, with `EBUSY` between [`freeze`](Self::freeze) and [`undo`](Self::undo), and with `EPIPE` if the supervisor has ended.
     pub fn prepare(&self, command: &mut Command) {
-        sys::attach_before_exec(command, Arc::clone(&self.hook));
+        let hook = self.hook.as_ref().expect("the supervisor is a local one");
+        sys::attach_before_exec(command, Arc::clone(hook));
     }
 
     /// Cuts the power: no write or sync that the node begins from now on completes.
@@ -119,18 +130,14 @@ impl Supervisor {
     }
 
     fn spawn(scope: &Scope) -> io::Result<Self> {
-        if !sys::has_entry() {
-            return Err(io::Error::other("this program ran no code before `main`"));
-        }
+        require_entry()?;
         let (socket, requests) = UnixStream::pair()?;
-        socket.set_read_timeout(Some(ANSWER_WITHIN))?;
         let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
         let (announce, arrivals) = socketpair(family, kind, SocketFlags::CLOEXEC, None)?;
         // This path stays valid when a build replaces the program.
         let process = Command::new("/proc/self/exe")
             .arg0("trellis-supervisor")
-            // Makes any program that does not become a supervisor refuse to run.
-            .arg("--trellis-supervisor")
+            .arg(ContainerRole::ARGUMENT)
             .env(sys::ROLE, sys::SUPERVISE)
             .stdin(OwnedFd::from(requests))
             .stdout(arrivals)
@@ -138,7 +145,16 @@ impl Supervisor {
             // Ctrl-C is for the harness.
             .process_group(0)
             .spawn()?;
-        let hook = Arc::new(Hook::new(scope, Pid::from_child(&process), announce));
+        let hook = Hook::new(scope, Some(Pid::from_child(&process)), announce);
+        Self::new(socket, Some(process), Some(Arc::new(hook)))
+    }
+
+    fn new(
+        socket: UnixStream,
+        process: Option<Child>,
+        hook: Option<Arc<Hook>>,
+    ) -> io::Result<Self> {
+        socket.set_read_timeout(Some(ANSWER_WITHIN))?;
         let socket = BufReader::new(socket);
         let connection = Mutex::new(Connection { process, socket });
         Ok(Self { connection, hook })
@@ -161,20 +177,35 @@ impl Connection {
         let answer = sent.and_then(|()| protocol::receive(&mut self.socket));
         answer.or_else(|error| {
             // A late answer would be taken for that of the next request.
-            self.process.kill()?;
-            let status = self.process.wait()?;
+            let status = self.end()?.map(|status| format!(" with {status}"));
             Err(io::Error::other(match error.kind() {
                 ErrorKind::WouldBlock => format!("no answer in {} s", ANSWER_WITHIN.as_secs()),
                 ErrorKind::InvalidData => error.to_string(),
-                _ => format!("its process has ended with {status}"),
+                _ => format!("its process has ended{}", status.unwrap_or_default()),
             }))
         })
+    }
+
+    /// Returns the status of a local supervisor.
+    fn end(&mut self) -> io::Result<Option<ExitStatus>> {
+        let Some(process) = &mut self.process else {
+            // The other side may have closed it.
+            let _ = self.socket.get_ref().shutdown(Shutdown::Both);
+            return Ok(None);
+        };
+        process.kill()?;
+        process.wait().map(Some)
     }
 }
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        let _ = self.end();
     }
+}
+
+/// Checks that copies of this program take their roles.
+fn require_entry() -> io::Result<()> {
+    let missing = || io::Error::other("this program ran no code before `main`");
+    sys::has_entry().then_some(()).ok_or_else(missing)
 }

@@ -20,7 +20,7 @@ use std::{
 
 use rustix::process::Pid;
 
-use crate::{attach::Hook, check, serve};
+use crate::{attach::Hook, check, container, serve};
 
 /// The variable that makes this program a child process of this crate.
 pub(crate) const ROLE: &str = "__TRELLIS_SUPERVISOR";
@@ -38,9 +38,13 @@ static BEFORE_MAIN: extern "C" fn() = before_main;
 extern "C" fn before_main() {
     ENTERED.store(true, Ordering::Relaxed);
     let served = match env::var(ROLE).as_deref() {
-        Ok(SUPERVISE) => serve::serve(),
+        Ok(SUPERVISE) => serve::serve(io::stdin(), io::stdin(), io::stdout()),
         Ok(PROBE) => check::probe(),
-        _ => return,
+        Ok(role) => match container::take_role(role) {
+            Some(ended) => ended,
+            None => return,
+        },
+        Err(_) => return,
     };
     // The exit code is the only channel that is certain to work.
     process::exit(served.map_or_else(|error| error.raw_os_error().unwrap_or(255), |()| 0));

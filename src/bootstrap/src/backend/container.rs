@@ -9,8 +9,9 @@ use std::{
 
 use async_trait::async_trait;
 use trellis_domain::{EndpointName, NodeName};
+use trellis_supervisor::Supervisor;
 
-use super::{NodeLock, NodeProcess};
+use super::{NodeLock, NodeProcess, supervision::Supervision};
 use crate::{
     Address, ArtifactFile, DynError, Instance, LogTail, NetworkControl, NodeCommand, NodePort,
     Placement, PortSpec,
@@ -73,6 +74,16 @@ pub trait ContainerNode: Send + Sync + 'static {
         request: StartRequest,
         lock: NodeLock,
     ) -> Result<Instance, DynError>;
+
+    /// Tells whether its next starts run commands that prepare the node. Those are not supervised, so what they write is durable.
+    #[doc(hidden)]
+    fn set_preparing(&self, _is_preparing: bool) {}
+
+    /// Its supervisor, in a cluster that has them. The first call starts it.
+    #[doc(hidden)]
+    async fn supervisor(&self) -> Result<Option<(Supervision, Arc<Supervisor>)>, DynError> {
+        Ok(None)
+    }
 
     /// At most `lines` lines that tell why it has not started yet, such as the events of its pod. They are shown instead of its log.
     async fn pending(&self, _lines: usize) -> Option<LogTail> {

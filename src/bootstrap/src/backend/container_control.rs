@@ -12,14 +12,16 @@ use futures::{StreamExt as _, stream};
 use tokio::fs;
 use tracing::warn;
 use trellis_domain::{NodeName, Operation, OwnedNode, Permit};
+use trellis_supervisor::Supervisor;
 
 use super::{
     ContainerCluster, ContainerNode, NodeLock, NodeRun, PlacedNodes, Signal, StartRequest,
-    placed_nodes::CONCURRENT_ENDS_MAX,
+    placed_nodes::CONCURRENT_ENDS_MAX, supervision,
 };
 use crate::{
-    ArtifactFile, DynError, ExitReport, Instance, LogTail, NetworkControl, NodeAction, NodeCommand,
-    NodeControl, NodeOperations, Placement, PortSpec, ProviderError, Shutdown, StopReport,
+    ArtifactFile, DynError, ExitReport, Instance, Interference, LogTail, NetworkControl,
+    NodeAction, NodeCommand, NodeControl, NodeOperations, Placement, PortSpec, ProviderError,
+    Shutdown, StopReport,
 };
 
 /// The [`NodeControl`] of a [`ContainerCluster`].
@@ -66,6 +68,20 @@ impl ContainerControl {
         }
         let (nodes, others) = tokio::join!(self.nodes.end_all(Node::end), self.cluster.halt());
         [nodes, others].concat()
+    }
+
+    /// Runs blocking `work` on the supervisor of a node.
+    async fn supervised<T: Send + 'static>(
+        &self,
+        permit: &Permit,
+        work: impl FnOnce(&Supervisor) -> Result<T, DynError> + Send + 'static,
+    ) -> Result<T, ProviderError> {
+        let work = |node: Arc<Node>, _| async move {
+            let supervisor = node.backend.supervisor().await?;
+            let supervisor = supervision::require(supervisor, permit.operation())?;
+            tokio::task::spawn_blocking(move || work(&supervisor)).await?
+        };
+        self.nodes.operate(permit, work).await
     }
 
     fn new_node(&self, name: &NodeName, ports: &[PortSpec]) -> Result<Node, DynError> {
@@ -238,7 +254,9 @@ impl NodeControl for ContainerControl {
     ) -> Result<ExitReport, ProviderError> {
         let node = self.nodes.find(NodeAction::Launch, name)?;
         node.run().log().divert(Some(output.to_owned()));
+        node.backend.set_preparing(true);
         let launched = self.launch(name, command).await;
+        node.backend.set_preparing(false);
         let report = match launched {
             Ok(_) => Ok(node.run().exited().await),
             Err(error) => Err(error),
@@ -261,6 +279,25 @@ impl NodeControl for ContainerControl {
             node.start(true, lock).await
         };
         self.nodes.locked(NodeAction::Launch, name, launch).await
+    }
+
+    async fn freeze_writes(&self, permit: &Permit) -> Result<(), ProviderError> {
+        self.supervised(permit, |it| Ok(it.freeze()?)).await
+    }
+
+    async fn undo_writes(&self, permit: &Permit) -> Result<Option<String>, ProviderError> {
+        self.supervised(permit, supervision::undo).await
+    }
+
+    async fn interfere(&self, permit: &Permit, how: Interference) -> Result<(), ProviderError> {
+        self.supervised(permit, move |it| supervision::interfere(it, how))
+            .await
+    }
+
+    async fn changed_calls(&self, permit: &Permit) -> Result<u64, ProviderError> {
+        let operation = permit.operation();
+        self.supervised(permit, move |it| supervision::changed_calls(it, operation))
+            .await
     }
 
     async fn exited(&self, name: &NodeName) -> ExitReport {

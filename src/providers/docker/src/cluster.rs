@@ -20,6 +20,7 @@ use crate::{
     node::{Cluster, Node, network_of},
     proxy::Proxies,
     removal::Removal,
+    supervisors::Supervisors,
 };
 
 /// The resources of one cluster.
@@ -36,6 +37,7 @@ impl DockerCluster {
         images: Arc<Images>,
         config: DockerConfig,
         helpers: Option<Helpers>,
+        supervisors: Option<Supervisors>,
     ) -> Result<Self, ProviderError> {
         let project = engine::project(&request.network);
         let entry = engine::record(&request.ledger, &project)?;
@@ -50,6 +52,8 @@ impl DockerCluster {
             created: Mutex::default(),
             reaches: request.reaches,
             helpers,
+            supervisors,
+            filling: Mutex::default(),
             proxies: Proxies::read(),
             hosts: Mutex::default(),
         };

@@ -7,7 +7,8 @@ use bollard::Docker;
 use tokio::sync::OnceCell;
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, FaultSupport, NodeControl, ProviderError, ReapError,
-    ReapReport, backend::ContainerControl,
+    ReapReport,
+    backend::{ContainerControl, supervision::Supervision},
 };
 use trellis_domain::{Capability, CapabilitySet};
 
@@ -18,6 +19,7 @@ use crate::{
     helper::Helpers,
     image::{self, Images},
     removal::Removal,
+    supervisors::Supervisors,
 };
 
 /// Runs nodes as containers on the engine of the `docker` command.
@@ -30,6 +32,8 @@ pub struct DockerDeployer {
     docker: OnceCell<Docker>,
     /// Set for a scenario with network faults.
     helpers: Option<Helpers>,
+    /// Set for one with power loss, sync faults or wrong clocks.
+    supervisors: Option<Supervisors>,
 }
 
 impl DockerDeployer {
@@ -40,6 +44,7 @@ impl DockerDeployer {
             config,
             docker: OnceCell::new(),
             helpers: None,
+            supervisors: None,
         }
     }
 
@@ -64,18 +69,26 @@ impl Deployer for DockerDeployer {
 
     async fn check(&self) -> Result<(), ProviderError> {
         let docker = self.docker().await?;
-        match &self.helpers {
-            Some(helpers) => helpers.check(docker).await,
+        if let Some(helpers) = &self.helpers {
+            helpers.check(docker).await?;
+        }
+        match &self.supervisors {
+            Some(supervisors) => supervisors.check(docker).await,
             None => Ok(()),
         }
     }
 
     fn with_faults(&self, support: &FaultSupport) -> Result<Arc<dyn Deployer>, ProviderError> {
+        let (supervision, mut others) = (Supervision::of(support), support.clone());
+        (others.syncs, others.clocks) = (false, false);
+        let needs_helpers = others.is_needed() || supervision.is_none();
+        let helpers = needs_helpers.then(|| Helpers::new(&others, self.images.clone()));
         Ok(Arc::new(Self {
             config: self.config.clone(),
             images: self.images.clone(),
             docker: self.docker.clone(),
-            helpers: Some(Helpers::new(support, self.images.clone())?),
+            helpers: helpers.transpose()?,
+            supervisors: supervision.map(|it| Supervisors::new(it, self.images.clone())),
         }))
     }
 
@@ -113,8 +126,9 @@ impl Deployer for DockerDeployer {
     async fn open(&self, request: ClusterRequest) -> Result<Arc<dyn NodeControl>, ProviderError> {
         let docker = self.docker().await?.clone();
         let (images, config) = (self.images.clone(), self.config.clone());
+        let (helpers, supervisors) = (self.helpers.clone(), self.supervisors.clone());
         let cluster =
-            DockerCluster::open(request, docker, images, config, self.helpers.clone()).await?;
+            DockerCluster::open(request, docker, images, config, helpers, supervisors).await?;
         Ok(Arc::new(ContainerControl::new(cluster)))
     }
 }

@@ -7,10 +7,12 @@ use std::{collections::HashMap, env, io, sync::Arc};
 use bollard::{
     Docker,
     container::LogOutput,
+    errors::Error,
     models::{ContainerCreateBody, HostConfig},
     query_parameters::{AttachContainerOptions, RemoveContainerOptions},
 };
 use futures::{TryStreamExt as _, future::ready};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::io::StreamReader;
 use trellis_bootstrap::{DynError, FaultSupport, ProviderError};
 use trellis_domain::NodeName;
@@ -76,14 +78,8 @@ impl Helpers {
         container: &str,
         node: &NodeName,
     ) -> Result<(), DynError> {
-        let options = AttachContainerOptions {
-            stream: true,
-            stdin: true,
-            stdout: true,
-            ..AttachContainerOptions::default()
-        };
-        let attached = docker.attach_container(container, Some(options)).await;
-        let attached = attached.map_err(failed("cannot attach to its network helper"))?;
+        let stream = attach(docker, container).await;
+        let stream = stream.map_err(failed("cannot attach to its network helper"))?;
         let seen = docker.inspect_container(container, None).await;
         let seen = seen.map_err(failed("cannot inspect its network helper"))?;
         let networks = seen.network_settings.and_then(|settings| settings.networks);
@@ -94,10 +90,6 @@ impl Helpers {
         network
             .set_addresses(&key, node, addresses.collect())
             .await?;
-        let output = attached.output.map_err(io::Error::other);
-        let output = output.try_filter(|part| ready(matches!(part, LogOutput::StdOut { .. })));
-        let output = StreamReader::new(output.map_ok(LogOutput::into_bytes));
-        let stream = tokio::io::join(output, attached.input);
         Ok(network.connect(&key, stream).await?)
     }
 
@@ -137,4 +129,22 @@ impl Helpers {
         let _ = docker.remove_container(&id, Some(options)).await;
         tried
     }
+}
+
+/// The standard input and output of a container.
+pub(crate) async fn attach(
+    docker: &Docker,
+    container: &str,
+) -> Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<>, Error> {
+    let options = AttachContainerOptions {
+        stream: true,
+        stdin: true,
+        stdout: true,
+        ..AttachContainerOptions::default()
+    };
+    let attached = docker.attach_container(container, Some(options)).await?;
+    let output = attached.output.map_err(io::Error::other);
+    let output = output.try_filter(|part| ready(matches!(part, LogOutput::StdOut { .. })));
+    let output = StreamReader::new(output.map_ok(LogOutput::into_bytes));
+    Ok(tokio::io::join(output, attached.input))
 }

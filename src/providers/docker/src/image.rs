@@ -35,6 +35,8 @@ const LABEL: &str = "trellis.program";
 /// The folders of the program and its libraries.
 const PROGRAM: &str = "trellis/bin";
 const LIBRARIES: &str = "trellis/lib";
+/// A copy of the ELF interpreter among them, with which the program also runs in another image.
+const INTERPRETER: &str = "interpreter";
 
 /// A shell and programs that copy files: for users, and for backends that can only run commands in a container.
 const TOOLS: [&str; 3] = ["sh", "cp", "tar"];
@@ -216,7 +218,7 @@ impl Contents {
                 path.display()
             ));
         }
-        let mut files = libraries(&path)?;
+        let mut files = BTreeMap::new();
         if let Ok(certificates) = read(&Path::new("/").join(CERTIFICATES)) {
             files.insert(CERTIFICATES.to_owned(), certificates);
         }
@@ -227,6 +229,7 @@ impl Contents {
                 files.insert(format!("bin/{tool}"), read(&path)?);
             }
         }
+        files.extend(libraries(&path)?);
         files.insert(name.clone(), content);
         Ok(Self {
             program: format!("/{name}"),
@@ -281,6 +284,22 @@ impl Contents {
     }
 }
 
+/// The command that runs `program` in any image, if the home folder of its own image is at `folder` there. Blocks.
+pub(crate) fn portable_command(program: &Path, folder: &str) -> Result<Vec<String>, String> {
+    let moved = |path: &str| format!("/{path}").replacen(HOME, folder, 1);
+    let name = program.file_name().unwrap_or_default().to_string_lossy();
+    let (interpreter, mut command) = (format!("{LIBRARIES}/{INTERPRETER}"), Vec::new());
+    if libraries(program)?.contains_key(&interpreter) {
+        command = vec![
+            moved(&interpreter),
+            "--library-path".to_owned(),
+            moved(LIBRARIES),
+        ];
+    }
+    command.push(moved(&format!("{PROGRAM}/{name}")));
+    Ok(command)
+}
+
 /// The path of a program. A plain name is searched on `PATH`.
 fn find(program: &Path) -> Result<PathBuf, String> {
     if program.components().count() > 1 || program.is_absolute() {
@@ -311,7 +330,9 @@ fn libraries(program: &Path) -> Result<BTreeMap<String, Vec<u8>>, String> {
                     program.display()
                 ));
             }
-            (Some(name), Some("=>"), Some(path)) if path.starts_with('/') => {
+            (Some(name), Some("=>"), Some(path))
+                if !name.starts_with('/') && path.starts_with('/') =>
+            {
                 let name = name.rsplit('/').next().unwrap_or(name);
                 files.insert(format!("{LIBRARIES}/{name}"), read(Path::new(path))?);
                 // glibc loads it when a thread is cancelled, so `ldd` does not show it.
@@ -320,9 +341,11 @@ fn libraries(program: &Path) -> Result<BTreeMap<String, Vec<u8>>, String> {
                     files.insert(format!("{LIBRARIES}/{UNWINDER}"), read(&unwinder)?);
                 }
             }
-            (Some(interpreter), Some(_), None) if interpreter.starts_with('/') => {
-                let path = interpreter.trim_start_matches('/').to_owned();
-                files.insert(path, read(Path::new(interpreter))?);
+            // Some distributions print an arrow after it too.
+            (Some(interpreter), Some(_), _) if interpreter.starts_with('/') => {
+                let content = read(Path::new(interpreter))?;
+                files.insert(format!("{LIBRARIES}/{INTERPRETER}"), content.clone());
+                files.insert(interpreter.trim_start_matches('/').to_owned(), content);
             }
             _ => {}
         }

@@ -2,7 +2,7 @@
 //!
 //! Readiness, peers and permissions are decided in `trellis-bootstrap` and `trellis-runtime`.
 //!
-//! Suggested order of reading: [`DockerDeployer`], `cluster` (a Compose project), `node` (creates the container of a node), `container` (runs and watches it), `engine` (the engine of the user), `image` (builds images from programs), `helper` (network faults), `removal` (removes all resources).
+//! Suggested order of reading: [`DockerDeployer`], `cluster` (a Compose project), `node` (creates the container of a node), `container` (runs and watches it), `engine` (the engine of the user), `image` (builds images from programs), `helper` (network faults), `supervisors` (power loss, sync faults and clocks), `removal` (removes all resources).
 //!
 //! Nodes use `bollard` directly, because they need what `testcontainers` does not offer: files with an owner, any signal, a volume that outlives its container, and the engine of a Docker context.
 //! With the cargo feature `testcontainers`, that crate starts the services that a cluster needs; see `service`.
@@ -24,6 +24,7 @@ mod registry;
 mod removal;
 #[cfg(feature = "testcontainers")]
 mod service;
+mod supervisors;
 
 pub use compose::{ComposeFiles, ComposeProvider, ComposeServices};
 pub use config::DockerConfig;

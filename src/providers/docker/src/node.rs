@@ -4,13 +4,17 @@
 
 mod data;
 mod network;
+mod supervision;
 
 use std::{
     collections::{BTreeMap, HashMap},
     net::Ipv4Addr,
     panic::resume_unwind,
     path::PathBuf,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use async_trait::async_trait;
@@ -23,11 +27,13 @@ use tokio::sync::{Mutex, OnceCell};
 use trellis_bootstrap::{
     ArtifactFile, DynError, Instance, NodeCommand, NodePort, Placement, PortSpec,
     backend::{
-        ContainerNode, NodeLock, NodeProcess, SavedCopies, StartRequest, container_ports, host_name,
+        ContainerNode, NodeLock, NodeProcess, SavedCopies, StartRequest, container_ports,
+        host_name, supervision::Supervision,
     },
     log_file,
 };
 use trellis_domain::{EndpointName, NodeName, RunId};
+use trellis_supervisor::Supervisor;
 
 use self::data::DataState;
 use crate::{
@@ -40,6 +46,7 @@ use crate::{
     image::{ContainerProgram, Images},
     proxy::Proxies,
     registry::pull,
+    supervisors::Supervisors,
 };
 
 /// The shared state of all nodes of a cluster.
@@ -59,6 +66,10 @@ pub(crate) struct Cluster {
     pub(crate) reaches: Vec<String>,
     /// Set for a scenario with network faults.
     pub(crate) helpers: Option<Helpers>,
+    /// Set for a scenario with power loss, sync faults or wrong clocks.
+    pub(crate) supervisors: Option<Supervisors>,
+    /// Held while the container of a supervisor is created.
+    pub(crate) filling: Mutex<()>,
     pub(crate) proxies: Option<Proxies>,
     /// The host names of the placed nodes.
     pub(crate) hosts: Mutex<Vec<String>>,
@@ -75,6 +86,8 @@ pub(crate) struct Node {
     published: Vec<PublishedPort>,
     /// Set when its network helper runs.
     helper: OnceCell<()>,
+    supervisor: OnceCell<Arc<Supervisor>>,
+    is_preparing: AtomicBool,
     data: std::sync::Mutex<DataState>,
 }
 
@@ -126,6 +139,18 @@ impl ContainerNode for Node {
         .await
     }
 
+    fn set_preparing(&self, is_preparing: bool) {
+        self.is_preparing.store(is_preparing, Ordering::Relaxed);
+    }
+
+    async fn supervisor(&self) -> Result<Option<(Supervision, Arc<Supervisor>)>, DynError> {
+        let Some(supervisors) = &self.cluster.supervisors else {
+            return Ok(None);
+        };
+        let supervisor = self.running_supervisor(supervisors).await?;
+        Ok(Some((supervisors.supervision, supervisor)))
+    }
+
     async fn save_data(self: Arc<Self>, label: String, lock: NodeLock) -> Result<(), DynError> {
         complete(lock, async move { self.save(&label).await }).await
     }
@@ -166,6 +191,8 @@ impl Node {
             ports,
             published,
             helper: OnceCell::new(),
+            supervisor: OnceCell::new(),
+            is_preparing: AtomicBool::new(false),
             data: std::sync::Mutex::default(),
         }
     }
@@ -196,6 +223,7 @@ impl Node {
         if let Some(proxies) = &self.cluster.proxies {
             proxies.add_to(body.env.get_or_insert_default(), self.peer_hosts().await?);
         }
+        Box::pin(self.supervise(&mut body)).await?;
         Box::pin(self.create_in_network(body)).await?;
         let detail = "cannot upload its files";
         self.upload(&files).await.map_err(failed(detail))

@@ -14,6 +14,7 @@ use trellis_bootstrap::{
     ArtifactFile, ClusterRequest, Damage, DiskChange, DynError, ExitReport, ForeignListener,
     Instance, Interference, LogTail, NetworkControl, NodeAction, NodeCommand, NodeControl,
     NodeOperations, Placement, PortSpec, ProviderError, Shutdown, StopReport,
+    backend::supervision::{self, Supervision},
     backend::{LedgerEntry, NodeLock, PlacedNodes, node_log},
     in_one_line,
 };
@@ -34,7 +35,6 @@ use crate::{
     reap::{FOLDER, PROCESSES},
     sandbox::Sandbox,
     spawner::Spawner,
-    supervision::{self, Supervision},
     survivors,
 };
 
@@ -129,16 +129,12 @@ impl LocalControl {
         permit: &Permit,
         work: impl FnOnce(&Supervisor) -> Result<T, DynError> + Send + 'static,
     ) -> Result<T, ProviderError> {
-        let operation = permit.operation();
-        let is_covered = self.supervision.is_some_and(|it| it.covers(operation));
+        let (operation, kind) = (permit.operation(), self.supervision);
         let work = move |node: &Node| {
-            match node.supervisor().filter(|_| is_covered) {
-            Some(supervisor) => work(&supervisor),
-            None => Err(format!(
-                "it was started without support for this fault; a step in Rust must declare Operation::{operation:?}"
-            )
-            .into()),
-        }
+            work(&*supervision::require(
+                kind.zip(node.supervisor()),
+                operation,
+            )?)
         };
         let work = |node: Arc<Node>, _| async move { node.blocking(work).await };
         self.nodes.operate(permit, work).await

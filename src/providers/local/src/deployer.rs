@@ -9,13 +9,13 @@ use async_trait::async_trait;
 use tokio::sync::OnceCell;
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, FaultSupport, NetworkControl as _, NodeControl,
-    PortAccess, ProviderError, ReapError, ReapReport,
+    PortAccess, ProviderError, ReapError, ReapReport, backend::supervision::Supervision,
 };
 use trellis_domain::{Capability, CapabilitySet};
 
 use crate::{
     LocalConfig, control::LocalControl, ports::PortPool, reap::reap, sandbox::Sandbox,
-    spawner::Spawner, supervision::Supervision,
+    spawner::Spawner,
 };
 
 /// The name of this backend.
@@ -112,7 +112,8 @@ impl Deployer for LocalDeployer {
 
     async fn check(&self) -> Result<(), ProviderError> {
         if Supervision::of(&self.faults).is_some() {
-            blocking(Supervision::check).await?;
+            blocking(|| trellis_supervisor::check().map_err(|error| unusable(error.to_string())))
+                .await?;
         }
         if !Sandbox::is_needed_for(&self.faults) {
             return Ok(());

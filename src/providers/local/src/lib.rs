@@ -29,7 +29,6 @@ mod reap;
 mod sandbox;
 mod segments;
 mod spawner;
-mod supervision;
 mod survivors;
 
 pub use config::LocalConfig;

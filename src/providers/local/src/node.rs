@@ -19,6 +19,7 @@ use tracing::debug;
 use trellis_bootstrap::{
     DynError, ExitReport, ForeignListener, Instance, LogTail, NodeCommand, NodePort, Placement,
     PortSpec, ProviderError, Shutdown,
+    backend::supervision::Supervision,
     backend::{exit_status::describe, node_log},
     in_one_line,
 };
@@ -38,7 +39,6 @@ use crate::{
     sandbox::{NodeSandbox, Sandbox},
     segments::{self, Segment},
     spawner::Spawner,
-    supervision::Supervision,
 };
 
 /// The deadline for a killed process to end; only a hanging disk delays it.
@@ -119,7 +119,7 @@ impl Node {
         self.folder.create()?;
         let own = sandbox.map(|sandbox| sandbox.add(&self.name, &self.folder.data()));
         self.state().sandbox = own.transpose()?.map(Arc::new);
-        let supervisor = supervision.map(|it| it.start(self.folder.data()));
+        let supervisor = supervision.map(|it| Supervisor::start(it.scope(self.folder.data())));
         self.state().supervisor = supervisor.transpose()?.map(Arc::new);
         Ok(())
     }

@@ -6,7 +6,7 @@ use std::{env, fs, path::Path};
 
 use test_support::{
     copy_program,
-    machine::{has, has_etcd},
+    machine::{has, has_docker, has_etcd},
     trellis_command::{Printed, TrellisCommand},
 };
 
@@ -173,4 +173,46 @@ fn a_clock_jump_makes_redis_grant_a_lock_twice() {
         let reason = "expected /granted = false; it is true";
         assert_found_and_control_clean(&with_app("redis"), "redis-lock", &[reason]);
     }
+}
+
+#[test]
+fn containers_have_power_loss_slow_disks_and_wrong_clocks() {
+    if !has_docker()
+        || !has(
+            &["redis-server", "--version"],
+            "apt-get install redis-server",
+        )
+    {
+        return;
+    }
+    let trellis = trellis();
+    for file in [
+        "apps/redis.toml",
+        "features/redis-power.feature",
+        "features/redis-lock.feature",
+    ] {
+        copy(&trellis, file);
+    }
+    let run = |args: &[&str]| trellis.call(&[&["test", "--on", "docker"], args].concat());
+    run(&["--tags", "@weak"]).assert(1, &[LOST, "/granted", "0 passed, 2 failed"]);
+    run(&["--tags", "@control"]).assert(0, &["2 passed"]);
+    trellis.write_scenario(
+        r#"Given a cluster of 2 always nodes
+        When I stop NODE_1
+        And I create a snapshot "empty" of NODE_1
+        And I restore NODE_1 from snapshot "empty" of NODE_1
+        And the disk of NODE_1 takes 10 ms to sync
+        And I start NODE_1
+        And the links of NODE_1 have 1 ms delay
+        And I run "redis-cli -e -u redis://{{ node.client.address }} set a b" on NODE_1
+        And I run "redis-cli -e -u redis://{{ node.client.address }} replicaof node-1 6379" on NODE_2
+        Then NODE_2 has replication/master_link_status = up within 30 seconds
+        When I pause NODE_1
+        And I cut the power of NODE_1
+        And I start NODE_1
+        And I run "redis-cli -e -u redis://{{ node.client.address }} get a" on NODE_1
+        Then the answer contains "b""#,
+    );
+    run(&["features/a.feature"]).assert(0, &["1 passed"]);
+    trellis.assert_clean();
 }

@@ -141,21 +141,26 @@ fn steps_that_cannot_work_are_refused_before_the_run() {
             &[message],
         );
     }
-    for (step, faults) in [
-        ("I cut the power of NODE_1", "power loss and sync faults"),
-        ("the clock of NODE_1 is 1 s ahead", "wrong clocks"),
+    let wipe = "I wipe the data of NODE_1\nAnd I start NODE_1";
+    for (backend, step, faults) in [
         (
-            "I wipe the data of NODE_1\nAnd I start NODE_1",
-            "damaged files",
+            "kubernetes",
+            "I cut the power of NODE_1",
+            "power loss and sync faults",
         ),
+        (
+            "kubernetes",
+            "the clock of NODE_1 is 1 s ahead",
+            "wrong clocks",
+        ),
+        ("kubernetes", wipe, "damaged files"),
+        ("docker", wipe, "damaged files"),
     ] {
         trellis.write_scenario(&format!("Given a cluster of 1 node\nWhen {step}"));
-        for backend in ["docker", "kubernetes"] {
-            let message = format!("does not support {faults}; run the scenario with `--on local`");
-            trellis
-                .call(&["test", "--dry-run", "--on", backend])
-                .assert(2, &[&message]);
-        }
+        let message = format!("does not support {faults}; run the scenario with `--on local`");
+        trellis
+            .call(&["test", "--dry-run", "--on", backend])
+            .assert(2, &[&message]);
     }
 }
 

@@ -26,6 +26,22 @@ fn limited(config: DockerConfig) -> Backend {
 
 contract_tests!(docker);
 
+/// A supervisor replaces the entry point and the PID namespace of a node, which must not change its life.
+mod supervised {
+    use trellis_bootstrap::FaultSupport;
+
+    use super::*;
+
+    fn supervised() -> Backend {
+        let (mut backend, mut support) = (docker(), FaultSupport::default());
+        (support.syncs, support.clocks) = (true, true);
+        backend.deployer = backend.deployer.with_faults(&support).unwrap();
+        backend
+    }
+
+    contract_tests!(supervised);
+}
+
 /// Runs `docker` and returns its output.
 fn command(args: &[&str]) -> String {
     let output = Command::new("docker").args(args).output().unwrap();

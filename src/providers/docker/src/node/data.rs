@@ -52,8 +52,12 @@ impl Node {
         if self.data_state().is_prepared {
             return Ok(());
         }
+        self.create_labelled_volume(self.volume()).await
+    }
+
+    pub(super) async fn create_labelled_volume(&self, name: String) -> Result<(), DynError> {
         let request = VolumeCreateRequest {
-            name: Some(self.volume()),
+            name: Some(name),
             labels: Some(labels(&self.cluster.run, &self.cluster.project)),
             ..VolumeCreateRequest::default()
         };
@@ -98,6 +102,7 @@ impl Node {
     pub(super) async fn restore(&self, label: &str, source: &NodeName) -> Result<(), DynError> {
         let saved = self.cluster.copies.find(label, source)?;
         let (docker, container) = (&self.cluster.docker, self.container.name());
+        self.forget_writes().await?;
         self.remove_container(container).await?;
         let volume = self.volume();
         let removed = docker.remove_volume(&volume, None::<RemoveVolumeOptions>);

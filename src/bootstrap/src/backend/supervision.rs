@@ -1,63 +1,68 @@
-//! Power loss, sync faults and clocks of local nodes, in the terms of their supervisor.
+//! Power loss, sync faults and clocks of a node, in the terms of its supervisor.
 
-use std::{fmt::Write as _, path::PathBuf};
+use std::{fmt::Write as _, path::PathBuf, sync::Arc};
 
-use trellis_bootstrap::{DynError, FaultSupport, Interference, ProviderError};
 use trellis_domain::Operation;
 use trellis_supervisor::{Scope, Supervisor, SupervisorError, Syncs, Undone};
 
-use crate::deployer::unusable;
+use crate::{DynError, FaultSupport, Interference};
 
 /// The number of files that a report names.
 const SHOWN_MAX: usize = 3;
 
 /// The calls that are intercepted in a cluster.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Supervision {
+pub struct Supervision {
     syncs: bool,
     clocks: bool,
 }
 
 impl Supervision {
     /// `None` if nodes need no supervisor, and so run untraced.
-    pub(crate) fn of(support: &FaultSupport) -> Option<Self> {
+    pub fn of(support: &FaultSupport) -> Option<Self> {
         let (syncs, clocks) = (support.syncs, support.clocks);
         (syncs || clocks).then_some(Self { syncs, clocks })
     }
 
-    /// Tries whether this machine can trace nodes. Blocks.
-    pub(crate) fn check() -> Result<(), ProviderError> {
-        trellis_supervisor::check().map_err(|error| unusable(error.to_string()))
-    }
-
-    /// The supervisor of a node with this `data` folder. Blocks.
-    pub(crate) fn start(self, data: PathBuf) -> Result<Supervisor, SupervisorError> {
-        Supervisor::start(Scope::new(self.syncs.then_some(data), self.clocks))
-    }
-
-    pub(crate) fn covers(self, operation: Operation) -> bool {
-        match operation {
-            Operation::SetClock => self.clocks,
-            _ => self.syncs,
-        }
+    /// The scope of the supervisor of a node with this `data` folder.
+    pub fn scope(self, data: PathBuf) -> Scope {
+        Scope::new(self.syncs.then_some(data), self.clocks)
     }
 }
 
-pub(crate) fn interfere(supervisor: &Supervisor, how: Interference) -> Result<(), DynError> {
+/// The `supervisor` of a node, if it intercepts what `operation` needs.
+///
+/// # Errors
+/// It does not, or there is none.
+pub fn require(
+    supervisor: Option<(Supervision, Arc<Supervisor>)>,
+    operation: Operation,
+) -> Result<Arc<Supervisor>, DynError> {
+    let covers = |supervision: &Supervision| match operation {
+        Operation::SetClock => supervision.clocks,
+        _ => supervision.syncs,
+    };
+    let missing = || {
+        format!(
+            "it was started without support for this fault; a step in Rust must declare Operation::{operation:?}"
+        )
+    };
+    Ok(supervisor.filter(|it| covers(&it.0)).ok_or_else(missing)?.1)
+}
+
+/// As [`NodeControl::interfere`](crate::NodeControl::interfere). Blocks.
+pub fn interfere(supervisor: &Supervisor, how: Interference) -> Result<(), DynError> {
     let syncs = match how {
         Interference::ClockOffset(nanoseconds) => return Ok(supervisor.set_clock(nanoseconds)?),
         Interference::SlowSyncs(delay) => Syncs::Slow(delay),
         Interference::FailingSyncs => Syncs::Failing,
         Interference::NormalSyncs => Syncs::Normal,
-        _ => return Err("this backend does not know that fault".into()),
     };
     Ok(supervisor.set_syncs(syncs).map(drop)?)
 }
 
-pub(crate) fn changed_calls(
-    supervisor: &Supervisor,
-    operation: Operation,
-) -> Result<u64, DynError> {
+/// As [`NodeControl::changed_calls`](crate::NodeControl::changed_calls). Blocks.
+pub fn changed_calls(supervisor: &Supervisor, operation: Operation) -> Result<u64, DynError> {
     if operation != Operation::SetClock {
         return Ok(supervisor.disturbed_syncs()?);
     }
@@ -68,7 +73,8 @@ pub(crate) fn changed_calls(
     }
 }
 
-pub(crate) fn undo(supervisor: &Supervisor) -> Result<Option<String>, DynError> {
+/// As [`NodeControl::undo_writes`](crate::NodeControl::undo_writes). Blocks.
+pub fn undo(supervisor: &Supervisor) -> Result<Option<String>, DynError> {
     match supervisor.undo() {
         Err(SupervisorError::NoWrites { .. }) => Ok(None),
         undone => Ok(Some(describe(&undone?))),
