@@ -1,10 +1,12 @@
 //! The invariants of ledgers, on devchain with and without its planted bugs.
+//!
+//! With `TRELLIS_TEST_ROUNDS` set, their schedules are also shrunk, which takes minutes.
 
 use std::fs;
 
 use test_support::{machine::has_namespaces, trellis_command::TrellisCommand};
 
-use super::{explore::until_shrunk, histories::copy, trellis};
+use super::{histories::copy, number, trellis};
 
 const FEATURE: &str = "explore/ledger.feature";
 
@@ -26,8 +28,18 @@ fn with_bug(bug: &str, scenario: &str) -> (TrellisCommand, String) {
 #[track_caller]
 fn assert_found_and_shrunk(bug: &str, scenario: &str, expected: &str) {
     let (trellis, scenario) = with_bug(bug, scenario);
-    let output = until_shrunk(&trellis, &scenario, "2");
-    assert!(output.contains(expected), "{output}");
+    let shrinks = number("TRELLIS_TEST_ROUNDS").is_some();
+    let command = if shrinks {
+        &["explore", "--confirm", "2"][..]
+    } else {
+        &["test"]
+    };
+    let found = trellis.call(&[command, &[&scenario, "--seed", "2"]].concat());
+    found.assert(1, &[expected]);
+    if !shrinks {
+        return;
+    }
+    println!("{}", found.out);
     let shrunk = fs::read_to_string(trellis.path("ledger-shrunk.feature")).unwrap();
     let faults = shrunk.matches("I kill").count() + shrunk.matches("I isolate").count();
     assert!((1..=3).contains(&faults), "{shrunk}");
