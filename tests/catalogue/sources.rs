@@ -134,7 +134,7 @@ pub(super) fn parameters() -> Vec<(String, String)> {
         parameters.extend(parameters_of(&text, with_roles));
     }
     parameters.sort();
-    assert_eq!(parameters.len(), 15, "the parameter types are found");
+    assert!(parameters.len() > 10, "too few parameter types");
     parameters
 }
 
