@@ -22,10 +22,12 @@ Feature: Claims about final transactions fail when they are false or unknown
       | 1 more transaction is final            | waited 1s                   |
       | every node has every final transaction | no transaction became final |
 
-  Rule: One payment is final
+  Rule: Payments are final before and after a snapshot
 
     Background:
-      Given I create a snapshot "early" of NODE_1
+      Given I send 1 transactions of 50 LGO each from wallet "ALICE" to wallet "BOB"
+      And wallet "ALICE" has all submitted transactions settled in 30 seconds
+      And I create a snapshot "early" of NODE_1
       And I send 1 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
       And every node has every final transaction within 30 seconds
 

@@ -30,6 +30,8 @@ pub(crate) struct Finals {
     transactions: IdMap<TxId, FinalTransaction>,
     /// With them.
     count: u64,
+    /// The height of the highest block with one.
+    height: Option<u64>,
     /// The last final block of each node.
     last: Arc<BTreeMap<Arc<str>, BlockId>>,
 }
@@ -51,6 +53,7 @@ impl Finals {
             for id in spending(entry) {
                 let mut record = self.transactions.get(&id).cloned().unwrap_or_else(|| {
                     self.count += 1;
+                    self.height = self.height.max(Some(entry.block_ref().height));
                     let (block, nodes) = (entry.block_ref(), Vec::new());
                     FinalTransaction { id, block, nodes }
                 });
@@ -75,6 +78,11 @@ impl ChainView {
     /// The number of transactions that were ever final for a node, on a chain with wallets.
     pub fn final_transactions(&self) -> u64 {
         self.finals.count
+    }
+
+    /// The height of the highest block with such a transaction.
+    pub fn final_transactions_height(&self) -> Option<u64> {
+        self.finals.height
     }
 
     /// Whether `transaction` was ever final for a node, unless its block was pruned as part of the common chain.

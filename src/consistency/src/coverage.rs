@@ -16,6 +16,8 @@ use crate::{
 const SUCCESSES_MIN: u64 = 10;
 /// How many transactions must commit. The first write skew of PostgreSQL can take 150.
 pub(crate) const COMMITS_MIN: u64 = 200;
+/// How many must run at the same time as a conflicting one. With a handful, a store without any isolation passes.
+pub(crate) const CONFLICTS_MIN: u64 = 100;
 
 /// The operations of clients, by result.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

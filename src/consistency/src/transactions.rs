@@ -25,7 +25,8 @@ use self::{
     reads::Orders,
 };
 use crate::{
-    Action, Anomaly, Counts, Gap, History, ListAction, Outcome, Violation, coverage::COMMITS_MIN,
+    Action, Anomaly, Counts, Gap, History, ListAction, Outcome, Violation,
+    coverage::{COMMITS_MIN, CONFLICTS_MIN},
 };
 
 /// The violations of an [`Isolation`]. Its [`Display`](fmt::Display) form has the first one, and sums up the others.
@@ -130,7 +131,10 @@ impl History {
         ];
         let mut missing = needed.into_iter();
         let missing = missing.find(|(kind, _)| !graph.links_clients(store, *kind));
-        missing.map(|(_, text)| Gap::NoDependency(text))
+        let few = || Some(store.conflicts()).filter(|it| *it < CONFLICTS_MIN);
+        missing
+            .map(|(_, text)| Gap::NoDependency(text))
+            .or_else(|| few().map(Gap::FewConflicts))
     }
 }
 

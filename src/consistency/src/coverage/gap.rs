@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{COMMITS_MIN, Counts, SUCCESSES_MIN};
+use super::{COMMITS_MIN, CONFLICTS_MIN, Counts, SUCCESSES_MIN};
 use crate::FaultSpan;
 
 /// Evidence that a history lacks.
@@ -33,6 +33,8 @@ pub enum Gap {
     NoSeveralKeys,
     /// No transactions of different clients have a dependency of this kind.
     NoDependency(&'static str),
+    /// Only so many transactions ran at the same time as one with which they conflict.
+    FewConflicts(u64),
     /// No read succeeded on this node in the end.
     UnreadNode(String),
     /// No client polled a message that another one sent after the last fault.
@@ -86,6 +88,10 @@ impl fmt::Display for Gap {
             Self::NoDependency(kind) => write!(
                 f,
                 "no transaction {kind} of another client; use more clients, or fewer keys"
+            ),
+            Self::FewConflicts(count) => write!(
+                f,
+                "{CONFLICTS_MIN} transactions must overlap with another one on the same key; there were {count}; use more clients, or fewer keys"
             ),
             Self::UnreadNode(node) => write!(
                 f,

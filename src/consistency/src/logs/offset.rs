@@ -6,9 +6,10 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use serde_json::Value;
 use smol_str::{SmolStr, ToSmolStr as _};
 
-const SEPARATORS: [char; 5] = ['-', '.', ':', '/', '_'];
+/// Without the full stop: as a fraction, 0.1 follows 0.09.
+const SEPARATORS: [char; 4] = ['-', ':', '/', '_'];
 
-/// The position of a message: a number, or numbers with one of `-.:/_` between them, as in `17-3`. They are compared number by number.
+/// The position of a message: a number, or numbers with one of `-:/_` between them, as in `17-3`. They are compared number by number.
 #[derive(Debug, Clone)]
 pub struct Offset {
     text: SmolStr,
@@ -41,7 +42,7 @@ impl FromStr for Offset {
         let is_digits = |it: &str| !it.is_empty() && it.bytes().all(|it| it.is_ascii_digit());
         if !text.split(SEPARATORS).all(is_digits) {
             return Err(format!(
-                "{text:?} is no offset; expected a number, or numbers as in \"17-3\""
+                "{text:?} is no offset; expected a whole number, or numbers as in \"17-3\""
             ));
         }
         Ok(Self {
@@ -116,7 +117,7 @@ mod tests {
         let rising = rising.map(|it| it.parse::<Offset>().unwrap());
         assert!(rising.is_sorted_by(|one, next| one < next));
         assert_eq!("007".parse(), Ok(Offset::from(7)));
-        for invalid in ["", "-1", "1--", "0/16B3", "1; drop"] {
+        for invalid in ["", "-1", "1--", "0.09", "0/16B3", "1; drop"] {
             assert!(invalid.parse::<Offset>().is_err(), "{invalid}");
         }
     }

@@ -90,6 +90,36 @@ impl Transactions {
         Ok(())
     }
 
+    /// How many transactions began while another one was running that has one of their keys, and one of the two appends to it. Only these can show an anomaly of isolation.
+    pub(super) fn conflicts(&self) -> u64 {
+        // For each key, the last end of a transaction with it, and of one that appends.
+        let mut until_us = vec![(0, 0); self.lists.len()];
+        let ended = self
+            .all
+            .iter()
+            .filter(|it| it.call.outcome != Outcome::Unknown);
+        let conflicting = ended.filter(|it| {
+            let parts = || {
+                self.parts(it)
+                    .iter()
+                    .map(|it| (it.key as usize, matches!(it.effect, Effect::Append(_))))
+            };
+            let conflicts = parts().any(|(key, appends)| {
+                let (any, append) = until_us[key];
+                it.call.begin_us < if appends { any } else { append }
+            });
+            for (key, appends) in parts() {
+                let (any, append) = &mut until_us[key];
+                *any = it.call.end_us.max(*any);
+                if appends {
+                    *append = it.call.end_us.max(*append);
+                }
+            }
+            conflicts
+        });
+        conflicting.count() as u64
+    }
+
     /// Returns the index of the transaction.
     pub(crate) fn push(&mut self, call: Call, ops: &[ListAction]) -> usize {
         let (index, first) = (self.all.len(), self.parts.len());

@@ -167,14 +167,16 @@ fn a_pass_needs_commits_that_depend_on_other_clients_and_final_reads() {
         });
         history(&rounds.collect::<Vec<_>>().join(";")).stored_gap()
     };
-    let mixed = "2 0 1: x=; 1 2 3: x+a y+a; 2 4 5: x+b; 1 6 7: x=a,b; final 8 9: x=a,b y=a";
+    let apart = "2 0 1: x=; 1 2 3: x+a y+a; 2 4 5: x+b; 1 6 7: x=a,b; final 8 9: x=a,b y=a";
+    assert_eq!(gap(50, apart), Some(Gap::FewConflicts(0)));
+    let mixed = "2 0 3: x=; 1 2 5: x+a y+a; 2 4 7: x+b; 1 6 7: x=a,b; final 8 9: x=a,b y=a";
     assert_eq!(gap(50, mixed), None);
     assert!(matches!(gap(49, mixed), Some(Gap::FewCommits(_))));
     let one_key = mixed.replace(" y+a", "");
     assert_eq!(gap(50, &one_key), Some(Gap::NoSeveralKeys));
     for (from, to, missing) in [
-        ("2 0 1", "1 0 1", "read a list before an append"),
-        ("2 4 5", "1 4 5", "appended after one"),
+        ("2 0 3", "1 0 3", "read a list before an append"),
+        ("2 4 7", "1 4 7", "appended after one"),
         ("1 6 7", "2 6 7", "read an append"),
     ] {
         let gap = gap(50, &mixed.replace(from, to));

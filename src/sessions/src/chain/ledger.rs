@@ -18,16 +18,16 @@ use crate::{Needs, StepError, StepResult};
 const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(30);
 const GOAL: &str = "every node to have every final transaction";
 
-/// Records each invalid transaction as a violation, once, and when transactions became final.
+/// Records each invalid transaction as a violation, once, and when blocks were made and became final.
 #[derive(Default)]
 pub(super) struct LedgerGuard(Mutex<Seen>);
 
-#[derive(Default, Clone, Copy)]
+#[derive(Default)]
 struct Seen {
     violations: usize,
-    finals: u64,
     first_final_us: Option<u64>,
-    last_final_us: Option<u64>,
+    /// Each new best height, with its time.
+    heights: Vec<(u64, u64)>,
 }
 
 impl LedgerGuard {
@@ -51,11 +51,20 @@ impl LedgerGuard {
             });
             seen.violations += 1;
         }
-        if view.final_transactions() > seen.finals {
-            seen.finals = view.final_transactions();
-            seen.last_final_us = Some(journal.elapsed_us());
-            seen.first_final_us = seen.first_final_us.or(seen.last_final_us);
+        if view.final_transactions() > 0 {
+            seen.first_final_us.get_or_insert(journal.elapsed_us());
         }
+        let highest = seen.heights.last().map(|(height, _)| *height);
+        if let Some(best) = view.best_head().filter(|it| Some(it.height) > highest) {
+            seen.heights.push((best.height, journal.elapsed_us()));
+        }
+    }
+
+    /// The best height that was seen before `at_us`.
+    fn height_before(&self, at_us: u64) -> Option<u64> {
+        let heights = &self.seen().heights;
+        let earlier = &heights[..heights.partition_point(|(_, seen_us)| *seen_us < at_us)];
+        earlier.last().map(|(height, _)| *height)
     }
 
     fn seen(&self) -> MutexGuard<'_, Seen> {
@@ -80,7 +89,7 @@ impl ChainSession {
     /// Waits until each running node has each transaction that was ever final for any node, and their final blocks are on one chain. Nothing is submitted again.
     ///
     /// # Errors
-    /// A missing transaction; as for [`ChainSession::confirm`]; or no transaction that became final before a fault, or after the last one.
+    /// A missing transaction; as for [`ChainSession::confirm`]; or no final transaction before a fault, or in a block from after the last one.
     pub async fn confirm_finals_everywhere(&self, within: Duration) -> StepResult<Evidence> {
         let timeline = self.cluster().timeline().view();
         let faults = || {
@@ -94,11 +103,14 @@ impl ChainSession {
         let is_reached = |view: &ChainView| {
             guard.check(view, self.cluster().journal());
             problem = loss(view, |_, _| true).or_else(|| split(view));
-            if problem.is_none() && guard.seen().last_final_us < Some(changed_us) {
+            // Blocks from before a fault become final during it, and show nothing about it.
+            if problem.is_none()
+                && view.final_transactions_height() <= guard.height_before(changed_us)
+            {
                 let when = if changed_us == 0 {
                     ""
                 } else {
-                    " after the last fault"
+                    " in a block from after the last fault"
                 };
                 problem = Some(format!(
                     "too little evidence: no transaction became final{when}"

@@ -29,12 +29,9 @@ fn with_bug(bug: &str, scenario: &str) -> (TrellisCommand, String) {
 fn assert_found_and_shrunk(bug: &str, scenario: &str, expected: &str) {
     let (trellis, scenario) = with_bug(bug, scenario);
     let shrinks = number("TRELLIS_TEST_ROUNDS").is_some();
-    let command = if shrinks {
-        &["explore", "--confirm", "2"][..]
-    } else {
-        &["test"]
-    };
-    let found = trellis.call(&[command, &[&scenario, "--seed", "2"]].concat());
+    let budget = if shrinks { "5m" } else { "0s" };
+    let line = format!("explore {scenario} --seed 2 -j 1 --confirm 1 --shrink-for {budget}");
+    let found = trellis.call(&line.split(' ').collect::<Vec<_>>());
     found.assert(1, &[expected]);
     if !shrinks {
         return;
@@ -96,4 +93,26 @@ fn a_scenario_file_has_conflicting_spends_and_checks_final_transactions() {
     printed.assert(0, &["passed: every node has every final transaction"]);
     let events = fs::read_to_string(trellis.path("target/trellis/latest/events.ndjson")).unwrap();
     assert!(events.contains("conflicting spends of WALLET_2: "));
+}
+
+#[test]
+fn blocks_from_before_a_partition_do_not_pass_the_claim_during_it() {
+    if !has_namespaces() {
+        return;
+    }
+    let (trellis, scenario) = with_bug("", "Partitions");
+    let feature = fs::read_to_string(trellis.path("ledger.feature")).unwrap();
+    let steps = "And 1 more transaction is final within 60 seconds
+        When I isolate NODE_2
+        Then every node has every final transaction within 3 seconds";
+    let feature = feature.replace("When I inject random partitions for 20 seconds", steps);
+    trellis.write("ledger.feature", &feature);
+    let printed = trellis.call(&["test", &scenario]);
+    printed.assert(
+        1,
+        &[
+            "at Then every node has every final",
+            "from after the last fault",
+        ],
+    );
 }

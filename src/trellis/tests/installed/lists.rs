@@ -106,7 +106,8 @@ def perform(op):
     if op["op"] == "transaction":
         return [perform(it) for it in op["ops"]][mistake == "drops-a-result":]
     if op["op"] == "read":
-        return [value for _, value in read(op["key"], None)]
+        values = [value for _, value in read(op["key"], None)]
+        return sorted(values) if mistake == "sorts" else values
     if op["op"] == "poll":
         return read(op["log"], op["after"])
     return append(op.get("key") or op["log"], op["value"])
@@ -190,7 +191,8 @@ fn logs_of_a_driver_and_a_scenario_file_can_be_checked_again() {
 fn a_driver_that_would_check_nothing_fails_the_preflight() {
     std::thread::scope(|scope| {
         for (mistake, steps, expected) in [
-            ("overwrites", TRANSACTIONS, r#"reads ["2"], not ["1", "2"]"#),
+            ("overwrites", TRANSACTIONS, r#"reads ["1"], not ["2", "1"]"#),
+            ("sorts", TRANSACTIONS, r#"reads ["1", "2"], not ["2", "1"]"#),
             (
                 "drops-a-result",
                 TRANSACTIONS,

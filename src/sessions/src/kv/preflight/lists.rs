@@ -26,14 +26,15 @@ impl KvSession {
         };
         last_read(&[ListAction::read(key)], &[], "without any append").await?;
         let appends = [
-            ListAction::append(key, "1"),
-            ListAction::append(&other, "3"),
+            // A read that sorts by value would hide the order of the appends.
             ListAction::append(key, "2"),
+            ListAction::append(&other, "3"),
+            ListAction::append(key, "1"),
             ListAction::read(key),
         ];
         last_read(
             &appends,
-            &["1", "2"],
+            &["2", "1"],
             "after two appends of its own transaction",
         )
         .await?;
