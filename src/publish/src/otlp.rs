@@ -1,6 +1,13 @@
 //! Exports the spans and metrics of a run by OTLP over HTTP.
 
-use std::{env, fmt::Display, mem, path::Path, time::Duration};
+use std::{
+    env,
+    fmt::Display,
+    mem,
+    path::Path,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use opentelemetry::{
@@ -35,7 +42,7 @@ const GRPC_PORT: u16 = 4317;
 
 /// Exports the run in `folder` to the receiver at `url`, and returns after the last event of the run.
 ///
-/// `url` may end with the path of traces or metrics. With `OTEL_SDK_DISABLED=true`, nothing is exported.
+/// A `url` that ends with the path of traces or of metrics gets only these. With `OTEL_SDK_DISABLED=true`, nothing is exported.
 ///
 /// # Errors
 /// A receiver that rejects data, or events that cannot be read.
@@ -47,28 +54,28 @@ pub async fn export(url: &Url, folder: &Path) -> Result<(), PublishError> {
         Some(GRPC_PORT) => "; port 4317 is usually for gRPC, and 4318 for HTTP",
         _ => "",
     };
-    let (url, events) = (
-        NodeUrl::from(without_signal(url)),
-        EventReader::open(folder)?,
-    );
+    let (url, only) = split_signal(url);
+    let (url, events) = (NodeUrl::from(url), EventReader::open(folder)?);
     let shown = url.to_string();
     let failed = |error: &dyn Display| PublishError::Export {
         url: shown.clone(),
         reason: format!("{error}{advice}"),
     };
     // The exporters block their thread between retries.
-    let exported = spawn_blocking(move || follow(url, events)).await;
+    let exported = spawn_blocking(move || follow(url, only, events)).await;
     exported
         .map_err(|error| failed(&error))?
         .map_err(|error| failed(&error))
 }
 
-fn without_signal(url: &Url) -> Url {
+/// The address of the receiver, and the path of the signal that `url` names.
+fn split_signal(url: &Url) -> (Url, Option<&'static str>) {
     let (mut base, path) = (url.clone(), url.path().trim_end_matches('/'));
-    if let Some(path) = path.strip_suffix(TRACES).or(path.strip_suffix(METRICS)) {
-        base.set_path(path);
+    let signal = [TRACES, METRICS].into_iter().find(|it| path.ends_with(it));
+    if let Some(signal) = signal {
+        base.set_path(&path[..path.len() - signal.len()]);
     }
-    base
+    (base, signal)
 }
 
 /// The service is `trellis`, unless the standard variables name one.
@@ -81,12 +88,13 @@ fn resource() -> Resource {
     Resource::builder().with_service_name("trellis").build()
 }
 
-fn follow(url: NodeUrl, mut events: EventReader) -> Result<(), HttpError> {
+fn follow(url: NodeUrl, only: Option<&str>, mut events: EventReader) -> Result<(), HttpError> {
     let runtime = Handle::current();
     let client = Client {
         url,
         http: node_http::client(),
         runtime: runtime.clone(),
+        refusal: Arc::default(),
     };
     let resource = resource();
     let mut traces = SpanExporter::builder()
@@ -98,28 +106,42 @@ fn follow(url: NodeUrl, mut events: EventReader) -> Result<(), HttpError> {
     let metrics = MetricExporter::builder()
         .with_http()
         .with_endpoint(METRICS)
-        .with_http_client(client)
+        .with_http_client(client.clone())
         .build()?;
-    let metrics = PeriodicReader::builder(metrics)
-        .with_interval(METRICS_EVERY)
-        .build();
-    let metrics = SdkMeterProvider::builder()
-        .with_resource(resource)
-        .with_reader(metrics)
-        .build();
+    let mut provider = SdkMeterProvider::builder().with_resource(resource);
+    if only != Some(TRACES) {
+        let reader = PeriodicReader::builder(metrics).with_interval(METRICS_EVERY);
+        provider = provider.with_reader(reader.build());
+    }
+    let metrics = provider.build();
     let (meter, mut spans, mut batch) = (metrics.meter("trellis"), Spans::new(), Vec::new());
     loop {
         let event = events.next_event()?;
         if let Some(event) = &event {
-            batch.extend(spans.apply(event));
+            let ended = spans.apply(event);
+            batch.extend(ended.into_iter().filter(|_| only != Some(METRICS)));
             measure(&meter, &event.event, spans.attributes(event));
         }
         let is_last = matches!(&event, Some(it) if matches!(it.event, Event::RunFinished { .. }));
-        if is_last || batch.len() == SPANS_MAX || (event.is_none() && !batch.is_empty()) {
+        if !batch.is_empty() && (is_last || event.is_none() || batch.len() >= SPANS_MAX) {
             runtime.block_on(traces.export(mem::take(&mut batch)))?;
         }
         if is_last {
-            return Ok(metrics.shutdown()?);
+            // The error of the SDK does not say why.
+            let why = || {
+                client
+                    .refusal
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .take()
+            };
+            return metrics.shutdown().map_err(|error| match why() {
+                Some(why) => {
+                    format!("{why}; for a receiver of traces alone, end the address with {TRACES}")
+                        .into()
+                }
+                None => error.into(),
+            });
         }
         if event.is_none() {
             // As a task, so that it fails when the runtime shuts down.
@@ -161,6 +183,8 @@ struct Client {
     http: reqwest::Client,
     /// Metrics are exported by a thread without a runtime.
     runtime: Handle,
+    /// Why the last request that failed did so.
+    refusal: Arc<Mutex<Option<String>>>,
 }
 
 #[async_trait]
@@ -177,6 +201,13 @@ impl HttpClient for Client {
             let head = Response::builder().status(response.status());
             Ok(head.body(node_http::body(response, ANSWER_BYTES_MAX).await?.into())?)
         });
-        sent.await?
+        let answer: Result<Response<Bytes>, HttpError> = sent.await?;
+        let why = match &answer {
+            Ok(it) if it.status().is_success() => return answer,
+            Ok(it) => format!("{} answered {}", head.uri.path(), it.status()),
+            Err(error) => readable::in_one_line(&**error),
+        };
+        *self.refusal.lock().unwrap_or_else(PoisonError::into_inner) = Some(why);
+        answer
     }
 }

@@ -9,8 +9,31 @@ use crate::RunSettings;
 impl RunSettings {
     /// The receiver in `OTEL_EXPORTER_OTLP_ENDPOINT`, unless the settings name one or the variables ask for gRPC.
     pub fn standard_otlp_endpoint(&self) -> Option<Url> {
+        self.standard_receiver("OTEL_EXPORTER_OTLP_ENDPOINT")
+    }
+
+    /// The same with the variables for traces and for metrics, which take precedence. An address for one signal ends with its path.
+    #[doc(hidden)]
+    pub fn standard_otlp_endpoints(&self) -> Vec<Url> {
+        let signals = ["traces", "metrics"].map(|signal| {
+            let variable = format!("OTEL_EXPORTER_OTLP_{}_ENDPOINT", signal.to_uppercase());
+            (format!("/v1/{signal}"), self.standard_receiver(&variable))
+        });
+        if signals.iter().all(|(_, own)| own.is_none()) {
+            return self.standard_otlp_endpoint().into_iter().collect();
+        }
+        let with_path = |(path, own): (String, Option<Url>)| {
+            let mut url = own.or_else(|| self.standard_otlp_endpoint())?;
+            let base = url.path().trim_end_matches('/').trim_end_matches(&path);
+            url.set_path(&format!("{base}{path}"));
+            Some(url)
+        };
+        signals.into_iter().filter_map(with_path).collect()
+    }
+
+    fn standard_receiver(&self, variable: &str) -> Option<Url> {
         let is_grpc = env::var("OTEL_EXPORTER_OTLP_PROTOCOL").is_ok_and(|it| it == "grpc");
-        let url = env::var("OTEL_EXPORTER_OTLP_ENDPOINT").ok()?.parse().ok();
+        let url = env::var(variable).ok()?.parse().ok();
         url.filter(|_| self.otlp_endpoint.is_none() && !is_grpc)
     }
 }

@@ -95,9 +95,10 @@ pub(crate) async fn publish(settings: RunSettings, folder: PathBuf) -> crate::St
     // The variable may be set for other programs, so its receiver cannot fail the run.
     let standard = async {
         use std::io::Write as _;
-        if let Some(url) = settings.standard_otlp_endpoint()
-            && let Err(error) = trellis_publish::export(&url, &folder).await
-        {
+        let urls = settings.standard_otlp_endpoints();
+        let exports = urls.iter().map(|url| trellis_publish::export(url, &folder));
+        let results = futures::future::join_all(exports).await;
+        for error in results.into_iter().filter_map(Result::err) {
             let _ = writeln!(std::io::stderr(), "warning: {error}");
         }
         Ok(())
