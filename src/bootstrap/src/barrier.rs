@@ -241,14 +241,19 @@ impl ReadinessBarrier<'_> {
         let mut described = Vec::new();
         for (node, state) in states {
             let ready = state.stage == Stage::Ready;
-            let log = match self.control.filter(|_| state.is_managed && !ready) {
-                Some(control) => control.log_tail(&node, LOG_LINES).await.ok(),
-                None => None,
-            };
+            let (mut seen, mut log) = (state.seen, None);
+            if let Some(control) = self.control.filter(|_| state.is_managed && !ready) {
+                log = control.log_tail(&node, LOG_LINES).await.ok();
+                let stray = control.stray_listeners(&node).await;
+                let stray: Vec<String> = stray.iter().map(ToString::to_string).collect();
+                if !stray.is_empty() {
+                    seen = format!("{seen}; it listens on {} instead", stray.join(", "));
+                }
+            }
             described.push(NodeReadiness {
                 node,
                 ready,
-                seen: state.seen,
+                seen,
                 log,
             });
         }

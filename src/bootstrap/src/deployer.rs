@@ -247,6 +247,12 @@ pub trait NodeControl: NodeOperations {
         None
     }
 
+    /// The addresses on which the node listens instead of its own, if the backend can tell.
+    #[doc(hidden)]
+    async fn stray_listeners(&self, _node: &NodeName) -> Vec<std::net::SocketAddr> {
+        Vec::new()
+    }
+
     /// The links between its nodes, if it was opened by a deployer [for network faults](Deployer::with_faults).
     fn network(&self) -> Option<Arc<dyn NetworkControl>> {
         None

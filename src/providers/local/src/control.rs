@@ -375,6 +375,13 @@ impl NodeControl for LocalControl {
         node.foreign_listener().await
     }
 
+    async fn stray_listeners(&self, name: &NodeName) -> Vec<std::net::SocketAddr> {
+        match self.nodes.find(NodeAction::Launch, name) {
+            Ok(node) => node.stray_listeners().await.unwrap_or_default(),
+            Err(_) => Vec::new(),
+        }
+    }
+
     fn network(&self) -> Option<Arc<dyn NetworkControl>> {
         Some(Arc::new(self.sandbox().as_ref()?.network.clone()?))
     }

@@ -1,4 +1,4 @@
-//! Finds out whether the process that listens on a port of a node belongs to that node.
+//! Finds out whether the process that listens on a port of a node belongs to that node, and where else the node listens.
 
 use std::{
     fs::File,
@@ -57,6 +57,22 @@ pub(crate) fn foreign(ports: &[TcpPort], leader: Pid, label: &Label) -> Option<F
         };
         Some(ForeignListener::new(port.address.port(), process))
     })
+}
+
+/// Where the processes of the node with `leader` and `label` listen instead, if one of `ports` has no listener. Blocks.
+pub(crate) fn elsewhere(ports: &[TcpPort], leader: Pid, label: &Label) -> Vec<SocketAddr> {
+    let mut members = procfs::group(leader);
+    let all = procfs::processes().into_iter().flatten();
+    members.extend(all.filter(|pid| label.is_on(*pid).unwrap_or(false)));
+    let sockets: Vec<u64> = members.into_iter().flat_map(procfs::sockets).collect();
+    let own = table().filter(|(_, inode)| sockets.contains(inode));
+    let own: Vec<SocketAddr> = own.map(|(bound, _)| bound).collect();
+    let is_open = |port: &TcpPort| own.iter().any(|bound| accepts(*bound, port.address));
+    if ports.iter().all(is_open) {
+        return Vec::new();
+    }
+    let is_stray = |bound: &SocketAddr| !ports.iter().any(|port| accepts(*bound, port.address));
+    own.into_iter().filter(is_stray).collect()
 }
 
 /// Whether a socket that is bound to `bound` accepts connections to `address`.

@@ -165,14 +165,12 @@ impl Node {
     ) -> Result<BTreeMap<EndpointName, NodePort>, DynError> {
         let mut held = BTreeMap::new();
         let mut placed = BTreeMap::new();
-        for spec in ports {
-            let port = pool
-                .reserve(spec.transport)
-                .map_err(|detail| ProviderError::NoPort {
-                    node: self.name.clone(),
-                    endpoint: spec.endpoint.to_string(),
-                    detail,
-                })?;
+        let no_port = |(spec, detail): (&PortSpec, _)| ProviderError::NoPort {
+            node: self.name.clone(),
+            endpoint: spec.endpoint.to_string(),
+            detail,
+        };
+        for (spec, port) in pool.reserve_all(ports).map_err(no_port)? {
             let listen = SocketAddr::new(pool.host(), port.number());
             placed.insert(spec.endpoint.clone(), NodePort::at(listen, spec.scheme));
             held.insert(spec.endpoint.clone(), port);
@@ -347,6 +345,15 @@ impl Node {
         let ports = self.state().tcp_ports.clone();
         let found = self.blocking(move |node| Ok(listeners::foreign(&ports, leader, &node.label)));
         found.await.ok()?
+    }
+
+    /// Where it listens instead of on its ports.
+    pub(crate) async fn stray_listeners(self: Arc<Self>) -> Option<Vec<SocketAddr>> {
+        let leader = self.running()?.pid();
+        let ports = self.state().tcp_ports.clone();
+        let found =
+            self.blocking(move |node| Ok(listeners::elsewhere(&ports, leader, &node.label)));
+        found.await.ok()
     }
 
     /// The last `lines` lines of its log.

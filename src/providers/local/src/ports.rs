@@ -13,7 +13,10 @@ use std::{
 };
 
 use socket2::{Domain, Protocol, Socket, Type};
-use trellis_bootstrap::Transport;
+use trellis_bootstrap::{PortSpec, Transport};
+
+/// How many numbers are tried for a port that is both TCP and UDP.
+const TWIN_TRIES_MAX: usize = 100;
 
 /// Reserves ports on one address.
 #[derive(Debug)]
@@ -40,6 +43,47 @@ impl PortPool {
 
     pub(crate) fn host(&self) -> IpAddr {
         self.host
+    }
+
+    /// Reserves a port for each of `specs`. A TCP and a UDP port with one number in a container get one number here, too.
+    ///
+    /// # Errors
+    /// As for [`PortPool::reserve`], with the port.
+    pub(crate) fn reserve_all<'a>(
+        &self,
+        specs: &'a [PortSpec],
+    ) -> Result<Vec<(&'a PortSpec, HeldPort)>, (&'a PortSpec, String)> {
+        let (mut open, mut held): (Vec<&PortSpec>, _) = (specs.iter().collect(), Vec::new());
+        while !open.is_empty() {
+            let spec = open.remove(0);
+            let twin = open.iter().position(|it| {
+                it.transport != spec.transport
+                    && it.container_port.is_some()
+                    && it.container_port == spec.container_port
+            });
+            let failed = |detail| (spec, detail);
+            match twin.map(|index| open.remove(index)) {
+                None => held.push((spec, self.reserve(spec.transport).map_err(failed)?)),
+                Some(twin) => {
+                    let ports = self.reserve_twins(spec.transport, twin.transport);
+                    held.extend([spec, twin].into_iter().zip(ports.map_err(failed)?));
+                }
+            }
+        }
+        Ok(held)
+    }
+
+    fn reserve_twins(&self, one: Transport, other: Transport) -> Result<[HeldPort; 2], String> {
+        for _ in 0..TWIN_TRIES_MAX {
+            let port = self.reserve(one)?;
+            if let Ok(twin) = HeldPort::bind(self.host, port.number(), other) {
+                return Ok([port, twin]);
+            }
+        }
+        Err(format!(
+            "none of {TWIN_TRIES_MAX} ports at {} is free for both TCP and UDP",
+            self.host
+        ))
     }
 
     /// Reserves a free port.

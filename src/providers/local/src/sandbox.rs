@@ -12,7 +12,10 @@ use trellis_bootstrap::{DiskChange, DynError, FaultSupport, NodePort, PortSpec, 
 use trellis_domain::{EndpointName, NodeName};
 use trellis_network::{Disk, Host, LocalNetwork, Namespaces, NetworkError};
 
-use crate::{deployer::unusable, ports::PortPool};
+use crate::{
+    deployer::unusable,
+    ports::{HeldPort, PortPool},
+};
 
 /// The namespaces of a scenario. Its methods block.
 #[derive(Debug)]
@@ -85,13 +88,13 @@ impl NodeSandbox {
     ) -> Option<Result<BTreeMap<EndpointName, NodePort>, DynError>> {
         let host = self.host.as_ref()?;
         let pool = pool.at(host.address().into());
-        let publish = |spec: &PortSpec| {
-            let port = pool.reserve(spec.transport)?;
+        let publish = |(spec, port): (&PortSpec, HeldPort)| {
             let listen = SocketAddr::new(pool.host(), port.number());
             host.publish(port.into_socket())?;
             Ok((spec.endpoint.clone(), NodePort::at(listen, spec.scheme)))
         };
-        Some(ports.iter().map(publish).collect())
+        let held = pool.reserve_all(ports).map_err(|(_, detail)| detail.into());
+        Some(held.and_then(|held| held.into_iter().map(publish).collect()))
     }
 
     /// The data folder as a path for the harness, if it is on a disk of its own.
