@@ -310,6 +310,7 @@ impl Cluster {
             return;
         };
         let control = fleet.control();
+        self.inner.logs.note_teardown(&self.running()).await;
         if let Err(error) = control.halt().await {
             // The teardown retries, and fails the scenario if it cannot stop them either.
             warn!(%error, "cannot stop all nodes");

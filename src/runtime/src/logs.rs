@@ -18,7 +18,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use trellis_bootstrap::{
     LogAlarms, Provisioning, backend::node_log::Marker, is_disk_full, log_file,
 };
-use trellis_domain::NodeName;
+use trellis_domain::{NodeHandle, NodeName};
 use trellis_report::ClusterEvent;
 
 use self::reader::LogReader;
@@ -101,6 +101,16 @@ impl NodeLogs {
     pub(crate) async fn excuse(&self, node: &NodeName, is_excused: bool) {
         self.blocking(|logs| logs.read_all(false)).await;
         self.readers().entry(node.clone()).or_default().is_excused = is_excused;
+    }
+
+    /// Keeps what `nodes` log while they are torn down out of the lines for a failure report.
+    pub(crate) async fn note_teardown(&self, nodes: &[NodeHandle]) {
+        self.blocking(|logs| logs.read_all(false)).await;
+        for (node, reader) in self.readers().iter_mut() {
+            if nodes.iter().any(|it| it.name() == node) {
+                reader.note_teardown();
+            }
+        }
     }
 
     /// Records new alarms. An alarm that may still get lines waits, unless this `is_last`.

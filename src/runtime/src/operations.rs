@@ -50,7 +50,7 @@ impl Cluster {
             }
             (None, false) => "ended",
         };
-        let how = format!("{how} after {:?}", report.took);
+        let how = format!("{how} after {:.1?}", report.took);
         self.record_state(&permit, took, NodeState::Stopped, &how)?;
         Ok(report)
     }

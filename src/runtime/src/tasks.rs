@@ -27,7 +27,7 @@ pub enum TaskFailure {
         message: String,
     },
     /// Tasks that did not end after cancellation.
-    #[error("{waited:?} after they were cancelled, background tasks still run: {}", names.join(", "))]
+    #[error("{waited:.1?} after they were cancelled, background tasks still run: {}", names.join(", "))]
     StillRunning {
         /// The tasks.
         names: Vec<String>,

@@ -49,6 +49,8 @@ pub(super) struct LogReader {
     allowed: Vec<String>,
     /// Whether new alarms are dropped, because a fault explains them.
     pub(super) is_excused: bool,
+    /// Whether the node is being stopped, so that its further lines explain no failure.
+    is_ending: bool,
     pub(super) digest: LogDigest,
 }
 
@@ -60,6 +62,13 @@ impl LogReader {
             self.digest.alarms.truncate(earlier);
             self.is_open = false;
         }
+    }
+
+    /// Keeps the first error and the last line as they are now. Later alarms still count.
+    pub(super) fn note_teardown(&mut self) {
+        let unfinished = node_log::without_escapes(&self.partial).to_vec();
+        self.note_last_line(&String::from_utf8_lossy(&unfinished));
+        self.is_ending = true;
     }
 
     fn read_to_end(&mut self, path: &Path, alarms: &LogAlarms, is_last: bool) {
@@ -165,7 +174,7 @@ impl LogReader {
     fn scan(&mut self, lines: &[u8], alarms: &LogAlarms) {
         let lines = node_log::without_escapes(lines);
         let text = String::from_utf8_lossy(&lines);
-        let mut rest = self.continue_alarm(&text);
+        let mut rest = self.continue_alarm(&text, alarms);
         while let Some((before, line, after)) = next_alarm(rest, alarms) {
             self.note_error(before);
             rest = after;
@@ -178,17 +187,22 @@ impl LogReader {
             if self.digest.alarms.len() < ALARMS_MAX {
                 self.digest.alarms.push(vec![shown(line)]);
                 self.is_open = PANIC.find(line).is_some_and(|found| found.start() == 0);
-                rest = self.continue_alarm(rest);
+                rest = self.continue_alarm(rest, alarms);
             }
         }
         self.note_error(rest);
-        if let Some(last) = text.lines().rfind(|line| !line.trim().is_empty()) {
+        self.note_last_line(&text);
+    }
+
+    fn note_last_line(&mut self, text: &str) {
+        let last = text.lines().rfind(|line| !line.trim().is_empty());
+        if let Some(last) = last.filter(|_| !self.is_ending) {
             self.digest.last_line = Some(shown(last));
         }
     }
 
-    /// Adds the lines that belong to the last alarm: indented ones and the first other one. Returns the rest.
-    fn continue_alarm<'a>(&mut self, text: &'a str) -> &'a str {
+    /// Adds the lines that belong to the last alarm: indented ones and the first other one. An allowed one withdraws the alarm. Returns the rest.
+    fn continue_alarm<'a>(&mut self, text: &'a str, alarms: &LogAlarms) -> &'a str {
         let mut rest = text;
         while self.is_open && !rest.is_empty() {
             let (line, after) = rest.split_once('\n').unwrap_or((rest, ""));
@@ -197,6 +211,18 @@ impl LogReader {
                 return rest;
             }
             if let Some(alarm) = self.digest.alarms.last_mut() {
+                // Unless the alarm announces its message, a line without indentation may be about something else.
+                let is_part = self.is_open || alarm[0].ends_with(':');
+                if is_part
+                    && alarms
+                        .allows
+                        .iter()
+                        .any(|allowed| allowed.is_match(line.trim_end()))
+                {
+                    self.digest.alarms.pop();
+                    self.is_open = false;
+                    return after;
+                }
                 alarm.push(shown(line));
                 // The last line of a long alarm contains its message.
                 if alarm.len() > ALARM_LINES_MAX {
@@ -210,6 +236,7 @@ impl LogReader {
 
     fn note_error(&mut self, text: &str) {
         if self.digest.first_error.is_none()
+            && !self.is_ending
             && let Some(found) = ERROR.find(text)
         {
             self.digest.first_error = Some(shown(line_at(text, found.start()).1));
