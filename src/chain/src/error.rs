@@ -65,7 +65,7 @@ pub enum SourceErrorKind {
     #[error("connection failed")]
     Connection(#[source] Arc<HttpError>),
     /// No answer in time.
-    #[error("no answer within {within:?}")]
+    #[error("no answer within {:?}", readable::rounded(*within))]
     TimedOut {
         /// The time limit.
         within: Duration,

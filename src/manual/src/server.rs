@@ -236,7 +236,7 @@ async fn execute(
             let stop = cluster.stop(node).await?;
             (report.took, report.forced) = (stop.took, stop.forced);
             let verb = if stop.forced { "killed" } else { "stopped" };
-            format!("{verb} after {:?}", stop.took)
+            format!("{verb} after {:.1?}", stop.took)
         }
         Action::Kill => cluster.kill(node).await.map(|()| "killed".into())?,
         Action::Pause => cluster.pause(node).await.map(|()| "paused".into())?,

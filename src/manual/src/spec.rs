@@ -181,7 +181,7 @@ pub enum SpecError {
         /// The cause.
         source: CredentialError,
     },
-    /// No nodes, or inconsistent nodes.
+    /// Inconsistent nodes.
     #[error("{} does not describe a cluster", file.display())]
     Sources {
         /// The file.
@@ -200,6 +200,12 @@ pub enum SpecError {
     /// Too many nodes.
     #[error(transparent)]
     Limit(#[from] LimitError),
+    /// No node at all.
+    #[error("{} has no nodes; add `nodes = 3`, or a table [attach] or [external.NAME]", file.display())]
+    NoNodes {
+        /// The file.
+        file: PathBuf,
+    },
 }
 
 impl UpSpec {
@@ -304,6 +310,9 @@ impl UpSpec {
                 let read = source.map(|source| source.read(folder, process_variable));
                 credential = read.transpose().map_err(failed(&attach.cluster))?;
                 ScenarioSources::Attached { attach, external }
+            }
+            None if nodes.is_empty() && external.is_empty() => {
+                return Err(SpecError::NoNodes { file });
             }
             None if nodes.is_empty() => ScenarioSources::ExternalOnly { external },
             None => ScenarioSources::Managed { nodes, external },

@@ -34,7 +34,7 @@ pub enum SourcePollError {
         source: DynError,
     },
     /// The request reached its deadline.
-    #[error("no answer within {within:?}")]
+    #[error("no answer within {:?}", readable::rounded(*within))]
     TimedOut {
         /// The deadline.
         within: Duration,

@@ -50,7 +50,7 @@ impl fmt::Display for ObservationStatus {
                 consecutive,
                 last_error,
             } => {
-                let since = rounded(since.elapsed());
+                let since = readable::rounded(since.elapsed());
                 let last_error = readable::in_one_line(last_error.as_ref());
                 write!(
                     f,
@@ -174,12 +174,6 @@ impl Error for CycleFailure {
             _ => None,
         }
     }
-}
-
-/// Rounds a duration for display.
-pub(crate) fn rounded(duration: Duration) -> Duration {
-    let millis = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    Duration::from_millis(millis)
 }
 
 /// The message of a panic.

@@ -2,12 +2,13 @@
 
 use std::{error::Error, fmt, sync::Arc, time::Duration};
 
+use readable::rounded;
 use tokio::time::{Instant, timeout};
 
 use crate::{
     shared::Shared,
     snapshot::Observed,
-    status::{CycleFailure, StopReason, rounded},
+    status::{CycleFailure, StopReason},
 };
 
 /// A wait that failed.
@@ -58,8 +59,7 @@ impl<S> WaitError<S> {
     }
 
     fn message(&self, last: Option<String>) -> String {
-        let Self { goal, within, .. } = self;
-        let waited = rounded(self.waited);
+        let (goal, within, waited) = (&self.goal, rounded(self.within), rounded(self.waited));
         let outcome = match self.reason {
             WaitReason::Timeout => format!("waited {within:?} for {goal}"),
             WaitReason::Stopped(reason) => format!(

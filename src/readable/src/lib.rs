@@ -3,6 +3,7 @@
 //! - [`in_one_line`] and [`with_causes`] print an error with its causes.
 //! - [`text`], [`line()`] and [`json`] escape control characters, so that the output of a node cannot control a terminal.
 //! - [`without_workflow_commands`] does the same for the log of GitHub Actions.
+//! - [`rounded`] shortens a measured time.
 //! - [`NodeUrl`] is an address whose keys are not shown.
 //! - [`conceal`] registers a secret, and [`masked`] removes it where output leaves the process.
 
@@ -10,10 +11,12 @@ mod error;
 mod node_url;
 mod secrets;
 mod text;
+mod time;
 mod workflow;
 
 pub use error::{in_one_line, with_causes};
 pub use node_url::NodeUrl;
 pub use secrets::{conceal, mask, mask_json, masked};
 pub use text::{json, line, text};
+pub use time::rounded;
 pub use workflow::{is_github_actions, without_workflow_commands};

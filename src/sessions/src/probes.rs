@@ -112,7 +112,8 @@ impl<'a> Probes<'a> {
             }
             _ => Err(StepError::new(format!(
                 "waited {within:?} for {goal}; last seen:\n  {}",
-                seen()
+                seen(),
+                within = readable::rounded(within)
             ))),
         }
     }
@@ -137,7 +138,12 @@ impl<'a> Probes<'a> {
         };
         let within = probe_within(&**self.0.app());
         let answer = timeout(within, probe).await;
-        answer.unwrap_or_else(|_| Err(format!("no answer within {within:?}")))
+        answer.unwrap_or_else(|_| {
+            Err(format!(
+                "no answer within {within:?}",
+                within = readable::rounded(within)
+            ))
+        })
     }
 }
 

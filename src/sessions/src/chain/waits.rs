@@ -97,7 +97,8 @@ impl ChainSession {
         };
         Err(StepError::new(format!(
             "waited {within:?} for {goal}; {deepest}\n{}",
-            self.last_seen()
+            self.last_seen(),
+            within = readable::rounded(within)
         )))
     }
 
@@ -162,7 +163,8 @@ impl ChainSession {
                 let next = self.waiter().interruptible(self.now()).await?;
                 let seen = next.map_or_else(|error| error.to_string(), |it| describe_chain(&it));
                 format!(
-                    "waited {within:?} for {goal}; no poll ended in that time; the next one: {seen}"
+                    "waited {within:?} for {goal}; no poll ended in that time; the next one: {seen}",
+                    within = readable::rounded(within)
                 )
             }
             (Err(error), _) => self.describe_failure(&error),

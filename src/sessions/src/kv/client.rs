@@ -81,7 +81,7 @@ impl Client {
                 result = perform(port, &node, &key, &action) => pending.performed(result),
                 waited = self.give_up() => {
                     drop(pending);
-                    Err(KvError::Unreachable(format!("no answer within {waited:?}")))
+                    Err(KvError::Unreachable(format!("no answer within {:?}", readable::rounded(waited))))
                 }
             }
         };

@@ -207,7 +207,8 @@ impl KvSession {
         done.map_err(|_| {
             StepError::new(format!(
                 "waited {within:?} for {goal}; last seen: {}",
-                seen()
+                seen(),
+                within = readable::rounded(within)
             ))
         })
     }
@@ -282,6 +283,19 @@ impl KvSession {
             }
         }
         result.map(drop)
+    }
+
+    /// Writes a key once through `node`, as an operation of the history.
+    ///
+    /// # Errors
+    /// As for [`KvSession::put`].
+    #[doc(hidden)]
+    pub async fn put_on(&self, node: &NodeHandle, key: &str, value: &str) -> Result<(), KvError> {
+        let action = Action::Write {
+            value: value.into(),
+        };
+        let pending = self.recorder.begin(None, node, key, action);
+        pending.written(self.port.put(node, key, value).await)
     }
 
     /// Reads a key from `node`, as an operation of the history, which must be linearizable whatever `read` is.
@@ -379,14 +393,7 @@ impl KvSession {
         key: &str,
         value: &str,
     ) -> Result<NodeName, KvError> {
-        let put = async |node: &NodeHandle| {
-            let action = Action::Write {
-                value: value.into(),
-            };
-            let pending = self.recorder.begin(None, node, key, action);
-            pending.written(self.port.put(node, key, value).await)
-        };
-        let result = put(&node).await;
+        let result = self.put_on(&node, key, value).await;
         let result = result.map(|()| node.name().clone());
         // The node's answer is newer than the last view.
         let Err(KvError::NotLeader {
@@ -399,7 +406,7 @@ impl KvSession {
         let Ok(leader) = self.cluster.node(leader) else {
             return result;
         };
-        put(&leader).await?;
+        self.put_on(&leader, key, value).await?;
         Ok(leader.name().clone())
     }
 

@@ -199,8 +199,7 @@ impl KvSession {
             match verified.await {
                 Err(Failure::Unread(error)) if Instant::now() >= deadline => {
                     return Err(Failure::Other(error.within(format!(
-                        "waited {within:?} to read all keys from a leader; the last one was {leader}"
-                    ))));
+                        "waited {within:?} to read all keys from a leader; the last one was {leader}", within = readable::rounded(within)))));
                 }
                 Err(Failure::Unread(_)) => self.await_leader().await,
                 result => return result.map(|()| leader),

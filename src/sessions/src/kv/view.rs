@@ -8,6 +8,9 @@ use std::{
 use trellis_domain::NodeName;
 use trellis_report::{Fact, LeaderFact};
 
+/// The shown length of a digest.
+const DIGEST_CHARS_MAX: usize = 24;
+
 /// The last answer of one node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MemberView {
@@ -65,6 +68,25 @@ impl ReplicaView {
         self.members.values().all(|member| member.answers) && states.all(|state| state == first)
     }
 
+    /// The nodes that say that they lead.
+    #[doc(hidden)]
+    pub fn claimants(&self) -> Vec<&NodeName> {
+        let members = self.members.iter();
+        let leading = members.filter(|(_, it)| it.answers && it.role == "leader");
+        leading.map(|(name, _)| name).collect()
+    }
+
+    /// Who leads, in words.
+    #[doc(hidden)]
+    pub fn leadership(&self) -> String {
+        match (&self.leader, &self.claimants()[..]) {
+            (Some(leader), _) => format!("leader {leader}"),
+            (None, [] | [_]) => "no leader with a quorum".to_owned(),
+            (None, [one, other]) => format!("{one} and {other} both lead"),
+            (None, all) => format!("{} nodes lead", all.len()),
+        }
+    }
+
     /// The leader, for the record of the run.
     pub(super) fn fact(&self) -> Fact {
         let member = self.leader.as_ref().and_then(|name| self.members.get(name));
@@ -87,22 +109,25 @@ impl ReplicaView {
 /// One line for each node.
 impl fmt::Display for ReplicaView {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.leader {
-            Some(leader) => write!(f, "leader {leader} in term {}", self.term)?,
-            None => write!(f, "no leader with a quorum, highest term {}", self.term)?,
-        }
+        // An application file need not define terms, or the values below.
+        let term = |words: &str, term: u64| match self.term {
+            0 => String::new(),
+            _ => format!("{words} {term}"),
+        };
+        let words = if self.leader.is_some() {
+            " in term"
+        } else {
+            ", highest term"
+        };
+        write!(f, "{}{}", self.leadership(), term(words, self.term))?;
         for (name, member) in &self.members {
             if !member.answers {
                 write!(f, "\n  {name}: no answer ({})", member.role)?;
                 continue;
             }
             let leader = member.leader.as_ref().map_or("no leader", NodeName::as_str);
-            write!(
-                f,
-                "\n  {name}: {} in term {}, follows {leader}",
-                member.role, member.term
-            )?;
-            // An application file need not define these values.
+            let (role, term) = (&member.role, term(" in term", member.term));
+            write!(f, "\n  {name}: {role}{term}, follows {leader}")?;
             if let Some(index) = member.applied {
                 write!(f, ", applied {index}")?;
             }
@@ -110,7 +135,13 @@ impl fmt::Display for ReplicaView {
                 write!(f, ", {} keys", member.keys)?;
             }
             if !member.digest.is_empty() {
-                write!(f, " ({:.8})", member.digest)?;
+                let digest = &member.digest;
+                let more = if digest.chars().count() > DIGEST_CHARS_MAX {
+                    ".."
+                } else {
+                    ""
+                };
+                write!(f, ", digest {digest:.DIGEST_CHARS_MAX$}{more}")?;
             }
             if !member.voters.is_empty() {
                 write!(f, ", {} voters", member.voters.len())?;
