@@ -17,6 +17,6 @@ pub(crate) mod worker;
 
 pub(crate) use placeholders::{
     decode_reference, ends_in_json_string, fill_body, fill_path, inside_json_string,
-    percent_encoded,
+    percent_encoded, split_reference,
 };
 pub use placeholders::{fill_condition, fill_json, fill_text, placeholder, without_comments};

@@ -6,11 +6,13 @@ mod check;
 pub(crate) mod keys;
 pub(crate) mod kinds;
 mod lookup;
+pub(crate) mod phrases;
 pub(crate) mod placement;
 mod raw;
 pub(crate) mod ready;
 pub(crate) mod replica;
 mod sample;
+mod source;
 mod spanned;
 #[cfg(test)]
 mod tests;
@@ -29,7 +31,7 @@ use std::{
 use minijinja::Value;
 use trellis_bootstrap::{FileMode, InitStage, LogAlarms, PortSpec, Shutdown};
 use trellis_domain::{AppName, KindName, NodeName};
-use trellis_settings::{TomlError, parse_versioned_toml, process_variable, read_text};
+use trellis_settings::{TomlError, process_variable, read_text};
 
 use crate::{
     data::{
@@ -41,6 +43,7 @@ use crate::{
         administration::{FaultRequests, Membership},
         chain::ChainTable,
         keys::KeyAccess,
+        phrases::WrittenPhrase,
         ready::Ready,
         replica::ReplicaField,
         tls::TlsSource,
@@ -50,6 +53,7 @@ use crate::{
 
 use check::Checker;
 use raw::RawFile;
+use source::Source;
 use vocabulary::Vocabulary;
 
 const SECRET_OUTPUT_REFUSED: &str =
@@ -112,6 +116,7 @@ pub struct AppFile {
     secrets: BTreeMap<String, String>,
     /// The files of required applications; one node of each starts first.
     pub needs: BTreeMap<String, PathBuf>,
+    phrases: Vec<WrittenPhrase>,
     known: Vocabulary,
     written: written::Written,
     kinds: BTreeMap<KindName, Arc<Self>>,
@@ -184,13 +189,11 @@ impl AppFile {
     /// # Errors
     /// The first error in the file, with its line.
     pub fn parse(file: &Path, text: &str) -> Result<Self, TomlError> {
-        let raw: RawFile =
-            parse_versioned_toml(file, text).map_err(|error| error.showing_values(file, text))?;
-        let checker = Checker::new(file, text, &raw);
-        if raw.program.is_none() && raw.image.is_none() {
-            return Err(checker.at(0..0, "set `program` or `image`"));
+        let source = Source::parse(file, text)?;
+        if source.raw.program.is_none() && source.raw.image.is_none() {
+            return Err(source.error(0..0, "set `program` or `image`"));
         }
-        checker.check_with_kinds(&raw)
+        Checker::new(&source).check_with_kinds()
     }
 
     /// The JSON Schema of application files.
@@ -202,13 +205,15 @@ impl AppFile {
     pub fn is_app_file(file: &Path) -> bool {
         let text = read_text(file).unwrap_or_default();
         let table = text.parse::<toml::Table>().unwrap_or_default();
-        table.contains_key("program") || table.contains_key("image")
+        ["program", "image", "extends"]
+            .iter()
+            .any(|key| table.contains_key(*key))
     }
 
     /// The defaults for an application without a file: requests and metrics use the port `http`.
     pub fn without_file(name: AppName) -> Self {
-        let raw = RawFile::default();
-        let empty = Checker::new(Path::new("app"), "", &raw).check_with_kinds(&raw);
+        let source = Source::parse(Path::new("app"), "");
+        let empty = source.and_then(|it| Checker::new(&it).check_with_kinds());
         Self {
             name,
             ..empty.expect("an empty file is valid")
@@ -274,6 +279,12 @@ impl AppFile {
     #[doc(hidden)]
     pub fn folder(&self) -> &Path {
         &self.folder
+    }
+
+    /// The entries of `[phrases]`.
+    #[doc(hidden)]
+    pub fn phrases(&self) -> &[WrittenPhrase] {
+        &self.phrases
     }
 
     /// Whether nodes get a file at `path`.

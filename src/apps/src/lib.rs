@@ -17,6 +17,8 @@ mod watch;
 pub use data::json::{json_text, parse_json, shown};
 pub use data::template::Variables;
 pub use data::value::{ValueRef, is_same, is_same_in_any_order, literal};
+#[doc(hidden)]
+pub use file::phrases::WrittenPhrase;
 pub use file::{AppFile, BindingKey, chain::ChainTable, replica::ReplicaField};
 #[allow(deprecated)]
 pub use legacy::ValuesObserver;
@@ -24,7 +26,7 @@ pub use node::application::{FileApp, nodes_variable};
 pub use node::chain::{ChainBlock, ChainClient, ChainError};
 pub use node::client::NodeClient;
 #[doc(hidden)]
-pub use node::client::{RepeatedRequest, Unread};
+pub use node::client::{Headers, RepeatedRequest, Unread};
 pub use node::keys::{KeyConnection, KeyError};
 pub use node::replica::ReplicaState;
 pub use request::answer::Answer;
@@ -33,6 +35,8 @@ pub use request::{Request, error::RequestError};
 #[doc(hidden)]
 pub use watch::WatchHost;
 pub use watch::claim::{Claim, Comparison};
+#[doc(hidden)]
+pub use watch::logs::count::count_lines;
 pub use watch::logs::{LogMarks, LogSearch};
 pub use watch::quantifier::Quantifier;
 pub use watch::view::{Reading, ValuesView};

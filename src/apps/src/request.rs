@@ -277,11 +277,12 @@ impl Request {
         copy
     }
 
-    /// The same request with more headers.
+    /// The same request with more headers. Each replaces one of its name in any letter case.
     #[must_use]
     pub fn with_headers(self, more: BTreeMap<String, String>) -> Self {
         self.changed(|it| {
             if let RequestKind::Http { headers, .. } = &mut it.kind {
+                headers.retain(|name, _| !more.keys().any(|it| it.eq_ignore_ascii_case(name)));
                 headers.extend(more.clone());
             }
         })

@@ -187,7 +187,7 @@ impl Watcher {
     /// Dropping it loses nothing.
     pub async fn prove_within(&self, claim: &mut Claim, within: Duration) -> Result<Proof, Unmet> {
         claim.let_commands_take(within);
-        let waited = format!("waited {within:?} for");
+        let waited = format!("waited {within:?} for", within = readable::rounded(within));
         self.search(claim, within, &waited, |_, _, _| false).await
     }
 

@@ -60,13 +60,7 @@ pub fn fill_json(text: &str) -> String {
 pub fn fill_condition(text: &str) -> String {
     let text = text.trim();
     let is_metric = text.starts_with("metric ");
-    let begin = if is_metric { "metric ".len() } else { 0 };
-    let mut in_labels = false;
-    let end = text[begin..].find(|c: char| {
-        in_labels = (in_labels || c == '{') && c != '}';
-        c == ' ' && !in_labels
-    });
-    let (reference, test) = text.split_at(end.map_or(text.len(), |end| begin + end));
+    let (reference, test) = split_reference(text);
     let reference = fill(reference, |_, value| {
         encode_reference(&value.text, is_metric)
     });
@@ -79,6 +73,23 @@ pub fn fill_condition(text: &str) -> String {
         }
         None => reference + test,
     }
+}
+
+/// The reference to a value with which `condition` begins, and the rest. Blanks and braces in a quoted label belong to the reference.
+pub(crate) fn split_reference(condition: &str) -> (&str, &str) {
+    let begin = condition.len() - condition.strip_prefix("metric ").unwrap_or(condition).len();
+    let (mut in_labels, mut in_quotes, mut is_escaped) = (false, false, false);
+    let end = condition[begin..].find(|c: char| {
+        match c {
+            _ if std::mem::take(&mut is_escaped) => {}
+            '\\' => is_escaped = in_quotes,
+            '"' if in_labels => in_quotes = !in_quotes,
+            '{' | '}' if !in_quotes => in_labels = c == '{',
+            _ => {}
+        }
+        c == ' ' && !in_labels
+    });
+    condition.split_at(end.map_or(condition.len(), |end| begin + end))
 }
 
 fn fill_literal(text: &str, operator: &str) -> String {

@@ -24,12 +24,13 @@ use std::{
 use regex::Regex;
 use trellis_bootstrap::{ArtifactFile, FileMode, LogAlarms, PortSpec, Transport};
 use trellis_domain::{AppName, KindName};
-use trellis_settings::{TomlError, parse_versioned_toml, read_text};
+use trellis_settings::TomlError;
 
 use super::{
     AppFile, Argument, BindingKey, Content, SECRET_OUTPUT_REFUSED, program_path,
     raw::{RawArgument, RawContent, RawFile, RawInit, RawPort, Spanned, Text},
     sample::{self, Neighbours, Outline},
+    source::Source,
     vocabulary::{Scope, Vocabulary},
 };
 use crate::{
@@ -44,7 +45,8 @@ use crate::{
 /// Validates one file.
 #[derive(Clone)]
 pub(super) struct Checker<'a> {
-    file: &'a Path,
+    source: &'a Source,
+    /// The text of `source`.
     text: &'a str,
     /// Sample values of all template variables.
     variables: Variables,
@@ -61,7 +63,8 @@ pub(super) struct Checker<'a> {
 type Checked<T = ()> = Result<T, TomlError>;
 
 impl<'a> Checker<'a> {
-    pub(super) fn new(file: &'a Path, text: &'a str, raw: &RawFile) -> Self {
+    pub(super) fn new(source: &'a Source) -> Self {
+        let raw = &source.raw;
         let kinds = raw.kinds.values().map(Spanned::get_ref);
         let commands = kinds.chain([raw]).flat_map(|file| &file.init);
         let secret_outputs = commands.filter_map(|command| match command.get_ref() {
@@ -72,15 +75,15 @@ impl<'a> Checker<'a> {
             secret_outputs: secret_outputs.collect(),
             uses_tls: Rc::default(),
             has_driver: false,
-            file,
-            text,
+            source,
+            text: &source.text,
             variables: Variables::new(),
             known: Vocabulary::of(raw),
         }
     }
 
-    pub(super) fn at(&self, span: Range<usize>, message: impl Into<String>) -> TomlError {
-        TomlError::at(self.file, self.text, span, message).showing_values(self.file, self.text)
+    fn at(&self, span: Range<usize>, message: impl Into<String>) -> TomlError {
+        self.source.error(span, message)
     }
 
     /// The span of `part` within `span`; the whole span if it is not found.
@@ -152,11 +155,7 @@ impl<'a> Checker<'a> {
             image: raw.image.as_ref().map(sampled).transpose()?,
             image_template: template(&raw.image),
             install: raw.install.as_ref().map(plain),
-            binding: raw.binding.clone().map(|name| BindingKey {
-                name,
-                file: self.file.to_owned(),
-                text: self.text.to_owned(),
-            }),
+            binding: raw.binding.as_ref().map(|name| self.binding(name)),
             args: args.collect::<Checked<_>>()?,
             env: env.collect::<Checked<_>>()?,
             files: self.files(raw)?,
@@ -188,6 +187,7 @@ impl<'a> Checker<'a> {
             secrets: self.secrets(raw)?,
             needs: self.needs(raw)?,
             ports: own.ports,
+            phrases: Vec::new(),
             known: self.known.clone(),
             written: super::written::Written::default(),
             // After all templates.
@@ -196,6 +196,15 @@ impl<'a> Checker<'a> {
             inherits: (false, false),
             after: Vec::new(),
         })
+    }
+
+    fn binding(&self, name: &Text) -> BindingKey {
+        let (file, text, span) = self.source.locate(name.span());
+        BindingKey {
+            name: Text::new(span, name.get_ref().clone()),
+            file: file.to_owned(),
+            text: text.to_owned(),
+        }
     }
 
     fn argument(&self, raw: &Spanned<RawArgument>) -> Checked<Argument> {
@@ -211,7 +220,12 @@ impl<'a> Checker<'a> {
     }
 
     fn name(&self) -> Checked<AppName> {
-        let name = self.file.file_stem().unwrap_or_default().to_string_lossy();
+        let name = self
+            .source
+            .file()
+            .file_stem()
+            .unwrap_or_default()
+            .to_string_lossy();
         name.parse().map_err(|error| {
             let message = format!("the file name is not a valid application name: {error}");
             self.at(0..0, message)
@@ -220,7 +234,8 @@ impl<'a> Checker<'a> {
 
     /// The base of relative paths.
     fn folder(&self) -> PathBuf {
-        let mut folder = std::path::absolute(self.file).unwrap_or_else(|_| self.file.to_owned());
+        let mut folder = std::path::absolute(self.source.file())
+            .unwrap_or_else(|_| self.source.file().to_owned());
         folder.pop();
         folder
     }
@@ -244,12 +259,21 @@ impl<'a> Checker<'a> {
                     parts.ok_or_else(|| invalid(expected.to_owned()))?
                 }
             };
-            let usages = [
-                format!(".{name}."),
-                format!("\"{name}\""),
-                format!("'{name}'"),
-            ];
-            let is_used = usages.iter().any(|usage| self.text.contains(usage));
+            let is_twin = |other: &RawPort| match other {
+                RawPort::Tcp(other) => *other == number && protocol == "udp",
+                RawPort::Other(other) => *other == format!("{number}/udp") && protocol != "udp",
+            };
+            // A TCP and a UDP port with one number stay one, so a template may use either.
+            let twins = raw.ports.iter().filter(|(_, it)| is_twin(it.get_ref()));
+            let mut names = twins.map(|(name, _)| name).chain([name]);
+            let is_used = names.any(|name| {
+                let usages = [
+                    format!(".{name}."),
+                    format!("\"{name}\""),
+                    format!("'{name}'"),
+                ];
+                usages.iter().any(|usage| self.text.contains(usage))
+            });
             if raw.program.is_some() && !is_used {
                 let message = format!("no template uses the port {name}");
                 let help = format!("write {{{{ node.{name}.listen }}}} into args, env or a file");
@@ -282,7 +306,10 @@ impl<'a> Checker<'a> {
                 let message = format!("cannot find the file {}", path.display());
                 return Err(self.at(text.span(), message));
             }
-            if is_circular(&path, &mut self.file.canonicalize().into_iter().collect()) {
+            if is_circular(
+                &path,
+                &mut self.source.file().canonicalize().into_iter().collect(),
+            ) {
                 return Err(self.at(text.span(), "circular dependency in `needs`"));
             }
             needs.insert(name.clone(), path);
@@ -294,9 +321,8 @@ impl<'a> Checker<'a> {
     fn needed_outlines(&self, raw: &RawFile) -> Checked<BTreeMap<String, Outline>> {
         self.refuse_templates(raw)?;
         let outline = |(name, file): (String, PathBuf)| {
-            let text = read_text(&file)?;
-            let raw: RawFile = parse_versioned_toml(&file, &text)?;
-            Ok((name, Checker::new(&file, &text, &raw).outline(&raw, None)?))
+            let source = Source::load(&file)?;
+            Ok((name, Checker::new(&source).outline(&source.raw, None)?))
         };
         self.needs(raw)?.into_iter().map(outline).collect()
     }
@@ -380,7 +406,8 @@ impl<'a> Checker<'a> {
             let invalid = || {
                 let message =
                     format!("write the secret {name} as \"env(VARIABLE)\", and set the variable");
-                TomlError::at(self.file, self.text, text.span(), message)
+                let (file, all, span) = self.source.locate(text.span());
+                TomlError::at(file, all, span, message)
             };
             secrets.insert(name.clone(), variable.ok_or_else(invalid)?.to_owned());
         }
@@ -408,8 +435,7 @@ fn is_circular(file: &Path, dependents: &mut Vec<PathBuf>) -> bool {
     if dependents.contains(&path) {
         return true;
     }
-    let text = read_text(file).unwrap_or_default();
-    let raw = parse_versioned_toml::<RawFile>(file, &text).ok();
+    let raw = Source::load(file).ok().map(|source| source.raw);
     dependents.push(path);
     let mut needed = raw.iter().flat_map(|raw| raw.needs.values());
     let is_circular =

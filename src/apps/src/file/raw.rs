@@ -26,6 +26,8 @@ pub(super) type Text = Spanned<String>;
 #[serde(deny_unknown_fields, default)]
 #[schemars(title = "Application file")]
 pub(super) struct RawFile {
+    /// A file in the same folder whose fields this one inherits. Each field replaces that of the other file; `values`, `env` and `phrases` are merged.
+    pub(super) extends: Option<Text>,
     /// The program of a local node: a name on PATH, or a path.
     pub(super) program: Option<Text>,
     /// The image of a container or pod.
@@ -90,6 +92,8 @@ pub(super) struct RawFile {
     pub(super) identity: RawIdentity,
     /// Patterns of log lines.
     pub(super) alarms: RawAlarms,
+    /// Your own phrases, such as "I publish {count} messages on {node}", each with the steps that it stands for.
+    pub(super) phrases: BTreeMap<String, Spanned<Vec<String>>>,
     /// Kinds of nodes. Each field of a kind replaces that of the file; `values` and `env` are merged.
     pub(super) kinds: BTreeMap<String, Spanned<Self>>,
     /// In a kind: the kinds whose nodes must be ready before its own start.
@@ -299,7 +303,7 @@ impl RawChain {
 }
 
 impl RawFile {
-    /// This file with the `keys` of `kind` in place of its own.
+    /// This file with the `keys` of a `kind`, or of a file that extends it, in place of its own.
     pub(super) fn overridden(&self, kind: &Self, keys: &Table) -> Self {
         let mut merged = self.clone();
         macro_rules! replace {
@@ -312,7 +316,8 @@ impl RawFile {
         replace!(program, image, install, args, ports, files, nodes, secrets);
         replace!(init, setup, stop, ready, answer_within, requests, watch);
         replace!(roles, replica, client, identity, alarms, after, watch_every);
-        replace!(faults, membership);
+        replace!(faults, membership, binding, chain, needs, tls, kinds);
+        merged.phrases.extend(kind.phrases.clone());
         merged.values.extend(kind.values.clone());
         merged.env.extend(kind.env.clone());
         merged

@@ -38,6 +38,9 @@ use crate::{
     },
 };
 
+/// The headers of an answer.
+pub type Headers = reqwest::header::HeaderMap;
+
 /// A request or command whose templates are rendered for one node.
 enum Rendered {
     Http(Box<reqwest::Request>),
@@ -149,10 +152,34 @@ impl NodeClient {
         variables: &Variables,
         within: Duration,
     ) -> Result<(Answer, bool), RequestError> {
+        let (answer, was_redirected, _) = self
+            .send_keeping_headers(request, variables, within)
+            .await?;
+        Ok((answer, was_redirected))
+    }
+
+    /// Like [`NodeClient::send_noting_redirect`]; also returns the headers of the answer.
+    ///
+    /// # Errors
+    /// No answer in time, or one that cannot be read.
+    #[doc(hidden)]
+    pub async fn send_keeping_headers(
+        &self,
+        request: &Request,
+        variables: &Variables,
+        within: Duration,
+    ) -> Result<(Answer, bool, Headers), RequestError> {
         let request = self.own(request)?;
-        let received = self.send_unfiltered(request, variables, within).await?;
-        let was_redirected = received.was_redirected;
-        Ok((received.read(request, within).await?, was_redirected))
+        let mut received = self.send_unfiltered(request, variables, within).await?;
+        let (was_redirected, headers) = (
+            received.was_redirected,
+            std::mem::take(&mut received.headers),
+        );
+        Ok((
+            received.read(request, within).await?,
+            was_redirected,
+            headers,
+        ))
     }
 
     /// Sends `request`, which must succeed, and not be denied by its filter.

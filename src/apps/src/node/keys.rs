@@ -152,7 +152,10 @@ impl NodeClient {
         match timeout(within, self.perform(PROBE)).await {
             Ok(Ok(_) | Err(KeyError::Refused(_) | KeyError::NoQuorum(_))) => Ok(()),
             Ok(Err(error)) => Err(error.to_string()),
-            Err(_) => Err(format!("no answer within {within:?}")),
+            Err(_) => Err(format!(
+                "no answer within {within:?}",
+                within = readable::rounded(within)
+            )),
         }
     }
 
@@ -182,7 +185,12 @@ impl NodeClient {
         let free_within = driver.start_within.saturating_add(within);
         let lease = self.lease_driver(&connection.drivers, probe(driver), free_within);
         let reply = timeout(within, lease.await?.ask(&operation)).await;
-        let late = |_| KeyError::NoAnswer(format!("no answer within {within:?}"));
+        let late = |_| {
+            KeyError::NoAnswer(format!(
+                "no answer within {within:?}",
+                within = readable::rounded(within)
+            ))
+        };
         let reply = reply.map_err(late)??;
         let text = || match &reply {
             Reply::Ok(result) => shortened(result.get(), SHOWN_CHARS_MAX),

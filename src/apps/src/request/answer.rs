@@ -7,7 +7,7 @@ use std::{
 };
 
 use encoding_rs::{Encoding, UTF_8};
-use reqwest::StatusCode;
+use reqwest::{StatusCode, header::HeaderMap};
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use url::Url;
@@ -53,6 +53,7 @@ pub(crate) struct Received {
     pub(crate) was_redirected: bool,
     /// The target of a redirect with 307 or 308 that was not followed.
     pub(crate) location: Option<Url>,
+    pub(crate) headers: HeaderMap,
     /// The length of the text without stderr.
     length: usize,
     /// Why the text is not what the node meant.
@@ -81,6 +82,7 @@ impl Received {
             text_form: TextForm::String,
             was_redirected,
             location: None,
+            headers: HeaderMap::new(),
             problem,
             is_declared_json,
         }
@@ -96,6 +98,7 @@ impl Received {
             text_form: TextForm::Table,
             was_redirected: false,
             location: None,
+            headers: HeaderMap::new(),
             problem,
             is_declared_json: false,
         }
@@ -109,6 +112,7 @@ impl Received {
             text_form: TextForm::String,
             was_redirected: false,
             location: None,
+            headers: HeaderMap::new(),
             problem: None,
             is_declared_json: false,
         }

@@ -141,13 +141,7 @@ impl FromStr for Condition {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let text = text.trim();
-        let begin = if text.starts_with("metric ") { 7 } else { 0 };
-        let mut in_labels = false;
-        let end = text[begin..].find(|c: char| {
-            in_labels = (in_labels || c == '{') && c != '}';
-            c == ' ' && !in_labels
-        });
-        let (value, rest) = text.split_at(end.map_or(text.len(), |end| begin + end));
+        let (value, rest) = crate::data::split_reference(text);
         let (operator, wanted) = rest.trim().split_once(' ').unwrap_or((rest.trim(), ""));
         let wanted = wanted.trim();
         if !operator.is_empty() && wanted.is_empty() {

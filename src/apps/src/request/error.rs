@@ -77,11 +77,11 @@ pub enum RequestError {
     #[error("{0}")]
     Driver(String),
     /// The deadline passed.
-    #[error("no answer within {0:?}")]
+    #[error("no answer within {:?}", readable::rounded(*.0))]
     TimedOut(Duration),
     /// Answers to load have arrived faster than their filter reads them.
     #[doc(hidden)]
-    #[error("the filter was busy with other answers for {0:?}")]
+    #[error("the filter was busy with other answers for {:?}", readable::rounded(*.0))]
     FilterBusy(Duration),
 }
 

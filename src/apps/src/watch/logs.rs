@@ -1,5 +1,7 @@
 //! Searches the logs of nodes for a text.
 
+pub(crate) mod count;
+
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},

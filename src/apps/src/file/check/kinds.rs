@@ -11,6 +11,7 @@ use crate::{
     data::text::conceal_keys,
     file::{
         AppFile,
+        phrases::WrittenPhrase,
         raw::{RawFile, Spanned},
         sample::{Neighbours, Outline},
         tls::TlsSource,
@@ -19,19 +20,20 @@ use crate::{
 };
 
 /// The keys that concern the whole cluster.
-const NOT_IN_KINDS: [&str; 6] = ["binding", "chain", "kinds", "needs", "tls", "version"];
+const NOT_IN_KINDS: [&str; 8] = [
+    "binding", "chain", "extends", "kinds", "needs", "phrases", "tls", "version",
+];
 /// Words that phrases use in the place of a kind or a role.
 const RESERVED: [&str; 2] = ["former", "isolated"];
 
 impl Checker<'_> {
     /// Checks the file and all its kinds.
-    pub(in crate::file) fn check_with_kinds(&self, raw: &RawFile) -> Checked<AppFile> {
+    pub(in crate::file) fn check_with_kinds(&self) -> Checked<AppFile> {
+        let (raw, written) = (&self.source.raw, &self.source.written);
         if let Some(after) = &raw.after {
             return Err(self.at(after.span(), "`after` belongs in a table [kinds.NAME]"));
         }
-        // Only the text shows whether a field is empty or absent.
-        let written: Table = self.text.parse().unwrap_or_default();
-        let kinds = self.merged(raw, &written)?;
+        let kinds = self.merged(raw, written)?;
         let outlines = kinds.iter();
         let outlines = outlines.map(|(kind, raw)| self.outline(raw, Some(kind)));
         let neighbours = Neighbours {
@@ -39,14 +41,15 @@ impl Checker<'_> {
             needs: self.needed_outlines(raw)?,
         };
         let mut app = self.check(raw, None, &neighbours)?;
-        app.written = Written::of(&written, None);
+        app.written = Written::of(written, None);
+        app.phrases = WrittenPhrase::all(self.source);
         let mut files = BTreeMap::new();
         for (kind, merged) in &kinds {
             let mut file = self.check(merged, Some(kind), &neighbours)?;
             file.after = self.after(kind, &kinds)?;
             let own = raw.kinds[kind.as_str()].get_ref();
             file.inherits = (own.program.is_none(), own.image.is_none());
-            file.written = Written::of(&written, Some(kind));
+            file.written = Written::of(written, Some(kind));
             files.insert(kind.clone(), file);
         }
         self.check_roles(raw, &kinds)?;

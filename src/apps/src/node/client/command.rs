@@ -15,7 +15,7 @@ use crate::{
     request::answer::Received,
 };
 
-/// Runs a rendered command. Program paths are relative to `folder`. If the call is cancelled, the command is killed with its children.
+/// Runs a rendered command. A program with a relative path is in `folder`, or else in the current one. If the call is cancelled, the command is killed with its children.
 pub(super) async fn run(
     command: &str,
     input: Option<String>,
@@ -25,7 +25,10 @@ pub(super) async fn run(
     let Some((program, arguments)) = words.split_first() else {
         return Err(RequestError::InvalidCommand(data::fill_text(command)));
     };
-    let mut child = Command::new(program_path(folder, program))
+    let beside = program_path(folder, program);
+    let is_current = program.contains('/') && !beside.exists() && Path::new(program).exists();
+    let path = if is_current { program.into() } else { beside };
+    let mut child = Command::new(&path)
         .args(arguments)
         .stdin(input.as_ref().map_or_else(Stdio::null, |_| Stdio::piped()))
         .stdout(Stdio::piped())
@@ -33,7 +36,7 @@ pub(super) async fn run(
         .process_group(0)
         .kill_on_drop(true)
         .spawn()
-        .map_err(failed(program))?;
+        .map_err(failed(&path.to_string_lossy()))?;
     let tether = Tether::new(&child).map_err(failed(program))?;
     let output = read(child.stdout.take().expect("it is piped"), program);
     let errors = read(child.stderr.take().expect("it is piped"), program);

@@ -88,6 +88,7 @@ impl NodeClient {
                 let content_type = content_type(&head.headers);
                 let mut received = Received::of_response(head.status, content_type, &body, false);
                 received.location = redirect::location(http.url(), head.status, &head.headers);
+                received.headers = head.headers;
                 return Ok(received);
             }
         }
@@ -116,11 +117,12 @@ impl NodeClient {
         if let Some(rate_limit) = &self.rate_limit {
             rate_limit.record(status, response.headers());
         }
-        let content_type = content_type(response.headers()).to_owned();
-        let location = redirect::location(response.url(), status, response.headers());
+        let headers = response.headers().clone();
+        let location = redirect::location(response.url(), status, &headers);
         let body = node_http::body(response, BYTES_MAX).await?;
-        let mut received = Received::of_response(status, &content_type, &body, was_redirected);
-        received.location = location;
+        let mut received =
+            Received::of_response(status, content_type(&headers), &body, was_redirected);
+        (received.location, received.headers) = (location, headers);
         Ok(received)
     }
 

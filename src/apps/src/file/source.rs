@@ -1,0 +1,98 @@
+//! The text of an application file, together with the files that it `extends`.
+
+use std::{
+    ops::Range,
+    path::{Path, PathBuf},
+};
+
+use toml::Table;
+use trellis_settings::{TomlError, parse_versioned_toml, read_text};
+
+use super::{raw::RawFile, written};
+
+/// A file with the fields that it inherits.
+pub(super) struct Source {
+    /// The texts of all files, one after the other. The spans of `raw` are in this text.
+    pub(super) text: String,
+    /// The file itself, and then each that is extended, with its place in `text`.
+    parts: Vec<(PathBuf, Range<usize>)>,
+    pub(super) raw: RawFile,
+    /// The same fields as they are written, which shows whether one is empty or absent.
+    pub(super) written: Table,
+}
+
+impl Source {
+    pub(super) fn load(file: &Path) -> Result<Self, TomlError> {
+        Self::parse(file, &read_text(file)?)
+    }
+
+    pub(super) fn parse(file: &Path, text: &str) -> Result<Self, TomlError> {
+        let mut source = Self {
+            text: text.to_owned(),
+            parts: vec![(file.to_owned(), 0..text.len())],
+            raw: parsed(file, text)?,
+            written: text.parse().unwrap_or_default(),
+        };
+        while let Some(name) = source.raw.extends.clone() {
+            let base = source.base(name.get_ref());
+            let base = base.map_err(|message| source.error(name.span(), message))?;
+            source.inherit(&base)?;
+        }
+        Ok(source)
+    }
+
+    /// The path of the file itself.
+    pub(super) fn file(&self) -> &Path {
+        &self.parts[0].0
+    }
+
+    /// The file that has `span`, its text, and the span within that.
+    pub(super) fn locate(&self, span: Range<usize>) -> (&Path, &str, Range<usize>) {
+        let mut parts = self.parts.iter().rev();
+        let found = parts.find(|(_, part)| part.start <= span.start);
+        let (file, part) = found.expect("the first part begins at 0");
+        let within = span.start - part.start..span.end.min(part.end) - part.start;
+        (file, &self.text[part.clone()], within)
+    }
+
+    pub(super) fn error(&self, span: Range<usize>, message: impl Into<String>) -> TomlError {
+        let (file, text, span) = self.locate(span);
+        TomlError::at(file, text, span, message).showing_values(file, text)
+    }
+
+    /// The path of the file `name`. It must be beside the others, so that a relative path means the same in all.
+    fn base(&self, name: &str) -> Result<PathBuf, String> {
+        let base = self.file().with_file_name(name);
+        if name.contains('/') {
+            Err("`extends` names a file in the same folder, such as \"base.toml\"".to_owned())
+        } else if self.parts.iter().any(|(file, _)| *file == base) {
+            Err(format!("{name} extends itself"))
+        } else if base.is_file() {
+            Ok(base)
+        } else {
+            Err(format!("cannot find the file {}", base.display()))
+        }
+    }
+
+    /// Takes from `file` the fields that it does not have yet.
+    fn inherit(&mut self, file: &Path) -> Result<(), TomlError> {
+        let text = read_text(file)?;
+        // First by itself, so that an error has the right place.
+        parsed(file, &text)?;
+        let text = text.trim_start_matches('\u{feff}');
+        self.text.push('\n');
+        let begin = self.text.len();
+        self.text.push_str(text);
+        self.parts.push((file.to_owned(), begin..self.text.len()));
+        let base = parsed(file, &(" ".repeat(begin) + text))?;
+        self.raw = base.overridden(&self.raw, &self.written);
+        let mut fields: Table = text.parse().unwrap_or_default();
+        written::replace_fields(&mut fields, std::mem::take(&mut self.written));
+        self.written = fields;
+        Ok(())
+    }
+}
+
+fn parsed(file: &Path, text: &str) -> Result<RawFile, TomlError> {
+    parse_versioned_toml(file, text).map_err(|error| error.showing_values(file, text))
+}
