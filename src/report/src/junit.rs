@@ -9,6 +9,9 @@ use crate::{
     results::{AttemptResult, FeatureResult, RunResults, ScenarioResult, ScenarioStatus, Totals},
 };
 
+/// The length of the `message` of a failure.
+const MESSAGE_CHARS_MAX: usize = 1_000;
+
 pub(crate) fn document(results: &RunResults) -> String {
     let scenarios = results.features.iter().flat_map(|of| &of.scenarios);
     let titles = results.features.iter().map(|it| &it.selected);
@@ -106,10 +109,19 @@ fn test_case(scenario: &ScenarioResult, name: &str, feature: &str) -> String {
 
 /// A failed attempt. Its details are between `open` and `close`.
 fn failure(element: &str, attempt: &AttemptResult, open: &str, close: &str) -> String {
-    let message = attempt.reason.message.trim_start();
-    let message = attribute(message.lines().next().unwrap_or_default());
+    let message = attribute(&one_line(&attempt.reason.message));
     let details = text(attempt.reason.text());
     format!("<{element} message=\"{message}\" type=\"failed\">{open}{details}{close}</{element}>")
+}
+
+/// The beginning of an error in one line, since some tools show nothing else.
+fn one_line(error: &str) -> String {
+    let lines = error.lines().map(str::trim).filter(|it| !it.is_empty());
+    let line = lines.collect::<Vec<_>>().join(" | ");
+    match line.char_indices().nth(MESSAGE_CHARS_MAX) {
+        Some((end, _)) => format!("{} ..", &line[..end]),
+        None => line,
+    }
 }
 
 fn step_line(step: &FinishedStep) -> String {

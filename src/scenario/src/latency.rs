@@ -48,6 +48,8 @@ struct State {
     /// Since the last record.
     recent: Measured,
     recent_lateness: Lateness,
+    /// The slowest answer of each node since then, by its index.
+    recent_slowest: Vec<Option<Duration>>,
     recorded: Instant,
     nodes: Vec<Node>,
     indices: HashMap<NodeName, NodeIndex>,
@@ -106,6 +108,7 @@ impl Default for State {
             all: Measured::new(),
             recent: Measured::new(),
             recent_lateness: Lateness::default(),
+            recent_slowest: Vec::new(),
             recorded: Instant::now(),
             nodes: Vec::new(),
             indices: HashMap::new(),
@@ -236,6 +239,16 @@ impl Latencies {
         })
     }
 
+    /// The slowest answer of each node that has answered since the last call.
+    pub(crate) fn take_slowest(&self) -> Vec<(NodeName, Duration)> {
+        let mut state = self.state();
+        let slowest = std::mem::take(&mut state.recent_slowest);
+        let of_node = |(node, index): (&NodeName, &NodeIndex)| {
+            Some((node.clone(), (*slowest.get(index.0)?)?))
+        };
+        state.indices.iter().filter_map(of_node).collect()
+    }
+
     /// The share of its requests that each workload must get answered: half, or the lowest that an expectation has stated.
     pub(crate) fn required(&self) -> Share {
         self.state().required
@@ -335,6 +348,9 @@ impl State {
             End::Answered(timing) => {
                 self.all.answer(timing.latency);
                 self.recent.answer(timing.latency);
+                let slowest = &mut self.recent_slowest;
+                slowest.resize(slowest.len().max(node.0 + 1), None);
+                slowest[node.0] = slowest[node.0].max(Some(timing.latency));
                 at_most.answer(timing.at_most);
                 at_least.answer(timing.at_least);
             }

@@ -46,7 +46,7 @@ impl Observed {
             rows.insert(node.to_owned(), texts(spans, field));
             return;
         }
-        for (field, points) in numbers(&spans, gap_us, kind == "requests") {
+        for (field, points) in numbers(&spans, gap_us, matches!(kind, "requests" | "latency")) {
             let chart = self.charts.entry(format!("{kind} {field}")).or_default();
             chart.insert(node.to_owned(), points);
         }

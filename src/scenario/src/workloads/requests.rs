@@ -189,7 +189,12 @@ async fn assist(
             _ = records.tick() => {
                 if let Some(recent) = context.latencies().take_recent() {
                     let journal = context.cluster.journal();
-                    journal.observe(|| vec![Fact::new("requests", None, recent)]);
+                    let slowest = context.latencies().take_slowest();
+                    let of_nodes = slowest.into_iter().map(|(node, latency)| {
+                        let value = serde_json::json!({ "slowest_us": crate::latency::micros(latency) });
+                        Fact::new("latency", Some(node.as_str()), value)
+                    });
+                    journal.observe(|| of_nodes.chain([Fact::new("requests", None, recent)]).collect());
                 }
             }
         }

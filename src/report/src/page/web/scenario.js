@@ -8,11 +8,11 @@ function attemptTabs(scenario, shown) {
       `Attempt ${number} `, status ? statusLabel(status) : statusLabel('not_run', 'not finished')))));
 }
 
-/** The error, unless a step shows it, and the failure report. @param {Attempt} attempt */
-function failureDetails({ reason, steps, status }) {
+/** The error, and the failure report. @param {Attempt} attempt */
+function failureDetails({ reason, status }) {
   if (!reason) return [status === null && html('p', { class: 'notice' }, 'This attempt has not ended.')];
   return [
-    !steps.some(step => step.error === reason.message) && html('pre', { class: 'error' }, reason.message),
+    html('pre', { class: 'error', id: 'failure' }, reason.message),
     reason.details && reason.details !== reason.message
       && html('details', {}, html('summary', {}, 'Failure report'), html('pre', { class: 'report' }, reason.details)),
   ];

@@ -29,13 +29,14 @@ function stepDetails(attempt, index, select) {
   const events = hasRun ? attempt.events.filter(it => it.step === index) : [];
   // The note about a request would repeat its exchange.
   const isShown = (/** @type {Mark} */ it) => it.kind !== 'evidence' && !(it.kind === 'note' && exchanges.length);
+  const isAbove = (/** @type {string} */ error) => error.split('\n').every(line => attempt.reason?.message.includes(line));
   const logs = html('button', { class: 'link' }, `Logs at ${offset(attempt, step.from_us)} s`);
   logs.onclick = () => select(step.from_us);
   return html('div', {},
     step.table && html('div', { class: 'cells' },
       html('table', {}, step.table.map(row => html('tr', {}, row.map(cell => html('td', {}, cell)))))),
     step.doc_string !== undefined && html('pre', { class: 'doc' }, step.doc_string),
-    step.error && html('pre', { class: 'error' }, step.error),
+    step.error && !isAbove(step.error) && html('pre', { class: 'error' }, step.error),
     exchanges.map(exchangeDetails),
     eventDetails('Events', events.filter(isShown)),
     eventDetails('Evidence', events.filter(it => it.kind === 'evidence'), `${step.keyword} ${step.text}`),

@@ -25,9 +25,12 @@ function chartsOf(attempt) {
     return /** @type {[string, Point[]]} */ ([field.replace('_us', ''), shifted]);
   }));
   const format = (/** @type {number} */ value) => `${Number.isInteger(value) ? value : +value.toPrecision(4)}`;
+  /** @type {[string, Point[]][]} */
+  const slowest = take('latency slowest_us').map(([node, points]) => [node, points.map(([at, value]) => [at - REQUESTS_WINDOW_US, value])]);
   const main = [
     { title: 'Height', lines: take('chain height'), format },
     { title: 'Latency', lines: requests('p50_us', 'p99_us'), format: duration, isOfCluster: true },
+    { title: 'Slowest answer', lines: slowest, format: duration },
     { title: 'Requests a second', lines: requests('answered', 'failed'), format, isOfCluster: true },
   ];
   const others = [...rest.keys()].map(title => ({ title, lines: take(title), format, isMinor: /^(chain|packets|reorg) /.test(title) }));
