@@ -14,10 +14,11 @@ mod parts;
 #[path = "catalogue/sources.rs"]
 mod sources;
 
-use parts::PARTS;
+use parts::{PARTS, PROJECTION, Part};
 use sources::{Module, current_modules, modules, parameters, step_files};
 
 const CATALOGUE: &str = "docs/src/reference/steps.md";
+const PROJECTION_CATALOGUE: &str = "fixtures/projection-cluster/STEPS.md";
 const RENEW: &str = "UPDATE_EXPECT=1 cargo test -p tests --test catalogue";
 const PREAMBLE: &str = "\
 Every phrase that a feature can use; `trellis steps [WORD]` lists those for your applications.
@@ -35,6 +36,7 @@ const FOREIGN_PARAMETERS: &[(&str, &str)] = &[
         "string",
         "A text in double or single quotes, which do not belong to it.",
     ),
+    ("word", "A text without blanks. Quotes belong to it."),
 ];
 
 /// The folders in which paths of the book begin.
@@ -108,7 +110,12 @@ fn editors_find_all_steps_and_parameter_types() {
 fn every_step_module_is_in_one_part_under_a_heading_of_its_own() {
     let modules = current_modules();
     let mut found: Vec<&str> = modules.iter().map(|it| it.title.as_str()).collect();
-    let mut listed: Vec<&str> = PARTS.iter().flat_map(|it| it.modules).copied().collect();
+    let mut listed: Vec<&str> = PARTS
+        .iter()
+        .chain([&PROJECTION])
+        .flat_map(|it| it.modules)
+        .copied()
+        .collect();
     found.sort_unstable();
     listed.sort_unstable();
     assert_eq!(
@@ -136,24 +143,34 @@ fn each_shipped_phrase_is_in_the_part_of_its_topic() {
     topics.dedup_by_key(|(_, topic)| *topic);
     let topics: Vec<&str> = topics.into_iter().map(|(_, topic)| topic).collect();
     let parts: Vec<&str> = PARTS.iter().map(|it| it.title).collect();
-    assert_eq!(topics, parts[..parts.len() - 1]);
+    assert_eq!(topics, parts);
 }
 
 #[test]
 fn the_catalogue_matches_the_step_sources() {
-    let expected = render(&current_modules(), &parameters());
-    let path = root().join(CATALOGUE);
-    if std::env::var_os("UPDATE_EXPECT").is_some() {
-        fs::write(&path, &expected).expect("the catalogue can be written");
-    }
+    let modules = current_modules();
+    assert_generated(CATALOGUE, &render(&modules, &parameters()));
+    let mut projection = "# Steps\n".to_owned();
+    render_part(&mut projection, &PROJECTION, &modules);
+    assert_generated(PROJECTION_CATALOGUE, &projection);
+}
+
+fn assert_generated(file: &str, text: &str) {
+    let expected =
+        format!("<!-- Generated from the step sources; renew it with: {RENEW} -->\n\n{text}");
+    let path = root().join(file);
     let found = fs::read_to_string(&path).unwrap_or_default();
+    // The steps include the catalogue, so writing it builds them again.
+    if std::env::var_os("UPDATE_EXPECT").is_some() && found != expected {
+        return fs::write(&path, &expected).expect("the catalogue can be written");
+    }
     let differs = expected
         .lines()
         .zip(found.lines().chain(std::iter::repeat("")))
         .find(|(expected, found)| expected != found);
     assert!(
         expected == found,
-        "{CATALOGUE} differs from the step sources; regenerate it with: {RENEW}\nthe first difference: {differs:#?}"
+        "{file} differs from the step sources; regenerate it with: {RENEW}\nthe first difference: {differs:#?}"
     );
 }
 
@@ -293,19 +310,9 @@ fn anchors(text: &str) -> impl Iterator<Item = String> {
 }
 
 fn render(modules: &[Module], parameters: &[(String, String)]) -> String {
-    let mut page = format!(
-        "<!-- Generated from the step sources; renew it with: {RENEW} -->\n\n# Steps\n\n{PREAMBLE}"
-    );
+    let mut page = format!("# Steps\n\n{PREAMBLE}");
     for part in PARTS {
-        write!(page, "\n## {}\n", part.title).expect("a String takes any text");
-        if let Some(note) = part.note {
-            write!(page, "\n{note}\n").expect("a String takes any text");
-        }
-        for title in part.modules {
-            for module in modules.iter().filter(|module| module.title == *title) {
-                render_module(&mut page, module);
-            }
-        }
+        render_part(&mut page, part, modules);
     }
     page.push_str("\n## Parameters\n\n| parameter | meaning |\n| --- | --- |\n");
     let foreign = FOREIGN_PARAMETERS.iter().map(|(name, text)| (*name, *text));
@@ -316,6 +323,18 @@ fn render(modules: &[Module], parameters: &[(String, String)]) -> String {
         writeln!(page, "| `{{{name}}}` | {} |", cell(text)).expect("a String takes any text");
     }
     page
+}
+
+fn render_part(page: &mut String, part: &Part, modules: &[Module]) {
+    write!(page, "\n## {}\n", part.title).expect("a String takes any text");
+    if let Some(note) = part.note {
+        write!(page, "\n{note}\n").expect("a String takes any text");
+    }
+    for title in part.modules {
+        for module in modules.iter().filter(|module| module.title == *title) {
+            render_module(page, module);
+        }
+    }
 }
 
 fn render_module(page: &mut String, module: &Module) {

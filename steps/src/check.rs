@@ -5,6 +5,7 @@
 
 mod examples;
 pub(crate) mod load;
+mod own_phrases;
 mod plan;
 mod problem;
 #[cfg(test)]
@@ -34,6 +35,7 @@ use self::{
 use crate::world::{ScenarioKey, ScenarioPlan, ScenarioRef, SuiteApp, retain_scenarios};
 
 pub use load::selection::{Selection, SelectionError, TagFilter};
+pub(crate) use own_phrases::OwnPhrases;
 pub(crate) use plan::snapshots::SnapshotStore;
 pub use problem::Problem;
 
@@ -128,13 +130,31 @@ pub(crate) fn check_with(
 ) -> Result<SuiteCheck, SelectionError> {
     let mut problems = Problems::default();
     let mut lookup = Lookup::new(snapshots);
+    for app in &facts.apps {
+        let file = app
+            .registered
+            .as_ref()
+            .and_then(|it| it.inner.file.as_ref());
+        let (phrases, mistakes) = file.map(|it| OwnPhrases::of(it.file())).unwrap_or_default();
+        lookup.own.insert(app.name.clone(), Arc::new(phrases));
+        for problem in mistakes {
+            problems.add(problem);
+        }
+    }
     let mut result = SuiteCheck::default();
     let (files, unreadable) = selection.files(root)?;
     for problem in unreadable {
         problems.add(problem);
     }
     for file in files {
-        let Some(loaded) = load(&file, selection, &mut problems, &mut result.empty_files) else {
+        let is_step = |text: &str| lookup.is_step(text);
+        let Some(loaded) = load(
+            &file,
+            selection,
+            &is_step,
+            &mut problems,
+            &mut result.empty_files,
+        ) else {
             continue;
         };
         for target in ScenarioRef::all(&loaded.feature) {

@@ -11,6 +11,7 @@ pub(crate) mod glue;
 mod hooks;
 #[doc(hidden)]
 pub mod legacy;
+mod memory;
 mod missing;
 mod options;
 pub(crate) mod phrases;
@@ -19,6 +20,7 @@ mod recording;
 mod run;
 mod screen;
 mod signals;
+mod situation;
 mod subset;
 mod summary;
 mod tracker;

@@ -24,7 +24,7 @@ mod world;
 pub use harness::legacy::{CfgsyncCommands, HarnessOptions};
 pub use harness::{Harness, RemoteRun, glue::editor_glue};
 #[doc(hidden)]
-pub use harness::{legacy, phrases::topics};
+pub use harness::{glue::editor_glue_with, legacy, phrases::topics};
 pub use phrase::{
     Count, Effect, ExternalRow, NodeRef, ParameterType, Reads, Recorded, StepArguments,
     StepEffects, Subject, Within, foreign_names, rows_of,

@@ -1,20 +1,24 @@
 //! What a phrase is: its declaration, its effects, its parameters, and how a text matches it. Nothing here knows the World.
 
+mod amount;
+mod arguments;
 mod convert;
 mod declaration;
 mod effect;
 mod expressions;
 mod external;
+mod index;
 mod own_effect;
 mod parameters;
 mod reads;
 mod role;
-mod similar;
 mod subject;
 mod table;
 mod topic;
 
-pub(crate) use convert::converted;
+pub(crate) use amount::Amount;
+pub(crate) use arguments::{arguments, groups, phrase};
+pub(crate) use convert::{converted, parsed_steps};
 pub(crate) use declaration::{
     Companion, Declaration, Declarations, OwnEffectFn, Position, declare,
 };
@@ -23,12 +27,12 @@ pub use effect::{Effect, Recorded, StepArguments, StepEffects, foreign_names};
 pub(crate) use expressions::{Decompiler, compile, required_words};
 pub use external::ExternalRow;
 pub(crate) use external::{external_nodes, external_rows};
+pub(crate) use index::{Index, meaning};
 pub(crate) use own_effect::{ChainEffect, KindEffect, OwnEffect, SnapshotEffect};
 pub use parameters::{Count, NodeRef, ParameterType, Within};
 pub(crate) use parameters::{Percent, invisible_in, parameter, unescape};
 pub use reads::Reads;
 pub(crate) use role::{Article, RoleRef};
-pub(crate) use similar::{Phrases, phrase};
 pub use subject::Subject;
 pub(crate) use subject::{CHAIN, FAUCET, KEY_VALUE, VALUE, unsupported};
 pub use table::rows_of;

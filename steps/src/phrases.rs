@@ -7,4 +7,4 @@ mod kv;
 pub(crate) mod lifecycle;
 mod snapshots;
 mod sources;
-mod values;
+pub(crate) mod values;

@@ -1,4 +1,4 @@
-//! The order of the catalogue. Its parts are the topics of `trellis steps`, and one for the projection node.
+//! The order of the catalogue. Its parts are the topics of `trellis steps`.
 
 /// A part of the catalogue.
 pub(super) struct Part {
@@ -31,7 +31,7 @@ pub(super) const PARTS: &[Part] = &[
     Part {
         title: "Stop, kill and restart",
         note: None,
-        modules: &["Lifecycle", "Snapshots"],
+        modules: &["Lifecycle", "Several nodes", "Snapshots"],
     },
     Part {
         title: "Network and disk faults",
@@ -87,18 +87,20 @@ pub(super) const PARTS: &[Part] = &[
         ),
         modules: &["Sources"],
     },
-    Part {
-        title: "Test the projection node",
-        note: Some(
-            "**These phrases are not in the `trellis` command.** They belong to the suite in `fixtures/projection-cluster`.",
-        ),
-        modules: &[
-            "Clusters of projection nodes",
-            "Events",
-            "Views",
-            "Shards",
-            "Poison",
-            "Rebuilds",
-        ],
-    },
 ];
+
+/// The phrases of `fixtures/projection-cluster`, which has a catalogue of its own.
+pub(super) const PROJECTION: Part = Part {
+    title: "Test the projection node",
+    note: Some(
+        "These phrases belong to the suite in this folder, and are not in the `trellis` command. [The book](../../docs/src/reference/steps.md#parameters) explains their parameters.",
+    ),
+    modules: &[
+        "Clusters of projection nodes",
+        "Events",
+        "Views",
+        "Shards",
+        "Poison",
+        "Rebuilds",
+    ],
+};

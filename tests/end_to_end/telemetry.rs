@@ -203,6 +203,7 @@ async fn the_standard_variables_of_opentelemetry_apply() {
     let receive = async move |body: Bytes| sender.send(body).unwrap();
     let routes = Router::new().route("/v1/traces", post(receive));
     let routes = routes.route("/v1/metrics", post(async || ()));
+    let routes = routes.route("/tempo/v1/traces", post(async || ()));
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(axum::serve(listener, routes).into_future());
@@ -235,4 +236,11 @@ async fn the_standard_variables_of_opentelemetry_apply() {
     assert_eq!(run("", &[("OTEL_SDK_DISABLED", "true")]).0, "[]");
     let (_, messages) = run("/wrong", &[]);
     assert!(messages.contains("warning: cannot export"), "{messages}");
+    // This receiver takes only traces.
+    let (_, messages) = run("/tempo", &[]);
+    assert!(messages.contains("/v1/metrics answered 404"), "{messages}");
+    let traces = format!("{url}/v1/traces");
+    let (names, _) = run("/wrong", &[("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", &traces)]);
+    assert!(names.contains("\"trellis\""), "{names}");
+    assert_eq!(run("/tempo/v1/traces", &[]).1, "");
 }

@@ -41,6 +41,15 @@ const IDLE_UPGRADES: ([&str; 2], [&str; 2]) = (
 /// A shipped application, and a phrase that it has supported since the release.
 const LATER_SUPPORT: (&str, &str) = ("etcd", "I add {node} to the voters");
 
+/// Phrases that say nearly the same as another one, which is listed in their place.
+const UNLISTED: [&str; 5] = [
+    "the clients work for {duration}",
+    "a leader is agreed on within {duration}",
+    "every node has every acknowledged write within {duration}",
+    "a linearizable read of every acknowledged key gives its value",
+    "wallet {string} has exactly {int} outputs and {int} LGO in {duration}",
+];
+
 /// A line of `phrases.tsv`, whose header explains the columns.
 struct Row {
     phrase: String,
@@ -57,7 +66,7 @@ fn phrases_are_listed_under_their_topics_for_the_same_applications() {
     let mut changes = Vec::new();
     for (column, app) in apps.iter().enumerate() {
         let topics = topics(&trellis.ok(&["steps", "--app", app]));
-        for row in &rows {
+        for row in rows.iter().filter(|it| !UNLISTED.contains(&&*it.phrase)) {
             let is_listed =
                 matches!(row.marks[column], '+' | 'l') || LATER_SUPPORT == (app, &row.phrase);
             let released = is_listed.then_some(&row.topic);

@@ -38,6 +38,7 @@ const SILENCE_CANNOT_MATTER: &[(&str, &[&str])] = &[
             "the answer contains {string}",
             "the answer does not contain {string}",
             "the answer is {string}",
+            "the header {string} of the answer is {string}",
             "the answer is:",
             "the answer is, in any order:",
             "transaction {string} is rejected during preverification",

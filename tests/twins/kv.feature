@@ -97,6 +97,20 @@ Feature: Twins of the key-value phrases
         | NODE_2 has caught up        | the same keys as the leader |
         | 2 nodes have a vote         | the same 2 voters           |
 
+    # fails with: does not lead
+    @false
+    Scenario: Another node leads
+      Given a cluster of 3 nodes
+      Then a follower is the leader
+
+    # fails with: for a leader
+    @silent
+    Scenario: The leader does not answer
+      Given a cluster of 1 node
+      And NODE_1 is the leader
+      When NODE_1 hangs
+      Then NODE_1 is the leader
+
     # fails with: no answer
     @silent
     Scenario Outline: The others have a quorum without the node that hangs

@@ -1,13 +1,18 @@
 //! The outcome of each twin, from the event log of its run.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, path::Path, sync::LazyLock};
 
+use regex::Regex;
 use trellis_report::{ClusterEvent, Event, EventReader, FinishedStep, Status};
 
 use crate::twin::Twin;
 
 /// The error of a step that an earlier violation kept from running.
 const NOT_RUN: &str = "not run, since";
+
+/// Values in the notation of Rust, and times with more digits than anybody reads.
+static UNFINISHED: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"\bSome\(|\bNone\b|\d\.\d{4,}(?:ms|µs|s)\b").unwrap());
 
 /// By the id of the scenario.
 pub(crate) type Outcomes = BTreeMap<String, Outcome>;
@@ -66,6 +71,14 @@ impl Outcome {
             }
             (None, None) => return Err("it failed, but none of its steps did".to_owned()),
         };
+        // The others are from the log of a node.
+        let mut own = error.lines().filter(|it| !it.trim_start().starts_with('|'));
+        if let Some(found) = own.find_map(|it| UNFINISHED.find(it)) {
+            return Err(format!(
+                "its error shows {:?} to the user: {error}",
+                found.as_str()
+            ));
+        }
         if error.contains(&twin.fails_with) {
             return Ok(());
         }

@@ -161,6 +161,17 @@ Feature: Twins of the phrases about values, requests, commands, logs and load
         | the answer is:               |
         | the answer is, in any order: |
 
+    # fails with: <error>
+    @false
+    Scenario Outline: The answer has other headers
+      Given I send GET /state to NODE_1
+      Then the header "<name>" of the answer is "0"
+
+      Examples:
+        | name           | error         |
+        | content-length | not "0"       |
+        | Retry-After    | has no header |
+
   Rule: Logs
 
     Scenario Outline: Only one node logs the text
@@ -177,11 +188,22 @@ Feature: Twins of the phrases about values, requests, commands, logs and load
         | I send GET /state to NODE_2 | deposed | every node has logged "elected"       |
         | I send GET /state to NODE_2 | deposed | no node has logged "elected"          |
 
+      @false
+      Examples:
+        | fault                       | text    | claim                                                 |
+        | I send GET /state to NODE_2 | deposed | NODE_2 has logged 1 or more lines matching "elect.d"  |
+        | I send GET /state to NODE_2 | deposed | NODE_1 has logged exactly 0 lines matching "elect.d$" |
+
       @silent
       Examples:
         | fault        | text    | claim                                 |
         | NODE_2 hangs | elected | NODE_2 logs "elected" within 1 second |
         | NODE_2 hangs | elected | every node has logged "elected"       |
+
+      @silent
+      Examples:
+        | fault        | text    | claim                                                |
+        | NODE_2 hangs | elected | NODE_2 has logged 1 or more lines matching "elect.d" |
 
     @false
     Scenario: The nodes keep logging the text

@@ -15,6 +15,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("isolation", "serializable"),
     ("node_kind", "replica"),
     ("node_kinds", "1 primary and 2 replica"),
+    ("node_list", "NODE_1 and NODE_2"),
     ("nodes", "every node"),
     ("percent", "95 %"),
     ("rate", "1 Mbit/s"),
@@ -47,6 +48,9 @@ const STRINGS: &[(&str, &str)] = &[
     ("query ", "max(process_open_fds)"),
     ("a bit in ", "*.wal"),
     ("the newest ", "*.wal"),
+    ("the header ", "Content-Type"),
+    ("\"Content-Type\" of the answer is ", "text/plain"),
+    ("matching ", "^WARN"),
     ("key ", "colour"),
     ("I write ", "blue"),
     ("reads ", "blue"),
@@ -59,52 +63,54 @@ const STRINGS: &[(&str, &str)] = &[
 impl Definition {
     /// A step of this phrase without its keyword, with its table or doc string. `None` for a pattern or a parameter type of another crate that no sample matches.
     pub(crate) fn example(&self) -> Option<String> {
-        let (mut text, mut rest) = (String::new(), plain(&self.expression));
-        while let Some((before, after)) = rest.split_once('{') {
-            let (name, after) = after.split_once('}')?;
-            text.push_str(before);
-            text.push_str(&self.sample(name, &text, after)?);
-            rest = after.to_owned();
-        }
-        text.push_str(&rest);
-        // `every node` takes the singular.
-        let text = text.replace("every node have", "every node has");
-        if !self.regex().is_match(&text) {
-            return None;
-        }
+        let text = sample_step(&self.expression).filter(|it| self.regex().is_match(it))?;
         let data = self.declaration.and_then(|it| it.example_data);
         Some(data.map_or(text.clone(), |data| format!("{text}\n{data}")))
     }
+}
 
-    fn sample(&self, parameter: &str, before: &str, after: &str) -> Option<String> {
-        let sample = match parameter {
-            "node" => format!("NODE_{}", before.matches("NODE_").count() + 1),
-            "int" if before.ends_with("expecting ") || before.ends_with("/status with ") => {
-                "200".to_owned()
-            }
-            "int" if before.contains("between") && before.ends_with("and ") => "60".to_owned(),
-            "int" if after.starts_with(" LGO") => "100".to_owned(),
-            "duration" if before.starts_with("the links") => "50 ms".to_owned(),
-            "percent" if before.starts_with("the links") => "5 %".to_owned(),
-            "int" => "3".to_owned(),
-            "word" if after.starts_with(" on {node}") => "compaction".to_owned(),
-            "request" if self.expression.ends_with(':') => "POST /items".to_owned(),
-            "value" | "condition" if self.expression.contains("the answer") => {
-                let condition = if parameter == "value" { "" } else { " = 1" };
-                format!("/count{condition}")
-            }
-            "string" if before.is_empty() => "\"test -d {{ node.data }}\"".to_owned(),
-            "string" => {
-                let known = STRINGS.iter().find(|(words, _)| before.ends_with(words));
-                format!("\"{}\"", known.map_or("ready", |(_, text)| text))
-            }
-            _ => {
-                let (_, sample) = PARAMETERS.iter().find(|(name, _)| *name == parameter)?;
-                (*sample).to_owned()
-            }
-        };
-        Some(sample)
+/// `expression` with a sample for each parameter.
+pub(super) fn sample_step(expression: &str) -> Option<String> {
+    let (mut text, mut rest) = (String::new(), plain(expression));
+    while let Some((before, after)) = rest.split_once('{') {
+        let (name, after) = after.split_once('}')?;
+        text.push_str(before);
+        text.push_str(&sample(expression, name, &text, after)?);
+        rest = after.to_owned();
     }
+    text.push_str(&rest);
+    // `every node` takes the singular.
+    Some(text.replace("every node have", "every node has"))
+}
+
+fn sample(expression: &str, parameter: &str, before: &str, after: &str) -> Option<String> {
+    let sample = match parameter {
+        "node" => format!("NODE_{}", before.matches("NODE_").count() + 1),
+        "int" if before.ends_with("expecting ") || before.ends_with("/status with ") => {
+            "200".to_owned()
+        }
+        "int" if before.contains("between") && before.ends_with("and ") => "60".to_owned(),
+        "int" if after.starts_with(" LGO") => "100".to_owned(),
+        "duration" if before.starts_with("the links") => "50 ms".to_owned(),
+        "percent" if before.starts_with("the links") => "5 %".to_owned(),
+        "int" => "3".to_owned(),
+        "word" if after.starts_with(" on {node}") => "compaction".to_owned(),
+        "request" if expression.ends_with(':') => "POST /items".to_owned(),
+        "value" | "condition" if expression.contains("the answer") => {
+            let condition = if parameter == "value" { "" } else { " = 1" };
+            format!("/count{condition}")
+        }
+        "string" if before.is_empty() => "\"test -d {{ node.data }}\"".to_owned(),
+        "string" => {
+            let known = STRINGS.iter().find(|(words, _)| before.ends_with(words));
+            format!("\"{}\"", known.map_or("ready", |(_, text)| text))
+        }
+        _ => {
+            let (_, sample) = PARAMETERS.iter().find(|(name, _)| *name == parameter)?;
+            (*sample).to_owned()
+        }
+    };
+    Some(sample)
 }
 
 /// `expression` with the plural of each word: its optional text, and the last alternative.

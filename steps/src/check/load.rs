@@ -34,10 +34,11 @@ pub(crate) struct LoadedFeature {
 
 /// Reads a feature and keeps the selected scenarios; `None` if it is unreadable or none is selected.
 ///
-/// A file that has no scenario at all is added to `empty`.
+/// `is_known` tells whether a text is a step. A file that has no scenario at all is added to `empty`.
 pub(crate) fn load(
     file: &FeatureFile,
     selection: &Selection,
+    is_known: &dyn Fn(&str) -> bool,
     problems: &mut Problems,
     empty: &mut Vec<PathBuf>,
 ) -> Option<LoadedFeature> {
@@ -83,7 +84,13 @@ pub(crate) fn load(
     refuse_ignored_examples(&selected, &text, problems);
     refuse_malformed_retries(&selected, &text, problems);
     refuse_dropped_text(&selected, &text, problems);
-    refuse_steps_in_descriptions(document.feature.as_ref()?, &selected, &text, problems);
+    refuse_steps_in_descriptions(
+        document.feature.as_ref()?,
+        &selected,
+        is_known,
+        &text,
+        problems,
+    );
     let unfilled = refuse_unknown_placeholders(&selected, &text, problems);
     let feature = converted(&file.name, &selected)?;
     Some(LoadedFeature {

@@ -3,6 +3,7 @@
 mod chains;
 mod companions;
 mod described;
+mod expansions;
 mod faults;
 mod kinds;
 mod names;
@@ -12,7 +13,11 @@ pub(super) mod snapshots;
 mod sources;
 mod subjects;
 
-use std::collections::{BTreeSet, HashMap};
+use std::{
+    borrow::Cow,
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+};
 
 use cucumber::gherkin::Step;
 use trellis_bootstrap::DescribedCluster;
@@ -27,7 +32,7 @@ use self::{
     sources::Borrowed,
 };
 use super::{
-    AppFacts, SuiteFacts,
+    AppFacts, OwnPhrases, SuiteFacts,
     load::LoadedFeature,
     problem::{Problem, Problems},
 };
@@ -41,6 +46,8 @@ use crate::{
 #[derive(Default)]
 pub(crate) struct Lookup {
     steps: HashMap<String, Found>,
+    /// The phrases of the file of each application.
+    pub(super) own: HashMap<AppName, Arc<OwnPhrases>>,
     samples: Samples,
     refusals: Refusals,
     snapshots: SnapshotStore,
@@ -52,6 +59,15 @@ impl Lookup {
             snapshots,
             ..Self::default()
         }
+    }
+
+    /// Whether `text` is a step with any application.
+    pub(super) fn is_step(&self, text: &str) -> bool {
+        !matches!(Definitions::get().find(text), Found::Undefined(_))
+            || self
+                .own
+                .values()
+                .any(|it| !matches!(it.find(text), Ok(None)))
     }
 
     fn find(&mut self, step: &Step) -> Found {
@@ -100,6 +116,8 @@ struct Planner<'a> {
     lacks: Vec<Program>,
     /// A step is undefined or malformed, so there may be unknown nodes.
     uncertain: bool,
+    /// Where the current step is from, if a phrase of the application file stands for it.
+    origin: Option<String>,
     plan: ScenarioPlan,
 }
 
@@ -134,16 +152,22 @@ pub(crate) fn plan(
         answer_step: 0,
         lacks: Vec::new(),
         uncertain: false,
+        origin: None,
         plan: ScenarioPlan::default(),
     };
     let mut defined = Vec::new();
     for (_, step) in target.steps() {
         planner.step_number += 1;
+        if let Some(inner) = planner.plan_own_phrase(step, lookup) {
+            defined.extend(inner.into_iter().map(|(it, step)| (it, Cow::Owned(step))));
+            continue;
+        }
         match planner.step(step, lookup) {
-            Some(found) => defined.push((found, step)),
+            Some(found) => defined.push((found, Cow::Borrowed(step))),
             None => planner.snapshots.follow(SnapshotEffect::Unknown, step),
         }
     }
+    let defined: Vec<_> = defined.iter().map(|(it, step)| (*it, &**step)).collect();
     planner.check_companions(&defined);
     planner.check_damage_is_read();
     planner.check_overrides(&mut lookup.samples);
@@ -163,8 +187,7 @@ impl Planner<'_> {
             Found::One(definition, values) => (definition, values),
             Found::Undefined(phrase) => {
                 self.uncertain = true;
-                let text = &self.loaded.text;
-                self.problems.undefined.add(phrase, step, text);
+                self.undefined(phrase, step, lookup);
                 return None;
             }
             Found::Ambiguous(matching) => {
@@ -340,8 +363,8 @@ impl Planner<'_> {
 
     fn problem_at(&mut self, line: usize, message: String, help: Option<String>) {
         let problem = Problem::new(&self.loaded.text, line, message);
-        self.problems
-            .add(problem.with_label("in this step").with_help(help));
+        let label = self.origin.as_deref().unwrap_or("in this step");
+        self.problems.add(problem.with_label(label).with_help(help));
     }
 
     /// The plan, after the steps.

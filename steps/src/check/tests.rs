@@ -9,6 +9,7 @@ use super::*;
 use crate::world::{Definition, Definitions, Found, TrellisWorld};
 
 mod apps;
+mod guesses;
 mod names;
 mod nodes;
 mod reading;

@@ -8,8 +8,14 @@ use std::{
 
 use cucumber::gherkin::Step;
 
-use super::problem::{FeatureText, Location, Problem};
-use crate::world::Definitions;
+use super::{
+    OwnPhrases,
+    problem::{FeatureText, Location, Problem},
+};
+use crate::{
+    phrase::{CHAIN, Index},
+    world::Definitions,
+};
 
 /// With more phrases, a summary replaces the excerpts.
 const SHOWN_MAX: usize = 5;
@@ -24,15 +30,30 @@ struct Phrase {
     /// The first of them.
     step: Step,
     text: FeatureText,
+    vocabulary: Vocabulary,
     locations: BTreeSet<Location>,
+}
+
+/// What the application of a scenario adds to the common phrases.
+#[derive(Debug)]
+pub(crate) struct Vocabulary {
+    pub(crate) own: Arc<OwnPhrases>,
+    pub(crate) has_chain: bool,
 }
 
 impl Undefined {
     /// Adds a step of the feature `text` whose phrase is `phrase`.
-    pub(crate) fn add(&mut self, phrase: Arc<str>, step: &Step, text: &FeatureText) {
+    pub(crate) fn add(
+        &mut self,
+        phrase: Arc<str>,
+        step: &Step,
+        text: &FeatureText,
+        vocabulary: Vocabulary,
+    ) {
         let known = self.0.entry(phrase).or_insert_with(|| Phrase {
             step: step.clone(),
             text: text.clone(),
+            vocabulary,
             locations: BTreeSet::new(),
         });
         known.locations.insert(text.at(step.position.line));
@@ -90,8 +111,12 @@ impl Phrase {
     }
 
     /// Similar known phrases, the most similar first.
-    fn nearest(&self) -> Vec<&'static str> {
-        Definitions::get().nearest(&self.step.value)
+    fn nearest(&self) -> Vec<&str> {
+        let Vocabulary { own, has_chain } = &self.vocabulary;
+        let listed = Definitions::get().all().filter(|it| it.is_listed());
+        let listed = listed.filter(|it| *has_chain || !it.subjects().contains(&CHAIN));
+        let own = own.all().map(|it| &*it.expression);
+        Index::of(listed.map(|it| &*it.expression).chain(own)).suggest(&self.step.value)
     }
 
     /// Hints about common syntax mistakes.

@@ -8,8 +8,8 @@ use trellis_report::FailureReport;
 use super::screen::Screen;
 use crate::check::Problem;
 
-/// The most annotations that GitHub keeps of a job.
-const ANNOTATIONS_MAX: usize = 50;
+/// The most errors that GitHub keeps of a step.
+const ANNOTATIONS_MAX: usize = 10;
 const TITLE_CHARS_MAX: usize = 200;
 const MESSAGE_CHARS_MAX: usize = 4_000;
 
@@ -55,7 +55,19 @@ fn print(annotations: impl Iterator<Item = Annotation>, screen: &Screen) {
     if !readable::is_github_actions() {
         return;
     }
-    for annotation in annotations.take(ANNOTATIONS_MAX) {
+    let mut annotations: Vec<Annotation> = annotations.collect();
+    if annotations.len() > ANNOTATIONS_MAX {
+        let others = annotations.split_off(ANNOTATIONS_MAX - 1);
+        let places = others
+            .iter()
+            .map(|it| it.place.as_deref().unwrap_or(&it.title));
+        annotations.push(Annotation {
+            place: None,
+            title: format!("{} more", others.len()),
+            message: places.collect::<Vec<_>>().join("\n"),
+        });
+    }
+    for annotation in annotations {
         // Other lines of the screen cannot be commands.
         screen.totals(annotation.command());
     }

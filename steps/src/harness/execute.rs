@@ -192,9 +192,14 @@ impl Harness {
         let plans = std::mem::take(&mut checked.plans);
         let context = runtime.block_on(self.prepare(options, settings, screen, backend, plans))?;
         let run = &context.suite.run;
-        let mut recording =
-            Recording::begin(Arc::clone(run), &checked.features, &base, screen.clone());
         let plans = &context.suite.plans;
+        let mut recording = Recording::begin(
+            Arc::clone(run),
+            &checked.features,
+            plans,
+            &base,
+            screen.clone(),
+        );
         for (scenario, plan) in plans.iter().filter(|(_, plan)| !plan.missing.is_empty()) {
             recording.skip(scenario, &plan.missing);
         }
@@ -204,7 +209,7 @@ impl Harness {
             let _inside = runtime.enter();
             let signals = Signals::install().map_err(HarnessError::Runtime)?;
             runtime.spawn(signals.handle(cancel.clone(), screen.clone()));
-            let is_exported = options.run.standard_otlp_endpoint().is_some();
+            let is_exported = !options.run.standard_otlp_endpoints().is_empty();
             let publishing = publisher.filter(|_| is_exported || options.run.publishes());
             let publishing = publishing.map(|publisher| {
                 let folder = run.folder().path().to_owned();
@@ -245,21 +250,20 @@ fn narrow(
     last: Option<&LastFailed>,
     screen: &Screen,
 ) -> Result<(), HarnessError> {
-    let before = checked.scenarios();
     // The harness in the cluster gets all features, and takes its shard of them.
     let is_remote = options.inside && !options.list && !options.dry_run;
     if let Some(shard) = options.shard.filter(|_| !is_remote) {
         shard.narrow(checked);
     }
-    if let Some(last) = last {
-        last.narrow(checked, screen);
-    }
-    let is_emptied = before > 0 && checked.scenarios() == 0 && checked.problems.is_empty();
-    if is_emptied && !selection.allow_empty {
-        let option = last.map_or("--shard", |_| "--last-failed");
+    // A shard may be empty, since the others have the scenarios.
+    let (Some(last), before @ 1..) = (last, checked.scenarios()) else {
+        return Ok(());
+    };
+    last.narrow(checked, screen);
+    if checked.scenarios() == 0 && checked.problems.is_empty() && !selection.allow_empty {
         let selected = summary::counted(before, "selected scenario");
         return Err(HarnessError::Empty(format!(
-            "{option} leaves none of {selected}"
+            "--last-failed leaves none of {selected}"
         )));
     }
     Ok(())

@@ -3,16 +3,17 @@
 use std::{
     collections::{BTreeSet, HashMap},
     ops::Range,
-    ptr,
 };
 
 use cucumber::codegen::inventory;
 use regex::Regex;
+use trellis_apps::AppFile;
 use trellis_report::{Event, StepDefinition, StepMatch};
 
 use crate::{
+    check::OwnPhrases,
     phrase::{ParameterType, compile},
-    world::{Definition, Definitions, Found, ScenarioRef},
+    world::{Definition, Definitions, Expansion, Found, ScenarioPlan, ScenarioRef},
 };
 
 const HEADER: &str = "\
@@ -22,6 +23,12 @@ const HEADER: &str = "\
 
 /// A Rust file with all parameter types and phrases of this program, in the form that Cucumber's language service reads.
 pub fn editor_glue() -> String {
+    editor_glue_with(&[])
+}
+
+/// The same with the phrases of these application files.
+#[doc(hidden)]
+pub fn editor_glue_with(files: &[AppFile]) -> String {
     // The service undoes only the escape of the backslash. It reads `\"` as a regular expression does.
     let doubled = |text: &str| text.replace('\\', "\\\\");
     let parameter = |it: &ParameterType| {
@@ -31,13 +38,8 @@ pub fn editor_glue() -> String {
             it.name
         )
     };
-    let step = |definition: &Definition| {
-        let (key, pattern) = if has_exact_expression(definition) {
-            ("expr", definition.expression.clone())
-        } else {
-            ("regex", portable(definition.regex()))
-        };
-        let pattern = doubled(&pattern);
+    let step = |key: &str, pattern: &str| {
+        let pattern = doubled(pattern);
         let literal = if pattern.contains('"') {
             format!("r#\"{pattern}\"#")
         } else {
@@ -48,7 +50,22 @@ pub fn editor_glue() -> String {
     // Sorted, so that the file changes only with the phrases.
     let parameters = inventory::iter::<ParameterType>.into_iter();
     let parameters: BTreeSet<String> = parameters.map(parameter).collect();
-    let steps: BTreeSet<String> = Definitions::get().all().map(step).collect();
+    let defined = Definitions::get().all().map(|definition| {
+        if has_exact_expression(definition) {
+            step("expr", &definition.expression)
+        } else {
+            step("regex", &portable(definition.regex()))
+        }
+    });
+    let mut steps: BTreeSet<String> = defined.collect();
+    for file in files {
+        steps.extend(
+            OwnPhrases::of(file)
+                .0
+                .all()
+                .map(|it| step("expr", &it.expression)),
+        );
+    }
     let items = [HEADER.to_owned()]
         .into_iter()
         .chain(parameters)
@@ -60,16 +77,30 @@ pub fn editor_glue() -> String {
 #[derive(Default)]
 pub(crate) struct StepMatcher {
     /// The definitions that have an event; the index is the id.
-    defined: Vec<&'static Definition>,
+    defined: Vec<StepDefinition>,
     /// By the text of the step.
     known: HashMap<String, Option<StepMatch>>,
 }
 
 impl StepMatcher {
     /// Adds the event of `scenario`, after those of definitions that no earlier scenario used.
-    pub(crate) fn describe(&mut self, scenario: ScenarioRef<'_>, events: &mut Vec<Event>) {
+    pub(crate) fn describe(
+        &mut self,
+        scenario: ScenarioRef<'_>,
+        plan: Option<&ScenarioPlan>,
+        events: &mut Vec<Event>,
+    ) {
         let mut steps = Vec::new();
-        for (_, step) in scenario.steps() {
+        for (number, (_, step)) in (1..).zip(scenario.steps()) {
+            if let Some(own) = plan.and_then(|it| it.expansions.get(&number)) {
+                steps.push(Some(self.matched(
+                    recorded_own(own),
+                    &own.regex,
+                    &step.value,
+                    events,
+                )));
+                continue;
+            }
             if !self.known.contains_key(&step.value) {
                 let found = self.find(&step.value, events);
                 self.known.insert(step.value.clone(), found);
@@ -85,22 +116,36 @@ impl StepMatcher {
         let Found::One(definition, _) = Definitions::get().find(text) else {
             return None;
         };
-        let id = self.defined.iter().position(|it| ptr::eq(*it, definition));
+        Some(self.matched(recorded(definition), definition.regex(), text, events))
+    }
+
+    fn matched(
+        &mut self,
+        mut definition: StepDefinition,
+        regex: &Regex,
+        text: &str,
+        events: &mut Vec<Event>,
+    ) -> StepMatch {
+        let is_it = |it: &StepDefinition| {
+            (it.line, &it.pattern, &it.file)
+                == (definition.line, &definition.pattern, &definition.file)
+        };
+        let id = self.defined.iter().position(is_it);
         let mut found = StepMatch::default();
         found.definition = id.unwrap_or(self.defined.len());
         found.text_bytes = text.len();
-        found.arguments = arguments(definition.regex(), text);
+        found.arguments = arguments(regex, text);
         if id.is_none() {
-            self.defined.push(definition);
-            events.push(Event::StepDefined(recorded(found.definition, definition)));
+            definition.id = found.definition;
+            self.defined.push(definition.clone());
+            events.push(Event::StepDefined(definition));
         }
-        Some(found)
+        found
     }
 }
 
-fn recorded(id: usize, definition: &Definition) -> StepDefinition {
+fn recorded(definition: &Definition) -> StepDefinition {
     let mut recorded = StepDefinition::default();
-    recorded.id = id;
     // A test shows that shipped expressions are exact, which spares each run their compilation.
     recorded.is_regex = !definition.is_shipped() && !has_exact_expression(definition);
     recorded.pattern = if recorded.is_regex {
@@ -110,6 +155,13 @@ fn recorded(id: usize, definition: &Definition) -> StepDefinition {
     };
     definition.location.path.clone_into(&mut recorded.file);
     recorded.line = definition.location.line as usize;
+    recorded
+}
+
+fn recorded_own(phrase: &Expansion) -> StepDefinition {
+    let mut recorded = StepDefinition::default();
+    recorded.pattern.clone_from(&phrase.expression);
+    (recorded.file, recorded.line) = phrase.place.clone();
     recorded
 }
 

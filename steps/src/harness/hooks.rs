@@ -13,6 +13,7 @@ use trellis_runtime::{Cluster, Journal};
 
 use super::{
     board::Board,
+    situation::Situation,
     transcript::{Look, Transcript},
 };
 use crate::world::{SERIAL, ScenarioKey, ScenarioRef, Suite, TrellisWorld, describe_nodes};
@@ -58,6 +59,7 @@ pub(crate) struct Context {
 /// The state of a failed attempt's cluster before its release.
 #[derive(Default)]
 struct Evidence {
+    situation: Option<Situation>,
     nodes: Option<String>,
     journal: Vec<String>,
     log_lines: Vec<LogLine>,
@@ -97,7 +99,10 @@ impl Context {
             title,
             attempt: key.attempt,
             step,
-            error,
+            error: evidence
+                .situation
+                .map(|it| it.inserted_in(&error))
+                .unwrap_or(error),
             nodes: evidence.nodes,
             journal: evidence.journal,
             log_lines: evidence.log_lines,
@@ -179,6 +184,7 @@ impl Context {
         };
         // The node states after the last step, before they are stopped.
         let nodes = world.cluster().ok().map(describe_nodes);
+        let situation = Situation::of(world);
         let incidents = world.halt(passed).await;
         // After the halt, which reads the counters once more.
         let network = world
@@ -201,6 +207,7 @@ impl Context {
         let mut entries = world.attempt.journal.entries();
         entries.retain(|entry| !matches!(entry.event, ClusterEvent::Passed { .. }));
         let evidence = Evidence {
+            situation: situation.map(|it| it.with_incidents(&incidents)),
             nodes,
             journal: entries.iter().map(ToString::to_string).collect(),
             log_lines: log_lines(world),
@@ -287,7 +294,11 @@ async fn collect(world: &TrellisWorld) {
 fn log_lines(world: &TrellisWorld) -> Vec<LogLine> {
     let logs = world.attempt.journal.logs().into_iter();
     let lines = logs.filter_map(|(node, log)| {
-        let alarm = log.alarms.first().and_then(|lines| lines.first()).cloned();
+        // The message of a traceback is in its last line.
+        let alarm = log.alarms.first().and_then(|lines| match lines.first()? {
+            first if first.starts_with("Traceback") => lines.last().cloned(),
+            first => Some(first.clone()),
+        });
         let error = alarm.or(log.first_error);
         Some(LogLine {
             node: node.to_string(),

@@ -80,7 +80,7 @@ pub(crate) struct HarnessOptions {
     /// Whether all arguments are meant for this program.
     #[arg(skip)]
     pub(crate) is_standalone: bool,
-    /// Lists the phrases that the applications can use, or those with WORD, and runs nothing
+    /// Lists the phrases that the applications can use, or searches them for WORD, and runs nothing
     #[arg(long, value_name = "WORD", num_args = 0..=1, default_missing_value = "")]
     pub(crate) steps: Option<String>,
     /// Lists the scenarios and runs none; for programs with --format json
@@ -255,7 +255,7 @@ impl HarnessOptions {
     /// How many nodes may run at the same time.
     pub(crate) fn budget(&self) -> usize {
         let default = || {
-            let by_memory = free_memory_mib().map(|free| free / MEMORY_PER_NODE_MIB);
+            let by_memory = super::memory::free_mib().map(|free| free / MEMORY_PER_NODE_MIB);
             let by_cores = cores() * NODES_PER_CORE;
             by_memory.unwrap_or(usize::MAX).min(by_cores).max(NODES_MIN)
         };
@@ -279,15 +279,6 @@ fn name_variable(mut error: clap::Error, command: &clap::Command) -> clap::Error
 
 fn cores() -> usize {
     available_parallelism().map_or(1, NonZeroUsize::get)
-}
-
-/// The memory for new processes, if the kernel reports it.
-fn free_memory_mib() -> Option<usize> {
-    let text = std::fs::read_to_string("/proc/meminfo").ok()?;
-    let mut lines = text.lines();
-    let available = lines.find_map(|line| line.strip_prefix("MemAvailable:"))?;
-    let kib: usize = available.trim().trim_end_matches(" kB").parse().ok()?;
-    Some(kib / 1024)
 }
 
 #[cfg(test)]

@@ -1,61 +1,127 @@
-//! `--steps`: lists the phrases that the applications of the project can use, each with an example.
+//! `--steps`: lists or searches the phrases that the applications of the project can use, each with an example.
 
 use std::fmt::Write as _;
 
 use super::{HarnessError, screen::Screen, summary::counted};
-use crate::world::{Definition, Definitions, SuiteApp};
+use crate::{
+    check::OwnPhrases,
+    phrase::{Index, meaning},
+    world::{Definition, Definitions, SuiteApp},
+};
 
-const OTHERS: &str = "Steps of this project";
+const OTHERS: (usize, &str) = (usize::MAX, "Steps of this project");
+/// The most phrases that a search shows although they lack the searched text.
+const RELATED_MAX: usize = 8;
 
-/// Prints the phrases with `word` that one of `apps` can use.
-pub(super) fn list(apps: &[&SuiteApp], word: &str, screen: &Screen) -> Result<(), HarnessError> {
+/// A phrase as the list has it.
+struct Listed {
+    expression: String,
+    /// The position and the heading of its topic.
+    topic: (usize, &'static str),
+    example: Option<String>,
+    meaning: Option<String>,
+    is_usable: bool,
+}
+
+/// Prints the phrases that one of `apps` can use: all by topic, or those about `words`, the best first and with their meanings.
+pub(super) fn list(apps: &[&SuiteApp], words: &str, screen: &Screen) -> Result<(), HarnessError> {
     let names: Vec<&str> = apps.iter().map(|app| app.name().as_str()).collect();
-    let names = names.join(", ");
-    let wanted = word.to_lowercase();
-    let with_word = |text: fn(&Definition) -> &str| -> Vec<&Definition> {
-        let current = Definitions::get().all().filter(|it| it.is_current());
-        current
-            .filter(|it| text(it).to_lowercase().contains(&wanted))
-            .collect()
-    };
-    let mut matching = with_word(|phrase| &phrase.expression);
-    if matching.is_empty() {
-        matching = with_word(|phrase| topic(phrase).1);
-    }
-    let matching = matching.into_iter();
-    let (mut usable, others): (Vec<_>, Vec<_>) =
-        matching.partition(|phrase| apps.iter().any(|app| phrase.is_usable_with(app)));
+    let (names, all) = (names.join(", "), listed(apps, words));
+    let found = found(&all, words).into_iter();
+    let (usable, others): (Vec<_>, Vec<_>) = found.partition(|it| it.is_usable);
     let others = match others.len() {
         0 => String::new(),
         count => format!("; {count} more for other applications, which --app NAME lists"),
     };
     if usable.is_empty() {
-        let text = format!("no phrase for {names} contains {word:?}{others}");
+        let text = format!("no phrase for {names} is about {words:?}{others}");
         return Err(HarnessError::NoPhrase(text));
     }
-    usable.sort_by_key(|it| (topic(it).0, it.location.path, it.location.line));
     let mut text = String::new();
-    for phrases in usable.chunk_by(|a, b| topic(a) == topic(b)) {
-        writeln!(text, "{}:", topic(phrases[0]).1).expect("a String takes any text");
+    for phrases in usable.chunk_by(|a, b| words.is_empty() && a.topic == b.topic) {
+        if words.is_empty() {
+            writeln!(text, "{}:", phrases[0].topic.1).expect("a String takes any text");
+        }
         for phrase in phrases {
             writeln!(text, "  {}", phrase.expression).expect("a String takes any text");
             // A phrase without parameters is its own example.
-            let example = phrase.example().filter(|it| *it != phrase.expression);
-            for line in example.iter().flat_map(|example| example.lines()) {
+            let example = phrase.example.iter().filter(|it| **it != phrase.expression);
+            let meaning = phrase.meaning.iter().filter(|_| !words.is_empty());
+            for line in example.chain(meaning).flat_map(|it| it.lines()) {
                 writeln!(text, "      {line}").expect("a String takes any text");
             }
         }
         text.push('\n');
     }
     let count = counted(usable.len(), "phrase");
-    screen.totals(format_args!("{text}{count} for {names}{others}"));
+    screen.totals(format_args!(
+        "{}{count} for {names}{others}",
+        readable::text(&text)
+    ));
     Ok(())
+}
+
+/// The phrases in the order of their topics. A variant of another one is there only if `words` are its beginning.
+fn listed(apps: &[&SuiteApp], words: &str) -> Vec<Listed> {
+    let is_asked = |it: &Definition| {
+        words.contains(' ') && it.is_current() && it.expression.starts_with(words)
+    };
+    let defined = Definitions::get()
+        .all()
+        .filter(|it| it.is_listed() || is_asked(it));
+    let mut defined: Vec<&Definition> = defined.collect();
+    defined.sort_by_key(|it| (topic(it).0, it.location.path, it.location.line));
+    let defined = defined.into_iter().map(|it| Listed {
+        expression: it.expression.clone(),
+        topic: topic(it),
+        example: it.example(),
+        meaning: meaning(&it.expression).map(str::to_owned),
+        is_usable: apps.iter().any(|app| it.is_usable_with(app)),
+    });
+    let mut all: Vec<Listed> = defined.collect();
+    for app in apps {
+        for phrase in OwnPhrases::of(&app.file()).0.all() {
+            if all.iter().all(|it| it.expression != phrase.expression) {
+                all.push(Listed {
+                    expression: phrase.expression.clone(),
+                    topic: OTHERS,
+                    example: phrase.example(),
+                    meaning: Some(format!("Stands for: {}", phrase.written.steps.join("; "))),
+                    is_usable: true,
+                });
+            }
+        }
+    }
+    all
+}
+
+/// Those that have `words` in their text or that the index finds, or else those of a topic with that word.
+fn found<'a>(all: &'a [Listed], words: &str) -> Vec<&'a Listed> {
+    let wanted = words.to_lowercase();
+    let has = |text: &str| text.to_lowercase().contains(&wanted);
+    let ranked = Index::of(all.iter().map(|it| &*it.expression)).search(words);
+    let rank = |it: &Listed| ranked.iter().position(|ranked| *ranked == it.expression);
+    let mut found: Vec<&Listed> = all
+        .iter()
+        .filter(|it| has(&it.expression) || rank(it).is_some())
+        .collect();
+    found.sort_by_key(|it| rank(it).unwrap_or(usize::MAX));
+    let mut related = [0, 0];
+    found.retain(|it| {
+        let count = &mut related[usize::from(it.is_usable)];
+        *count += usize::from(!has(&it.expression));
+        has(&it.expression) || *count <= RELATED_MAX
+    });
+    if found.is_empty() {
+        found.extend(all.iter().filter(|it| has(it.topic.1)));
+    }
+    found
 }
 
 /// The position and the heading of the topic of `phrase`.
 fn topic(phrase: &Definition) -> (usize, &'static str) {
     let topic = phrase.declaration.map(|it| it.topic);
-    topic.map_or((usize::MAX, OTHERS), |it| (it as usize, it.heading()))
+    topic.map_or(OTHERS, |it| (it as usize, it.heading()))
 }
 
 /// Each shipped phrase with the heading of its topic, in the order of `trellis steps`.

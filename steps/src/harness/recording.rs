@@ -1,6 +1,12 @@
 //! The recording of a run: its events, and the reports that are made from them.
 
-use std::{collections::HashSet, fs, path::Path, sync::Arc, time::Instant};
+use std::{
+    collections::{HashMap, HashSet},
+    fs,
+    path::Path,
+    sync::Arc,
+    time::Instant,
+};
 
 use cucumber::gherkin::Feature;
 use trellis_report::{Event, Reason, SelectedFeature, SelectedScenario, Status, Totals};
@@ -8,7 +14,7 @@ use trellis_runtime::Run;
 use trellis_sessions::{Program, StepError};
 
 use super::{glue::StepMatcher, hooks::AttemptKey, screen::Screen};
-use crate::world::{ScenarioKey, ScenarioRef};
+use crate::world::{ScenarioKey, ScenarioPlan, ScenarioRef};
 
 /// The maximum size of a feature whose text is recorded. Its event must fit into a NATS message.
 const SOURCE_BYTES_MAX: usize = 256 * 1024;
@@ -25,14 +31,20 @@ pub(crate) struct Recording {
 
 impl Recording {
     /// Begins the recording of `run`, with the scenarios that are selected. The paths of their files begin at `base`.
-    pub(crate) fn begin(run: Arc<Run>, features: &[Feature], base: &Path, screen: Screen) -> Self {
+    pub(crate) fn begin(
+        run: Arc<Run>,
+        features: &[Feature],
+        plans: &HashMap<ScenarioKey, ScenarioPlan>,
+        base: &Path,
+        screen: Screen,
+    ) -> Self {
         let mut recording = Self {
             run,
             screen,
             sources: features.iter().filter_map(|it| source(it, base)).collect(),
             has_reported_error: false,
         };
-        for event in selected(features) {
+        for event in selected(features, plans) {
             recording.add(None, event);
         }
         recording
@@ -112,7 +124,7 @@ fn source(feature: &Feature, base: &Path) -> Option<Event> {
 }
 
 /// The events that list the selected scenarios, and the definitions of their steps.
-fn selected(features: &[Feature]) -> Vec<Event> {
+fn selected(features: &[Feature], plans: &HashMap<ScenarioKey, ScenarioPlan>) -> Vec<Event> {
     let mut events = Vec::new();
     let mut matcher = StepMatcher::default();
     for feature in features {
@@ -139,7 +151,7 @@ fn selected(features: &[Feature]) -> Vec<Event> {
                 rule: rule.map(|rule| rule.name.clone()),
                 tags: tags.map(str::to_owned).collect(),
             }));
-            matcher.describe(target, &mut events);
+            matcher.describe(target, plans.get(&target.key()), &mut events);
         }
     }
     events

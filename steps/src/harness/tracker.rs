@@ -251,9 +251,7 @@ impl Tracker {
 
     fn fail(&mut self, key: &AttemptKey, title: String, running: Running) -> (Status, Reason) {
         let error = running.errors.join("\n");
-        let report = self
-            .context
-            .report(key, title, running.failed_step, error.clone());
+        let report = self.context.report(key, title, running.failed_step, error);
         if let Err(error) = report.write() {
             let folder = report.bundle.display();
             let context = format!("cannot write the failure report in {folder}");
@@ -261,7 +259,7 @@ impl Tracker {
                 .report_error(trellis_sessions::StepError::from(error).within(context));
         }
         let reason = Reason {
-            message: error,
+            message: report.error.clone(),
             details: format!("{report:#}"),
         };
         if running.interrupted {

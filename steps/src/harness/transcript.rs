@@ -12,9 +12,13 @@ use cucumber::{gherkin::Step, step};
 use futures::{FutureExt as _, future::LocalBoxFuture};
 use trellis_bootstrap::Progress;
 use trellis_report::ClusterEvent;
+use trellis_sessions::StepResult;
 
 use super::{board::Board, hooks::AttemptKey};
-use crate::world::{Extension, ScenarioRef, TrellisWorld, run_step};
+use crate::{
+    phrases::values::record_argument,
+    world::{Extension, ScenarioRef, TrellisWorld, begin_step},
+};
 
 /// The options that affect the lines.
 #[derive(Debug, Clone, Copy, Default)]
@@ -172,7 +176,11 @@ pub(super) fn run_and_show(
         let step = context.step;
         let text = format!("{} {}", step.keyword.trim(), step.value);
         transcript.set_step(&text);
-        let running = AssertUnwindSafe(run_step(world, step.clone()));
+        let running = AssertUnwindSafe(async {
+            if let Err(error) = run_step(world, &step).await {
+                panic!("{error}");
+            }
+        });
         let ended = running.catch_unwind().await;
         let is_interrupted = ended.is_err() && world.suite.cancel.is_cancelled();
         let suffix = if is_interrupted { " (interrupted)" } else { "" };
@@ -183,6 +191,23 @@ pub(super) fn run_and_show(
         ended.unwrap_or_else(|panic| resume_unwind(panic));
     }
     .boxed_local()
+}
+
+/// Runs a step of a feature, or the steps that it stands for.
+async fn run_step(world: &mut TrellisWorld, step: &Step) -> StepResult {
+    let _running = begin_step(world, step);
+    let attempt = &world.attempt;
+    let Some(expansion) = attempt.plan.expansions.get(&attempt.steps.begun).cloned() else {
+        return world.run_defined(step).await;
+    };
+    for inner in &expansion.steps {
+        for (name, value) in &inner.arguments {
+            record_argument(world, name, value)?;
+        }
+        let ran = world.run_defined(&inner.step).await;
+        ran.map_err(|error| error.within(format!("in its step `{}`", inner.shown)))?;
+    }
+    Ok(())
 }
 
 /// The table of a step, with aligned columns if they fit into `room`.

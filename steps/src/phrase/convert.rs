@@ -6,6 +6,7 @@ use cucumber::gherkin::{
     Background, Feature, LineCol, Rule, Scenario, Span, Step, StepType, Table,
 };
 use trellis_gherkin::{Location, Pickle, PickleStep, StepType as Written, Tag};
+use trellis_sessions::{StepError, StepResult};
 
 /// The feature at the path `name` with these scenarios; `None` if there are none.
 pub(crate) fn converted(name: &Path, pickles: &[Pickle<'_>]) -> Option<Feature> {
@@ -122,5 +123,37 @@ fn position(location: Location) -> LineCol {
     LineCol {
         line: location.line,
         col: location.column,
+    }
+}
+
+/// The steps in `text`. One without a keyword would be taken for a description, and never run.
+pub(crate) fn parsed_steps(text: &str) -> StepResult<Vec<Step>> {
+    let feature = format!("Feature: composite\n  Scenario: composite\n{text}\n");
+    let document = trellis_gherkin::parse(&feature)
+        .map_err(|errors| StepError::new(errors.to_string()).within("composite step"))?;
+    let pickles: Vec<Pickle<'_>> = document.pickles().collect();
+    let feature = converted(Path::new("composite"), &pickles);
+    let scenarios = feature.into_iter().flat_map(|feature| feature.scenarios);
+    let mut complete = scenarios.filter(|it| it.description.is_none() && !it.steps.is_empty());
+    let scenario = complete.next().ok_or_else(|| {
+        StepError::new(format!(
+            "each composite step needs a keyword such as `When`: {text:?}"
+        ))
+    })?;
+    Ok(scenario.steps)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn steps_without_a_keyword_are_refused() {
+        let complete = "When I write 1 key\nThen no acknowledged write is lost";
+        assert_eq!(parsed_steps(complete).unwrap().len(), 2);
+        for incomplete in ["", "I write 1 key", "I write 1 key\nThen no write is lost"] {
+            let error = parsed_steps(incomplete).unwrap_err().to_string();
+            assert!(error.contains("needs a keyword"), "{error}");
+        }
     }
 }

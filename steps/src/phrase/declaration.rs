@@ -49,6 +49,7 @@ pub(crate) struct Declaration {
     pub(crate) companions: &'static [(Position, Companion)],
     pub(crate) counts_as: &'static [Companion],
     pub(crate) accepts_dependencies: bool,
+    pub(crate) is_variant: bool,
     /// The table or doc string of its example.
     pub(crate) example_data: Option<&'static str>,
 }
@@ -81,6 +82,7 @@ impl Topic {
             companions: &[],
             counts_as: &[],
             accepts_dependencies: false,
+            is_variant: false,
             example_data: None,
         }
     }
@@ -132,6 +134,12 @@ impl Declaration {
     /// Its first parameter may be the node of an application in `needs`.
     pub(crate) const fn on_dependencies(mut self) -> Self {
         self.accepts_dependencies = true;
+        self
+    }
+
+    /// It says nearly the same as another phrase, so `trellis steps` lists only that one.
+    pub(crate) const fn variant(mut self) -> Self {
+        self.is_variant = true;
         self
     }
 

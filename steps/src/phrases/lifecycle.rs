@@ -1,5 +1,7 @@
 //! Lifecycle: phrases that start, stop, kill, pause and restart nodes, and that check their state.
 
+mod several;
+
 use std::{collections::BTreeMap, slice, time::Instant};
 
 use cucumber::{given, then, when};

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 use serde_json::Value;
 use trellis_apps::Claim;
 use trellis_scenario::NodeValues;
-use trellis_sessions::Needs;
+use trellis_sessions::{Needs, StepResult};
 
 use crate::world::{Extension, TrellisWorld, Verdict};
 
@@ -25,6 +25,8 @@ mod parameters;
 mod requests;
 mod watched;
 
+pub(crate) use effects::recalls;
+
 /// The state of these phrases for the whole scenario.
 #[derive(Default)]
 pub(crate) struct ValueState {
@@ -35,6 +37,17 @@ pub(crate) struct ValueState {
 }
 
 impl Extension for ValueState {}
+
+/// Records `value` as `name`. A text gets the recorded values that it uses.
+pub(crate) fn record_argument(world: &mut TrellisWorld, name: &str, value: &Value) -> StepResult {
+    let state = world.extension_mut::<ValueState>();
+    let value = match value {
+        Value::String(text) => state.fill(text)?.into(),
+        other => other.clone(),
+    };
+    state.recorded.insert(name.to_owned(), value);
+    Ok(())
+}
 
 /// Waits until a claim is true, and shows the values of the nodes meanwhile.
 async fn await_claim(

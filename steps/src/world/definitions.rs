@@ -3,7 +3,6 @@
 use std::{
     cell::LazyCell,
     collections::HashMap,
-    iter,
     sync::{Arc, LazyLock, OnceLock},
 };
 
@@ -18,8 +17,8 @@ use regex::Regex;
 
 use super::TrellisWorld;
 use crate::phrase::{
-    Declaration, Declarations, Decompiler, Effect, EffectsFn, OwnEffect, Phrases, StepArguments,
-    StepEffects, Subject, compile, phrase, required_words,
+    Declaration, Declarations, Decompiler, Effect, EffectsFn, OwnEffect, StepArguments,
+    StepEffects, Subject, arguments, compile, groups, phrase, required_words,
 };
 
 /// One step function.
@@ -29,6 +28,8 @@ pub(crate) struct Definition {
     /// Its expression, reconstructed from its regular expression if that is all there is.
     pub(crate) expression: String,
     pub(crate) function: StepFunction,
+    /// Whether its attribute is `then`.
+    pub(crate) is_assertion: bool,
     /// A text without these words cannot match, so most expressions are never compiled.
     words: Vec<Vec<String>>,
     deferred: Option<Deferred>,
@@ -57,14 +58,12 @@ pub(crate) struct Definitions {
     by_word: HashMap<String, Vec<usize>>,
     /// Those of the definitions that require no word.
     wordless: Vec<usize>,
-    /// Built for the first undefined step.
-    phrases: OnceLock<Phrases>,
 }
 
 pub(crate) type StepFunction = cucumber::Step<TrellisWorld>;
 
-/// Every phrase once, whichever of `given`, `when` and `then` its function has as its attribute.
-fn phrases() -> Vec<(Location, LazyRegex, StepFunction)> {
+/// Every phrase once, whichever of `given`, `when` and `then` its function has as its attribute, and whether that is `then`.
+fn phrases() -> Vec<((Location, LazyRegex, StepFunction), bool)> {
     fn of<T: inventory::Collect + StepConstructor<TrellisWorld>>()
     -> impl Iterator<Item = (Location, LazyRegex, StepFunction)> {
         inventory::iter::<T>.into_iter().map(StepConstructor::inner)
@@ -72,7 +71,8 @@ fn phrases() -> Vec<(Location, LazyRegex, StepFunction)> {
     type World = TrellisWorld;
     of::<<World as WorldInventory>::Given>()
         .chain(of::<<World as WorldInventory>::When>())
-        .chain(of::<<World as WorldInventory>::Then>())
+        .map(|it| (it, false))
+        .chain(of::<<World as WorldInventory>::Then>().map(|it| (it, true)))
         .collect()
 }
 
@@ -85,7 +85,7 @@ impl Definitions {
 
     fn collect() -> Self {
         let decompiler = LazyCell::new(Decompiler::new);
-        let definition = |(location, regex, function)| {
+        let definition = |((location, regex, function), is_assertion)| {
             let StepPattern {
                 deferred, compiled, ..
             } = step_pattern(regex);
@@ -98,6 +98,7 @@ impl Definitions {
                     .or_else(decompiled)
                     .unwrap_or_default(),
                 function,
+                is_assertion,
                 words: written.map(required_words).unwrap_or_default(),
                 deferred,
                 regex: compiled.map(OnceLock::from).unwrap_or_default(),
@@ -138,7 +139,6 @@ impl Definitions {
             all,
             by_word,
             wordless,
-            phrases: OnceLock::new(),
         }
     }
 
@@ -160,7 +160,7 @@ impl Definitions {
         let matching = self.matching(text);
         match matching[..] {
             [] => Found::Undefined(phrase(text).into()),
-            [one] => Found::One(one, Arc::new(one.arguments(text))),
+            [one] => Found::One(one, Arc::new(arguments(one.regex(), text))),
             _ => Found::Ambiguous(Arc::new(matching)),
         }
     }
@@ -168,15 +168,6 @@ impl Definitions {
     /// All phrases.
     pub(crate) fn all(&self) -> impl Iterator<Item = &Definition> {
         self.all.iter()
-    }
-
-    /// Similar known phrases, the most similar first.
-    pub(crate) fn nearest(&'static self, text: &str) -> Vec<&'static str> {
-        let phrases = self.phrases.get_or_init(|| {
-            let current = self.all.iter().filter(|it| it.is_current());
-            Phrases::of(current.map(|it| it.expression.as_str()).collect())
-        });
-        phrases.nearest(text)
     }
 
     /// `text` with a word in quotes as the name of a node, if it then matches a definition.
@@ -235,31 +226,18 @@ impl Definition {
 
     /// The input of its function for `step`, which must match.
     pub(crate) fn context(&self, step: Step) -> Context {
-        let matches = self.groups(&step.value);
+        let matches = groups(self.regex(), &step.value);
         Context { step, matches }
-    }
-
-    /// The name and the text of each group of its pattern. In a `{string}`, a backslash before the enclosing quote means that quote.
-    fn groups(&self, text: &str) -> Vec<(Option<String>, String)> {
-        let captures = self.regex().captures(text);
-        let found = captures.iter().flat_map(regex::Captures::iter);
-        let groups = iter::zip(self.regex().capture_names(), found).map(|(name, found)| {
-            let range = found.map_or(0..0, |it| it.range());
-            let (before, after) = (&text[..range.start], &text[range.end..]);
-            let mut quotes = ["\"", "'"].into_iter();
-            let quote = quotes.find(|it| before.ends_with(it) && after.starts_with(it));
-            let value = match quote.filter(|_| name.is_some_and(|it| it.starts_with("__"))) {
-                Some(quote) => text[range].replace(&format!("\\{quote}"), quote),
-                None => text[range].to_owned(),
-            };
-            (name.map(str::to_owned), value)
-        });
-        groups.collect()
     }
 
     /// Whether it is offered to users; another crate keeps the phrases of earlier releases in a module `legacy`.
     pub(crate) fn is_current(&self) -> bool {
         self.is_shipped() || !self.location.path.ends_with("/legacy.rs")
+    }
+
+    /// Whether lists and suggestions have it: it is current, and no variant of another phrase.
+    pub(crate) fn is_listed(&self) -> bool {
+        self.is_current() && !self.declaration.is_some_and(|it| it.is_variant)
     }
 
     /// Whether this crate defines it.
@@ -311,29 +289,5 @@ impl Definition {
     pub(crate) fn own_effect_of(&self, step: &StepArguments) -> Result<Option<OwnEffect>, String> {
         let effect = self.declaration.and_then(|it| it.own_effect);
         effect.map(|effect| effect(step)).transpose()
-    }
-
-    /// The texts of the parameters of `text`, which must match.
-    fn arguments(&self, text: &str) -> Vec<String> {
-        let groups = self.groups(text);
-        let mut arguments: Vec<String> = Vec::new();
-        let mut parameter = None;
-        for (name, value) in groups.iter().skip(1) {
-            // A parameter of several groups, such as {string}, names them `__<parameter>_<group>`.
-            let of = name
-                .as_ref()
-                .and_then(|name| name.strip_prefix("__")?.split_once('_'))
-                .map(|(id, _)| id);
-            match arguments.last_mut() {
-                Some(last) if of.is_some() && of == parameter => {
-                    if last.is_empty() {
-                        last.clone_from(value);
-                    }
-                }
-                _ => arguments.push(value.clone()),
-            }
-            parameter = of;
-        }
-        arguments
     }
 }

@@ -39,6 +39,8 @@ pub(crate) struct ScenarioPlan {
     pub(crate) missing: Vec<Program>,
     /// The secrets that its steps record, in their order.
     pub(crate) secrets: Vec<PlannedSecret>,
+    /// The steps with a phrase of its application file, by their numbers from 1.
+    pub(crate) expansions: BTreeMap<u64, Arc<super::Expansion>>,
 }
 
 /// A value of an answer that a step records as a secret.

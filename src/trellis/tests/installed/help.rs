@@ -38,6 +38,29 @@ fn steps_are_those_that_the_applications_of_the_project_can_use() {
 }
 
 #[test]
+fn a_search_finds_synonyms_and_prints_meanings() {
+    let trellis = trellis();
+    for (word, phrase) in [
+        ("crash", "I kill {node}"),
+        ("freeze", "I pause {node}"),
+        ("split", "I partition the network into:"),
+        ("partition", "I isolate {node}"),
+        ("wait", "the cluster runs for {duration}"),
+        ("latency", "the links of {node} have {duration} delay"),
+        ("member", "I add {node} to the voters"),
+        ("gracefully", "Stops a node gracefully"),
+    ] {
+        trellis
+            .call(&["steps", word, "--app", "openraft-kv"])
+            .assert(0, &[phrase]);
+    }
+    assert!(!trellis.ok(&["steps"]).contains("the clients work for"));
+    trellis
+        .call(&["steps", "the", "clients", "work"])
+        .assert(0, &["the clients work for"]);
+}
+
+#[test]
 fn help_explains_every_command_and_suggests_one() {
     let trellis = trellis();
     trellis.call(&["help"]).assert(0, &["steps", "completions"]);

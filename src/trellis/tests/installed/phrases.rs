@@ -4,7 +4,7 @@ use std::{fmt::Write as _, fs, path::Path};
 
 use super::{assert_steps, trellis};
 
-const SAMPLES: [(&str, &str); 20] = [
+const SAMPLES: [(&str, &str); 21] = [
     ("amount", "exactly 3"),
     ("anomaly", "a stale read"),
     ("condition", "metric up = 1"),
@@ -17,6 +17,7 @@ const SAMPLES: [(&str, &str); 20] = [
     ("node", "NODE_1"),
     ("node_kind", "validator"),
     ("node_kinds", "3 validator"),
+    ("node_list", "NODE_1 and NODE_2"),
     ("nodes", "every node"),
     ("percent", "99 %"),
     ("rate", "1 Mbit/s"),

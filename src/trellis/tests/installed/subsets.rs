@@ -114,7 +114,7 @@ fn shards_have_each_scenario_once() {
         .assert(0, &["2 passed, 0 failed, 0 skipped"]);
     trellis
         .call(&["test", "--shard", "11/11"])
-        .assert(2, &["leaves none of 10", "--allow-empty"]);
+        .assert(0, &["0 passed, 0 failed, 0 skipped"]);
     for wrong in ["0/3", "4/3", "1/0", "3"] {
         trellis
             .call(&["test", "--shard", wrong])

@@ -5,10 +5,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 use trellis_gherkin::{Feature, Location, Pickle, Scenario};
 
-use crate::{
-    check::problem::{FeatureText, Problem, Problems},
-    world::{Definitions, Found},
-};
+use crate::check::problem::{FeatureText, Problem, Problems};
 
 /// The most words of a keyword in other languages than English, as in `Étant donné que`.
 const KEYWORD_WORDS_MAX: usize = 4;
@@ -21,6 +18,7 @@ const SUFFIXES_MAX: usize = 4;
 pub(super) fn refuse_steps_in_descriptions(
     feature: &Feature,
     selected: &[Pickle<'_>],
+    is_known: &dyn Fn(&str) -> bool,
     text: &FeatureText,
     problems: &mut Problems,
 ) {
@@ -32,8 +30,8 @@ pub(super) fn refuse_steps_in_descriptions(
         let mut lines = description.lines();
         let is_lost = |line: &&str| {
             let line = plain(line);
-            is_step(&sampled(&line, scenario), keyword_words)
-                || undecorated(&line).any(|it| is_step(&sampled(it, scenario), 0))
+            is_step(is_known, &sampled(&line, scenario), keyword_words)
+                || undecorated(&line).any(|it| is_step(is_known, &sampled(it, scenario), 0))
         };
         let Some(step) = lines.find(is_lost) else {
             return;
@@ -67,12 +65,12 @@ pub(super) fn refuse_steps_in_descriptions(
 }
 
 /// Whether `line` is a known phrase, by itself or after up to `keyword_words` words.
-fn is_step(line: &str, keyword_words: usize) -> bool {
+fn is_step(is_known: &dyn Fn(&str) -> bool, line: &str, keyword_words: usize) -> bool {
     let rests = std::iter::successors(Some(line.trim()), |rest| {
         Some(rest.split_once(char::is_whitespace)?.1.trim_start())
     });
     let mut phrases = rests.take(keyword_words + 1);
-    phrases.any(|phrase| !matches!(Definitions::get().find(phrase), Found::Undefined(_)))
+    phrases.any(is_known)
 }
 
 /// `line` without colour codes and invisible characters, and with plain spaces and quotes.

@@ -94,6 +94,7 @@ impl Run {
         let recording = Recording::begin(
             run,
             std::slice::from_ref(&feature),
+            &suite.plans,
             root.path(),
             Screen::of_process(),
         );

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use cucumber::{Parameter, then, when};
+use cucumber::{then, when};
 use trellis_chain::{ChainView, Inclusion, Submitted, Wallet};
 use trellis_sessions::{
     StepError, StepResult,
@@ -15,14 +15,12 @@ use trellis_sessions::{
 
 use super::{faucet::FaucetEndpoint, transactions::PAID_WITHIN};
 use crate::{
-    phrase::{Effect, StepArguments, Topic, Within, declare},
+    phrase::{Amount, Effect, StepArguments, Topic, Within, declare},
     world::{TrellisWorld, Verdict},
 };
 
 /// How long the balance of the sponsor may be unknown; the phrase has no deadline that a user could shorten.
 const SPONSOR_UNKNOWN_MAX: Duration = Duration::from_secs(10);
-
-crate::phrase::parameter!(Amount);
 
 fn reads_wallet(step: &StepArguments) -> Result<Vec<Effect>, String> {
     step.wallets(&[0])
@@ -33,7 +31,7 @@ declare! {
     "wallet {string} has {amount} outputs in {duration}" => effects(reads_wallet),
     "wallet {string} has {amount} LGO in {duration}" => effects(reads_wallet),
     "wallet {string} has {amount} outputs and {amount} LGO in {duration}" => effects(reads_wallet),
-    "wallet {string} has exactly {int} outputs and {int} LGO in {duration}" => effects(reads_wallet),
+    "wallet {string} has exactly {int} outputs and {int} LGO in {duration}" => variant().effects(reads_wallet),
     "wallet {string} has {amount} encumbered outputs in {duration}" => effects(reads_wallet),
     "wallet {string} has all submitted transactions settled in {duration}" =>
         needs_chain(&[ChainFeature::Wallets, ChainFeature::Finality])
@@ -44,56 +42,6 @@ declare! {
     }),
     "I log wallet balances for all wallets",
     "tracked wallet fees equal sponsored fee account spent fees",
-}
-
-/// An amount: `3 or more`, `3 or less`, `exactly 3`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Parameter)]
-#[param(name = "amount", regex = "\\d+ or more|\\d+ or less|exactly \\d+")]
-pub(crate) enum Amount {
-    /// This amount or more.
-    AtLeast(u128),
-    /// This amount or less.
-    AtMost(u128),
-    /// Exactly this amount.
-    Exactly(u128),
-}
-
-impl Amount {
-    pub(super) fn holds(self, found: u128) -> bool {
-        match self {
-            Self::AtLeast(wanted) => found >= wanted,
-            Self::AtMost(wanted) => found <= wanted,
-            Self::Exactly(wanted) => found == wanted,
-        }
-    }
-}
-
-impl FromStr for Amount {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let number = |text: &str| {
-            text.parse::<u128>()
-                .map_err(|error| format!("{text:?} is not an amount: {error}"))
-        };
-        if let Some(exact) = text.strip_prefix("exactly ") {
-            return number(exact).map(Self::Exactly);
-        }
-        if let Some(least) = text.strip_suffix(" or more") {
-            return number(least).map(Self::AtLeast);
-        }
-        number(text.trim_end_matches(" or less")).map(Self::AtMost)
-    }
-}
-
-impl fmt::Display for Amount {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::AtLeast(wanted) => write!(f, "{wanted} or more"),
-            Self::AtMost(wanted) => write!(f, "{wanted} or less"),
-            Self::Exactly(wanted) => write!(f, "exactly {wanted}"),
-        }
-    }
 }
 
 /// Which outputs of a wallet count.

@@ -36,6 +36,7 @@ impl std::str::FromStr for RateText {
 }
 
 const FAULT: Companion = Companion(&["I isolate", "I partition", "I cut the link", "the links of"]);
+const CUT: Companion = Companion(&["I cut the link"]);
 
 declare! {
     Topic::Faults.phrase();
@@ -49,7 +50,7 @@ declare! {
         .also(|_| Ok(OwnEffect::Partitions))
         .example("| NODE_1 | NODE_2 |\n| NODE_3 |        |"),
     "I cut the link from {node} to {node}" =>
-        counts_as(&[FAULT])
+        counts_as(&[FAULT, CUT])
         .effects(|step| {
             let (from, to): (NodeRef, NodeRef) = (step.get(0)?, step.get(1)?);
             if from == to {
@@ -75,6 +76,7 @@ declare! {
     "the links of {node} carry at most {rate}" =>
         counts_as(&[FAULT])
         .effects(|step| step.get::<Rate>(1).and(disturbs(step))),
+    "I heal the link from {node} to {node}" => companions(&[(Position::Earlier, CUT)]).effects(|step| Ok([disturbs(step)?, step.does(Operation::DisturbNetwork, 1)?].concat())),
     "I heal the network" => companions(&[(Position::Earlier, FAULT)]),
 }
 
@@ -148,6 +150,19 @@ async fn lose(world: &mut TrellisWorld, node: NodeRef, share: Percent) -> StepRe
 #[when(expr = "the links of {node} carry at most {rate}")]
 async fn carry(world: &mut TrellisWorld, node: NodeRef, rate: RateText) -> StepResult {
     impair(world, &node, Impairment::Rate(rate.0)).await
+}
+
+/// Ends the cut of this link in this direction, and no other fault. Fails without such a cut, or if it has touched no packet.
+#[when(expr = "I heal the link from {node} to {node}")]
+async fn heal_link(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult {
+    let from = resolve_in_network(world, &from).await?;
+    let to = resolve_in_network(world, &to).await?;
+    let (cut, cluster) = (NetworkFault::Cut { from, to }, world.cluster()?);
+    if !cluster.network_faults().borrow().contains(&cut) {
+        return Err(StepError::new(format!("there is no {cut}")));
+    }
+    world.interruptible(cut.confirm(cluster)).await??;
+    Ok(cut.heal(cluster).await?)
 }
 
 /// Ends all network faults at once. Fails if there is none, or if one has touched no packet and touches none within 2 more seconds. It does not wait for the nodes to reconnect.

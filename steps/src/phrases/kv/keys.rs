@@ -30,10 +30,11 @@ declare! {
     Topic::KeyValue.phrase().needs_kv(&[KvFeature::Keys]);
     "I write {count} key(s)",
     "I write {string} to key {string}",
+    "I write {string} to key {string} on {node}",
     "key {string} reads {string} on {node}",
-    "every node has every acknowledged write within {duration}",
+    "every node has every acknowledged write within {duration}" => variant(),
     "no acknowledged write is lost" => needs_kv(&[KvFeature::Clients]).counts_as(&[JUDGEMENT]),
-    "a linearizable read of every acknowledged key gives its value",
+    "a linearizable read of every acknowledged key gives its value" => variant(),
     "I keep writing" => counts_as(&[LOAD]),
     "I stop writing",
     "{count} more write(s) is/are acknowledged within {duration}",
@@ -63,6 +64,23 @@ async fn write_key(world: &mut TrellisWorld, value: String, key: String) -> Step
     let goal = format!("a write to key {key:?} to be acknowledged");
     let write = kv.put_until_acknowledged(&key, &value);
     kv.complete_within(&goal, WRITE_WITHIN, write).await
+}
+
+/// Writes a value to a key through this node, once. Fails unless the node acknowledges it.
+#[when(expr = "I write {string} to key {string} on {node}")]
+async fn write_key_on(
+    world: &mut TrellisWorld,
+    value: String,
+    key: String,
+    node: NodeRef,
+) -> StepResult {
+    let node = world.cluster()?.node(&world.resolve(&node).await?)?;
+    let written = world
+        .interruptible(world.kv()?.put_on(&node, &key, &value))
+        .await?;
+    written.map_err(|error| {
+        StepError::from(error).within(format!("{node} did not acknowledge the write"))
+    })
 }
 
 /// Reads a key from the node once, linearizably, and compares. Fails if the node refuses such a read, as followers may.

@@ -1,5 +1,7 @@
 //! Leaders: phrases about leaders, followers and voters. An application file [defines them](../reference/application-file.md#leaders); without its `replica.voters`, a quorum is a majority of the running nodes.
 
+use std::{sync::OnceLock, time::Duration};
+
 use cucumber::then;
 use trellis_domain::NodeName;
 use trellis_sessions::{
@@ -8,18 +10,25 @@ use trellis_sessions::{
 };
 
 use crate::{
-    phrase::{Count, NodeRef, Topic, Within, declare},
+    phrase::{Count, Effect, NodeRef, Topic, Within, declare},
     phrases::cluster::require_reachable,
     world::{TrellisWorld, Verdict},
 };
+
+/// How long `{node} is the leader` waits for any leader.
+const LEADER_WITHIN: Duration = Duration::from_secs(10);
 
 declare! {
     Topic::KeyValue.phrase().needs_kv(&[KvFeature::Leader]);
     "every node answers within {duration}" => needs_kv(&[]),
     "the nodes agree on a leader within {duration}",
-    "a leader is agreed on within {duration}",
+    "a leader is agreed on within {duration}" => variant(),
     "another leader is agreed on within {duration}",
     "no leader is agreed on within {duration}",
+    "{node} is the leader" => effects(|step| match step.get(0)? {
+        NodeRef::Leader => Err("that is always true; name a node".to_owned()),
+        node => Ok(vec![Effect::Mentions(node)]),
+    }),
     "{node} follows the leader within {duration}" => needs_kv(&[KvFeature::Leader, KvFeature::Followers]),
     "{node} has caught up within {duration}" => needs_kv(&[KvFeature::Leader, KvFeature::Progress]),
     "{count} node(s) has/have a vote within {duration}" => needs_kv(&[KvFeature::Voters]),
@@ -88,6 +97,28 @@ async fn no_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
         ));
     }
     world.passed(evidence)
+}
+
+/// Waits for up to 10 seconds until there is a leader, as `the leader` finds it, and fails unless that is this node.
+#[then(expr = "{node} is the leader")]
+async fn is_leader(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
+    let (name, seen) = (world.resolve(&node).await?, OnceLock::new());
+    let any = |view: &ReplicaView| {
+        view.leader
+            .as_ref()
+            .inspect(|it| _ = seen.set((*it).clone()))
+            .is_some()
+    };
+    let evidence = world
+        .kv()?
+        .confirm(Needs::node(&name), "a leader", LEADER_WITHIN, any)
+        .await?;
+    match seen.get() {
+        Some(leader) if *leader != name => Err(StepError::new(format!(
+            "{name} does not lead; {leader} does"
+        ))),
+        _ => world.passed(evidence),
+    }
 }
 
 /// Waits until the node follows the leader that a quorum agrees on, in the highest term, and is not the leader itself.

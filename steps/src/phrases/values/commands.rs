@@ -1,6 +1,6 @@
 //! Commands: phrases that run programs of this machine against nodes.
 //!
-//! There is no shell, and a path begins at the folder of the application file. `{{ node.NAME.address }}` stands for the address of the port `NAME`; all other variables of the application file can be used, too.
+//! There is no shell, and the path of a program begins at the folder of the application file, or else at the current one. `{{ node.NAME.address }}` stands for the address of the port `NAME`; all other variables of the application file can be used, too.
 
 use std::time::{Duration, Instant};
 

@@ -15,13 +15,18 @@ fn mentions(step: &StepArguments, position: usize) -> Effects {
 }
 
 /// The recorded values that `text` uses.
-pub(super) fn recalls(text: &str) -> impl Iterator<Item = Effect> {
+pub(crate) fn recalls(text: &str) -> impl Iterator<Item = Effect> {
     let names = names::in_text(text).into_iter();
     names.map(|name| Effect::Recalls(Recorded::Value, name))
 }
 
-/// Refuses an invisible character in a text whose absence is claimed: it would be absent whatever the nodes do.
+/// Refuses an invisible character, and a template that is not filled in, in a text whose absence is claimed: it would be absent whatever the nodes do.
 pub(super) fn visible(text: &str) -> Result<(), String> {
+    if let Some(name) = names::unfilled(text) {
+        return Err(format!(
+            "{{{{ {name} }}}} is filled in only in requests and commands, so the step would pass; record the value, or write it out"
+        ));
+    }
     invisible_in(text).map_or(Ok(()), |found| {
         Err(format!(
             "the text has the invisible character {found}, so it would hardly match, and the step would pass; type a plain space, or use a part of the text without it"

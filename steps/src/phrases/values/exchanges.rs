@@ -94,7 +94,9 @@ pub(super) fn keep_exchange(
 /// Conceals what later steps will record as secrets of `answer`, since a step before them may fail and show it.
 pub(super) fn conceal_planned_secrets(world: &mut TrellisWorld, answer: &Answer) {
     let mut secrets = world.attempt.plan.secrets.clone();
-    secrets.retain(|secret| secret.steps.contains(&world.attempt.steps.begun));
+    // One phrase of an application file can both get an answer and record it.
+    let step = world.attempt.steps.begun;
+    secrets.retain(|secret| (secret.steps.start..=secret.steps.end).contains(&step));
     let state = world.extension_mut::<ValueState>();
     let values = secrets.iter().filter_map(|secret| {
         let value = state.fill_condition(&secret.value).ok()?.parse().ok()?;

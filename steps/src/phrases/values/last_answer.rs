@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 use async_trait::async_trait;
-use trellis_apps::Answer;
+use trellis_apps::{Answer, Headers};
 use trellis_domain::NodeName;
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
@@ -15,6 +15,7 @@ use crate::world::{Ending, Extension, TrellisWorld};
 #[derive(Default)]
 struct LastAnswer {
     answer: Option<(NodeName, Answer)>,
+    headers: Headers,
     /// The failure of the scenario, unless a step reads the answer.
     failure: Option<String>,
     is_read: OnceLock<()>,
@@ -45,6 +46,22 @@ pub(super) fn keep_answer(world: &mut TrellisWorld, node: NodeName, answer: Answ
     world.extension_mut::<LastAnswer>().close(&journal);
     conceal_planned_secrets(world, &answer);
     world.extension_mut::<LastAnswer>().answer = Some((node, answer));
+}
+
+/// Keeps the headers of that answer.
+pub(super) fn keep_headers(world: &mut TrellisWorld, headers: Headers) {
+    world.extension_mut::<LastAnswer>().headers = headers;
+}
+
+/// The values of the header `name` of the last answer, with commas between them.
+pub(super) fn last_header(world: &TrellisWorld, name: &str) -> Option<String> {
+    let values = world
+        .extension::<LastAnswer>()?
+        .headers
+        .get_all(name)
+        .iter();
+    let values = values.map(|it| String::from_utf8_lossy(it.as_bytes()).into_owned());
+    values.reduce(|a, b| format!("{a}, {b}"))
 }
 
 pub(super) fn last_answer(world: &TrellisWorld) -> StepResult<&(NodeName, Answer)> {

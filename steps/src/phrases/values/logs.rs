@@ -1,9 +1,11 @@
 //! Logs: phrases about the output of managed nodes. Stopped nodes count, too.
 
 use cucumber::then;
-use tokio::time::timeout;
-use trellis_apps::{LogMarks, LogSearch, Quantifier};
-use trellis_domain::NodeName;
+use regex::bytes::Regex;
+use tokio::{task::spawn_blocking, time::timeout};
+use trellis_apps::{LogMarks, LogSearch, Quantifier, count_lines};
+use trellis_bootstrap::log_file;
+use trellis_domain::{Evidence, NodeName};
 use trellis_sessions::{Needs, StepError, StepResult};
 
 use super::{
@@ -14,7 +16,7 @@ use super::{
     parameters::NodesRef,
 };
 use crate::{
-    phrase::{Effect, StepArguments, Topic, Within, declare, unescape},
+    phrase::{Amount, Effect, NodeRef, StepArguments, Topic, Within, declare, unescape},
     phrases::lifecycle::log_text,
     world::{TrellisWorld, Verdict},
 };
@@ -30,6 +32,15 @@ declare! {
         searches(step)
     }),
     "{nodes} has/have logged {string}" => effects(searches),
+    "{node} has logged {amount} line(s) matching {string}" => effects(|step| {
+        let text = log_text(step, 2)?;
+        visible(&text)?;
+        pattern(&text)?;
+        if step.get::<Amount>(1)? == Amount::AtLeast(0) {
+            return Err("every log has 0 or more lines; expect at least 1".to_owned());
+        }
+        Ok(vec![Effect::Mentions(step.get(0)?)])
+    }),
     "for {duration}, no node logs {string}" => effects(|step| {
         let text = log_text(step, 1)?;
         takes_time(step, 0)?;
@@ -131,6 +142,40 @@ async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: String) -> 
         return passed(world, &search);
     }
     Err(failure(&search, "expected"))
+}
+
+/// Counts the lines that the node has logged in this scenario and that match the regular expression. For example `NODE_1 has logged 3 or less lines matching "term [0-9]+"`. Fails if its log is unreadable or incomplete.
+#[then(expr = "{node} has logged {amount} line(s) matching {string}")]
+async fn has_logged_lines(
+    world: &mut TrellisWorld,
+    node: NodeRef,
+    amount: Amount,
+    text: String,
+) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let (log, pattern) = (
+        log_file(&world.nodes_folder(), &name),
+        pattern(&text).map_err(StepError::new)?,
+    );
+    let counted = world
+        .interruptible(spawn_blocking(move || count_lines(&log, &pattern)))
+        .await??;
+    let unknown =
+        |error| StepError::from(error).within(format!("cannot count in the log of {name}"));
+    let count = counted.map_err(unknown)?;
+    if amount.holds(count.into()) {
+        return world.passed(Evidence::of(name));
+    }
+    Err(StepError::new(format!(
+        "expected {amount} lines matching {text:?} in the log of {name}; it has {count}"
+    )))
+}
+
+fn pattern(text: &str) -> Result<Regex, String> {
+    if text.contains("{{") {
+        return Err("a pattern cannot have a recorded value".to_owned());
+    }
+    Regex::new(&unescape(text)).map_err(|error| format!("the pattern is not valid: {error}"))
 }
 
 /// Reads the logs for this long, and fails when a node logs the text. For example `for 5 seconds, no node logs "election"`.

@@ -24,6 +24,17 @@ pub(super) fn in_text(text: &str) -> Vec<String> {
     names.filter(|name| is_name(name)).collect()
 }
 
+/// The first variable of application files in `text`, such as `node.name`.
+pub(super) fn unfilled(text: &str) -> Option<&str> {
+    let mut names = NAME
+        .captures_iter(text)
+        .filter_map(|found| Some(found.name("name")?.as_str()));
+    names.find(|name| {
+        name.split_once('.')
+            .is_some_and(|(table, _)| is_name(table))
+    })
+}
+
 /// Whether it is a valid name for a recorded value.
 pub(super) fn is_name(text: &str) -> bool {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';

@@ -28,7 +28,7 @@ pub(crate) struct NodesRef(String);
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "value",
-    regex = "metric [A-Za-z_:][A-Za-z0-9_:]*(?:\\{[^}]*\\})?|[A-Za-z][A-Za-z0-9_-]*(?:/[^\\s,]*)?|/[^\\s,]*"
+    regex = "metric [A-Za-z_:][A-Za-z0-9_:]*(?:\\{(?:\"(?:[^\"\\\\]|\\\\.)*\"|[^}\"])*\\})?|[A-Za-z][A-Za-z0-9_-]*(?:/[^\\s,]*)?|/[^\\s,]*"
 )]
 pub(crate) struct ValueText(String);
 
@@ -36,7 +36,7 @@ pub(crate) struct ValueText(String);
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "condition",
-    regex = "(?:metric [A-Za-z_:][A-Za-z0-9_:]*(?:\\{[^}]*\\})?|[A-Za-z][A-Za-z0-9_-]*(?:/[^\\s,]*)?|/[^\\s,]*)(?: (?:!?=|<=?|>=?|containing|matching) (?:\"(?:[^\"\\\\]|\\\\.)*\"|\\[[^\\]]*\\]|(?:\\{\\{[^{}]*\\}\\}|[^\\s\"\\[])(?:\\{\\{[^{}]*\\}\\}|\\S)*))?"
+    regex = "(?:metric [A-Za-z_:][A-Za-z0-9_:]*(?:\\{(?:\"(?:[^\"\\\\]|\\\\.)*\"|[^}\"])*\\})?|[A-Za-z][A-Za-z0-9_-]*(?:/[^\\s,]*)?|/[^\\s,]*)(?: (?:!?=|<=?|>=?|containing|matching) (?:\"(?:[^\"\\\\]|\\\\.)*\"|\\[[^\\]]*\\]|(?:\\{\\{[^{}]*\\}\\}|[^\\s\"\\[])(?:\\{\\{[^{}]*\\}\\}|\\S)*))?"
 )]
 pub(crate) struct ConditionText(String);
 

@@ -16,9 +16,12 @@ use super::{
     ValueState, await_claim,
     effects::{
         answers, doc_string, of_answer, recalls, records, rows, searches, sends, sends_body,
+        visible,
     },
     exchanges::{expect_secret, keep_exchange, secret_is_concealed},
-    last_answer::{keep_answer, last_answer, require_reading_of_rpc_error},
+    last_answer::{
+        keep_answer, keep_headers, last_answer, last_header, require_reading_of_rpc_error,
+    },
     parameters::{ConditionText, NodesRef, RequestText, ValueText},
 };
 use crate::{
@@ -40,14 +43,15 @@ declare! {
     "I send {request} to {node}, expecting {int}" => effects(sends).also(|_| Ok(OwnEffect::GetsAnswer)),
     "I send {request} to {node}, expecting {int}:" => effects(sends_body).also(|_| Ok(OwnEffect::GetsAnswer)).example(BODY),
     "requests carry these headers:" =>
-        effects(|step| rows_of(step, ["header", "value"]).map(|_| Vec::new()))
+        effects(|step| header_rows(step).map(|_| Vec::new()))
         .example("| header | value            |\n| Accept | application/json |"),
     "{nodes} answer(s) {request} with {int} within {duration}" => effects(answers),
     "the answer has {condition}" => effects(|step| of_answer(&[step.get(0)?])),
     "the answer has:" => effects(|step| of_answer(&rows(step)?)).example("| /count = 1 |"),
     "the answer contains {string}" => effects(searches),
-    "the answer does not contain {string}" => effects(searches),
+    "the answer does not contain {string}" => effects(|step| visible(&step.get::<String>(0)?).and(searches(step))),
     "the answer is {string}" => effects(|step| Ok(recalls(&step.get::<String>(0)?).collect())),
+    "the header {string} of the answer is {string}" => effects(|step| Ok(recalls(&step.get::<String>(1)?).collect())),
     "the answer is:" => effects(doc_string).example(BODY),
     "the answer is, in any order:" => effects(doc_string).example("\"\"\"\n[\"a\", \"b\"]\n\"\"\""),
     "I record {value} of the answer as {string}" => effects(|step| records(step, 1)),
@@ -117,9 +121,9 @@ async fn send_request(
     let client = values.client(&name)?;
     let names = Variables::new();
     let sent = Instant::now();
-    let answer = client.send_noting_redirect(&request, &names, ANSWER_WITHIN);
+    let answer = client.send_keeping_headers(&request, &names, ANSWER_WITHIN);
     let answer = world.interruptible(answer).await?;
-    let received = answer.as_ref().ok().map(|(answer, _)| answer);
+    let received = answer.as_ref().ok().map(|(answer, ..)| answer);
     keep_exchange(world, &client, &request, &names, sent, received);
     let text = client.rendered(&request, &names);
     let failed = |error| {
@@ -131,7 +135,7 @@ async fn send_request(
         };
         StepError::from(error).within(context)
     };
-    let (answer, was_redirected) = answer.map_err(failed)?;
+    let (answer, was_redirected, headers) = answer.map_err(failed)?;
     let redirect = if was_redirected {
         ", after a redirect,"
     } else {
@@ -143,6 +147,7 @@ async fn send_request(
     world.journal().note(note);
     let seen = format!("{name} answered {text}{redirect} with {answer}");
     keep_answer(world, name, answer);
+    keep_headers(world, headers);
     if is_expected {
         if status.is_none() {
             require_reading_of_rpc_error(world, &seen);
@@ -272,10 +277,10 @@ fn abridged(condition: &str) -> String {
     }
 }
 
-/// Adds headers to the requests of `I send` from now on. The table has the columns `header` and `value`; `env(NAME)` at the end of a value, as in `Bearer env(TOKEN)`, reads an environment variable, which no message shows.
+/// Adds headers to the requests of `I send` from now on. Each replaces one of its name. The table has the columns `header` and `value`; `env(NAME)` at the end of a value, as in `Bearer env(TOKEN)`, reads an environment variable, which no message shows.
 #[given(expr = "requests carry these headers:")]
 fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    for [name, value] in rows_of(step, ["header", "value"]).map_err(StepError::new)? {
+    for [name, value] in header_rows(step).map_err(StepError::new)? {
         // `Bearer env(TOKEN)`
         let secret = value.find("env(").unwrap_or_default();
         let (before, rest) = value.split_at(secret);
@@ -287,9 +292,27 @@ fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
         } else {
             state.template(&format!("{before}{}", rest.text()))?
         };
+        state
+            .headers
+            .retain(|it, _| !it.eq_ignore_ascii_case(&name));
         state.headers.insert(name, value);
     }
     Ok(())
+}
+
+fn header_rows(step: &Step) -> Result<Vec<[String; 2]>, String> {
+    let rows = rows_of(step, ["header", "value"])?;
+    for (index, [name, _]) in rows.iter().enumerate() {
+        if rows[..index]
+            .iter()
+            .any(|[it, _]| it.eq_ignore_ascii_case(name))
+        {
+            return Err(format!(
+                "the table has the header {name} twice; write its values in one row, with commas"
+            ));
+        }
+    }
+    Ok(rows)
 }
 
 /// Repeats a GET or HEAD request until this many nodes answer with this status. For example `every node answers GET /health with 200 within 10 seconds`.
@@ -349,6 +372,22 @@ fn answer_lacks(world: &mut TrellisWorld, text: String) -> Verdict {
 #[then(expr = "the answer is {string}")]
 fn answer_is_text(world: &mut TrellisWorld, text: String) -> Verdict {
     check_text(world, &text, "to be", |all, expected| all == expected)
+}
+
+/// Fails unless the answer of the last `I send` has this header, in any letter case, with this value. Several values have `, ` between them.
+#[then(expr = "the header {string} of the answer is {string}")]
+fn header_is(world: &mut TrellisWorld, name: String, expected: String) -> Verdict {
+    let expected = world
+        .extension_mut::<ValueState>()
+        .fill(&unescape(&expected))?;
+    let (node, _) = last_answer(world)?;
+    match last_header(world, &name) {
+        Some(found) if found == expected => world.passed(Evidence::of(node)),
+        Some(found) => Err(StepError::new(format!(
+            "the header {name} is {found:?}, not {expected:?}"
+        ))),
+        None => Err(StepError::new(format!("the answer has no header {name}"))),
+    }
 }
 
 /// Fails unless the last answer is the JSON below the step. The order of keys does not matter.

@@ -7,6 +7,7 @@ use jsonc_parser::{
     ParseOptions,
     cst::{CstInputValue, CstNode, CstRootNode},
 };
+use trellis_apps::AppFile;
 
 use crate::command::{
     console::print_progress,
@@ -26,7 +27,15 @@ const ENTRIES: [(&str, &str); 2] = [
 pub(super) fn write_files() -> Result<(), Failure> {
     let schemas = FileKind::value_variants().iter();
     let schemas = schemas.map(|kind| (kind.path(), kind.schema()));
-    for (path, text) in schemas.chain([(GLUE, trellis_steps::editor_glue())]) {
+    // A run reports the mistakes of a file.
+    let files = fs::read_dir("apps")
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|it| it.path());
+    let files = files.filter(|it| it.extension().is_some_and(|it| it == "toml"));
+    let files: Vec<AppFile> = files.filter_map(|it| AppFile::load(&it).ok()).collect();
+    for (path, text) in schemas.chain([(GLUE, trellis_steps::editor_glue_with(&files))]) {
         write(path, &text)
             .map_err(|error| Failure::new(FAILED, format!("cannot write {path}: {error}")))?;
     }

@@ -107,3 +107,17 @@ fn the_log_of_a_node_forms_no_command_in_a_scenario_file() {
     printed.assert(1, &["## [error]forged"]);
     assert!(commands(&printed).is_empty(), "{printed:?}");
 }
+
+#[test]
+fn the_tenth_annotation_counts_the_rest() {
+    let trellis = with_file(SLEEPER);
+    let steps = (2..14).map(|it| format!("When I kill NODE_{it}\n"));
+    trellis.write_scenario(&format!(
+        "Given a cluster of 1 node\n{}",
+        steps.collect::<Vec<_>>().concat()
+    ));
+    let printed = on_github(&trellis, &["test"]);
+    let annotations = commands(&printed);
+    assert_eq!(annotations.len(), 10, "{printed:?}");
+    assert!(annotations[9].starts_with("::error title=3 more::features/a.feature:"));
+}

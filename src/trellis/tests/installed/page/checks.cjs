@@ -67,7 +67,9 @@ exports.results = async (page, { url, markup }) => {
   await follow(page, '#scenarios a');
   await has(page, '.tabs [aria-current]', 'Attempt 2 ✓ passed');
   await follow(page, '.tabs a');
-  await has(page, '.step.failed .error', 'exit code 1');
+  await has(page, '#failure', 'exit code 1');
+  await has(page, '#failure', 'no active fault');
+  assert.equal((await texts(page, 'pre.error')).length, 1, 'the error is shown once');
   await has(page, '#logs .notice', 'The log of NODE_1 is cut');
   assert.ok(existsSync(new URL(await page.$eval('#logs .notice a', link => link.href))), 'the link leads to the log');
   const count = (await texts(page, '.line')).length;
@@ -80,7 +82,7 @@ exports.results = async (page, { url, markup }) => {
 
   await load(page, `${url}#features/a%20b%23c.feature:12`);
   assert.deepEqual(await texts(page, 'h1'), [`Fails ${shown}`]);
-  await has(page, '.step.failed .error', '<img src=x onerror=alert(1)>');
+  await has(page, '#failure', '<img src=x onerror=alert(1)>');
   await has(page, '.step.failed .doc', '</script><!--<script>');
   await has(page, '.step.skipped', 'NODE_1 is running');
   assert.deepEqual(await texts(page, `${await expand(page, 2)} td`), ['header', 'value', 'a', shown]);

@@ -4,8 +4,9 @@ use std::{fmt::Display, str::FromStr, time::Duration};
 
 use trellis_domain::NodeName;
 
+use crate::phrase::Amount;
 use crate::phrases::chain::{
-    wallets::{Amount, OutputState, Wallets},
+    wallets::{OutputState, Wallets},
     workloads::Cycle,
 };
 

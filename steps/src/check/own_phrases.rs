@@ -1,0 +1,264 @@
+//! The phrases that an application file defines: their mistakes, and the steps that they stand for.
+
+mod arguments;
+
+use std::sync::Arc;
+
+use cucumber::gherkin::{Step, StepType};
+use regex::Regex;
+use serde_json::Value;
+use trellis_apps::{AppFile, WrittenPhrase};
+
+use self::arguments::{Argument, Parameter, filled, parameters_of, stray};
+use super::{
+    examples::sample_step,
+    problem::{FeatureText, Problem},
+};
+use crate::{
+    phrase::{Effect, Index, Recorded, StepArguments, arguments, compile, parsed_steps},
+    world::{Definition, Definitions, Expansion, Found, InnerStep},
+};
+
+/// The most steps that one phrase stands for.
+const STEPS_MAX: usize = 1_000;
+
+/// The phrases of one application.
+#[derive(Debug, Default)]
+pub(crate) struct OwnPhrases(Vec<OwnPhrase>);
+
+#[derive(Debug)]
+pub(crate) struct OwnPhrase {
+    pub(crate) written: WrittenPhrase,
+    /// Its expression, without the names of its parameters.
+    pub(crate) expression: String,
+    parameters: Vec<Parameter>,
+    regex: Regex,
+    steps: Vec<Step>,
+}
+
+impl OwnPhrases {
+    /// Those of `file` that can be read, and the mistakes of all.
+    pub(crate) fn of(file: &AppFile) -> (Self, Vec<Problem>) {
+        let problem = |written: &WrittenPhrase, message: String| {
+            let text = FeatureText::new(&written.file, Arc::clone(&written.text));
+            let message = format!("the phrase {:?} {message}", written.expression);
+            Problem::new(&text, written.line, message)
+        };
+        let (mut phrases, mut problems) = (Self::default(), Vec::new());
+        for written in file.phrases() {
+            match OwnPhrase::read(written) {
+                Ok(phrase) => phrases.0.push(phrase),
+                Err(message) => problems.push(problem(written, message)),
+            }
+        }
+        for phrase in &phrases.0 {
+            let tried = phrases.try_example(phrase);
+            problems.extend(tried.err().map(|it| problem(&phrase.written, it)));
+        }
+        (phrases, problems)
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = &OwnPhrase> {
+        self.0.iter()
+    }
+
+    /// The phrase of the step `text`, if it has one of these.
+    ///
+    /// # Errors
+    /// Another phrase matches too.
+    pub(crate) fn find(&self, text: &str) -> Result<Option<&OwnPhrase>, String> {
+        let mut matching = self.all().filter(|it| it.regex.is_match(text));
+        let Some(found) = matching.next() else {
+            return Ok(None);
+        };
+        let other = match Definitions::get().find(text) {
+            Found::One(definition, _) => Some(&definition.expression),
+            Found::Ambiguous(all) => Some(&all[0].expression),
+            Found::Undefined(_) => matching.next().map(|it| &it.written.expression),
+        };
+        other.map_or(Ok(Some(found)), |other| {
+            let own = &found.written.expression;
+            Err(format!(
+                "{text:?} matches both {own:?} and {other:?}; change the words of your phrase"
+            ))
+        })
+    }
+
+    /// The steps that `step`, which has this `phrase`, stands for.
+    ///
+    /// # Errors
+    /// A step without a phrase, a loop, or a `Then` that asserts nothing.
+    pub(crate) fn expand(&self, phrase: &OwnPhrase, step: &Step) -> Result<Expansion, String> {
+        if step.table.is_some() || step.docstring.is_some() {
+            return Err("takes no table or doc string".to_owned());
+        }
+        let mut steps = Vec::new();
+        self.add_steps(phrase, step, &mut Vec::new(), &mut steps)?;
+        if step.ty == StepType::Then && !steps.iter().any(|(it, _)| it.is_assertion) {
+            return Err("asserts nothing, so it cannot follow `Then`; write `When`, or add a step that asserts".to_owned());
+        }
+        Ok(Expansion {
+            expression: phrase.expression.clone(),
+            regex: phrase.regex.clone(),
+            place: (
+                phrase.written.file.display().to_string(),
+                phrase.written.line,
+            ),
+            steps: steps.into_iter().map(|(_, step)| step).collect(),
+        })
+    }
+
+    /// `outer` has the phrases that lead to this one.
+    fn add_steps<'a>(
+        &'a self,
+        phrase: &'a OwnPhrase,
+        step: &Step,
+        outer: &mut Vec<&'a str>,
+        steps: &mut Vec<(&'static Definition, InnerStep)>,
+    ) -> Result<(), String> {
+        let is_loop = outer.contains(&&*phrase.written.expression);
+        outer.push(&phrase.written.expression);
+        if is_loop {
+            return Err(format!("never ends: {}", outer.join(" -> ")));
+        }
+        let values = arguments(&phrase.regex, &step.value);
+        let values = phrase.parameters.iter().zip(values);
+        let values: Vec<Argument<'_>> = values.map(Argument::from).collect();
+        for template in &phrase.steps {
+            let placed = |it: Step| Step {
+                ty: step.ty,
+                position: step.position,
+                ..it
+            };
+            let inline = placed(filled(template, &values, None));
+            let mut named = Vec::new();
+            let by_name = placed(filled(template, &values, Some(&mut named)));
+            let shown = inline.value.clone();
+            if let Some(definition) = recalling(&by_name, &named) {
+                steps.push((
+                    definition,
+                    InnerStep {
+                        step: by_name,
+                        arguments: named,
+                        shown,
+                    },
+                ));
+            } else if let Some(inner) = self
+                .find(&shown)
+                .map_err(|it| format!("is ambiguous: {it}"))?
+            {
+                self.add_steps(inner, &inline, outer, steps)?;
+            } else {
+                let definition = self.definition_of(&shown)?;
+                steps.push((
+                    definition,
+                    InnerStep {
+                        step: inline,
+                        arguments: Vec::new(),
+                        shown,
+                    },
+                ));
+            }
+            if steps.len() > STEPS_MAX {
+                return Err(format!("stands for more than {STEPS_MAX} steps"));
+            }
+        }
+        outer.pop();
+        Ok(())
+    }
+
+    fn definition_of(&self, text: &str) -> Result<&'static Definition, String> {
+        match Definitions::get().find(text) {
+            Found::One(definition, _) => Ok(definition),
+            Found::Ambiguous(_) => Err(format!("has the ambiguous step {text:?}")),
+            Found::Undefined(_) => {
+                let listed = Definitions::get().all().filter(|it| it.is_listed());
+                let own = self.all().map(|it| &*it.expression);
+                let index = Index::of(listed.map(|it| &*it.expression).chain(own));
+                let advice = index
+                    .suggest(text)
+                    .first()
+                    .map(|it| format!("; did you mean: {it}"));
+                Err(format!(
+                    "has the undefined step {text:?}{}",
+                    advice.unwrap_or_default()
+                ))
+            }
+        }
+    }
+
+    /// Uses `phrase` with sample arguments, so that its mistakes show even if no feature has it.
+    fn try_example(&self, phrase: &OwnPhrase) -> Result<(), String> {
+        let Some(value) = phrase.example() else {
+            return Ok(());
+        };
+        self.find(&value)
+            .map_err(|it| format!("clashes with another: {it}"))?;
+        let (table, docstring) = (None, None);
+        let step = Step {
+            value,
+            table,
+            docstring,
+            ..phrase.steps[0].clone()
+        };
+        self.expand(phrase, &step).map(drop)
+    }
+}
+
+impl OwnPhrase {
+    fn read(written: &WrittenPhrase) -> Result<Self, String> {
+        let (expression, parameters) = parameters_of(&written.expression)?;
+        let regex = compile(&expression).ok_or(
+            "is not a valid expression; its parameters must be those of the step reference, such as {count}, {node} or {string}, and `(`, `{` and `/` need a backslash",
+        )?;
+        let steps = written.steps.iter().map(|text| {
+            let steps = parsed_steps(&format!("Given {}", text.trim())).ok();
+            let step = steps.and_then(|steps| <[Step; 1]>::try_from(steps).ok());
+            step.map(|[step]| step)
+                .ok_or_else(|| format!("has an entry that is not one step: {text:?}"))
+        });
+        let steps: Vec<Step> = steps.collect::<Result<_, _>>()?;
+        if steps.is_empty() {
+            return Err("has no steps".to_owned());
+        }
+        if let Some(name) = stray(&written.steps, &parameters) {
+            return Err(format!(
+                "has no parameter {{{name}}}; if you mean that text, write {{ {name} }}"
+            ));
+        }
+        if let Some(unused) = parameters.iter().find(|it| !it.is_in(&written.steps)) {
+            return Err(format!(
+                "does not use {{{}}} in any of its steps",
+                unused.name
+            ));
+        }
+        Ok(Self {
+            written: written.clone(),
+            expression,
+            parameters,
+            regex,
+            steps,
+        })
+    }
+
+    /// A step of this phrase; `None` for a parameter type of another crate.
+    pub(crate) fn example(&self) -> Option<String> {
+        sample_step(&self.expression).filter(|it| self.regex.is_match(it))
+    }
+}
+
+/// The definition of `step`, if that takes each of the `named` arguments as a recorded value, and so as data.
+fn recalling(step: &Step, named: &[(String, Value)]) -> Option<&'static Definition> {
+    let Found::One(definition, values) = Definitions::get().find(&step.value) else {
+        return None;
+    };
+    let effects = definition
+        .effects_of(&StepArguments {
+            step,
+            values: &values,
+        })
+        .ok()?;
+    let recalls =
+        |(name, _): &(String, _)| effects.contains(&Effect::Recalls(Recorded::Value, name.clone()));
+    (!named.is_empty() && named.iter().all(recalls)).then_some(definition)
+}

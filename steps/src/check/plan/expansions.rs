@@ -1,0 +1,93 @@
+//! Phrases of the application file in a plan: each is checked as the steps that it stands for.
+
+use std::sync::Arc;
+
+use cucumber::gherkin::Step;
+
+use super::{Lookup, Planner};
+use crate::{
+    check::undefined::Vocabulary,
+    phrase::{CHAIN, Recorded, SnapshotEffect},
+    phrases::values::recalls,
+    world::{Definition, Expansion},
+};
+
+impl Planner<'_> {
+    /// Applies the steps that `step` stands for, and returns them. `None` if its phrase is not from the file of the application.
+    pub(super) fn plan_own_phrase(
+        &mut self,
+        step: &Step,
+        lookup: &mut Lookup,
+    ) -> Option<Vec<(&'static Definition, Step)>> {
+        let own = lookup.own.get(&self.app_facts()?.name)?;
+        if self.loaded.unfilled.contains(&step.position.line) {
+            return None;
+        }
+        let expansion = own.find(&step.value).transpose()?.and_then(|phrase| {
+            let failed = |it| format!("the phrase {:?} {it}", phrase.written.expression);
+            own.expand(phrase, step).map_err(failed)
+        });
+        Some(match expansion {
+            Ok(expansion) => self.follow(expansion, lookup),
+            Err(message) => {
+                self.uncertain = true;
+                self.snapshots.follow(SnapshotEffect::Unknown, step);
+                self.problem(step, message, None);
+                Vec::new()
+            }
+        })
+    }
+
+    fn follow(
+        &mut self,
+        expansion: Expansion,
+        lookup: &mut Lookup,
+    ) -> Vec<(&'static Definition, Step)> {
+        let ((file, line), mut defined) = (&expansion.place, Vec::new());
+        for inner in &expansion.steps {
+            self.origin = Some(format!("in its step `{}` ({file}:{line})", inner.shown));
+            for (name, value) in &inner.arguments {
+                for effect in value.as_str().into_iter().flat_map(recalls) {
+                    self.effect(effect, &inner.step);
+                }
+                self.record(Recorded::Value, name.clone());
+            }
+            defined.extend(
+                self.step(&inner.step, lookup)
+                    .map(|it| (it, inner.step.clone())),
+            );
+        }
+        self.origin = None;
+        self.plan
+            .expansions
+            .insert(self.step_number, Arc::new(expansion));
+        defined
+    }
+
+    /// Reports a step without a phrase, or with one of another application.
+    pub(super) fn undefined(&mut self, phrase: Arc<str>, step: &Step, lookup: &Lookup) {
+        let mut apps = self.facts.apps.iter().map(|it| &it.name);
+        let defines = |name: &&_| {
+            lookup
+                .own
+                .get(*name)
+                .is_some_and(|it| !matches!(it.find(&step.value), Ok(None)))
+        };
+        if let Some(other) = apps.find(defines) {
+            let message = format!("{:?} is a phrase of the application {other}", step.value);
+            let help = format!("write `the application is \"{other}\"` before it");
+            return self.problem(step, message, Some(help));
+        }
+        let app = self.app_facts();
+        let vocabulary = Vocabulary {
+            own: app
+                .and_then(|it| lookup.own.get(&it.name))
+                .cloned()
+                .unwrap_or_default(),
+            has_chain: app.is_none_or(|it| it.subjects.contains(&CHAIN)),
+        };
+        self.problems
+            .undefined
+            .add(phrase, step, &self.loaded.text, vocabulary);
+    }
+}

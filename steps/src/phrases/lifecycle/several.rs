@@ -1,0 +1,116 @@
+//! Several nodes: phrases that stop, kill or pause nodes at one moment.
+
+use std::str::FromStr;
+
+use cucumber::{Parameter, when};
+use trellis_domain::{NameError, NodeName, NodeState, Operation};
+use trellis_runtime::Cluster;
+use trellis_sessions::{StepError, StepResult};
+
+use super::{STOPS, stop_nodes};
+use crate::{
+    phrase::{Effect, NodeRef, StepArguments, Topic, declare, parameter},
+    world::{TrellisWorld, managed_nodes},
+};
+
+parameter!(NodeList);
+
+/// Two or more nodes, each as by `{node}`: `NODE_1 and NODE_2`, `the leader, NODE_4 and NODE_5`.
+#[derive(Debug, Clone, Parameter)]
+#[param(
+    name = "node_list",
+    regex = "(?:(?:node )?(?:\"[^\"]*\"|[A-Z][A-Z0-9_]*)|the leader|the former leader|a follower|(?:the former|the|an?) [a-z][a-z0-9_-]* node)(?:, (?:(?:node )?(?:\"[^\"]*\"|[A-Z][A-Z0-9_]*)|the leader|the former leader|a follower|(?:the former|the|an?) [a-z][a-z0-9_-]* node))* and (?:(?:node )?(?:\"[^\"]*\"|[A-Z][A-Z0-9_]*)|the leader|the former leader|a follower|(?:the former|the|an?) [a-z][a-z0-9_-]* node)"
+)]
+pub(crate) struct NodeList(Vec<NodeRef>);
+
+impl FromStr for NodeList {
+    type Err = NameError;
+
+    fn from_str(text: &str) -> Result<Self, NameError> {
+        let nodes = text.split(" and ").flat_map(|it| it.split(", "));
+        nodes.map(str::parse).collect::<Result<_, _>>().map(Self)
+    }
+}
+
+impl NodeList {
+    /// Finds all roles before any node changes.
+    async fn resolve(&self, world: &TrellisWorld) -> StepResult<Vec<NodeName>> {
+        let mut names = Vec::new();
+        for node in &self.0 {
+            let name = world.resolve(node).await?;
+            if names.contains(&name) {
+                return Err(StepError::new(format!("the step names {name} twice")));
+            }
+            names.push(name);
+        }
+        Ok(names)
+    }
+}
+
+fn each(operation: Operation, step: &StepArguments) -> Result<Vec<Effect>, String> {
+    let NodeList(nodes) = step.get(0)?;
+    Ok(nodes
+        .into_iter()
+        .map(|it| Effect::Does(operation, it))
+        .collect())
+}
+
+declare! {
+    Topic::Lifecycle.phrase();
+    "I stop {node_list}" => effects(|step| each(Operation::Stop, step)).also(STOPS),
+    "I kill {node_list}" => effects(|step| each(Operation::Kill, step)),
+    "I pause {node_list}" => effects(|step| each(Operation::Pause, step)),
+    "I kill all nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Kill)])),
+    "I pause all nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Pause)])),
+}
+
+/// Stops these nodes at the same time, each as by `I stop {node}`.
+#[when(expr = "I stop {node_list}")]
+async fn stop(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
+    stop_nodes(world, &nodes.resolve(world).await?).await
+}
+
+/// Kills these nodes at the same time.
+#[when(expr = "I kill {node_list}")]
+async fn kill(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
+    kill_nodes(world.cluster()?, &nodes.resolve(world).await?).await
+}
+
+/// Freezes these nodes at the same time.
+#[when(expr = "I pause {node_list}")]
+async fn pause(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
+    pause_nodes(world.cluster()?, &nodes.resolve(world).await?).await
+}
+
+/// Kills all managed nodes that are not down at the same time. Fails if there is none.
+#[when(expr = "I kill all nodes")]
+async fn kill_all(world: &mut TrellisWorld) -> StepResult {
+    let cluster = world.cluster()?;
+    kill_nodes(cluster, &some(cluster, |state| !state.is_down())?).await
+}
+
+/// Freezes all managed nodes that run at the same time. Fails if there is none.
+#[when(expr = "I pause all nodes")]
+async fn pause_all(world: &mut TrellisWorld) -> StepResult {
+    let cluster = world.cluster()?;
+    pause_nodes(
+        cluster,
+        &some(cluster, |state| *state == NodeState::Running)?,
+    )
+    .await
+}
+
+fn some(cluster: &Cluster, wanted: fn(&NodeState) -> bool) -> StepResult<Vec<NodeName>> {
+    let nodes = Some(managed_nodes(cluster, wanted)).filter(|it| !it.is_empty());
+    nodes.ok_or_else(|| StepError::new("no managed node is running"))
+}
+
+async fn kill_nodes(cluster: &Cluster, nodes: &[NodeName]) -> StepResult {
+    let kill = async |cluster: Cluster, node: NodeName| cluster.kill(&node).await;
+    Ok(cluster.on_all(nodes, kill).await.map(drop)?)
+}
+
+async fn pause_nodes(cluster: &Cluster, nodes: &[NodeName]) -> StepResult {
+    let pause = async |cluster: Cluster, node: NodeName| cluster.pause(&node).await;
+    Ok(cluster.on_all(nodes, pause).await.map(drop)?)
+}
