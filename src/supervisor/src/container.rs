@@ -6,7 +6,7 @@
 use std::{
     ffi::OsStr,
     fs::{self, Permissions},
-    io,
+    io::{self, Write as _},
     os::unix::{
         ffi::OsStrExt as _, fs::PermissionsExt as _, net::UnixDatagram, process::CommandExt as _,
     },
@@ -56,7 +56,7 @@ pub(crate) fn take_role(text: &str) -> Option<io::Result<()>> {
         ContainerRole::Supervise { socket } => supervise(&socket),
         ContainerRole::Enter { socket, scope } => enter(&socket, &scope),
     };
-    Some(ended.inspect_err(|error| eprintln!("{error}")))
+    Some(ended.inspect_err(|error| _ = writeln!(io::stderr(), "{error}")))
 }
 
 fn supervise(socket: &Path) -> io::Result<()> {
