@@ -49,7 +49,7 @@ mod tests {
         }
         let limit = |groups| limit_bytes(groups, root.path());
         assert_eq!(limit("0::/job/step"), Some(2000));
-        assert_eq!(limit("5:cpu:/job\n4:memory:/docker/1"), Some(3000));
+        assert_eq!(limit("5:cpu:/job\n4:memory:/hidden/1"), Some(3000));
         assert_eq!(limit("0::/other"), None);
     }
 }

@@ -16,7 +16,7 @@ use super::phrase;
 const CATALOGUE: &str = include_str!("../../../docs/src/reference/steps.md");
 const SUGGESTIONS_MAX: usize = 3;
 /// The share of the weight of a step that a suggestion must explain.
-const EXPLAINED_MIN: f64 = 0.55;
+const EXPLAINED_MIN: f64 = 0.5;
 /// A further suggestion has at least this share of the score of the first.
 const SCORE_SHARE_MIN: f64 = 0.85;
 /// The weight of a parameter, of a word that no phrase has, and of a synonym. That of other words is their rarity, up to about 6.
@@ -157,7 +157,7 @@ impl<'a> Index<'a> {
             .any(|(it, _)| it == word)
     }
 
-    /// The word of a phrase that `word` is, with one letter left out, added or swapped. Another letter makes another word.
+    /// The word of a phrase that `word` is, with one letter left out, added or swapped. Another letter, or another beginning, makes another word.
     fn corrected(&self, word: String) -> String {
         let is_in_meaning = self.entries.iter().any(|it| it.meaning.contains(&word));
         if word.len() < 3
@@ -168,7 +168,9 @@ impl<'a> Index<'a> {
             return word;
         }
         let is_slip = |known: &&String| {
-            strsim::osa_distance(known, &word) == 1 && strsim::hamming(known, &word) != Ok(1)
+            known.chars().next() == word.chars().next()
+                && strsim::osa_distance(known, &word) == 1
+                && strsim::hamming(known, &word) != Ok(1)
         };
         self.weights
             .keys()
