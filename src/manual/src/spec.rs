@@ -418,7 +418,7 @@ mod tests {
             ("nodes = 0\n", "expected a number of nodes"),
             ("name = \"a b\"\nnodes = 1\n", "cluster name"),
             ("nodes = 1\nreadiness = \"some\"\n", "{ quorum = 2 }"),
-            ("", "list at least one endpoint"),
+            ("", "add `nodes = 3`"),
             (
                 "nodes = 1\n[attach]\nprovider = \"up\"\ncluster = \"x\"\n",
                 "both nodes and [attach]",

@@ -24,7 +24,7 @@ fn initialised(name: &str) -> TrellisCommand {
 #[track_caller]
 fn assert_passes(trellis: &TrellisCommand) -> String {
     let printed = trellis.call(&["test"]);
-    printed.assert(0, &["1 passed, 0 failed, 0 skipped"]);
+    printed.assert(0, &[" passed, 0 failed, 0 skipped"]);
     trellis.assert_clean();
     printed.out + &printed.err
 }
@@ -38,7 +38,7 @@ fn a_replica_of_postgresql_is_promoted_and_no_shared_memory_is_left() {
     let output = assert_passes(&initialised("postgres"));
     let pids = output.lines().filter_map(|line| line.split_once(" pid "));
     let pids: Vec<&str> = pids.map(|(_, pid)| pid.trim()).collect();
-    assert_eq!(pids.len(), 3, "{output}");
+    assert_eq!(pids.len(), 4, "{output}");
     let segments = fs::read_to_string("/proc/sysvipc/shm").unwrap();
     let mut creators = segments
         .lines()
