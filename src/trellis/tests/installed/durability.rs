@@ -132,7 +132,7 @@ fn redis_needs_a_sync_for_each_write() {
 #[test]
 fn postgresql_needs_fsync() {
     if has_postgres() {
-        let reasons = ["NODE_1 ended before it was ready", LOST];
+        let reasons = ["at And I start NODE_1", LOST];
         assert_found_and_control_clean(&with_app("postgres"), "postgres-power", &reasons);
         assert_power_losses_take_nothing(&with_app("postgres"), "1 default node");
     }
@@ -162,7 +162,7 @@ fn an_old_nats_acknowledges_messages_whose_sync_has_failed() {
 #[test]
 fn a_flipped_bit_stops_etcd() {
     if has_etcd() {
-        let reasons = ["NODE_1 ended before it was ready", LOST];
+        let reasons = ["at And I start NODE_1", LOST];
         assert_found_and_control_clean(&with_app("etcd"), "etcd-bit-flip", &reasons);
     }
 }
