@@ -131,6 +131,16 @@ fn phrases_have_the_same_effects() {
     assert_unchanged("effects", &changes);
 }
 
+/// A program for 0.1.0 had to define this phrase itself.
+#[cucumber::when("I kill all nodes")]
+fn own_step(_: &mut trellis::TrellisWorld) {}
+
+#[test]
+fn a_later_phrase_does_not_make_the_step_of_a_program_ambiguous() {
+    let problems = Checker::universal().problems(&[CLUSTER, "I kill all nodes"]);
+    assert_eq!(problems, BTreeSet::new());
+}
+
 #[track_caller]
 fn assert_unchanged(property: &str, changes: &[String]) {
     assert!(

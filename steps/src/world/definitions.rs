@@ -155,9 +155,12 @@ impl Definitions {
             .collect()
     }
 
-    /// Finds the definitions that match `text`.
+    /// Finds the definitions that match `text`. Those of the program come before shipped ones, so that a new phrase of a release breaks no program.
     pub(crate) fn find(&'static self, text: &str) -> Found {
-        let matching = self.matching(text);
+        let mut matching = self.matching(text);
+        if !matching.iter().all(|it| it.is_shipped()) {
+            matching.retain(|it| !it.is_shipped());
+        }
         match matching[..] {
             [] => Found::Undefined(phrase(text).into()),
             [one] => Found::One(one, Arc::new(arguments(one.regex(), text))),
