@@ -9,7 +9,7 @@ use regex::Regex;
 use serde_json::Value;
 use trellis_apps::{AppFile, WrittenPhrase};
 
-use self::arguments::{Argument, Parameter, filled, parameters_of, stray};
+use self::arguments::{Argument, Named, Parameter, filled, parameters_of, stray};
 use super::{
     examples::sample_step,
     problem::{FeatureText, Problem},
@@ -130,15 +130,13 @@ impl OwnPhrases {
                 position: step.position,
                 ..it
             };
-            let inline = placed(filled(template, &values, None));
-            let mut named = Vec::new();
-            let by_name = placed(filled(template, &values, Some(&mut named)));
+            let inline = placed(filled(template, &values, 0).0);
             let shown = inline.value.clone();
-            if let Some(definition) = recalling(&by_name, &named) {
+            if let Some((definition, by_name, named)) = with_most_named(template, &values) {
                 steps.push((
                     definition,
                     InnerStep {
-                        step: by_name,
+                        step: placed(by_name),
                         arguments: named,
                         shown,
                     },
@@ -247,8 +245,22 @@ impl OwnPhrase {
     }
 }
 
+/// `template` with as many `arguments` as possible as recorded values. One that cannot be, as in `NODE_{count}`, must not keep the others from it.
+fn with_most_named(
+    template: &Step,
+    arguments: &[Argument<'_>],
+) -> Option<(&'static Definition, Step, Named)> {
+    let mut subsets: Vec<u32> = (1..1 << arguments.len()).collect();
+    subsets.sort_by_key(|it| it.count_zeros());
+    subsets.into_iter().find_map(|subset| {
+        let (step, named) = filled(template, arguments, subset);
+        Some((recalling(&step, &named)?, step, named))
+    })
+}
+
 /// The definition of `step`, if that takes each of the `named` arguments as a recorded value, and so as data.
 fn recalling(step: &Step, named: &[(String, Value)]) -> Option<&'static Definition> {
+    named.first()?;
     let Found::One(definition, values) = Definitions::get().find(&step.value) else {
         return None;
     };
@@ -260,5 +272,5 @@ fn recalling(step: &Step, named: &[(String, Value)]) -> Option<&'static Definiti
         .ok()?;
     let recalls =
         |(name, _): &(String, _)| effects.contains(&Effect::Recalls(Recorded::Value, name.clone()));
-    (!named.is_empty() && named.iter().all(recalls)).then_some(definition)
+    named.iter().all(recalls).then_some(definition)
 }

@@ -15,7 +15,6 @@ const NAMED_MAX: usize = 7;
 type Nodes<'a> = BTreeSet<&'a NodeName>;
 
 /// A cluster after the last step of its scenario.
-#[derive(Default)]
 pub(super) struct Situation {
     /// The open faults, each with the nodes that it names.
     faults: Vec<(String, Vec<NodeName>)>,
@@ -82,7 +81,7 @@ impl Situation {
         format!("{headline}\n{faults}{leader}\n{nodes}{details}")
     }
 
-    /// The nodes of the strongest sign that tells some from the others.
+    /// The nodes that crashed, or else those of the first sign that applies to some nodes but not to all.
     fn suspects(&self, headline: &str) -> Nodes<'_> {
         // What follows a semicolon is what was seen, which names healthy nodes too.
         let claim = headline.split(';').next().unwrap_or_default();

@@ -16,7 +16,7 @@ use super::{TrellisWorld, extension::Extension};
 use crate::phrase::{Article, NodeRef, RoleRef};
 
 /// How long a phrase with a role waits for a node that has it; much longer than an election.
-const FOUND_WITHIN: Duration = Duration::from_secs(15);
+pub(crate) const FOUND_WITHIN: Duration = Duration::from_secs(15);
 /// A role that is found this soon was held when the step began.
 const HELD_IF_FOUND_WITHIN: Duration = Duration::from_millis(500);
 pub(crate) const LEADER: &str = "leader";

@@ -13,6 +13,8 @@ const PHRASES: &str = r#"
 "{node} repeats {said:string} as {heard:string}" = ["I say {said} on {node}", "the answer is {heard}"]
 "I count to {count}" = ["""I run "echo '{\\"n\\": {count}}'" on NODE_1""", "the answer has:\n| /n = {count} |"]
 "I crash {node}" = ["I kill {node}"]
+"node {count} says {string}" = ['I run "printf <%s> {string}" on NODE_{count}']
+"nobody wrote {string}" = ['NODE_1 has logged exactly 0 lines matching "^{string}"']
 "it said {string}" = ["the answer has / = {string}"]
 "it began with {string}" = ['the answer has / matching "^<{string}"']
 "#;
@@ -29,6 +31,9 @@ fn a_phrase_runs_its_steps_and_its_arguments_stay_data() {
         And NODE_1 repeats "" as "<>"
         And NODE_1 repeats "\temp" as "<\temp>"
         And it said "<\temp>"
+        And nobody wrote "u."
+        When node 1 says "a b"
+        Then the answer is "<a b>"
         And I count to 03
         When I record /n of the answer as "n"
         Then NODE_1 repeats "is {{ n }}" as "<is 3>""#;

@@ -13,8 +13,13 @@ static BRACES: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"\\.|\{\{.*?\}\}|\{(?<name>\w*)(?::(?<type>\w+))?\}")
         .expect("the expression is valid")
 });
+/// A step may be tried with each subset of the arguments.
+const PARAMETERS_MAX: usize = 8;
 /// The words after which a condition has its literal.
 const OPERATORS: [&str; 8] = ["=", "!=", "<", "<=", ">", ">=", "containing", "matching"];
+
+/// Arguments by the names under which a step refers to them.
+pub(super) type Named = Vec<(String, Value)>;
 
 #[derive(Debug)]
 pub(super) struct Parameter {
@@ -90,6 +95,9 @@ pub(super) fn parameters_of(written: &str) -> Result<(String, Vec<Parameter>), S
         });
         format!("{{{kind}}}")
     });
+    if parameters.len() > PARAMETERS_MAX {
+        return Err(format!("has more than {PARAMETERS_MAX} parameters"));
+    }
     for (index, Parameter { name, .. }) in parameters.iter().enumerate() {
         if parameters[..index].iter().any(|it| it.name == *name) {
             return Err(format!(
@@ -116,14 +124,11 @@ pub(super) fn stray<'a>(steps: &'a [String], parameters: &[Parameter]) -> Option
     })
 }
 
-/// `template` with the `arguments`.
+/// `template` with the `arguments`, and those of them that it refers to like recorded values.
 ///
-/// One that stands alone is written as in a feature. One within a text, a path, a condition or a body is added to `named`, and referred to like a recorded value; without `named`, it is inserted there.
-pub(super) fn filled(
-    template: &Step,
-    arguments: &[Argument<'_>],
-    mut named: Option<&mut Vec<(String, Value)>>,
-) -> Step {
+/// One that stands alone is written as in a feature. One within a text, a path, a condition or a body gets a name if its bit is set in `may_name`, and is otherwise inserted there.
+pub(super) fn filled(template: &Step, arguments: &[Argument<'_>], may_name: u32) -> (Step, Named) {
+    let mut named = Vec::new();
     let mut fill = |text: &str, is_line: bool| {
         let insert = |found: &Captures<'_>| {
             let is_it = |it: &Argument<'_>| found[0] == format!("{{{}}}", it.parameter.name);
@@ -140,16 +145,16 @@ pub(super) fn filled(
                     .split_whitespace()
                     .next_back()
                     .is_some_and(|it| OPERATORS.contains(&it));
-            match (&mut named, quote) {
-                (None, None) if is_line && stands_alone => argument.written(),
+            match (may_name >> index & 1 == 1, quote) {
+                (false, None) if is_line && stands_alone => argument.written(),
                 (_, None) if is_line && stands_alone && !is_literal => argument.written(),
-                (Some(named), _) => {
+                (true, _) => {
                     let name = format!("_argument_{index}");
                     named.push((name.clone(), argument.typed()));
                     format!("{{{{{name}}}}}")
                 }
-                (None, Some(quote)) => argument.escaped(quote),
-                (None, None) => argument.value.clone(),
+                (false, Some(quote)) => argument.escaped(quote),
+                (false, None) => argument.value.clone(),
             }
         };
         BRACES.replace_all(text, insert).into_owned()
@@ -160,7 +165,7 @@ pub(super) fn filled(
     for text in cells.chain(&mut step.docstring) {
         *text = fill(text, false);
     }
-    step
+    (step, named)
 }
 
 /// The quote of the text that is open at the end of `before`. An apostrophe within a word opens none.

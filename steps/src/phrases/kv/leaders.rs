@@ -1,6 +1,6 @@
 //! Leaders: phrases about leaders, followers and voters. An application file [defines them](../reference/application-file.md#leaders); without its `replica.voters`, a quorum is a majority of the running nodes.
 
-use std::{sync::OnceLock, time::Duration};
+use std::sync::OnceLock;
 
 use cucumber::then;
 use trellis_domain::NodeName;
@@ -12,11 +12,8 @@ use trellis_sessions::{
 use crate::{
     phrase::{Count, Effect, NodeRef, Topic, Within, declare},
     phrases::cluster::require_reachable,
-    world::{TrellisWorld, Verdict},
+    world::{FOUND_WITHIN, TrellisWorld, Verdict},
 };
-
-/// How long `{node} is the leader` waits for any leader.
-const LEADER_WITHIN: Duration = Duration::from_secs(10);
 
 declare! {
     Topic::KeyValue.phrase().needs_kv(&[KvFeature::Leader]);
@@ -99,7 +96,7 @@ async fn no_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
     world.passed(evidence)
 }
 
-/// Waits for up to 10 seconds until there is a leader, as `the leader` finds it, and fails unless that is this node.
+/// Waits for up to 15 seconds until there is a leader, as `the leader` finds it, and fails unless that is this node.
 #[then(expr = "{node} is the leader")]
 async fn is_leader(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let (name, seen) = (world.resolve(&node).await?, OnceLock::new());
@@ -111,7 +108,7 @@ async fn is_leader(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     };
     let evidence = world
         .kv()?
-        .confirm(Needs::node(&name), "a leader", LEADER_WITHIN, any)
+        .confirm(Needs::node(&name), "a leader", FOUND_WITHIN, any)
         .await?;
     match seen.get() {
         Some(leader) if *leader != name => Err(StepError::new(format!(

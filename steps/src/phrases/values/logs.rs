@@ -13,6 +13,7 @@ use super::{
     effects::{
         awaitable, exact_takes_time, recalls, takes_time, text_and_nodes, visible, visible_for,
     },
+    names,
     parameters::NodesRef,
 };
 use crate::{
@@ -35,11 +36,11 @@ declare! {
     "{node} has logged {amount} line(s) matching {string}" => effects(|step| {
         let text = log_text(step, 2)?;
         visible(&text)?;
-        pattern(&text)?;
+        pattern(&names::sampled(&text))?;
         if step.get::<Amount>(1)? == Amount::AtLeast(0) {
             return Err("every log has 0 or more lines; expect at least 1".to_owned());
         }
-        Ok(vec![Effect::Mentions(step.get(0)?)])
+        Ok(recalls(&text).chain([Effect::Mentions(step.get(0)?)]).collect())
     }),
     "for {duration}, no node logs {string}" => effects(|step| {
         let text = log_text(step, 1)?;
@@ -153,6 +154,9 @@ async fn has_logged_lines(
     text: String,
 ) -> Verdict {
     let name = world.resolve(&node).await?;
+    let text = world
+        .extension_mut::<ValueState>()
+        .fill_pattern(&unescape(&text))?;
     let (log, pattern) = (
         log_file(&world.nodes_folder(), &name),
         pattern(&text).map_err(StepError::new)?,
@@ -172,10 +176,7 @@ async fn has_logged_lines(
 }
 
 fn pattern(text: &str) -> Result<Regex, String> {
-    if text.contains("{{") {
-        return Err("a pattern cannot have a recorded value".to_owned());
-    }
-    Regex::new(&unescape(text)).map_err(|error| format!("the pattern is not valid: {error}"))
+    Regex::new(text).map_err(|error| format!("the pattern is not valid: {error}"))
 }
 
 /// Reads the logs for this long, and fails when a node logs the text. For example `for 5 seconds, no node logs "election"`.

@@ -62,6 +62,15 @@ impl ValueState {
         Ok(data::fill_condition(&self.with_placeholders(text, false)?))
     }
 
+    /// The same for a regular expression, in which a value matches only itself.
+    pub(super) fn fill_pattern(&self, text: &str) -> StepResult<String> {
+        self.fill(text)?;
+        let filled = NAME.replace_all(text, |found: &Captures<'_>| {
+            regex::escape(&self.fill(&found[0]).unwrap_or_default())
+        });
+        Ok(filled.into_owned())
+    }
+
     /// The same for JSON.
     pub(super) fn fill_json(&self, text: &str) -> StepResult<String> {
         Ok(data::fill_json(&self.with_placeholders(text, false)?))
