@@ -4,11 +4,19 @@ use std::{sync::Arc, time::Duration};
 
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json, value::RawValue};
+use tokio::time::{Instant, sleep};
 
 use crate::{
     error::{SourceError, SourceErrorKind},
     http::{HttpAnswer, HttpClient, HttpConfig, HttpConfigError, decode},
 };
+
+/// The answer of a node whose queue of 16 requests is full, with the status 500 or 503. It has not executed the call.
+///
+/// Requests that ran into a time limit stay in that queue while the node is busy, for example with mining.
+const QUEUE_FULL: &[u8] = b"Work queue depth exceeded";
+/// The pause before such a call is sent again.
+const QUEUE_FULL_PAUSE: Duration = Duration::from_millis(100);
 
 /// Error codes of nodes.
 pub mod code {
@@ -129,15 +137,23 @@ impl BitcoinRpc {
         answered.await.map_err(|kind| self.http.error(method, kind))
     }
 
+    /// Sends `request` until the node has room for it, within the time limit of one call.
     async fn post(&self, request: &Value, longer: Duration) -> Result<HttpAnswer, SourceErrorKind> {
         let path = match &self.wallet {
             Some(wallet) => format!("/wallet/{wallet}"),
             None => "/".to_owned(),
         };
-        let within = self.http.config().within + longer;
-        self.http
-            .send(&path, Some(request.to_string()), within)
-            .await
+        let mut within = self.http.config().within + longer;
+        let deadline = Instant::now() + within;
+        loop {
+            let sent = self.http.send(&path, Some(request.to_string()), within);
+            let answer = sent.await?;
+            within = deadline.saturating_duration_since(Instant::now() + QUEUE_FULL_PAUSE);
+            if answer.body.trim_ascii() != QUEUE_FULL || within < QUEUE_FULL_PAUSE {
+                return Ok(answer);
+            }
+            sleep(QUEUE_FULL_PAUSE).await;
+        }
     }
 }
 

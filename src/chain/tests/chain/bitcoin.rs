@@ -1,7 +1,13 @@
 //! Bitcoin sources with the answers of newer nodes, Core 29 and Knots 29, which differ from those
 //! of the litecoind in `tests/end_to_end/litecoin.rs`.
 
-use std::sync::Arc;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+    time::Duration,
+};
 
 use axum::{Router, http::StatusCode, routing::post};
 use futures::future::try_join_all;
@@ -67,16 +73,15 @@ fn reply(call: &Value) -> Value {
 }
 
 async fn source(answer: fn(&Value) -> (StatusCode, String)) -> BitcoinSource {
+    BitcoinSource::new(serve(answer).await).unwrap()
+}
+
+async fn serve(answer: fn(&Value) -> (StatusCode, String)) -> HttpConfig {
     let answer = post(async move |body: String| answer(&serde_json::from_str(&body).unwrap()));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(async { axum::serve(listener, Router::new().route("/", answer)).await });
-    BitcoinSource::new(HttpConfig::new(
-        "KNOTS",
-        url.parse().unwrap(),
-        HttpAuth::None,
-    ))
-    .unwrap()
+    HttpConfig::new("KNOTS", url.parse().unwrap(), HttpAuth::None)
 }
 
 async fn knots() -> BitcoinSource {
@@ -125,6 +130,20 @@ async fn a_stale_block_has_ancestors_and_no_body() {
 }
 
 #[tokio::test]
+async fn a_call_waits_for_room_in_the_queue_of_the_node() {
+    static CALLS: AtomicU32 = AtomicU32::new(0);
+    let full_at_first = |call: &Value| match CALLS.fetch_add(1, Ordering::Relaxed) {
+        0..3 => (
+            StatusCode::INTERNAL_SERVER_ERROR,
+            "Work queue depth exceeded".into(),
+        ),
+        _ => (StatusCode::OK, reply(call).to_string()),
+    };
+    let head = source(full_at_first).await.head().await.unwrap();
+    assert_eq!(head.height, 1);
+}
+
+#[tokio::test]
 async fn the_error_of_a_busy_node_is_shown() {
     let busy = |_: &Value| {
         (
@@ -132,7 +151,10 @@ async fn the_error_of_a_busy_node_is_shown() {
             "Work queue depth exceeded".into(),
         )
     };
-    let error = source(busy).await.head().await.unwrap_err();
+    let mut config = serve(busy).await;
+    config.within = Duration::from_secs(2);
+    let node = BitcoinSource::new(config).unwrap();
+    let error = node.head().await.unwrap_err();
     assert_eq!(
         error.to_string(),
         "KNOTS: getblockchaininfo: the node answered with error 503: Work queue depth exceeded; \
