@@ -101,17 +101,19 @@ async fn a_node_that_is_never_ready_fails_at_the_deadline() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn identification_has_a_deadline() {
+async fn identification_has_the_deadline_of_the_start() {
     let test_folder = TestFolder::new("silent");
     let app = Sleeper::default();
     app.silent("B");
-    let error = failure(test_folder.request(app, vec![node("A", &[]), node("B", &[])])).await;
+    let mut request = test_folder.request(app, vec![node("A", &[]), node("B", &[])]);
+    request.spec.ready_within = Duration::from_secs(6);
+    let error = failure(request).await;
     let BootstrapError::Identify { node, source } = &error else {
         panic!("{error}")
     };
     assert_eq!(
         (node.as_str(), source.to_string().as_str()),
-        ("B", "no answer within 5s")
+        ("B", "no answer within 6s")
     );
     test_folder.assert_clean();
 }

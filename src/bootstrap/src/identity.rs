@@ -4,25 +4,32 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use tokio::time::timeout;
-use trellis_domain::{Credential, NetworkIdentity, NodeHandle, NodeInventory, NodeSighting};
+use trellis_domain::{
+    Credential, NetworkIdentity, NodeHandle, NodeInventory, NodeSighting, Ownership,
+};
 
 use crate::{Application, BootstrapError, DynError, Progress, SelfDescription, in_one_line};
 
-/// The deadline for a ready node.
+/// The deadline for a borrowed node that is ready. It may stay silent, so a scenario waits for this long.
 const READY_WITHIN: Duration = Duration::from_secs(5);
 /// The deadline for a node that may be dead; shorter, because a scenario waits for it.
 const UNKNOWN_WITHIN: Duration = Duration::from_secs(2);
 /// The maximum number of concurrent requests.
 const REQUESTS_MAX: usize = 16;
 
-/// Requests the identities of ready nodes; returns them in any order.
+/// Requests the identities of ready nodes; returns them in any order. An owned node must answer, so it has `start_within`, as for its start.
 pub(crate) async fn identify_ready(
     app: &dyn Application,
     nodes: &[NodeHandle],
+    start_within: Duration,
 ) -> Vec<(NodeHandle, Result<SelfDescription, DynError>)> {
     stream::iter(nodes.to_vec())
         .map(|node| async move {
-            let answer = identify(app, &node, READY_WITHIN).await;
+            let within = match node.ownership {
+                Ownership::Owned => start_within.max(READY_WITHIN),
+                Ownership::Borrowed => READY_WITHIN,
+            };
+            let answer = identify(app, &node, within).await;
             (node, answer)
         })
         .buffer_unordered(REQUESTS_MAX)

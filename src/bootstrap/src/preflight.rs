@@ -152,7 +152,7 @@ impl ReadinessBarrier<'_> {
         ready: &[NodeHandle],
     ) -> Result<Vec<UnknownField>, BootstrapError> {
         let mut reports = Vec::new();
-        for (node, answer) in identify_ready(self.app, ready).await {
+        for (node, answer) in identify_ready(self.app, ready, self.within).await {
             match answer {
                 Ok(reported) => {
                     let network = with_auth_class(reported.network, &node);
