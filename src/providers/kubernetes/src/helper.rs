@@ -19,7 +19,7 @@ use crate::{
     additions::Additions,
     api::{STARTED_WITHIN, explain, failed, unusable},
     images::PodImages,
-    manifest::{pull_policy, typed},
+    manifest::{pull_policy, select_own_architecture, typed},
 };
 
 /// The name of the container of a helper.
@@ -51,6 +51,7 @@ impl Helper {
     ) -> Result<(), DynError> {
         let program = images.build(&env::current_exe()?).await?;
         let is_gated = is_restart || !self.network.is_healed().await;
+        select_own_architecture(pod);
         let spec = pod.spec.get_or_insert_default();
         // A quota requires them of every container.
         let resources = spec.containers.first().and_then(|it| it.resources.clone());

@@ -1,6 +1,6 @@
 //! The manifests of all objects.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, env::consts::ARCH};
 
 use k8s_openapi::{
     ByteString,
@@ -24,6 +24,9 @@ use crate::{
 pub(crate) const HOME: &str = "/trellis";
 pub(crate) const CONFIG: &str = "/trellis/config";
 pub(crate) const DATA: &str = "/trellis/data";
+
+/// The label of a machine with its processor architecture.
+const ARCHITECTURE: &str = "kubernetes.io/arch";
 
 /// The group that owns the volumes, so that programs of any user can use them.
 const GROUP: u32 = 1000;
@@ -110,7 +113,26 @@ pub(crate) fn pod(
             "volumes": volumes,
         },
     });
-    object(pod, additions).map_err(|error| format!("invalid additions to pods: {error}"))
+    let pod = object(pod, additions);
+    let mut pod = pod.map_err(|error| format!("invalid additions to pods: {error}"))?;
+    if program.is_built {
+        select_own_architecture(&mut pod);
+    }
+    Ok(pod)
+}
+
+/// Schedules a pod with a built image on machines that can run the programs of this one, unless its additions choose. The scheduler ignores the platform of images.
+pub(crate) fn select_own_architecture(pod: &mut Pod) {
+    let own = match ARCH {
+        "x86_64" => "amd64",
+        "aarch64" => "arm64",
+        other => other,
+    };
+    let selector = &mut pod.spec.get_or_insert_default().node_selector;
+    let label = selector
+        .get_or_insert_default()
+        .entry(ARCHITECTURE.to_owned());
+    label.or_insert_with(|| own.to_owned());
 }
 
 /// The variables of a container.
@@ -251,6 +273,21 @@ mod tests {
             env: BTreeMap::new(),
             volumes: BTreeMap::from([(DATA, claimed("node-1"))]),
         }
+    }
+
+    #[test]
+    #[cfg(target_arch = "x86_64")]
+    fn only_a_built_image_needs_the_architecture_of_this_machine() {
+        let selected = |is_built, additions: Value| {
+            let mut container = container();
+            container.program.is_built = is_built;
+            let pod = pod("node-1", None, None, container, &additions).unwrap();
+            pod.spec.unwrap().node_selector?.remove(ARCHITECTURE)
+        };
+        assert_eq!(selected(false, Value::Null), None);
+        assert_eq!(selected(true, Value::Null).unwrap(), "amd64");
+        let emulated = json!({ "spec": { "nodeSelector": { ARCHITECTURE: "arm64" } } });
+        assert_eq!(selected(true, emulated).unwrap(), "arm64");
     }
 
     #[test]

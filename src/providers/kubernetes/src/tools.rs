@@ -71,6 +71,7 @@ impl Tools {
         let Self::Supplied(source) = self else {
             return;
         };
+        manifest::select_own_architecture(pod);
         let mount = manifest::add_volume(pod, "tools", FOLDER, json!({ "emptyDir": {} }));
         let command = ["/bin/sh", "-c", SUPPLY, FOLDER].map(str::to_owned);
         let init = manifest::add_init(pod, "tools", &command);
