@@ -2,13 +2,13 @@
 
 use std::{
     io,
-    os::fd::{AsRawFd as _, OwnedFd},
+    os::fd::{AsFd, AsRawFd as _, OwnedFd},
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use rustix::{
-    fs::{FallocateFlags, Mode, OFlags, fallocate, fstat, fstatvfs, openat},
+    fs::{FallocateFlags, Mode, OFlags, fallocate, fcntl_setfl, fstat, fstatvfs, openat},
     io::Errno,
 };
 
@@ -30,6 +30,7 @@ pub struct Disk {
     size_bytes: Option<u64>,
     /// A file without a name that takes the free space.
     ballast: Option<OwnedFd>,
+    refuses_direct_io: bool,
 }
 
 impl Disk {
@@ -39,10 +40,12 @@ impl Disk {
     /// A system that refuses the mount.
     pub fn mount(namespaces: &Arc<Namespaces>, folder: &Path) -> Result<Self, NetworkError> {
         let root = namespaces.open(&Request::Mount(folder.to_owned()), None);
+        let root = root.during(format!("mount a disk on {}", folder.display()))?;
         Ok(Self {
             namespaces: Arc::clone(namespaces),
             folder: folder.to_owned(),
-            root: root.during(format!("mount a disk on {}", folder.display()))?,
+            refuses_direct_io: unnamed_file(&root).is_ok_and(refuses_direct_io),
+            root,
             size_bytes: None,
             ballast: None,
         })
@@ -51,6 +54,12 @@ impl Disk {
     /// Its root, as a path for this process.
     pub fn path(&self) -> PathBuf {
         format!("/proc/self/fd/{}/.", self.root.as_raw_fd()).into()
+    }
+
+    /// Whether files cannot be opened with `O_DIRECT`, as before Linux 6.6.
+    #[doc(hidden)]
+    pub fn refuses_direct_io(&self) -> bool {
+        self.refuses_direct_io
     }
 
     /// Sets its size. A disk that was filled stays full. Blocks.
@@ -109,9 +118,7 @@ impl Disk {
         let ballast = if let Some(ballast) = &self.ballast {
             ballast
         } else {
-            let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
-            let ballast = openat(&self.root, ".", flags, Mode::WUSR)?;
-            self.ballast.insert(ballast)
+            self.ballast.insert(unnamed_file(&self.root)?)
         };
         for _ in 0..FILL_ROUNDS_MAX {
             let disk = fstatvfs(&self.root)?;
@@ -138,5 +145,28 @@ impl Disk {
         let size = bytes.map_or_else(|| UNLIMITED.to_owned(), |bytes| bytes.to_string());
         let request = Request::Resize(self.folder.clone(), size);
         self.namespaces.execute(&request, None)
+    }
+}
+
+fn unnamed_file(root: &OwnedFd) -> Result<OwnedFd, Errno> {
+    let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
+    openat(root, ".", flags, Mode::WUSR)
+}
+
+fn refuses_direct_io(file: impl AsFd) -> bool {
+    fcntl_setfl(file, OFlags::DIRECT) == Err(Errno::INVAL)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::File;
+
+    use super::*;
+
+    #[test]
+    fn a_file_system_without_direct_io_is_recognised() {
+        assert!(refuses_direct_io(File::open("/proc/self/status").unwrap()));
+        let (_, pipe) = io::pipe().unwrap();
+        assert!(!refuses_direct_io(pipe));
     }
 }

@@ -102,6 +102,11 @@ impl NodeSandbox {
         Some(self.disk()?.path())
     }
 
+    /// Whether it has a disk of its own that refuses `O_DIRECT`.
+    pub(crate) fn refuses_direct_io(&self) -> bool {
+        self.disk().is_some_and(|disk| disk.refuses_direct_io())
+    }
+
     /// Changes its disk; `None` if it has none.
     pub(crate) fn change_disk(&self, change: DiskChange) -> Option<Result<(), NetworkError>> {
         let mut disk = self.disk()?;

@@ -1,4 +1,4 @@
-//! Disk faults: phrases that limit and fill the disk with the data folder of a local node. In a scenario with such a phrase, each node keeps its data in memory, where only it and snapshots see it.
+//! Disk faults: phrases that limit and fill the disk with the data folder of a local node. In a scenario with such a phrase, each node keeps its data in memory, where only it and snapshots see it. Before Linux 6.6, it cannot use `O_DIRECT` there.
 
 use cucumber::{given, when};
 use trellis_domain::Operation;

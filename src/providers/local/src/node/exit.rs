@@ -30,6 +30,8 @@ const GRACE_CHECK_EVERY: Duration = Duration::from_millis(20);
 
 /// `EADDRINUSE` in the words of common runtimes, in lowercase.
 const ADDRESS_IN_USE: [&str; 3] = ["address already in use", "address in use", "addrinuse"];
+/// The same for a file that cannot be opened with `O_DIRECT`.
+const DIRECT_IO_REFUSED: [&str; 3] = ["invalid argument", "einval", "o_direct"];
 
 impl Node {
     /// Waits for the end of a process. Reports it if it was not requested.
@@ -93,6 +95,9 @@ impl Node {
             _ if taken_port.is_none() && self.could_not_bind(&log) => {
                 "; the harness reserves the TCP ports of a node, so the program must set SO_REUSEADDR before it binds them".to_owned()
             }
+            _ if self.lacks_direct_io(&log) => {
+                "; for disk faults its data is on a tmpfs, which refuses O_DIRECT before Linux 6.6: turn off direct I/O in its settings, or use a newer kernel".to_owned()
+            }
             _ => String::new(),
         };
         ExitReport {
@@ -104,12 +109,23 @@ impl Node {
 
     /// Whether it has reserved TCP ports, and its last start logged that an address is in use.
     fn could_not_bind(&self, log: &LogTail) -> bool {
-        let state = self.state();
-        let start = Marker::Start(state.starts).to_string();
+        let has_tcp_ports = !self.state().tcp_ports.is_empty();
+        has_tcp_ports && self.last_start_logged(log, &ADDRESS_IN_USE)
+    }
+
+    /// Whether its disk refuses direct I/O, and its last start logged such an error.
+    fn lacks_direct_io(&self, log: &LogTail) -> bool {
+        let sandbox = self.state().sandbox.clone();
+        sandbox.is_some_and(|sandbox| sandbox.refuses_direct_io())
+            && self.last_start_logged(log, &DIRECT_IO_REFUSED)
+    }
+
+    /// Whether a line since the last start has one of `texts`, which are in lower case.
+    fn last_start_logged(&self, log: &LogTail, texts: &[&str]) -> bool {
+        let start = Marker::Start(self.state().starts).to_string();
         let lines = log.lines.iter().rev().take_while(|line| **line != start);
         let mut lines = lines.map(|line| line.to_lowercase());
-        !state.tcp_ports.is_empty()
-            && lines.any(|line| ADDRESS_IN_USE.iter().any(|words| line.contains(words)))
+        lines.any(|line| texts.iter().any(|text| line.contains(text)))
     }
 
     /// Reserves the ports again; returns the first one that another process uses.
