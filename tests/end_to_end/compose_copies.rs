@@ -157,3 +157,40 @@ fn nodes_get_the_proxies_of_docker_except_for_their_peers() {
     let done = done.unwrap();
     assert!(done.status.success(), "{done:?}");
 }
+
+#[test]
+fn a_restart_has_the_grace_period_and_the_hooks_of_the_service() {
+    let compose = r#"
+services:
+  db:
+    BASE
+    stop_grace_period: 1m
+    command: [sh, -c, "trap 'sleep 7; echo flushed; exit' TERM; echo up; while :; do sleep 0.1; done"]
+    post_start:
+      - command: [sh, -c, "echo >>starts; echo $$WORD $$(wc -l <starts) >/proc/1/fd/1"]
+        environment: { WORD: start }
+        working_dir: /data
+    pre_stop: [{ command: "sh -c 'echo drained >/proc/1/fd/1'" }]
+  ends:
+    BASE
+    command: [redis-server, --save, ""]
+    healthcheck: { test: redis-cli ping, interval: 1s }
+    pre_stop: [{ command: "sh -c 'redis-cli shutdown; sleep 100'" }]
+  fails:
+    BASE
+    command: sleep 100
+    pre_stop: [{ command: "sh -c 'echo busy; exit 3'" }]
+"#;
+    let steps = r#"Then "db" logs "up" within 10 seconds
+        When I stop "db"
+        Then "db" logs "drained" within 5 seconds
+        And "db" logs "flushed" within 5 seconds
+        When I start "db"
+        Then "db" logs "start 2" within 10 seconds
+        When I restart "ends"
+        And I stop "fails""#;
+    if let Some(trellis) = project(compose, steps) {
+        let failure = "its pre_stop hook `sh -c echo busy; exit 3` ended with exit code 3: busy";
+        trellis.call(&["test"]).assert(1, &[failure]);
+    }
+}

@@ -281,3 +281,36 @@ fn steps_are_checked_with_the_services_of_the_file() {
         trellis.call(&["test"]).assert(2, &[problem]);
     }
 }
+
+#[test]
+fn a_harness_in_a_container_needs_the_network_of_its_host() {
+    if !has_docker() {
+        return;
+    }
+    shop_image::build();
+    let program = env!("CARGO_BIN_EXE_trellis-command");
+    let trellis = TrellisCommand::new(program);
+    let app = "image = 'trellis-fixture-debian'\nargs = ['httpd', '-f', '-h', '/bin']
+        ports = { http = 80 }\nready = ['GET /busybox']";
+    trellis.write("apps/web.toml", app);
+    trellis.write_scenario("Given a cluster of 1 node");
+    let (_, host) = docker(&["context", "inspect", "-f", "{{.Endpoints.docker.Host}}"]);
+    let socket = host.trim().trim_start_matches("unix://");
+    let mounts = [
+        format!("{socket}:/var/run/docker.sock"),
+        format!("{program}:/bin/trellis:ro"),
+        format!("{}:/suite:ro", trellis.path("").display()),
+        "/lib:/lib:ro".to_owned(),
+    ];
+    let test_with = |network: &str| {
+        let mut run = vec!["run", "--rm", "--network", network, "-e", "HOME=/tmp"];
+        run.extend(mounts.iter().flat_map(|mount| ["-v", mount]));
+        run.extend(["-w", "/suite", "trellis-fixture-debian", "trellis", "test"]);
+        docker(&[&run[..], &["--on", "docker", "--out", "/tmp/out"]].concat())
+    };
+    let (has_passed, output) = test_with("none");
+    assert!(!has_passed, "{output}");
+    assert!(output.contains("with `--network host`"), "{output}");
+    let (has_passed, output) = test_with("host");
+    assert!(has_passed && output.contains("1 passed"), "{output}");
+}

@@ -32,6 +32,12 @@ pub trait NodeOperations: Send + Sync + 'static {
         Err(self.unsupported(permit))
     }
 
+    /// The grace period that the node has in its backend, such as the `stop_grace_period` of a Compose service.
+    #[doc(hidden)]
+    async fn own_stop_grace(&self, _node: &NodeName) -> Option<Duration> {
+        None
+    }
+
     /// Kills the node and waits for its end.
     ///
     /// # Errors

@@ -21,13 +21,16 @@ const LOG_LINES: usize = 10;
 
 /// Operations run on the caller's task. Dropping a future may leave an operation incomplete; [`Cluster::release`] handles that.
 impl Cluster {
-    /// Requests the end of a node, and kills it after the grace period of its application, by default 5 s.
+    /// Requests the end of a node, and kills it after the grace period of its application, or else of its container, by default 5 s.
     ///
     /// # Errors
     /// A refusal, or a node that is still running.
     pub async fn stop(&self, name: &NodeName) -> Result<StopReport, OperationError> {
         let permit = self.permit(name, Operation::Stop)?;
-        let grace = self.inner.fleet.as_ref().and_then(|it| it.stop_grace(name));
+        let mut grace = self.inner.fleet.as_ref().and_then(|it| it.stop_grace(name));
+        if grace.is_none() {
+            grace = self.operations(&permit)?.own_stop_grace(name).await;
+        }
         let grace = grace.unwrap_or(STOP_GRACE);
         let (report, took) = self
             .execute(&permit, |node| node.stop(&permit, grace))

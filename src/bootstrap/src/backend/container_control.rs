@@ -147,6 +147,11 @@ impl NodeOperations for ContainerControl {
             .await
     }
 
+    async fn own_stop_grace(&self, node: &NodeName) -> Option<Duration> {
+        let node = self.nodes.find(NodeAction::Operate(Operation::Stop), node);
+        node.ok()?.backend.process().own_stop_grace().await
+    }
+
     async fn kill(&self, permit: &Permit) -> Result<(), ProviderError> {
         self.nodes
             .operate(permit, |node, _| async move {

@@ -51,6 +51,12 @@ pub trait NodeProcess: Send + Sync {
     /// Sends `signal`. Returns `false` if the node has already ended.
     async fn send(&self, signal: Signal) -> Result<bool, DynError>;
 
+    /// As [`NodeOperations::own_stop_grace`](crate::NodeOperations::own_stop_grace).
+    #[doc(hidden)]
+    async fn own_stop_grace(&self) -> Option<Duration> {
+        None
+    }
+
     /// Returns `false` if the node has ended, although [`NodeRun`] does not know that yet.
     async fn is_alive(&self) -> bool {
         true

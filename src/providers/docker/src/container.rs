@@ -23,7 +23,10 @@ use trellis_bootstrap::{
 };
 use trellis_domain::{EndpointName, NodeName};
 
-use crate::engine::{failed, is_conflict, is_missing};
+use crate::{
+    engine::{failed, is_conflict, is_missing},
+    hooks::{self, Hooks},
+};
 
 /// The maximum time without a connection to the engine, which may be restarting.
 const DISCONNECTED_MAX: Duration = Duration::from_secs(30);
@@ -44,6 +47,8 @@ pub(crate) struct Container {
     pub(crate) run: NodeRun,
     /// Added to the status of an end with exit code 0.
     pub(crate) advice_on_success: OnceLock<&'static str>,
+    /// The hooks of its Compose service.
+    pub(crate) hooks: OnceLock<Hooks>,
 }
 
 /// A port of a container that is published on the host.
@@ -118,6 +123,7 @@ impl Container {
             helper,
             run: NodeRun::new(node, log),
             advice_on_success: OnceLock::new(),
+            hooks: OnceLock::new(),
         })
     }
 
@@ -132,7 +138,11 @@ impl Container {
             .start_container(&self.name, None)
             .await
             .map_err(failed(format!("cannot start {self}")))?;
-        self.follow().await
+        let instance = self.follow().await?;
+        if let Some(Hooks { post_start, .. }) = self.hooks.get() {
+            hooks::run(&self.docker, &self.name, "post_start", post_start).await?;
+        }
+        Ok(instance)
     }
 
     /// Watches a running container, and writes its log from the first line that is not written yet.
@@ -182,7 +192,7 @@ impl Container {
             let copied = self.run.log().copy(lines).await;
             // The stream also ends if the engine restarts.
             let has_ended = match self.inspect().await {
-                Ok(seen) => seen.state.and_then(|state| state.running) != Some(true),
+                Ok(seen) => !is_running(&seen),
                 Err(error) => is_missing(&error),
             };
             if has_ended {
@@ -274,15 +284,29 @@ impl Container {
     /// Sends the stop signal of the application, or else that of the image.
     async fn request_stop(&self) -> Result<bool, DynError> {
         let seen = self.inspect().await.unwrap_or_default();
-        if seen.state.and_then(|state| state.paused) == Some(true) {
+        let mut has_run_hooks = false;
+        if seen.state.as_ref().and_then(|state| state.paused) == Some(true) {
             // The engine resumes a container only for the signal of its image.
             let resumed = self.docker.unpause_container(&self.name).await;
             resumed.map_err(failed(format!("cannot resume {self}")))?;
         }
+        if let Some(Hooks { pre_stop, .. }) = self.hooks.get()
+            && !pre_stop.is_empty()
+            && is_running(&seen)
+        {
+            let ran = hooks::run(&self.docker, &self.name, "pre_stop", pre_stop).await;
+            // A hook may end the service, and with it itself.
+            if let Err(error) = ran
+                && is_running(&self.inspect().await?)
+            {
+                return Err(error);
+            }
+            has_run_hooks = true;
+        }
         let own = self.run.stop_signal().map(|signal| format!("SIG{signal}"));
         let signal = own.or_else(|| seen.config?.stop_signal);
-        self.kill(signal.unwrap_or_else(|| "SIGTERM".to_owned()))
-            .await
+        let signal = signal.unwrap_or_else(|| "SIGTERM".to_owned());
+        Ok(self.kill(signal).await? || has_run_hooks)
     }
 }
 
@@ -301,6 +325,20 @@ impl NodeProcess for Container {
         }
         Ok(true)
     }
+
+    async fn own_stop_grace(&self) -> Option<Duration> {
+        stop_grace(&self.inspect().await.ok()?)
+    }
+}
+
+pub(crate) fn is_running(seen: &ContainerInspectResponse) -> bool {
+    seen.state.as_ref().and_then(|state| state.running) == Some(true)
+}
+
+/// The time after which the engine would kill the container in a stop, if it has its own.
+pub(crate) fn stop_grace(seen: &ContainerInspectResponse) -> Option<Duration> {
+    let seconds = seen.config.as_ref()?.stop_timeout?;
+    Some(Duration::from_secs(seconds.try_into().ok()?))
 }
 
 fn end_of(state: ContainerState) -> RunEnd {

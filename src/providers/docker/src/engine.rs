@@ -1,6 +1,7 @@
 //! The connection to the Docker engine, its error messages, and the labels of our resources.
 
 mod endpoint;
+mod own_container;
 
 use std::{collections::HashMap, fmt::Display, io, sync::Arc};
 
@@ -50,7 +51,13 @@ pub(crate) async fn connect_for_nodes() -> Result<Docker, ProviderError> {
             "the engine at {endpoint} is on another machine, where the ports of nodes cannot be reached; run Trellis there, or choose another engine with `docker context use`"
         )));
     }
-    connect_to(endpoint).await
+    let docker = connect_to(endpoint).await?;
+    if let Some(network) = own_container::separate_network(&docker).await {
+        return Err(unusable(format!(
+            "Trellis runs in a container of the engine at {endpoint}, with the network {network:?}, and cannot reach the ports that nodes publish on the host; start that container with `--network host`, or run Trellis outside of it"
+        )));
+    }
+    Ok(docker)
 }
 
 /// Like [`connect`], for any engine.

@@ -16,6 +16,7 @@ mod engine;
 mod export;
 mod files;
 mod helper;
+mod hooks;
 mod image;
 mod node;
 mod owner;

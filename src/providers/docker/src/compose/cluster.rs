@@ -110,10 +110,9 @@ impl ComposeCluster {
                 ),
                 is_node: it.is_node,
             };
-            service
-                .container
-                .advice_on_success
-                .get_or_init(|| JOB_ADVICE);
+            let container = &service.container;
+            container.advice_on_success.get_or_init(|| JOB_ADVICE);
+            container.hooks.get_or_init(|| it.hooks.clone());
             services.insert(it.name.clone(), service);
         }
         let entry = engine::record(&request.ledger, &project)?;
@@ -336,6 +335,7 @@ mod tests {
     use trellis_bootstrap::{NodeControl as _, RunLedger, backend::ContainerControl};
 
     use super::*;
+    use crate::hooks::Hooks;
 
     #[tokio::test]
     async fn files_for_a_service_are_refused() {
@@ -358,6 +358,7 @@ mod tests {
             is_node: true,
             suffix: "web-1".to_owned(),
             ports: Vec::new(),
+            hooks: Hooks::default(),
         };
         let cluster =
             ComposeCluster::open(request, docker, "shop".into(), &Value::Null, &[web], None);

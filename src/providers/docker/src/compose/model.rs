@@ -6,6 +6,8 @@ use serde::Deserialize;
 use trellis_bootstrap::DynError;
 use trellis_domain::NodeName;
 
+use crate::hooks::Hooks;
+
 /// Services with this label and the value `false` run, but are not nodes.
 const NODE_LABEL: &str = "trellis.node";
 
@@ -26,6 +28,8 @@ struct Service {
     labels: BTreeMap<String, String>,
     #[serde(default)]
     ports: Vec<ServicePort>,
+    #[serde(flatten)]
+    hooks: Hooks,
     scale: Option<usize>,
     #[serde(default)]
     deploy: Deploy,
@@ -72,6 +76,7 @@ pub(super) struct ServiceContainer {
     /// The end of its container name, after the project: `web-1`.
     pub(super) suffix: String,
     pub(super) ports: Vec<ServicePort>,
+    pub(super) hooks: Hooks,
 }
 
 impl Model {
@@ -94,6 +99,7 @@ impl Model {
                     is_node: !jobs.contains(name) && is_node(&service.labels),
                     suffix: format!("{name}-{replica}"),
                     ports: service.ports.clone(),
+                    hooks: service.hooks.clone(),
                 });
             }
         }

@@ -19,7 +19,10 @@ use trellis_bootstrap::{Instance, LogTail, NodeAction, NodeOperations, ProviderE
 use trellis_domain::{NodeName, Operation, Permit};
 
 use super::endpoints::all_addresses;
-use crate::{container::PublishedPort, engine::explain};
+use crate::{
+    container::{PublishedPort, is_running, stop_grace},
+    engine::explain,
+};
 
 /// The running containers of an attached project.
 pub(super) struct AttachedContainers {
@@ -76,10 +79,10 @@ impl NodeOperations for AttachedContainers {
             t: i32::try_from(grace.as_secs()).ok(),
             ..StopContainerOptions::default()
         };
-        let stopped = self
-            .docker
-            .stop_container(&container.name, Some(options))
-            .await;
+        // The engine answers only after the stop.
+        let docker = self.docker.clone();
+        let docker = docker.with_timeout(self.docker.timeout() + grace);
+        let stopped = docker.stop_container(&container.name, Some(options)).await;
         stopped.map_err(&failed)?;
         let took = begun.elapsed();
         let seen = self.docker.inspect_container(&container.name, None).await;
@@ -89,6 +92,11 @@ impl NodeOperations for AttachedContainers {
             forced: state.and_then(|state| state.exit_code) == Some(KILLED),
             crash: None,
         })
+    }
+
+    async fn own_stop_grace(&self, node: &NodeName) -> Option<Duration> {
+        let name = &self.containers.get(node)?.name;
+        stop_grace(&self.docker.inspect_container(name, None).await.ok()?)
     }
 
     async fn kill(&self, permit: &Permit) -> Result<(), ProviderError> {
@@ -111,8 +119,7 @@ impl NodeOperations for AttachedContainers {
             .next()
             .await;
         let seen = self.docker.inspect_container(&container.name, None).await;
-        let state = seen.map_err(failed)?.state;
-        if state.and_then(|state| state.running) == Some(true) {
+        if is_running(&seen.map_err(failed)?) {
             let running = format!("container {} is still running", container.name);
             return Err(NodeAction::Operate(permit.operation()).failed(permit.name(), running));
         }

@@ -1,0 +1,91 @@
+//! The `post_start` and `pre_stop` commands of a Compose service. Compose runs them only in its own starts and stops; the engine does not know them.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use bollard::{
+    Docker,
+    errors::Error,
+    exec::{CreateExecOptions, StartExecResults},
+};
+use futures::TryStreamExt as _;
+use serde::Deserialize;
+use tokio::time::timeout;
+use trellis_bootstrap::DynError;
+
+use crate::engine::explain;
+
+/// The time limit of one hook.
+const HOOK_WITHIN: Duration = Duration::from_mins(1);
+
+/// The hooks of a service, as `docker compose config` prints them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub(crate) struct Hooks {
+    pub(crate) post_start: Vec<Hook>,
+    pub(crate) pre_stop: Vec<Hook>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub(crate) struct Hook {
+    command: Vec<String>,
+    user: Option<String>,
+    privileged: bool,
+    working_dir: Option<String>,
+    environment: BTreeMap<String, Option<String>>,
+}
+
+/// Runs `hooks` in `container`, one after the other. `kind` names them in errors.
+///
+/// # Errors
+/// The first hook that fails or does not end.
+pub(crate) async fn run(
+    docker: &Docker,
+    container: &str,
+    kind: &str,
+    hooks: &[Hook],
+) -> Result<(), DynError> {
+    for hook in hooks {
+        let problem = match timeout(HOOK_WITHIN, hook.run(docker, container)).await {
+            Ok(Ok((0, _))) => continue,
+            Ok(Ok((code, output))) => format!("ended with exit code {code}: {}", output.trim()),
+            Ok(Err(error)) => format!("did not run: {}", explain(&error)),
+            Err(_) => format!("did not end within {HOOK_WITHIN:?}"),
+        };
+        let command = hook.command.join(" ");
+        return Err(format!("its {kind} hook `{command}` {problem}").into());
+    }
+    Ok(())
+}
+
+impl Hook {
+    /// Returns its exit code and the last part of its output.
+    async fn run(&self, docker: &Docker, container: &str) -> Result<(i64, String), Error> {
+        // Compose prints a dollar sign twice.
+        let text = |text: &String| text.replace("$$", "$");
+        let variables = self.environment.iter();
+        let variables =
+            variables.filter_map(|(name, value)| Some(format!("{name}={}", text(value.as_ref()?))));
+        let options = CreateExecOptions {
+            cmd: Some(self.command.iter().map(text).collect()),
+            env: Some(variables.collect()),
+            user: self.user.as_ref().map(text),
+            working_dir: self.working_dir.as_ref().map(text),
+            privileged: Some(self.privileged),
+            attach_stdout: Some(true),
+            attach_stderr: Some(true),
+            ..CreateExecOptions::default()
+        };
+        let exec = docker.create_exec(container, options).await?.id;
+        let mut last = String::new();
+        if let StartExecResults::Attached { mut output, .. } =
+            docker.start_exec(&exec, None).await?
+        {
+            while let Some(part) = output.try_next().await? {
+                last = part.to_string();
+            }
+        }
+        let code = docker.inspect_exec(&exec).await?.exit_code;
+        Ok((code.unwrap_or_default(), last))
+    }
+}
