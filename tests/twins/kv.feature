@@ -26,6 +26,15 @@ Feature: Twins of the key-value phrases
         | no acknowledged write is lost                                 | are not on NODE_1 |
         | a linearizable read of every acknowledged key gives its value | are not on NODE_1 |
 
+    # fails with: reads "new" on NODE_1
+    @false
+    Scenario: A key has a value
+      Given a cluster of 1 node
+      And writes are accepted within 30 seconds
+      And key "colour" reads nothing on NODE_1
+      When I write "new" to key "colour"
+      Then key "colour" reads nothing on NODE_1
+
     @silent
     Scenario Outline: The only node does not answer reads
       Given a cluster of 1 node
@@ -39,6 +48,7 @@ Feature: Twins of the key-value phrases
         | no acknowledged write is lost                                 |
         | a linearizable read of every acknowledged key gives its value |
         | key "colour" reads "new" on NODE_1                            |
+        | key "size" reads nothing on NODE_1                            |
 
     # fails with: to be acknowledged
     @silent

@@ -11,12 +11,12 @@ use thiserror::Error;
 
 use crate::{
     Action, ClientKind, FaultSpan, History, Isolation, ListAction, OPERATIONS_MAX, Operation,
-    Outcome, coverage::Claim,
+    Outcome, coverage::Claim, history::Entry,
 };
 
 /// The latest version of the text form, which is in its header.
 pub const FORMAT_VERSION: u64 = 2;
-/// The version of a history without transactions and logs.
+/// The version of a history without deletes, transactions and logs.
 const VERSION_OF_KEYS: u64 = 1;
 
 #[derive(Serialize, Deserialize)]
@@ -121,9 +121,10 @@ impl History {
                 *text = format_smolstr!("{shown}#{number}");
             }
         };
+        let mut entries = self.keys.values().flat_map(|it| &it.entries);
         let header = Line::History(Header {
             version: match self.kind() {
-                ClientKind::Keys => VERSION_OF_KEYS,
+                ClientKind::Keys if !entries.any(Entry::is_delete) => VERSION_OF_KEYS,
                 _ => FORMAT_VERSION,
             },
             lines: self.faults.len() + self.len() + self.final_reads.len(),
@@ -216,6 +217,7 @@ fn change_texts(operation: &mut Operation, change: &mut impl FnMut(&mut SmolStr)
     change(&mut operation.key);
     match &mut operation.action {
         Action::Write { value } | Action::Send { value, .. } => change(value),
+        Action::Delete => {}
         Action::Read { value } => value.iter_mut().for_each(change),
         Action::Cas { old, value } => [old, value].into_iter().for_each(change),
         Action::Poll { messages, .. } => messages.iter_mut().for_each(|it| change(&mut it.1)),

@@ -102,7 +102,7 @@ impl History {
         let (node, _) = self.nodes.insert_full(operation.node.clone());
         self.len += 1;
         let (kind, old) = match &operation.action {
-            Action::Write { .. } => (Kind::Write, None),
+            Action::Write { .. } | Action::Delete => (Kind::Write, None),
             Action::Read { .. } => (Kind::Read, None),
             Action::Cas { old, .. } => (Kind::Cas, Some(old.as_str())),
             Action::Transaction { ops } => {
@@ -252,6 +252,7 @@ impl History {
         let text = |number| register.text(number).cloned();
         let value = || text(entry.value()).unwrap_or_default();
         let action = match entry.kind {
+            Kind::Write if entry.is_delete() => Action::Delete,
             Kind::Write => Action::Write { value: value() },
             Kind::Read => Action::Read {
                 value: text(entry.value()),
@@ -330,6 +331,10 @@ impl Entry {
 
     pub(crate) fn is_read(&self) -> bool {
         self.kind == Kind::Read
+    }
+
+    pub(crate) fn is_delete(&self) -> bool {
+        self.kind == Kind::Write && self.value() == ABSENT
     }
 
     /// Whether it has set its value, or may have.

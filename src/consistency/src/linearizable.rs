@@ -48,7 +48,7 @@ impl History {
         self.violations_of(self.keys.get_index_of(key).into_iter())
     }
 
-    /// The keys that cannot be checked, because they got one value twice, and another one too.
+    /// The keys that cannot be checked, because they got one value twice, and another one too. A delete repeats the absence with which a key began.
     pub fn unchecked_keys(&self) -> impl Iterator<Item = &str> {
         let keys = self.keys.iter();
         keys.filter(|(_, register)| !register.is_checkable())
@@ -101,6 +101,9 @@ impl<'a> Check<'a> {
             let version = &mut versions[entry.value()];
             version.is_certain |= entry.is_ok();
             if entry.may_write() {
+                if entry.is_delete() {
+                    return None;
+                }
                 is_repeated |= version.writer.is_some();
                 let is_first = |known: u32| entry.latest_us() < at(known).latest_us();
                 if version.writer.is_none_or(is_first) {

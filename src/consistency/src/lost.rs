@@ -10,12 +10,20 @@ use crate::{
 };
 
 impl History {
-    /// Each key with an acknowledged write, and the value of the last one.
+    /// Each key with an acknowledged write, and the value of the last one, unless a delete followed it.
     pub fn acknowledged(&self) -> impl Iterator<Item = (&str, &str)> {
         self.keys.iter().filter_map(|(key, register)| {
             let write = register.last_acknowledged(u64::MAX)?;
             Some((key.as_str(), register.text(write.value())?.as_str()))
         })
+    }
+
+    /// Each key with an acknowledged write or delete.
+    #[doc(hidden)]
+    pub fn changed_keys(&self) -> impl Iterator<Item = &str> {
+        let keys = self.keys.iter();
+        keys.filter(|(_, register)| register.last_acknowledged(u64::MAX).is_some())
+            .map(|(key, _)| key.as_str())
     }
 
     /// Adds final reads. A write counts as acknowledged for one of them if it ended by its begin.
@@ -107,7 +115,7 @@ impl Register {
 
 #[cfg(test)]
 mod tests {
-    use crate::{Action, Operation, Outcome, linearizable::tests::history};
+    use crate::{Action, History, Operation, Outcome, linearizable::tests::history};
 
     #[test]
     fn a_final_read_without_a_result_shows_nothing() {
@@ -116,6 +124,15 @@ mod tests {
         let outcomes = [Outcome::Unknown, Outcome::Failed];
         history.add_final_reads(outcomes.map(|it| read.clone().ended(it, 12)));
         assert_eq!((history.lost_writes(), history.final_reads()), (vec![], 0));
+    }
+
+    #[test]
+    fn a_delete_is_kept_in_a_file_of_version_2() {
+        let history = history("w a 1 2, d 3 4");
+        let lines: Vec<String> = history.lines().collect();
+        assert!(lines[0].contains(r#""version":2"#), "{lines:?}");
+        assert!(lines[2].contains(r#""op":"delete""#), "{lines:?}");
+        assert_eq!(History::from_lines(lines).unwrap(), history);
     }
 
     #[test]
@@ -132,6 +149,11 @@ mod tests {
             ("w a 1 2, w! b 3 4", Some("b"), true),
             ("w a 1 2, w b 3 4, w a 5 6", Some("b"), true),
             ("w a 1 2, w b 9 11", Some("a"), false),
+            ("w a 1 2, d 3 4", None, false),
+            ("w a 1 2, d 3 4", Some("a"), true),
+            ("w a 1 2, d? 3 4", None, false),
+            ("w a 1 2, d! 3 4", None, true),
+            ("d 1 2, w a 3 4", None, true),
         ] {
             let mut history = history(text);
             let value = value.map(Into::into);

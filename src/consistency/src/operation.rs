@@ -75,6 +75,8 @@ pub enum Action {
         /// The result; empty unless it is ok.
         messages: Vec<(Offset, SmolStr)>,
     },
+    /// Makes the key absent.
+    Delete,
 }
 
 /// One part of a transaction. Each key holds a list, which is empty at first.
@@ -186,7 +188,7 @@ impl Action {
                 Some(value)
             }
             Self::Read { value } => value.as_deref(),
-            Self::Transaction { .. } | Self::Poll { .. } => None,
+            Self::Transaction { .. } | Self::Poll { .. } | Self::Delete => None,
         }
     }
 
@@ -195,13 +197,14 @@ impl Action {
         match self {
             Self::Read { .. } | Self::Poll { .. } => true,
             Self::Transaction { ops } => ops.iter().all(|it| it.appended().is_none()),
-            Self::Write { .. } | Self::Cas { .. } | Self::Send { .. } => false,
+            Self::Write { .. } | Self::Cas { .. } | Self::Send { .. } | Self::Delete => false,
         }
     }
 
     fn summary(&self, has_result: bool) -> String {
         match self {
             Self::Write { value } => format!("write {value:?}"),
+            Self::Delete => "delete".to_owned(),
             Self::Read { value: Some(value) } => format!("read {value:?}"),
             Self::Read { value: None } => "read nothing".to_owned(),
             Self::Cas { old, value } => format!("swap {old:?} for {value:?}"),

@@ -11,6 +11,7 @@ mod port;
 mod preflight;
 mod recorder;
 mod session;
+mod single;
 mod verify;
 mod view;
 mod voters;

@@ -27,6 +27,7 @@ pub(crate) struct KeyRequests {
     pub(crate) read: Option<Request>,
     pub(crate) local_read: Option<Request>,
     pub(crate) cas: Option<Request>,
+    pub(crate) delete: Option<Request>,
     pub(crate) transaction: Option<Request>,
     pub(crate) transaction_console: Option<Console>,
     pub(crate) send: Option<Request>,
@@ -72,6 +73,7 @@ pub(crate) struct DriverCommand {
     /// Never empty.
     pub(crate) kinds: Vec<ClientKind>,
     pub(crate) has_cas: bool,
+    pub(crate) has_delete: bool,
     /// The time from its start to its first answer.
     pub(crate) start_within: Duration,
 }
@@ -120,18 +122,29 @@ impl AppFile {
     /// Whether it has `[client]` tables, and each serves clients of this kind.
     #[doc(hidden)]
     pub fn serves(&self, kind: ClientKind) -> bool {
-        let mut clients = self.with_kinds().filter_map(|(_, it)| it.client.as_ref());
-        self.has_client() && clients.all(|client| client.serves(kind))
+        self.each_client(|client| client.serves(kind))
     }
 
     /// Whether each of its `[client]` tables has a compare-and-swap.
     pub fn has_cas(&self) -> bool {
+        self.each_client(|client| match client {
+            KeyAccess::Requests(keys) => keys.cas.is_some(),
+            KeyAccess::Driver(driver) => driver.has_cas,
+        })
+    }
+
+    /// Whether each of its `[client]` tables deletes keys.
+    #[doc(hidden)]
+    pub fn has_delete(&self) -> bool {
+        self.each_client(|client| match client {
+            KeyAccess::Requests(keys) => keys.delete.is_some(),
+            KeyAccess::Driver(driver) => driver.has_delete,
+        })
+    }
+
+    fn each_client(&self, has: impl Fn(&KeyAccess) -> bool) -> bool {
         let mut clients = self.with_kinds().filter_map(|(_, it)| it.client.as_ref());
-        self.has_client()
-            && clients.all(|client| match client {
-                KeyAccess::Requests(keys) => keys.cas.is_some(),
-                KeyAccess::Driver(driver) => driver.has_cas,
-            })
+        self.has_client() && clients.all(has)
     }
 }
 

@@ -122,6 +122,15 @@ impl NodeClient {
         Ok(self.perform(Call::Swap { key, old, value }).await? == true)
     }
 
+    /// Deletes a key by `client.delete`.
+    ///
+    /// # Errors
+    /// As for [`Self::write_key`].
+    #[doc(hidden)]
+    pub async fn delete_key(&self, key: &str) -> Result<(), KeyError> {
+        self.perform(Call::Delete { key }).await.map(drop)
+    }
+
     /// Waits until its connection has a driver that has started, if the file has one. Cancel-safe.
     ///
     /// # Errors

@@ -16,6 +16,7 @@ pub(crate) fn history(text: &str) -> History {
             ("w", [value]) => Action::Write {
                 value: (*value).into(),
             },
+            ("d", []) => Action::Delete,
             ("c", [old, value]) => Action::Cas {
                 old: (*old).into(),
                 value: (*value).into(),
@@ -78,6 +79,12 @@ fn a_key_with_ambiguous_writers_is_named_as_unchecked() {
     let ambiguous = history("w a 1 2, w b 3 4, w a 5 6, r a 7 8");
     assert_eq!(ambiguous.unchecked_keys().collect::<Vec<_>>(), ["k"]);
     assert_eq!(ambiguous.violations(), []);
+    let deleted = history("w a 1 2, d? 3 4, r 5 6");
+    assert_eq!(
+        (deleted.unchecked_keys().count(), deleted.violations()),
+        (1, vec![])
+    );
+    assert_eq!(history("w a 1 2, d! 3 4, r 5 6").violations().len(), 1);
 }
 
 /// Whether some order of `left` fits their times, and a register that has `value`.

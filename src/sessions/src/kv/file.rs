@@ -119,6 +119,10 @@ impl ReplicatedKv for FileKv {
             KvFeature::Keys | KvFeature::Clients => {
                 (file.has_client(), "a [client] table in its file")
             }
+            KvFeature::Deletes => (
+                file.has_delete(),
+                "`delete` in each [client] table of its file, or a driver with `delete = true`",
+            ),
             KvFeature::Transactions => (
                 file.serves(ClientKind::Transactions),
                 "a table `transaction` in each [client] table of its file, or a driver with `transactions = true`",
@@ -216,6 +220,10 @@ impl ReplicatedKv for FileKv {
     ) -> Result<bool, KvError> {
         let swapped = self.client(node).swap_key(key, old, value).await;
         swapped.map_err(Self::error)
+    }
+
+    async fn delete_key(&self, node: &NodeHandle, key: &str) -> Result<(), KvError> {
+        self.client(node).delete_key(key).await.map_err(Self::error)
     }
 
     async fn transact(

@@ -213,7 +213,10 @@ impl KvSession {
             evidence = evidence.leaving_out(node, "no operation succeeded");
         }
         for key in history.unchecked_keys() {
-            evidence = evidence.leaving_out(format!("key {key:?}"), "its values repeat");
+            evidence = evidence.leaving_out(
+                format!("key {key:?}"),
+                "it was deleted, or its values repeat",
+            );
         }
         Ok(self.cluster().with_left_out(evidence))
     }

@@ -69,6 +69,8 @@ pub enum KvFeature {
     Logs,
     /// Any of keys, transactions and logs.
     Clients,
+    /// Deletes of keys.
+    Deletes,
 }
 
 impl From<ClientKind> for KvFeature {
@@ -86,9 +88,10 @@ impl From<ClientKind> for KvFeature {
 pub trait ReplicatedKv: Send + Sync + 'static {
     /// What the application would need for `feature`; `None` if it has it. Steps that depend on a missing feature are refused.
     ///
-    /// By default it lacks only transactions and logs.
+    /// By default it lacks only deletes, transactions and logs.
     fn lacks(&self, feature: KvFeature) -> Option<&'static str> {
         match feature {
+            KvFeature::Deletes => Some("a port with deletes"),
             KvFeature::Transactions => Some("a port with transactions"),
             KvFeature::Logs => Some("a port with logs"),
             _ => None,
@@ -191,6 +194,15 @@ pub trait ReplicatedKv: Send + Sync + 'static {
     ) -> Result<bool, KvError> {
         let _ = (node, key, old, value);
         Err(not_implemented("swap"))
+    }
+
+    /// Deletes a key through `node`; returns when that is acknowledged.
+    ///
+    /// # Errors
+    /// As for [`ReplicatedKv::put`].
+    async fn delete_key(&self, node: &NodeHandle, key: &str) -> Result<(), KvError> {
+        let _ = (node, key);
+        Err(not_implemented("delete_key"))
     }
 
     /// Runs `ops` as one transaction, without a retry. Returns a list for each, which is empty for an append.

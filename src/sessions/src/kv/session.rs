@@ -40,6 +40,8 @@ pub struct KvSession {
     state: Arc<Mutex<State>>,
     pub(super) recorder: Recorder,
     pub(super) clients: Arc<Clients>,
+    /// Whether a read of a step has given a value.
+    pub(super) has_read_a_value: Arc<AtomicBool>,
 }
 
 #[derive(Default)]
@@ -63,6 +65,7 @@ impl KvSession {
         Self {
             recorder: Recorder::start(&cluster, &replicas),
             clients: Arc::default(),
+            has_read_a_value: Arc::default(),
             replicas: Opaque::new(replicas),
             had_leader,
             port,
@@ -283,19 +286,6 @@ impl KvSession {
             }
         }
         result.map(drop)
-    }
-
-    /// Writes a key once through `node`, as an operation of the history.
-    ///
-    /// # Errors
-    /// As for [`KvSession::put`].
-    #[doc(hidden)]
-    pub async fn put_on(&self, node: &NodeHandle, key: &str, value: &str) -> Result<(), KvError> {
-        let action = Action::Write {
-            value: value.into(),
-        };
-        let pending = self.recorder.begin(None, node, key, action);
-        pending.written(self.port.put(node, key, value).await)
     }
 
     /// Reads a key from `node`, as an operation of the history, which must be linearizable whatever `read` is.

@@ -138,7 +138,7 @@ impl KvSession {
     fn to_verify(&self) -> StepResult<Acknowledged> {
         let mut history = self.recorder.history();
         history.clear_final_reads_of_keys();
-        let keys = history.acknowledged().map(|(key, _)| key.to_owned());
+        let keys = history.changed_keys().map(str::to_owned);
         let (keys, at_us): (Vec<_>, _) = (keys.collect(), self.recorder.now_us());
         if keys.is_empty() {
             let text = "there is nothing to check: no write was acknowledged";
@@ -228,8 +228,11 @@ impl KvSession {
         let line = |lost: &Violation| {
             let [write, read] = [0, 1].map(|index| &lost.operations[index]);
             let (found, value) = (read.action.value(), write.action.value());
-            let value = value.unwrap_or_default();
-            format!("{} reads {}, not {value:?}", read.key, shown(found))
+            let expected = value.map_or_else(
+                || "although it was deleted".to_owned(),
+                |value| format!("not {value:?}"),
+            );
+            format!("{} reads {}, {expected}", read.key, shown(found))
         };
         let lines: Vec<String> = lost.iter().take(LOST_SHOWN).map(line).collect();
         let error = StepError::new(format!(

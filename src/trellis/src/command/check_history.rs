@@ -41,7 +41,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         lines.push(format!("{node}: {counts}"));
     }
     for key in history.unchecked_keys() {
-        lines.push(format!("not checked: key {key:?}, whose values repeat"));
+        lines.push(format!(
+            "not checked: key {key:?}, which was deleted, or whose values repeat"
+        ));
     }
     let Judgement {
         property,

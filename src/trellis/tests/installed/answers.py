@@ -23,6 +23,9 @@ def perform(op, key, value=None, old=None, local=None):
         stored = file.read_text() if file.exists() else None
         if op == "read":
             return stored
+        if op == "delete":
+            file.unlink()
+            return True
         if op == "write" or stored == old:
             # A driver may be killed at any moment.
             (folder / "next").write_text(value)
@@ -35,7 +38,7 @@ def respond(path):
     _, leader, habit = arguments
     url = urlsplit(path)
     op, query = url.path[1:], dict(parse_qsl(url.query, keep_blank_values=True))
-    if op not in ("read", "write", "cas"):
+    if op not in ("read", "write", "cas", "delete"):
         return 404, "no such route"
     turn = next(requests)
     if habit == "sheds" and turn % 5 == 0:

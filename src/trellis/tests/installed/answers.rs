@@ -103,6 +103,37 @@ fn a_refused_final_read_does_not_hide_a_lost_write() {
 }
 
 #[test]
+fn a_deleted_key_must_stay_absent() {
+    let deleted = "Given a cluster of 1 node
+        When I write 'v' to key 'k' on NODE_1
+        And I delete key 'k' on NODE_1";
+    let kept =
+        format!("{deleted}\nThen a linearizable read of every acknowledged key gives its value");
+    let absent = format!("{kept}\nAnd key 'k' reads nothing on NODE_1");
+    let works = requests("none", "delete = 'POST /delete?key={{ key }}'");
+    check(&works, &absent, 0, &["1 passed"]);
+    check(&driver("", 0, ", delete = true"), &absent, 0, &["1 passed"]);
+    let does_nothing = requests("none", "delete = 'POST /read?key={{ key }}'");
+    let expected = r#"k reads "v", although it was deleted"#;
+    check(&does_nothing, &kept, 1, &[expected]);
+    check(
+        &requests("none", ""),
+        &kept,
+        2,
+        &["`delete` in each [client]"],
+    );
+}
+
+#[test]
+fn a_misspelt_read_shows_no_absence() {
+    let file = requests("none", "").replace("/read?", "/raed?");
+    let steps = "Given a cluster of 1 node
+        When I write 'v' to key 'k' on NODE_1
+        Then key 'k' reads nothing on NODE_1";
+    check(&file, steps, 1, &["no read has given a value"]);
+}
+
+#[test]
 fn stored_text_stays_text() {
     let values = ["null", "", r#""quoted""#, "still LOADING"];
     let steps = values

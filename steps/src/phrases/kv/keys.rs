@@ -1,4 +1,4 @@
-//! Keys: phrases that write and read keys, and check that no write is lost.
+//! Keys: phrases that write, read and delete keys, and check that no write is lost.
 
 use std::time::{Duration, Instant};
 
@@ -31,7 +31,9 @@ declare! {
     "I write {count} key(s)",
     "I write {string} to key {string}",
     "I write {string} to key {string} on {node}",
+    "I delete key {string} on {node}" => needs_kv(&[KvFeature::Keys, KvFeature::Deletes]),
     "key {string} reads {string} on {node}",
+    "key {string} reads nothing on {node}",
     "every node has every acknowledged write within {duration}" => variant(),
     "no acknowledged write is lost" => needs_kv(&[KvFeature::Clients]).counts_as(&[JUDGEMENT]),
     "a linearizable read of every acknowledged key gives its value" => variant(),
@@ -83,6 +85,16 @@ async fn write_key_on(
     })
 }
 
+/// Deletes a key through this node, once. Fails unless the node acknowledges it. `no acknowledged write is lost` then fails if the key comes back.
+#[when(expr = "I delete key {string} on {node}")]
+async fn delete_key_on(world: &mut TrellisWorld, key: String, node: NodeRef) -> StepResult {
+    let node = world.cluster()?.node(&world.resolve(&node).await?)?;
+    let deleted = world.interruptible(world.kv()?.delete_on(&node, &key));
+    deleted.await?.map_err(|error| {
+        StepError::from(error).within(format!("{node} did not acknowledge the delete"))
+    })
+}
+
 /// Reads a key from the node once, linearizably, and compares. Fails if the node refuses such a read, as followers may.
 #[then(expr = "key {string} reads {string} on {node}")]
 async fn key_reads(
@@ -91,17 +103,33 @@ async fn key_reads(
     expected: String,
     node: NodeRef,
 ) -> Verdict {
-    let name = world.resolve(&node).await?;
+    expect_read(world, &key, Some(&expected), &node).await
+}
+
+/// The same for a key that was deleted, or never written. Unless an earlier step has read a value, it also writes and reads a new key, to show that reads work.
+#[then(expr = "key {string} reads nothing on {node}")]
+async fn key_is_absent(world: &mut TrellisWorld, key: String, node: NodeRef) -> Verdict {
+    expect_read(world, &key, None, &node).await
+}
+
+async fn expect_read(
+    world: &mut TrellisWorld,
+    key: &str,
+    expected: Option<&str>,
+    node: &NodeRef,
+) -> Verdict {
+    let name = world.resolve(node).await?;
     let node = world.cluster()?.node(&name)?;
-    let read = world.kv()?.port().get(&node, &key, Read::Linearizable);
-    let found = world.interruptible(read).await??;
-    if found.as_ref() == Some(&expected) {
-        return world.passed(Evidence::of(name));
-    }
-    let found = found.map_or_else(|| "nothing".to_owned(), |it| format!("{it:?}"));
-    Err(StepError::new(format!(
-        "key {key:?} reads {found} on {name}, not {expected:?}"
-    )))
+    let found = world
+        .interruptible(world.kv()?.read_on(&node, key))
+        .await??;
+    let text = match (found.as_deref(), expected) {
+        (found, _) if found == expected => return world.passed(Evidence::of(name)),
+        (Some(found), Some(expected)) => format!("{found:?} on {name}, not {expected:?}"),
+        (Some(found), None) => format!("{found:?} on {name}"),
+        (None, _) => format!("nothing on {name}, not {:?}", expected.unwrap_or_default()),
+    };
+    Err(StepError::new(format!("key {key:?} reads {text}")))
 }
 
 /// Reads every acknowledged key from the leader, linearizably. Then waits until every running node has the same keys and values at the same log entry, reads every acknowledged key from each of them, and compares. The time is for the reads from the leader and the wait together. Fails if no write was acknowledged, or a node is unreachable.

@@ -31,9 +31,8 @@ impl Checker<'_> {
                 None => self.driver(driver),
             };
         }
-        let of_keys = [&raw.write, &raw.read, &raw.local_read, &raw.cas];
-        let needs_keys =
-            of_keys.iter().any(|it| it.is_some()) || raw.transaction.is_none() && raw.log.is_none();
+        let needs_keys = raw.requests_of_keys().next().is_some()
+            || raw.transaction.is_none() && raw.log.is_none();
         if needs_keys && (raw.write.is_none() || raw.read.is_none()) {
             let key = if raw.write.is_none() { "write" } else { "read" };
             let error = self.at(table.span(), format!("missing key `{key}`"));
@@ -61,6 +60,7 @@ impl Checker<'_> {
             read: optional(raw.read.as_ref(), &["key"])?,
             local_read: optional(raw.local_read.as_ref(), &["key"])?,
             cas: optional(raw.cas.as_ref(), &["key", "value", "old"])?,
+            delete: optional(raw.delete.as_ref(), &["key"])?,
             transaction_console: console.transpose()?.flatten(),
             log_console: log_console.transpose()?.flatten(),
             transaction: optional(transaction.as_ref(), &["ops"])?,
@@ -76,6 +76,7 @@ impl Checker<'_> {
             &keys.write,
             &keys.read,
             &keys.cas,
+            &keys.delete,
             &keys.transaction,
             &keys.send,
             &keys.poll,
@@ -90,28 +91,34 @@ impl Checker<'_> {
     }
 
     fn driver(&self, raw: &Spanned<RawDriver>) -> Checked<KeyAccess> {
-        let (text, has_cas, served, start_within) = match raw.get_ref() {
-            RawDriver::Short(command) => (command, false, [true, false, false], None),
+        let (text, [has_cas, has_delete], served, start_within) = match raw.get_ref() {
+            RawDriver::Short(command) => (command, [false; 2], [true, false, false], None),
             RawDriver::Long {
                 command,
                 cas,
+                delete,
                 transactions,
                 log,
                 keys,
                 start_within,
             } => {
-                let keys = keys.unwrap_or(*cas || !(*transactions || *log));
-                (command, *cas, [keys, *transactions, *log], *start_within)
+                let keys = keys.unwrap_or(*cas || *delete || !(*transactions || *log));
+                (
+                    command,
+                    [*cas, *delete],
+                    [keys, *transactions, *log],
+                    *start_within,
+                )
             }
         };
         let all = [ClientKind::Keys, ClientKind::Transactions, ClientKind::Logs];
         let kinds = all.into_iter().zip(served).filter(|it| it.1);
         let kinds: Vec<ClientKind> = kinds.map(|it| it.0).collect();
-        if kinds.is_empty() || has_cas && !served[0] {
+        if kinds.is_empty() || (has_cas || has_delete) && !served[0] {
             let span = self.span_of(&raw.span(), "keys");
             return Err(self.at(
                 span,
-                "a driver without keys needs `transactions` or `log`, and has no `cas`",
+                "a driver without keys needs `transactions` or `log`, and has no `cas` or `delete`",
             ));
         }
         let command = self.lasting_command(&Spanned::new(raw.span(), text.clone()), "driver")?;
@@ -124,6 +131,7 @@ impl Checker<'_> {
             command,
             kinds,
             has_cas,
+            has_delete,
             start_within,
         })))
     }

@@ -18,6 +18,8 @@ pub(in crate::file) struct RawClient {
     pub(in crate::file) read: Option<Spanned<RawRequest>>,
     /// Writes `value` at `key` if that has the value `old`; its result tells whether it had.
     pub(in crate::file) cas: Option<Spanned<RawRequest>>,
+    /// Deletes `key`.
+    pub(in crate::file) delete: Option<Spanned<RawRequest>>,
     /// How a transaction on lists is run.
     pub(in crate::file) transaction: Option<Spanned<RawTransaction>>,
     /// Requests that send to logs, and poll them.
@@ -43,7 +45,7 @@ pub(in crate::file) struct RawClient {
 #[serde(
     untagged,
     deny_unknown_fields,
-    expecting = "expected a command such as \"run ./client\", or { command = \"run ./client\", cas = true, transactions = true, log = true, keys = true, start_within = \"30s\" }"
+    expecting = "expected a command such as \"run ./client\", or { command = \"run ./client\", cas = true, delete = true, transactions = true, log = true, keys = true, start_within = \"30s\" }"
 )]
 pub(in crate::file) enum RawDriver {
     Short(String),
@@ -53,13 +55,16 @@ pub(in crate::file) enum RawDriver {
         /// Whether it has a compare-and-swap.
         #[serde(default)]
         cas: bool,
+        /// Whether it deletes keys.
+        #[serde(default)]
+        delete: bool,
         /// Whether it runs transactions.
         #[serde(default)]
         transactions: bool,
         /// Whether it sends to logs, and polls them.
         #[serde(default)]
         log: bool,
-        /// Whether it writes and reads keys. By default it does, unless it has `transactions` or `log` and no `cas`.
+        /// Whether it writes and reads keys. By default it does, unless it has `transactions` or `log` and no `cas` or `delete`.
         keys: Option<bool>,
         /// The time from its start to its first answer. The default is "30s".
         #[serde(default, deserialize_with = "deserialize_duration")]
@@ -127,11 +132,21 @@ impl RawClient {
             .chain(&self.mismatch)
     }
 
+    pub(in crate::file) fn requests_of_keys(&self) -> impl Iterator<Item = &Spanned<RawRequest>> {
+        let all = [
+            &self.write,
+            &self.read,
+            &self.local_read,
+            &self.cas,
+            &self.delete,
+        ];
+        all.into_iter().flatten()
+    }
+
     pub(in crate::file) fn requests(&self) -> Vec<Spanned<RawRequest>> {
-        let of_keys = [&self.write, &self.read, &self.local_read, &self.cas];
         let logs = self.log.iter().map(Spanned::get_ref);
-        let all = of_keys.into_iter().flatten();
-        let all = all.chain(logs.flat_map(|it| [&it.send, &it.poll])).cloned();
+        let logs = logs.flat_map(|it| [&it.send, &it.poll]);
+        let all = self.requests_of_keys().chain(logs).cloned();
         let transaction = self.transaction.as_ref();
         all.chain(transaction.and_then(|it| it.get_ref().request()))
             .collect()

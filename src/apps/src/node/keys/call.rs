@@ -27,6 +27,9 @@ pub(super) enum Call<'a> {
         old: &'a str,
         value: &'a str,
     },
+    Delete {
+        key: &'a str,
+    },
     Transaction(&'a [ListAction]),
     Send {
         log: &'a str,
@@ -41,7 +44,7 @@ pub(super) enum Call<'a> {
 impl Call<'_> {
     pub(super) fn operation(self) -> Operation {
         match self {
-            Self::Write { .. } => Operation::Write,
+            Self::Write { .. } | Self::Delete { .. } => Operation::Write,
             Self::Read { .. } => Operation::Read,
             Self::Swap { .. } => Operation::Swap,
             Self::Transaction(_) | Self::Send { .. } | Self::Poll { .. } => Operation::Other,
@@ -50,7 +53,9 @@ impl Call<'_> {
 
     pub(super) fn kind(self) -> ClientKind {
         match self {
-            Self::Write { .. } | Self::Read { .. } | Self::Swap { .. } => ClientKind::Keys,
+            Self::Write { .. } | Self::Read { .. } | Self::Swap { .. } | Self::Delete { .. } => {
+                ClientKind::Keys
+            }
             Self::Transaction(_) => ClientKind::Transactions,
             Self::Send { .. } | Self::Poll { .. } => ClientKind::Logs,
         }
@@ -64,6 +69,7 @@ impl Call<'_> {
             }
             Self::Read { .. } => (&keys.read, "read"),
             Self::Swap { .. } => (&keys.cas, "cas"),
+            Self::Delete { .. } => (&keys.delete, "delete"),
             Self::Transaction(_) => (&keys.transaction, "transaction"),
             Self::Send { .. } => (&keys.send, "log"),
             Self::Poll { .. } => (&keys.poll, "log"),
@@ -75,7 +81,10 @@ impl Call<'_> {
     /// Its key or log; empty for a transaction.
     pub(super) fn key(&self) -> &str {
         match self {
-            Self::Write { key, .. } | Self::Read { key, .. } | Self::Swap { key, .. } => key,
+            Self::Write { key, .. }
+            | Self::Read { key, .. }
+            | Self::Swap { key, .. }
+            | Self::Delete { key } => key,
             Self::Send { log, .. } | Self::Poll { log, .. } => log,
             Self::Transaction(_) => "",
         }
@@ -85,7 +94,7 @@ impl Call<'_> {
     pub(super) fn operands(self) -> Variables {
         let texts: &[&str] = match self {
             Self::Write { key, value } => &[key, value],
-            Self::Read { key, .. } => &[key],
+            Self::Read { key, .. } | Self::Delete { key } => &[key],
             Self::Swap { key, old, value } => &[key, value, old],
             Self::Transaction(_) | Self::Send { .. } | Self::Poll { .. } => {
                 let line = self.to_json();
@@ -113,6 +122,7 @@ impl Call<'_> {
             Self::Swap { key, old, value } => {
                 json!({ "op": "cas", "key": key, "old": old, "value": value })
             }
+            Self::Delete { key } => json!({ "op": "delete", "key": key }),
             Self::Transaction(ops) => json!({ "op": "transaction", "ops": ops_json(ops) }),
             Self::Send { log, value } => json!({ "op": "send", "log": log, "value": value }),
             Self::Poll { log, after } => json!({ "op": "poll", "log": log, "after": after }),
