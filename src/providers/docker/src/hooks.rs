@@ -16,6 +16,8 @@ use crate::engine::explain;
 
 /// The time limit of one hook.
 const HOOK_WITHIN: Duration = Duration::from_mins(1);
+/// The exit code of a hook that was killed, as by the end of its container.
+const KILLED: i64 = 137;
 
 /// The hooks of a service, as `docker compose config` prints them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
@@ -48,7 +50,14 @@ pub(crate) async fn run(
     for hook in hooks {
         let problem = match timeout(HOOK_WITHIN, hook.run(docker, container)).await {
             Ok(Ok((0, _))) => continue,
-            Ok(Ok((code, output))) => format!("ended with exit code {code}: {}", output.trim()),
+            Ok(Ok((code, output))) => {
+                if code == KILLED {
+                    // The engine reports the end of a hook before that of its container.
+                    let mut end = docker.wait_container(container, None);
+                    drop(timeout(HOOK_WITHIN, end.try_next()).await);
+                }
+                format!("ended with exit code {code}: {}", output.trim())
+            }
             Ok(Err(error)) => format!("did not run: {}", explain(&error)),
             Err(_) => format!("did not end within {HOOK_WITHIN:?}"),
         };
