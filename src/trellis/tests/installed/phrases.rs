@@ -73,7 +73,7 @@ fn unsupported(chain: &str, other: &str) -> Vec<String> {
         let app = match (is_chain, step.starts_with("I mine")) {
             (true, true) => "litecoin",
             (true, false) => chain,
-            (false, _) if step.contains("defragmentation") => "etcd",
+            (false, _) if step.contains("defragmentation") || step.contains("delete key") => "etcd",
             (false, _) if step.contains("transactions") => "postgres",
             (false, _)
                 if ["polling", "logs are", "message is"]
