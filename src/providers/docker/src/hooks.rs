@@ -12,9 +12,9 @@ use serde::Deserialize;
 use tokio::time::timeout;
 use trellis_bootstrap::DynError;
 
-use crate::engine::explain;
+use crate::{container::stop_grace, engine::explain};
 
-/// The time limit of one hook.
+/// The time limit of one hook, beyond the grace period of its service.
 const HOOK_WITHIN: Duration = Duration::from_mins(1);
 /// The exit code of a hook that was killed, as by the end of its container.
 const KILLED: i64 = 137;
@@ -48,9 +48,12 @@ pub(crate) async fn run(
     hooks: &[Hook],
 ) -> Result<(), DynError> {
     for hook in hooks {
-        let problem = match timeout(HOOK_WITHIN, hook.run(docker, container)).await {
-            Ok(Ok((0, _))) => continue,
-            Ok(Ok((code, output))) => {
+        let seen = docker.inspect_container(container, None).await;
+        let within = HOOK_WITHIN + seen.ok().as_ref().and_then(stop_grace).unwrap_or_default();
+        let problem = match timeout(within, hook.run(docker, container)).await {
+            Ok(Ok((Some(0), _))) => continue,
+            Ok(Ok((None, _))) => "has no exit code".to_owned(),
+            Ok(Ok((Some(code), output))) => {
                 if code == KILLED {
                     // The engine reports the end of a hook before that of its container.
                     let mut end = docker.wait_container(container, None);
@@ -59,7 +62,9 @@ pub(crate) async fn run(
                 format!("ended with exit code {code}: {}", output.trim())
             }
             Ok(Err(error)) => format!("did not run: {}", explain(&error)),
-            Err(_) => format!("did not end within {HOOK_WITHIN:?}"),
+            Err(_) => format!(
+                "did not end within {within:?}; a longer `stop_grace_period` gives it more time"
+            ),
         };
         let command = hook.command.join(" ");
         return Err(format!("its {kind} hook `{command}` {problem}").into());
@@ -69,7 +74,7 @@ pub(crate) async fn run(
 
 impl Hook {
     /// Returns its exit code and the last part of its output.
-    async fn run(&self, docker: &Docker, container: &str) -> Result<(i64, String), Error> {
+    async fn run(&self, docker: &Docker, container: &str) -> Result<(Option<i64>, String), Error> {
         // Compose prints a dollar sign twice.
         let text = |text: &String| text.replace("$$", "$");
         let variables = self.environment.iter();
@@ -95,6 +100,6 @@ impl Hook {
             }
         }
         let code = docker.inspect_exec(&exec).await?.exit_code;
-        Ok((code.unwrap_or_default(), last))
+        Ok((code, last))
     }
 }
