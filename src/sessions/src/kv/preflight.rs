@@ -28,19 +28,33 @@ struct Problem(Mutex<String>);
 impl KvSession {
     /// Tries all operations of `work`, until one node gets them all right. A key is then read locally, through each group of requests.
     pub(super) async fn preflight(&self, work: &Work) -> StepResult {
+        self.preflight_with(work, None).await
+    }
+
+    /// With `only_group`, the key is instead read linearizably through that group.
+    pub(super) async fn preflight_with(
+        &self,
+        work: &Work,
+        only_group: Option<usize>,
+    ) -> StepResult {
         self.connect_for(work.kind()).await?;
         let problem = Problem(Mutex::new("no answer".to_owned()));
         let tries = timeout(PASSED_WITHIN, async {
             let Some((key, value)) = self.until_operations_work(work, &problem).await? else {
                 return Ok(());
             };
+            if let Some(group) = only_group {
+                return self
+                    .until_reads_work(group, Read::Linearizable, &key, value, &problem)
+                    .await;
+            }
             let running = self.running();
             let groups: BTreeSet<_> = running
                 .iter()
                 .map(|it| self.port().request_group(it))
                 .collect();
             for group in groups {
-                self.until_local_reads_work(group, &key, value, &problem)
+                self.until_reads_work(group, Read::Local, &key, value, &problem)
                     .await?;
             }
             Ok(())
@@ -99,9 +113,10 @@ impl KvSession {
     }
 
     /// Asks the nodes of `group` in turn, since their own copies may get the value late.
-    async fn until_local_reads_work(
+    async fn until_reads_work(
         &self,
         group: usize,
+        read: Read,
         key: &str,
         value: &str,
         problem: &Problem,
@@ -111,17 +126,18 @@ impl KvSession {
             let mut nodes = self.running();
             nodes.retain(|it| self.port().request_group(it) == group);
             let node = &nodes[turn.checked_rem(nodes.len()).ok_or_else(no_node)?];
-            let read = async {
-                self.expect_read(node, key, Read::Local, Some(value), "after its write")
+            let reads = async {
+                self.expect_read(node, key, read, Some(value), "after its write")
                     .await?;
-                self.expect_read(node, &unwritten, Read::Local, None, "without any write")
+                self.expect_read(node, &unwritten, read, None, "without any write")
                     .await
             };
-            match read.await {
+            match reads.await {
                 Ok(()) => return Ok(()),
-                Err(error) => {
+                Err(error) if read == Read::Local => {
                     problem.note(format!("a local read (`local_read`) on {node}"), error)?;
                 }
+                Err(error) => problem.note(node, error)?,
             }
             self.await_leader().await;
             turn += 1;

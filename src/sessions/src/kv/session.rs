@@ -40,8 +40,8 @@ pub struct KvSession {
     state: Arc<Mutex<State>>,
     pub(super) recorder: Recorder,
     pub(super) clients: Arc<Clients>,
-    /// Whether a read of a step has given a value.
-    pub(super) has_read_a_value: Arc<AtomicBool>,
+    /// The groups of requests whose linearizable read has given a value.
+    pub(super) groups_read: Arc<Mutex<BTreeSet<usize>>>,
 }
 
 #[derive(Default)]
@@ -65,7 +65,7 @@ impl KvSession {
         Self {
             recorder: Recorder::start(&cluster, &replicas),
             clients: Arc::default(),
-            has_read_a_value: Arc::default(),
+            groups_read: Arc::default(),
             replicas: Opaque::new(replicas),
             had_leader,
             port,
@@ -261,11 +261,15 @@ impl KvSession {
 
     /// `name`, made unique on borrowed nodes. There the same key of an earlier run would hide a lost write.
     pub(super) fn own_name(&self, name: String) -> String {
-        let nodes = self.cluster.inventory().snapshot();
-        if nodes.nodes().all(NodeHandle::is_managed) {
+        if !self.has_borrowed_nodes() {
             return name;
         }
         format!("{name}-{}", self.cluster.id())
+    }
+
+    pub(super) fn has_borrowed_nodes(&self) -> bool {
+        let nodes = self.cluster.inventory().snapshot();
+        !nodes.nodes().all(NodeHandle::is_managed)
     }
 
     /// Writes a key once, through the leader, or through any running node where no leader is known.

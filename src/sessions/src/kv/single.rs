@@ -1,12 +1,12 @@
 //! Single operations of steps, on a node that they name.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::sync::{Arc, PoisonError};
 
 use trellis_consistency::Action;
 use trellis_domain::NodeHandle;
 
 use super::{KvError, KvSession, Read, work::Work};
-use crate::StepResult;
+use crate::{StepError, StepResult};
 
 impl KvSession {
     /// Writes a key once through `node`, as an operation of the history.
@@ -32,20 +32,32 @@ impl KvSession {
         pending.written(self.port().delete_key(node, key).await)
     }
 
-    /// Reads a key from `node`, linearizably. A misspelt request also reads nothing, so that counts only after a read that gave a value: an earlier one, or one of a new key.
+    /// Reads a key from `node`, linearizably. A misspelt request also reads nothing, so that counts only if the same request has given a value: earlier, or for a new key.
     ///
     /// # Errors
     /// The answer of the node, or reads that never give a value.
     #[doc(hidden)]
     pub async fn read_on(&self, node: &NodeHandle, key: &str) -> StepResult<Option<String>> {
         let found = self.port().get(node, key, Read::Linearizable).await?;
-        if found.is_none() && !self.has_read_a_value.load(Ordering::Relaxed) {
-            let tried = self.preflight(&Work::Keys(Arc::default())).await;
+        let group = self.port().request_group(node);
+        let groups = || (self.groups_read.lock()).unwrap_or_else(PoisonError::into_inner);
+        if found.is_none() && !groups().contains(&group) {
             let context =
                 format!("key {key:?} reads nothing on {node}, but no read has given a value");
+            let tried = self.read_new_key(group).await;
             tried.map_err(|error| error.within(context))?;
         }
-        self.has_read_a_value.store(true, Ordering::Relaxed);
+        groups().insert(group);
         Ok(found)
+    }
+
+    async fn read_new_key(&self, group: usize) -> StepResult {
+        if self.has_borrowed_nodes() && self.recorder.history().changed_keys().next().is_none() {
+            return Err(StepError::new(
+                "Trellis writes no key of its own to borrowed nodes; read a key that exists first",
+            ));
+        }
+        self.preflight_with(&Work::Keys(Arc::default()), Some(group))
+            .await
     }
 }

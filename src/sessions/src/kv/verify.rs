@@ -69,6 +69,7 @@ impl KvSession {
         &self,
         within: Duration,
     ) -> Result<(usize, Evidence), Failure> {
+        self.keep_a_value(within).await?;
         let began = Instant::now();
         let deadline = began + within;
         let acknowledged = self.to_verify()?;
@@ -111,6 +112,7 @@ impl KvSession {
     /// # Errors
     /// As for [`KvSession::verify_at_leader`].
     pub async fn confirm_at_leader(&self, within: Duration) -> StepResult<Evidence> {
+        self.keep_a_value(within).await?;
         let began = Instant::now();
         let acknowledged = self.to_verify()?;
         let nodes = if self.has(KvFeature::Leader) {
@@ -133,6 +135,21 @@ impl KvSession {
             }
             Failure::Unread(error) | Failure::Other(error) => error,
         }
+    }
+
+    /// Writes a new key if all keys were deleted. Otherwise a misspelt read, which finds nothing, would pass.
+    async fn keep_a_value(&self, within: Duration) -> StepResult {
+        let are_all_deleted = {
+            let history = self.recorder.history();
+            history.acknowledged().next().is_none() && history.changed_keys().next().is_some()
+        };
+        if !are_all_deleted {
+            return Ok(());
+        }
+        let key = self.next_key();
+        let goal = "a write of a new key, since deleted keys do not show that reads work";
+        let write = self.put_until_acknowledged(&key, "kept");
+        self.complete_within(goal, within, write).await
     }
 
     fn to_verify(&self) -> StepResult<Acknowledged> {

@@ -28,6 +28,11 @@ const JUDGED: &str = "Given a cluster of 2 nodes
     And 200 more operations succeed within 30 seconds
     Then the history is linearizable
     And no acknowledged write is lost";
+const DELETED: &str = "Given a cluster of 1 node
+    When I write 'v' to key 'k' on NODE_1
+    And I delete key 'k' on NODE_1";
+const KEPT_AT_LEADER: &str = "a linearizable read of every acknowledged key gives its value";
+const NO_VALUE: &str = "no read has given a value";
 const FOLLOWS: &str = "follow_redirects = true";
 
 fn with_store(file: &str) -> Option<TrellisCommand> {
@@ -104,11 +109,7 @@ fn a_refused_final_read_does_not_hide_a_lost_write() {
 
 #[test]
 fn a_deleted_key_must_stay_absent() {
-    let deleted = "Given a cluster of 1 node
-        When I write 'v' to key 'k' on NODE_1
-        And I delete key 'k' on NODE_1";
-    let kept =
-        format!("{deleted}\nThen a linearizable read of every acknowledged key gives its value");
+    let kept = format!("{DELETED}\nThen {KEPT_AT_LEADER}");
     let absent = format!("{kept}\nAnd key 'k' reads nothing on NODE_1");
     let works = requests("none", "delete = 'POST /delete?key={{ key }}'");
     check(&works, &absent, 0, &["1 passed"]);
@@ -126,11 +127,42 @@ fn a_deleted_key_must_stay_absent() {
 
 #[test]
 fn a_misspelt_read_shows_no_absence() {
-    let file = requests("none", "").replace("/read?", "/raed?");
-    let steps = "Given a cluster of 1 node
+    let file = requests("none", "delete = 'POST /delete?key={{ key }}'");
+    let file = file.replace("/read?", "/raed?");
+    for (claim, failure) in [
+        ("key 'k' reads nothing on NODE_1", NO_VALUE),
+        (KEPT_AT_LEADER, "reads nothing, not"),
+    ] {
+        check(&file, &format!("{DELETED}\nThen {claim}"), 1, &[failure]);
+    }
+}
+
+#[test]
+fn the_read_of_one_kind_of_node_shows_nothing_about_that_of_another() {
+    let kinds = "[kinds.right]
+        [kinds.wrong.client]
+        write = 'POST /write?key={{ key }}&value={{ value }}'
+        read = { request = 'POST /raed?key={{ key }}', text = true }";
+    let steps = "Given a cluster of 1 right and 1 wrong nodes
         When I write 'v' to key 'k' on NODE_1
-        Then key 'k' reads nothing on NODE_1";
-    check(&file, steps, 1, &["no read has given a value"]);
+        Then key 'k' reads 'v' on NODE_1
+        And key 'k' reads nothing on NODE_2";
+    check(&requests("none", kinds), steps, 1, &[NO_VALUE]);
+}
+
+#[test]
+fn a_claim_of_absence_does_not_write_to_borrowed_nodes() {
+    let Some(trellis) = with_store(&requests("none", "")) else {
+        return;
+    };
+    let _up = trellis.up(&["mine", "--nodes", "1"]);
+    let borrowed = "Given the attached cluster 'up:mine'\nWhen the nodes are ready";
+    let absent = "Then key 'other' reads nothing on NODE_1";
+    let advice = "read a key that exists first";
+    assert_steps(&trellis, &format!("{borrowed}\n{absent}"), 1, &[advice]);
+    let writes = format!("{borrowed}\nAnd I write 1 key\n{absent}");
+    assert_steps(&trellis, &writes, 0, &["1 passed"]);
+    trellis.ok(&["down"]);
 }
 
 #[test]

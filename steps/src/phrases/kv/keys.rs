@@ -85,7 +85,7 @@ async fn write_key_on(
     })
 }
 
-/// Deletes a key through this node, once. Fails unless the node acknowledges it. `no acknowledged write is lost` then fails if the key comes back.
+/// Deletes a key through this node, once. Fails unless the node acknowledges it. `no acknowledged write is lost` then fails if the key comes back; if no other key is left, it first writes one, to show that reads work.
 #[when(expr = "I delete key {string} on {node}")]
 async fn delete_key_on(world: &mut TrellisWorld, key: String, node: NodeRef) -> StepResult {
     let node = world.cluster()?.node(&world.resolve(&node).await?)?;
@@ -106,7 +106,7 @@ async fn key_reads(
     expect_read(world, &key, Some(&expected), &node).await
 }
 
-/// The same for a key that was deleted, or never written. Unless an earlier step has read a value, it also writes and reads a new key, to show that reads work.
+/// The same for a key that was deleted, or never written. Unless an earlier step has read a value by the same request, it also writes and reads a new key, to show that reads work. On borrowed nodes to which no step has written, it fails instead.
 #[then(expr = "key {string} reads nothing on {node}")]
 async fn key_is_absent(world: &mut TrellisWorld, key: String, node: NodeRef) -> Verdict {
     expect_read(world, &key, None, &node).await
