@@ -262,24 +262,25 @@ impl Cycle {
         self.steps.iter().filter(|(_, it)| it.kind == kind).count()
     }
 
+    /// The kind of the edge before each read-write edge.
+    fn before_misses(&self) -> impl Iterator<Item = Dependency> {
+        let kinds = self.steps.iter().map(|it| it.1.kind);
+        let pairs = kinds.clone().zip(kinds.cycle().skip(1));
+        pairs.filter_map(|(one, next)| (next == Dependency::ReadWrite).then_some(one))
+    }
+
     /// Whether two read-write edges follow each other.
     pub(super) fn has_adjacent_misses(&self) -> bool {
-        let misses = self
-            .steps
-            .iter()
-            .map(|it| it.1.kind == Dependency::ReadWrite);
-        let mut pairs = misses.clone().zip(misses.cycle().skip(1));
-        pairs.any(|(one, next)| one && next)
+        self.before_misses().any(|it| it == Dependency::ReadWrite)
     }
 
     pub(super) fn anomaly(&self) -> Anomaly {
-        let is_ordered = self.count(Dependency::Client) + self.count(Dependency::Time) > 0;
+        let is_order = |kind| matches!(kind, Dependency::Client | Dependency::Time);
+        let is_ordered = self.steps.iter().any(|it| is_order(it.1.kind));
         match (self.count(Dependency::ReadWrite), is_ordered) {
-            // With two misses in a row, each snapshot can have been up to date.
-            (misses, true) if misses == 0 || self.has_adjacent_misses() => {
-                Anomaly::ReorderedCommits
-            }
-            (_, true) => Anomaly::StaleRead,
+            // A reader that another edge leads to can have begun before the commit that it missed.
+            (1.., true) if self.before_misses().all(is_order) => Anomaly::StaleRead,
+            (_, true) => Anomaly::ReorderedCommits,
             (0, _) if self.count(Dependency::WriteRead) == 0 => Anomaly::WriteCycle,
             (0, _) => Anomaly::ReadCycle,
             (1, _) => Anomaly::ReadSkew,

@@ -114,6 +114,12 @@ fn each_anomaly_is_named_with_the_strongest_level_that_holds() {
             "reordered commits (G2-item-realtime)",
             serializable,
         ),
+        // The reader began before the commit that it missed.
+        (
+            "1 1 2: x+a; 2 3 4: y+b; 3 0 9: x= y=b",
+            "reordered commits (G-single-realtime)",
+            serializable,
+        ),
         (
             "1 0 1: x+a; 2 2 3: x+b; final 4 5: x=b,a",
             "reordered commits (G0-realtime)",
