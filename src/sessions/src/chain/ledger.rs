@@ -14,7 +14,7 @@ use trellis_runtime::{FaultKind, FaultPeriod, Journal};
 use super::{ChainSession, Witnesses};
 use crate::{Needs, StepError, StepResult};
 
-/// How long a node may take to get the final transactions at the end of a scenario.
+/// How long nodes may come no closer to the final transactions at the end of a scenario.
 const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(30);
 const GOAL: &str = "every node to have every final transaction";
 
@@ -158,17 +158,24 @@ impl ChainSession {
                 .filter(|it| intact.contains(&***it));
             intact.contains(&*node.name) && others.any(|it| *it == node.name || can_get_from(it))
         };
-        let mut problem = None;
-        let is_reached = |view: &ChainView| {
-            problem = loss(view, is_due);
-            problem.is_none()
-        };
-        let waited = self
-            .wait_for(Needs::Nothing, GOAL, CAUGHT_UP_WITHIN, is_reached)
-            .await;
-        if let (Err(error), Some(_)) = (waited, &problem) {
-            let journal = self.cluster().journal();
-            journal.violated(explained(problem, error).to_string());
+        let mut to_go = blocks_to_go(&last.snapshot, is_due);
+        loop {
+            let (before, mut problem) = (to_go, None);
+            let is_reached = |view: &ChainView| {
+                (problem, to_go) = (loss(view, is_due), blocks_to_go(view, is_due));
+                problem.is_none()
+            };
+            let waited = self
+                .wait_for(Needs::Nothing, GOAL, CAUGHT_UP_WITHIN, is_reached)
+                .await;
+            let (Err(error), Some(_)) = (waited, &problem) else {
+                return;
+            };
+            // A node that is still catching up has lost nothing.
+            if !(1..before).contains(&to_go) {
+                let journal = self.cluster().journal();
+                return journal.violated(explained(problem, error).to_string());
+            }
         }
     }
 
@@ -231,6 +238,16 @@ fn loss(view: &ChainView, is_due: impl Fn(&NodeView, &FinalTransaction) -> bool)
             node.name
         ))
     })
+}
+
+/// By how many blocks in all the nodes are below the final transactions that they lack, and that are due there.
+fn blocks_to_go(view: &ChainView, is_due: impl Fn(&NodeView, &FinalTransaction) -> bool) -> u64 {
+    let of_node = |node: &NodeView| {
+        let missing = view.missing_finals(node)?;
+        let last = missing.into_iter().rfind(|it| is_due(node, it))?;
+        last.block.height.checked_sub(node.current_head()?.height)
+    };
+    view.running().filter_map(of_node).sum()
 }
 
 /// Two nodes whose final blocks are on different branches.

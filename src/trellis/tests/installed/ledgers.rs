@@ -82,6 +82,38 @@ fn a_lost_final_transaction_fails_a_scenario_that_claims_nothing_about_it() {
 }
 
 #[test]
+fn a_node_that_catches_up_for_longer_than_the_last_check_waits_has_lost_nothing() {
+    if !has_namespaces() {
+        return;
+    }
+    // NODE_1 serves one block a second, so NODE_2 needs about 40 seconds after the last step.
+    let steps = r#"Given the cluster uses cryptarchia security parameter 2
+        And I have deployment config override "block_time_ms" as "100"
+        And I have user config override "serve_blocks_max" as "1"
+        And I have user config override "serve_after_ms" as "1000"
+        And NODE_2 has user config override "leads" as "false"
+        And the genesis block has the following wallet resources:
+          | account_index | token_count | token_amount |
+          | 1             | 1           | 500          |
+          | 2             | 1           | 500          |
+        And I start nodes with wallet resources:
+          | node_name | account_index | wallet_name | connected_to |
+          | NODE_2    | 2             | BOB         |              |
+          | NODE_1    | 1             | ALICE       | NODE_2       |
+        And NODE_2 is online in 60 seconds
+        When I isolate NODE_2
+        And node "NODE_1" is at height 45 in 60 seconds
+        And I send 1 transactions of 100 LGO each from wallet "ALICE" to wallet "ALICE"
+        And 1 more transaction is final within 30 seconds
+        And I heal the network
+        Then node "NODE_2" is at height 8 in 60 seconds
+        And NODE_2 has at least 1 peers within 30 seconds"#;
+    let (trellis, _) = with_bug("", "Kills");
+    let waited = "waiting for every node to have every final transaction";
+    super::assert_steps(&trellis, steps, 0, &[waited]);
+}
+
+#[test]
 fn a_scenario_file_has_conflicting_spends_and_checks_final_transactions() {
     let trellis = trellis();
     let file = "app = 'devchain'\nnodes = 2\nrun_for = '4s'
