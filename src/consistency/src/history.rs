@@ -207,6 +207,12 @@ impl History {
         &self.faults
     }
 
+    /// Whether a read, write or delete of `key` has begun.
+    #[doc(hidden)]
+    pub fn has_key(&self, key: &str) -> bool {
+        self.keys.contains_key(key)
+    }
+
     /// The number of operations.
     pub fn len(&self) -> usize {
         self.len

@@ -165,6 +165,10 @@ impl fmt::Display for Violation {
                 self.operations[0].action,
                 Action::Send { .. } | Action::Poll { .. }
             );
+            let meaning = match (self.anomaly, &self.operations[0].action) {
+                (Anomaly::LostWrite, Action::Delete) => "it was deleted, and is back",
+                _ => meaning,
+            };
             let noun = if is_log { "log" } else { "key" };
             write!(
                 f,

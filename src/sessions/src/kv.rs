@@ -9,6 +9,7 @@ mod lists;
 mod observer;
 mod port;
 mod preflight;
+mod probe;
 mod recorder;
 mod session;
 mod single;

@@ -25,7 +25,7 @@ mod parameters;
 mod requests;
 mod watched;
 
-pub(crate) use effects::recalls;
+pub(crate) use effects::{recalls, visible};
 
 /// The state of these phrases for the whole scenario.
 #[derive(Default)]
@@ -47,6 +47,13 @@ pub(crate) fn record_argument(world: &mut TrellisWorld, name: &str, value: &Valu
     };
     state.recorded.insert(name.to_owned(), value);
     Ok(())
+}
+
+/// `text` with the recorded values that it names. If one is unknown, it stays as it is.
+pub(crate) fn filled(world: &TrellisWorld, text: &str) -> String {
+    let empty = ValueState::default();
+    let state = world.extension::<ValueState>().unwrap_or(&empty);
+    state.fill(text).unwrap_or_else(|_| text.to_owned())
 }
 
 /// Waits until a claim is true, and shows the values of the nodes meanwhile.

@@ -250,9 +250,14 @@ impl NodeClient {
             (Class::Missing, _) => return Ok(Value::Null),
             (Class::Refused, _) => KeyError::Refused(text("")),
             (Class::Unknown(Doubt::NoQuorum), _) => KeyError::NoQuorum(text("")),
-            (Class::Unknown(Doubt::LikeMissing), _) => KeyError::Other(text(
-                "; that may be the value that was written, or a missing key, so write another value, or give the read `text = true`",
-            )),
+            (Class::Unknown(Doubt::LikeMissing), _) => KeyError::Other(text(&format!(
+                "; that may be the value that was written, or a missing key, so write another value{}",
+                if request.is_text {
+                    ""
+                } else {
+                    ", or give the read `text = true`"
+                }
+            ))),
             (_, Some(Unfollowed::Node(node))) if keys.follows_redirects => KeyError::Refused(text(
                 &format!("; its redirect to {node} cannot be followed"),
             )),

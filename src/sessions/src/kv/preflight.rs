@@ -28,33 +28,19 @@ struct Problem(Mutex<String>);
 impl KvSession {
     /// Tries all operations of `work`, until one node gets them all right. A key is then read locally, through each group of requests.
     pub(super) async fn preflight(&self, work: &Work) -> StepResult {
-        self.preflight_with(work, None).await
-    }
-
-    /// With `only_group`, the key is instead read linearizably through that group.
-    pub(super) async fn preflight_with(
-        &self,
-        work: &Work,
-        only_group: Option<usize>,
-    ) -> StepResult {
         self.connect_for(work.kind()).await?;
         let problem = Problem(Mutex::new("no answer".to_owned()));
         let tries = timeout(PASSED_WITHIN, async {
             let Some((key, value)) = self.until_operations_work(work, &problem).await? else {
                 return Ok(());
             };
-            if let Some(group) = only_group {
-                return self
-                    .until_reads_work(group, Read::Linearizable, &key, value, &problem)
-                    .await;
-            }
             let running = self.running();
             let groups: BTreeSet<_> = running
                 .iter()
                 .map(|it| self.port().request_group(it))
                 .collect();
             for group in groups {
-                self.until_reads_work(group, Read::Local, &key, value, &problem)
+                self.until_local_reads_work(group, &key, value, &problem)
                     .await?;
             }
             Ok(())
@@ -113,15 +99,14 @@ impl KvSession {
     }
 
     /// Asks the nodes of `group` in turn, since their own copies may get the value late.
-    async fn until_reads_work(
+    async fn until_local_reads_work(
         &self,
         group: usize,
-        read: Read,
         key: &str,
         value: &str,
         problem: &Problem,
     ) -> StepResult {
-        let (unwritten, mut turn) = (self.next_key(), 0_usize);
+        let (unwritten, read, mut turn) = (self.next_key(), Read::Local, 0_usize);
         loop {
             let mut nodes = self.running();
             nodes.retain(|it| self.port().request_group(it) == group);
@@ -134,10 +119,9 @@ impl KvSession {
             };
             match reads.await {
                 Ok(()) => return Ok(()),
-                Err(error) if read == Read::Local => {
+                Err(error) => {
                     problem.note(format!("a local read (`local_read`) on {node}"), error)?;
                 }
-                Err(error) => problem.note(node, error)?,
             }
             self.await_leader().await;
             turn += 1;

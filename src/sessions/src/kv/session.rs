@@ -19,6 +19,7 @@ use trellis_runtime::Cluster;
 use super::{
     KvError, KvFeature, Read, ReplicaObserver, ReplicaView, ReplicatedKv,
     clients::Clients,
+    probe::WorkingReads,
     recorder::Recorder,
     writer::{WriteCounts, Writer},
 };
@@ -40,8 +41,7 @@ pub struct KvSession {
     state: Arc<Mutex<State>>,
     pub(super) recorder: Recorder,
     pub(super) clients: Arc<Clients>,
-    /// The groups of requests whose linearizable read has given a value.
-    pub(super) groups_read: Arc<Mutex<BTreeSet<usize>>>,
+    pub(super) working_reads: Arc<WorkingReads>,
 }
 
 #[derive(Default)]
@@ -65,7 +65,7 @@ impl KvSession {
         Self {
             recorder: Recorder::start(&cluster, &replicas),
             clients: Arc::default(),
-            groups_read: Arc::default(),
+            working_reads: Arc::default(),
             replicas: Opaque::new(replicas),
             had_leader,
             port,
@@ -254,9 +254,18 @@ impl KvSession {
 
     /// A key that this session did not use before.
     pub fn next_key(&self) -> String {
-        let mut state = self.state();
-        state.keys_used += 1;
-        self.own_name(format!("key-{:05}", state.keys_used))
+        loop {
+            let number = {
+                let mut state = self.state();
+                state.keys_used += 1;
+                state.keys_used
+            };
+            // A step may have chosen the same name.
+            let key = self.own_name(format!("key-{number:05}"));
+            if !self.recorder.history().has_key(&key) {
+                return key;
+            }
+        }
     }
 
     /// `name`, made unique on borrowed nodes. There the same key of an earlier run would hide a lost write.

@@ -69,7 +69,6 @@ impl KvSession {
         &self,
         within: Duration,
     ) -> Result<(usize, Evidence), Failure> {
-        self.keep_a_value(within).await?;
         let began = Instant::now();
         let deadline = began + within;
         let acknowledged = self.to_verify()?;
@@ -90,6 +89,7 @@ impl KvSession {
                 .await
             {
                 Ok(nodes) => {
+                    self.require_values(&nodes, Read::Local).await?;
                     let count = acknowledged.keys.len();
                     return Ok((count, evidence(&nodes, count, began)?));
                 }
@@ -112,7 +112,6 @@ impl KvSession {
     /// # Errors
     /// As for [`KvSession::verify_at_leader`].
     pub async fn confirm_at_leader(&self, within: Duration) -> StepResult<Evidence> {
-        self.keep_a_value(within).await?;
         let began = Instant::now();
         let acknowledged = self.to_verify()?;
         let nodes = if self.has(KvFeature::Leader) {
@@ -123,6 +122,7 @@ impl KvSession {
                 .await
         };
         let nodes = nodes.map_err(|failure| self.report(failure))?;
+        self.require_values(&nodes, Read::Linearizable).await?;
         evidence(&nodes, acknowledged.keys.len(), began)
     }
 
@@ -137,19 +137,14 @@ impl KvSession {
         }
     }
 
-    /// Writes a new key if all keys were deleted. Otherwise a misspelt read, which finds nothing, would pass.
-    async fn keep_a_value(&self, within: Duration) -> StepResult {
-        let are_all_deleted = {
-            let history = self.recorder.history();
-            history.acknowledged().next().is_none() && history.changed_keys().next().is_some()
-        };
-        if !are_all_deleted {
-            return Ok(());
+    /// If all keys were deleted, the final reads of `nodes` gave no value, and so do not show that they work.
+    async fn require_values(&self, nodes: &[NodeHandle], read: Read) -> StepResult {
+        if self.recorder.history().acknowledged().next().is_none() {
+            for node in nodes {
+                self.require_working_read(node, read).await?;
+            }
         }
-        let key = self.next_key();
-        let goal = "a write of a new key, since deleted keys do not show that reads work";
-        let write = self.put_until_acknowledged(&key, "kept");
-        self.complete_within(goal, within, write).await
+        Ok(())
     }
 
     fn to_verify(&self) -> StepResult<Acknowledged> {

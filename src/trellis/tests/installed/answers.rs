@@ -2,7 +2,10 @@
 
 use std::{fs, io::ErrorKind, net::TcpListener};
 
-use test_support::{machine::has, trellis_command::TrellisCommand};
+use test_support::{
+    machine::{has, has_namespaces},
+    trellis_command::TrellisCommand,
+};
 
 use super::{SLEEPER, assert_steps, with_file};
 
@@ -116,7 +119,7 @@ fn a_deleted_key_must_stay_absent() {
     check(&driver("", 0, ", delete = true"), &absent, 0, &["1 passed"]);
     let does_nothing = requests("none", "delete = 'POST /read?key={{ key }}'");
     let expected = r#"k reads "v", although it was deleted"#;
-    check(&does_nothing, &kept, 1, &[expected]);
+    check(&does_nothing, &kept, 1, &[expected, "and is back"]);
     check(
         &requests("none", ""),
         &kept,
@@ -131,14 +134,14 @@ fn a_misspelt_read_shows_no_absence() {
     let file = file.replace("/read?", "/raed?");
     for (claim, failure) in [
         ("key 'k' reads nothing on NODE_1", NO_VALUE),
-        (KEPT_AT_LEADER, "reads nothing, not"),
+        (KEPT_AT_LEADER, NO_VALUE),
     ] {
         check(&file, &format!("{DELETED}\nThen {claim}"), 1, &[failure]);
     }
 }
 
 #[test]
-fn the_read_of_one_kind_of_node_shows_nothing_about_that_of_another() {
+fn the_read_of_one_node_shows_nothing_about_that_of_another() {
     let kinds = "[kinds.right]
         [kinds.wrong.client]
         write = 'POST /write?key={{ key }}&value={{ value }}'
@@ -148,6 +151,76 @@ fn the_read_of_one_kind_of_node_shows_nothing_about_that_of_another() {
         Then key 'k' reads 'v' on NODE_1
         And key 'k' reads nothing on NODE_2";
     check(&requests("none", kinds), steps, 1, &[NO_VALUE]);
+    let by_value = "kinds = { right = {}, wrong.values.habit = 'x' }\n[client]";
+    let by_value = requests("none", "").replace("[client]", by_value).replace(
+        "read?key=",
+        "read?key={{ values.habit | replace('none', '') }}",
+    );
+    check(&by_value, steps, 1, &[NO_VALUE]);
+}
+
+#[test]
+fn keys_of_trellis_replace_none_of_the_scenario() {
+    let steps = "Given a cluster of 1 node
+        When I write 'v' to key 'key-00001'
+        Then key 'key-00002' reads nothing on NODE_1
+        And key 'key-00002' reads nothing on NODE_1
+        When I write 1 key
+        Then key 'key-00001' reads 'v' on NODE_1";
+    check(&requests("none", ""), steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn an_isolated_replica_that_has_the_delete_has_lost_nothing() {
+    let redis = ["redis-server", "--version"];
+    if !has(&redis, "apt-get install redis-server") || !has_namespaces() {
+        return;
+    }
+    let file = r#"
+        program = "redis-server"
+        args = [{ words = """--bind {{ node.client.listen_ip }} --port {{ node.client.port }} --dir {{ node.data }}
+            --protected-mode no --repl-diskless-sync-delay 0
+            {% if node.index == 2 %}--replicaof {{ nodes[0].client.host }} {{ nodes[0].client.port }}{% endif %}""" }]
+        ports = { client = 6379 }
+        ready = ["run CLI ping"]
+        watch.info = "run CLI info replication"
+        watch.keys = "run CLI dbsize"
+        roles.leader = "info/role = master"
+
+        [client]
+        write = "run CLI set {{ key }} {{ value }}"
+        read = "run CLI --json get {{ key }}"
+        delete = "run CLI del {{ key }}""#;
+    let file = file.replace("CLI", "redis-cli -e -u redis://{{ node.client.address }}");
+    let steps = "Given a cluster of 2 nodes
+        When I write 'v' to key 'k' on NODE_1
+        And NODE_2 has keys = 1 within 30 seconds
+        And I delete key 'k' on NODE_1
+        And NODE_2 has keys = 0 within 30 seconds
+        And I isolate NODE_2
+        Then no acknowledged write is lost
+        And key 'k' reads nothing on NODE_2";
+    assert_steps(&with_file(&file), steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn keys_and_values_can_be_recorded_ones() {
+    let file = requests("none", "delete = 'POST /delete?key={{ key }}'");
+    let recorded = r#"Given a cluster of 1 node
+        When I write '{"a": "k"}' to key 'name'
+        And I send POST /read?key=name to NODE_1
+        And I record /a of the answer as "n"
+        And I write 'v{{ n }}' to key '{{ n }}'
+        Then key 'k' reads 'vk' on NODE_1
+        And key '{{ n }}' reads 'v{{ n }}' on NODE_1"#;
+    let deleted = "I delete key '{{ n }}' on NODE_1\nAnd key 'k' reads nothing on NODE_1";
+    for (last, code, expected) in [
+        (deleted, 0, "1 passed"),
+        ("key '{{ n }}' reads nothing on NODE_1", 1, r#"reads "vk""#),
+        ("key '{{ m }}' reads nothing on NODE_1", 2, "recorded value"),
+    ] {
+        check(&file, &format!("{recorded}\nAnd {last}"), code, &[expected]);
+    }
 }
 
 #[test]
@@ -167,7 +240,7 @@ fn a_claim_of_absence_does_not_write_to_borrowed_nodes() {
 
 #[test]
 fn stored_text_stays_text() {
-    let values = ["null", "", r#""quoted""#, "still LOADING"];
+    let values = ["null", "", r#""quoted""#, "still LOADING", "{{ x }}"];
     let steps = values
         .map(|it| format!("When I write '{it}' to key 'k'\nThen key 'k' reads '{it}' on NODE_1\n"));
     let steps = format!("Given a cluster of 1 node\n{}", steps.concat());

@@ -13,8 +13,11 @@ use trellis_sessions::{
 
 use super::histories::JUDGEMENT;
 use crate::{
-    phrase::{Count, NodeRef, Topic, Within, declare},
-    phrases::{cluster::require_reachable, values::load::LOAD},
+    phrase::{Count, Effect, NodeRef, StepArguments, Topic, Within, declare},
+    phrases::{
+        cluster::require_reachable,
+        values::{filled, load::LOAD, recalls, visible},
+    },
     world::{TrellisWorld, Verdict},
 };
 
@@ -31,9 +34,10 @@ declare! {
     "I write {count} key(s)",
     "I write {string} to key {string}",
     "I write {string} to key {string} on {node}",
-    "I delete key {string} on {node}" => needs_kv(&[KvFeature::Keys, KvFeature::Deletes]),
+    "I delete key {string} on {node}" =>
+        needs_kv(&[KvFeature::Keys, KvFeature::Deletes]).effects(absent_key),
     "key {string} reads {string} on {node}",
-    "key {string} reads nothing on {node}",
+    "key {string} reads nothing on {node}" => effects(absent_key),
     "every node has every acknowledged write within {duration}" => variant(),
     "no acknowledged write is lost" => needs_kv(&[KvFeature::Clients]).counts_as(&[JUDGEMENT]),
     "a linearizable read of every acknowledged key gives its value" => variant(),
@@ -42,6 +46,15 @@ declare! {
     "{count} more write(s) is/are acknowledged within {duration}",
     "writes are refused within {duration}",
     "writes are accepted within {duration}",
+}
+
+/// The effects of a phrase that would also pass for another key than the one that was meant.
+fn absent_key(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    let key: String = step.get(0)?;
+    visible(&key)?;
+    Ok(recalls(&key)
+        .chain([Effect::Mentions(step.get(1)?)])
+        .collect())
 }
 
 /// Writes this many new keys, one after the other, each until a node acknowledges it. The deadline for the whole step is 30 seconds.
@@ -59,10 +72,10 @@ async fn write_keys(world: &mut TrellisWorld, count: Count) -> StepResult {
     kv.complete_within(&goal, WRITE_WITHIN, writes).await
 }
 
-/// Writes a value to a key until a node acknowledges it, for at most 30 seconds.
+/// Writes a value to a key until a node acknowledges it, for at most 30 seconds. Here and in the other steps about one key, the key and the value may have a recorded `{{ name }}`.
 #[when(expr = "I write {string} to key {string}")]
 async fn write_key(world: &mut TrellisWorld, value: String, key: String) -> StepResult {
-    let kv = world.kv()?;
+    let (kv, key, value) = (world.kv()?, filled(world, &key), filled(world, &value));
     let goal = format!("a write to key {key:?} to be acknowledged");
     let write = kv.put_until_acknowledged(&key, &value);
     kv.complete_within(&goal, WRITE_WITHIN, write).await
@@ -77,6 +90,7 @@ async fn write_key_on(
     node: NodeRef,
 ) -> StepResult {
     let node = world.cluster()?.node(&world.resolve(&node).await?)?;
+    let (key, value) = (filled(world, &key), filled(world, &value));
     let written = world
         .interruptible(world.kv()?.put_on(&node, &key, &value))
         .await?;
@@ -85,10 +99,11 @@ async fn write_key_on(
     })
 }
 
-/// Deletes a key through this node, once. Fails unless the node acknowledges it. `no acknowledged write is lost` then fails if the key comes back; if no other key is left, it first writes one, to show that reads work.
+/// Deletes a key through this node, once. Fails unless the node acknowledges it. `no acknowledged write is lost` then fails if the key comes back; if no other key is left, it needs the same evidence as `reads nothing`.
 #[when(expr = "I delete key {string} on {node}")]
 async fn delete_key_on(world: &mut TrellisWorld, key: String, node: NodeRef) -> StepResult {
     let node = world.cluster()?.node(&world.resolve(&node).await?)?;
+    let key = filled(world, &key);
     let deleted = world.interruptible(world.kv()?.delete_on(&node, &key));
     deleted.await?.map_err(|error| {
         StepError::from(error).within(format!("{node} did not acknowledge the delete"))
@@ -106,7 +121,7 @@ async fn key_reads(
     expect_read(world, &key, Some(&expected), &node).await
 }
 
-/// The same for a key that was deleted, or never written. Unless an earlier step has read a value by the same request, it also writes and reads a new key, to show that reads work. On borrowed nodes to which no step has written, it fails instead.
+/// The same for a key that was deleted, or never written. Unless an earlier step has read a value from that node, it also writes and reads the key `trellis-probe`, to show that reads work. During a fault, any node with the same `[client]` table can show that. On borrowed nodes to which no step has written, it fails instead.
 #[then(expr = "key {string} reads nothing on {node}")]
 async fn key_is_absent(world: &mut TrellisWorld, key: String, node: NodeRef) -> Verdict {
     expect_read(world, &key, None, &node).await
@@ -120,8 +135,10 @@ async fn expect_read(
 ) -> Verdict {
     let name = world.resolve(node).await?;
     let node = world.cluster()?.node(&name)?;
+    let (key, expected) = (filled(world, key), expected.map(|it| filled(world, it)));
+    let expected = expected.as_deref();
     let found = world
-        .interruptible(world.kv()?.read_on(&node, key))
+        .interruptible(world.kv()?.read_on(&node, &key))
         .await??;
     let text = match (found.as_deref(), expected) {
         (found, _) if found == expected => return world.passed(Evidence::of(name)),

@@ -21,7 +21,7 @@ pub(crate) fn recalls(text: &str) -> impl Iterator<Item = Effect> {
 }
 
 /// Refuses an invisible character, and a template that is not filled in, in a text whose absence is claimed: it would be absent whatever the nodes do.
-pub(super) fn visible(text: &str) -> Result<(), String> {
+pub(crate) fn visible(text: &str) -> Result<(), String> {
     if let Some(name) = names::unfilled(text) {
         return Err(format!(
             "{{{{ {name} }}}} is filled in only in requests and commands, so the step would pass; record the value, or write it out"
