@@ -48,7 +48,7 @@ impl Writer {
 }
 
 impl KvSession {
-    /// Waits for one more acknowledged write of the background writer. Needs none without a writer, while a fault is open, which may have taken the quorum, or after [`KvSession::allow_lasting_failure`].
+    /// Waits for an acknowledged write that the background writer begins from now on. Needs none without a writer, while a fault is open, which may have taken the quorum, or after [`KvSession::allow_lasting_failure`].
     ///
     /// # Errors
     /// No acknowledged write in time; or an interruption.
@@ -59,8 +59,9 @@ impl KvSession {
         let Some(mut counts) = self.write_counts().filter(|_| !is_excused) else {
             return Ok(());
         };
-        let before = counts.borrow().acknowledged;
-        let acknowledged = async { drop(counts.wait_for(|it| it.acknowledged > before).await) };
+        // The write that is under way may have been performed before the last step.
+        let begun = counts.borrow().acknowledged + 1;
+        let acknowledged = async { drop(counts.wait_for(|it| it.acknowledged > begun).await) };
         let goal = "a write of the background writer to succeed in the end";
         self.complete_within(goal, RECOVERED_WITHIN, acknowledged)
             .await
