@@ -278,7 +278,7 @@ impl Cycle {
         let is_order = |kind| matches!(kind, Dependency::Client | Dependency::Time);
         let is_ordered = self.steps.iter().any(|it| is_order(it.1.kind));
         match (self.count(Dependency::ReadWrite), is_ordered) {
-            // A reader that another edge leads to can have begun before the commit that it missed.
+            // Only an order edge into a reader shows that it began after the commit that it missed.
             (1.., true) if self.before_misses().all(is_order) => Anomaly::StaleRead,
             (_, true) => Anomaly::ReorderedCommits,
             (0, _) if self.count(Dependency::WriteRead) == 0 => Anomaly::WriteCycle,

@@ -14,7 +14,7 @@ use trellis_runtime::{FaultKind, FaultPeriod, Journal};
 use super::{ChainSession, Witnesses};
 use crate::{Needs, StepError, StepResult};
 
-/// How long nodes may come no closer to the final transactions at the end of a scenario.
+/// How long the last check waits for the final transactions. It waits again while nodes are catching up.
 const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(30);
 const GOAL: &str = "every node to have every final transaction";
 
@@ -240,7 +240,7 @@ fn loss(view: &ChainView, is_due: impl Fn(&NodeView, &FinalTransaction) -> bool)
     })
 }
 
-/// By how many blocks in all the nodes are below the final transactions that they lack, and that are due there.
+/// The total number of blocks that the nodes must still get to reach the final transactions that are due there.
 fn blocks_to_go(view: &ChainView, is_due: impl Fn(&NodeView, &FinalTransaction) -> bool) -> u64 {
     let of_node = |node: &NodeView| {
         let missing = view.missing_finals(node)?;

@@ -16,7 +16,7 @@ const PROBE_KEY: &str = "trellis-probe";
 const PROBE_VALUE: &str = "probe";
 /// Much longer than an election.
 const READ_WITHIN: Duration = Duration::from_secs(15);
-const GOAL: &str = "a read of a key that Trellis writes for this";
+const GOAL: &str = "a probe key to be written and read back";
 
 /// The nodes that have given a value, each with whether that read was local.
 #[derive(Default)]
