@@ -25,6 +25,7 @@ fn shrunk(trellis: &TrellisCommand, name: &str) -> String {
 /// Explores from `seed` on, one run at a time, until a simpler schedule has failed too. Returns the output.
 pub(super) fn until_shrunk(trellis: &TrellisCommand, feature: &str, seed: &str) -> String {
     let mut explore = trellis.start(&["explore", feature, "--seed", seed, "-j", "1"]);
+    explore.wait_for("shrinking for up to");
     explore.wait_for(" s: 1 of ");
     explore.signal("INT");
     explore.wait().1

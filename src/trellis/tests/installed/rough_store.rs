@@ -14,6 +14,8 @@ use super::{explore::until_shrunk, number, trellis};
 
 /// Its schedule is short, and restarts only some of the nodes.
 const FIRST_SEED: usize = 9;
+/// Its first fault isolates the leader for 4.6 seconds, twice as long as an election takes. No other one deposes a leader.
+const DEPOSING_SEED: &str = "32";
 const CORRECT: &str = "none";
 /// Each bug, and the failures that count as finding it: all parts of one of these lists.
 const BUGS: &[(&str, &[&[&str]])] = &[
@@ -82,7 +84,7 @@ fn writes_that_only_the_leader_has_are_found_with_one_isolation() {
     let random = "When I inject random partitions and delays for 22 seconds";
     let isolation = "When a leader is agreed on within 30 seconds
         And I isolate the leader
-        And the clients work for 3 seconds
+        And at least 2 nodes have state/role = leader within 30 seconds
         And I heal the network";
     let feature = read("explore/leader-ack.feature").replace(random, isolation);
     let (trellis, rounds) = (
@@ -90,11 +92,12 @@ fn writes_that_only_the_leader_has_are_found_with_one_isolation() {
         number("TRELLIS_TEST_ROUNDS").unwrap_or(1),
     );
     let runs = (0..rounds).map(|_| trellis.call(&["test"]));
-    let found = runs
-        .filter(|it| it.out.contains("the history shows a lost write"))
-        .count();
-    println!("found in {found} of {rounds} runs");
-    assert!(rounds - found <= rounds / 10);
+    let missed: Vec<_> = runs
+        .filter(|it| !it.out.contains("the history shows a lost write"))
+        .map(|it| it.out + &it.err)
+        .collect();
+    println!("found in {} of {rounds} runs", rounds - missed.len());
+    assert!(missed.len() <= rounds / 10, "{}", missed.join("\n"));
 }
 
 #[test]
@@ -103,7 +106,7 @@ fn their_loss_is_shrunk_to_its_fault_at_the_first_attempt() {
         return;
     }
     let trellis = with_feature(&read("explore/leader-ack.feature"));
-    let output = until_shrunk(&trellis, "features/a.feature", "1");
+    let output = until_shrunk(&trellis, "features/a.feature", DEPOSING_SEED);
     assert_eq!(output.matches(" runs fail").count(), 1, "{output}");
     assert!(output.contains("Shrunk from 5 faults to 1"), "{output}");
 }
