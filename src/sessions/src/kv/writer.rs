@@ -1,6 +1,6 @@
 //! The background writer: writes new keys, one after the other, until it is stopped.
 
-use std::time::Duration;
+use std::{future::pending, time::Duration};
 
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -56,15 +56,31 @@ impl KvSession {
     pub async fn confirm_writer_works(&self) -> StepResult {
         let is_excused =
             self.may_keep_failing() || self.cluster().timeline().view().open().next().is_some();
-        let Some(mut counts) = self.write_counts().filter(|_| !is_excused) else {
+        let Some(acknowledged) = self.later_writes(1).filter(|_| !is_excused) else {
             return Ok(());
         };
-        // The write that is under way may have been performed before the last step.
-        let begun = counts.borrow().acknowledged + 1;
-        let acknowledged = async { drop(counts.wait_for(|it| it.acknowledged > begun).await) };
         let goal = "a write of the background writer to succeed in the end";
         self.complete_within(goal, RECOVERED_WITHIN, acknowledged)
             .await
+    }
+
+    /// Ends when `count` writes that the background writer begins from now on are acknowledged. `None` without a writer.
+    #[doc(hidden)]
+    pub fn later_writes(&self, count: u64) -> Option<impl Future<Output = ()> + use<>> {
+        let mut counts = self.write_counts()?;
+        let before = *counts.borrow();
+        let acknowledged = async move {
+            // The write that is under way may have been performed before the last step.
+            let first = *counts.wait_for(|it| *it != before).await.ok()?;
+            let reached = counts.wait_for(|it| it.acknowledged - first.acknowledged >= count);
+            reached.await.ok().map(drop)
+        };
+        Some(async {
+            // A writer that has ended never reaches the count.
+            if acknowledged.await.is_none() {
+                pending::<()>().await;
+            }
+        })
     }
 
     /// Writes new keys, one after the other, until `stop` is cancelled; the current write is finished. After a failure it waits for a leader.

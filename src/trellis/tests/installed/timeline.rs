@@ -113,6 +113,8 @@ fn a_stop_hides_no_outage_and_a_writer_must_recover() {
     let [works, fails] = [8, 3].map(|it| format!("the cluster runs for {it} seconds"));
     let (writes, stop) = ("I keep writing", "I stop all nodes");
     let never = "the background writer to succeed in the end";
+    let late = "I send POST /break-late to NODE_1";
+    let one_more = "1 more write is acknowledged within 5 seconds";
     assert_verdicts(&[
         (&[LOAD, RUNS, stop], ""),
         (
@@ -120,7 +122,9 @@ fn a_stop_hides_no_outage_and_a_writer_must_recover() {
             "before a fault that has not ended",
         ),
         (&[writes, "I restart all nodes"], ""),
-        (&[writes, RUNS, &first, &second], never),
+        (&[writes, RUNS, &second, late], never),
+        (&[writes, &second, one_more], ""),
+        (&[writes, &second, late, one_more], "1 more writes to be"),
         (&[writes, RUNS, &first, &second, "I stop writing"], never),
         (
             &[writes, RUNS, "requests may keep failing", &first, &second],

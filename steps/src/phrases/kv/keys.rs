@@ -190,19 +190,11 @@ async fn stop_writing(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Waits until the background writer has this many more acknowledged writes than at the beginning of this step. Fails if there is no writer.
+/// Waits until this many writes that the background writer begins during this step are acknowledged. Fails if there is no writer.
 #[then(expr = "{count} more write(s) is/are acknowledged within {duration}")]
 async fn more_writes(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
     let kv = world.kv()?;
-    let mut counts = kv.write_counts().ok_or_else(no_writer)?;
-    let wait = async {
-        let target = kv.acknowledgements() + *count as u64;
-        // An error means that the writer has ended, so the target cannot be reached.
-        let reached = counts.wait_for(|_| kv.acknowledgements() >= target);
-        if reached.await.is_err() {
-            std::future::pending::<()>().await;
-        }
-    };
+    let wait = kv.later_writes(*count as u64).ok_or_else(no_writer)?;
     let goal = format!("{count} more writes to be acknowledged");
     world.passed(kv.confirm_writes(&goal, *within, wait).await?)
 }

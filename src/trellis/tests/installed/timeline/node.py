@@ -2,12 +2,14 @@
 
 Arguments: the name of the node, its address, and that file.
 The node LIAR answers all reads wrongly. After `POST /break`, a node fails all requests for `/work` and keys.
+`POST /break-late` breaks it during its next write, which it acknowledges 2 seconds later.
 """
 
 import fcntl
 import http.server
 import os
 import sys
+import threading
 import time
 import urllib.parse
 
@@ -32,11 +34,20 @@ def store(key, value):
 
 class Node(http.server.BaseHTTPRequestHandler):
     is_broken = False
+    on_write = None
 
     def answer(self):
         url = urllib.parse.urlsplit(self.path)
         if url.path.startswith("/keys/") and not Node.is_broken:
-            return store(url.path.removeprefix("/keys/"), url.query)
+            stored = store(url.path.removeprefix("/keys/"), url.query)
+            if Node.on_write and url.query:
+                Node.is_broken = True
+                Node.on_write.set()
+                time.sleep(2)
+            return stored
+        if url.path == "/break-late":
+            Node.on_write = threading.Event()
+            Node.on_write.wait()
         if url.path == "/break":
             Node.is_broken = True
         if url.path == "/slow":
