@@ -74,7 +74,7 @@ Feature: Claims about wallets and transactions fail when they are false or unkno
     # fails with: "paid" to be in the mempools: it is in a final block of NODE_1
     @false
     Scenario: The transaction has left the mempool
-      Then transaction "paid" is pending in mempool of nodes in 1 seconds:
+      Then transaction "paid" is pending in mempool of nodes in 30 seconds:
         | node_name |
         | NODE_1    |
 

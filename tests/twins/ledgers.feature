@@ -15,11 +15,11 @@ Feature: Claims about final transactions fail when they are false or unknown
   # fails with: <error>
   @false
   Scenario Outline: No transaction was sent
-    Then <claim> within 1 second
+    Then <claim> within 5 seconds
 
     Examples:
       | claim                                  | error                       |
-      | 1 more transaction is final            | waited 1s                   |
+      | 1 more transaction is final            | waited 5s                   |
       | every node has every final transaction | no transaction became final |
 
   Rule: Payments are final before and after a snapshot
