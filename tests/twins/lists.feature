@@ -7,7 +7,7 @@ Feature: Twins of the phrases about transactions and logs
   Rule: Transactions
 
     Background:
-      Given 2 clients keep running transactions on 30 keys
+      Given 4 clients keep running transactions on 4 keys
       And the transactions are strictly serializable
       And no acknowledged write is lost
 
