@@ -14,7 +14,7 @@ use super::{explore::until_shrunk, number, trellis};
 
 /// Its schedule is short, and restarts only some of the nodes.
 const FIRST_SEED: usize = 9;
-/// Its first fault isolates the leader for 4.6 seconds, twice as long as an election takes. No other one deposes a leader.
+/// Its first fault isolates the leader for 4.6 seconds; an election takes 2 to 3. No other one deposes a leader.
 const DEPOSING_SEED: &str = "32";
 const CORRECT: &str = "none";
 /// Each bug, and the failures that count as finding it: all parts of one of these lists.
