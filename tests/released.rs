@@ -1,5 +1,7 @@
 //! Today's code accepts what was written for earlier releases; see `released/README.md`.
 
+#[path = "released/applications.rs"]
+mod applications;
 #[path = "released/command_lines.rs"]
 mod command_lines;
 #[path = "released/faults.rs"]
@@ -33,8 +35,9 @@ const KV_NODE: &str = env!("CARGO_BIN_EXE_openraft-kv-node");
 
 const V0_0_2: &str = "e283cb3";
 const V0_1_0: &str = "ba129d29";
-/// The releases whose folders have the same layout.
-const RELEASES: [&str; 2] = [V0_0_2, V0_1_0];
+const V0_1_1: &str = "5e2428ff";
+/// The releases whose folders have `commands` and `runs`.
+const RELEASES: [&str; 3] = [V0_0_2, V0_1_0, V0_1_1];
 
 #[test]
 fn flags_and_variables_are_accepted() {

@@ -9,19 +9,37 @@ use std::{
 
 use test_support::machine::has_namespaces;
 
-use crate::{V0_1_0, read, trellis_of};
+use crate::{V0_1_0, V0_1_1, read, trellis_of};
 
 #[test]
 fn a_seed_gives_the_same_kills_pauses_and_restarts() {
-    assert_schedule("processes", "7");
+    assert_schedule(V0_1_0, "processes", "7");
 }
 
 #[test]
 fn seeds_give_the_same_faults_of_all_kinds() {
     if has_namespaces() {
-        assert_schedule("leaders", "1");
-        assert_schedule("halves", "18446744073709551615");
+        assert_schedule(V0_1_0, "leaders", "1");
+        assert_schedule(V0_1_0, "halves", "18446744073709551615");
     }
+}
+
+#[test]
+fn seeds_give_the_same_declared_faults_member_changes_and_damage() {
+    assert_schedule(V0_1_1, "declared", "2");
+    assert_schedule(V0_1_1, "members", "3");
+}
+
+#[test]
+fn a_seed_gives_the_same_delays_and_cuts() {
+    if has_namespaces() {
+        assert_schedule(V0_1_1, "links", "4");
+    }
+}
+
+#[test]
+fn a_seed_gives_the_same_faults_of_disks_and_clocks() {
+    assert_schedule(V0_1_1, "disks", "5");
 }
 
 #[test]
@@ -32,8 +50,8 @@ fn a_shrunk_feature_shows_its_failure() {
 }
 
 /// The schedule is written before its first fault, so the run is interrupted then.
-fn assert_schedule(feature: &str, seed: &str) {
-    let trellis = trellis_of(V0_1_0, "faults");
+fn assert_schedule(release: &str, feature: &str, seed: &str) {
+    let trellis = trellis_of(release, "faults");
     let file = format!("{feature}.feature");
     let run = trellis.start(&["test", &file, "--seed", seed, "--out", "out"]);
     let deadline = Instant::now() + Duration::from_mins(1);

@@ -6,12 +6,13 @@ use cucumber::{
 };
 use trellis::TrellisWorld;
 
-use crate::{V0_0_2, V0_1_0, read, sample_of};
+use crate::{V0_0_2, V0_1_0, V0_1_1, properties::REPLACED, read, sample_of};
 
 #[test]
 fn each_sentence_matches_one_step_of_the_product() {
     assert_defined(V0_0_2, 203);
     assert_defined(V0_1_0, 250);
+    assert_defined(V0_1_1, 42);
 }
 
 fn assert_defined(release: &str, phrase_count: usize) {
@@ -19,7 +20,8 @@ fn assert_defined(release: &str, phrase_count: usize) {
     let text = read(&sample_of(release, "phrases.txt"));
     let (phrases, sentences): (Vec<_>, Vec<_>) = text.lines().partition(|it| it.starts_with('#'));
     assert_eq!(phrases.len(), phrase_count);
-    for sentence in sentences {
+    // The test of the topics finds the replaced phrase in the installed command.
+    for sentence in sentences.into_iter().filter(|it| *it != REPLACED) {
         let keywords = [StepType::Given, StepType::When, StepType::Then].into_iter();
         let found = keywords.filter_map(|ty| steps.find(&step(ty, sentence)).expect(sentence));
         let files = found.map(|(_, _, location, _)| location.unwrap().path);

@@ -13,7 +13,7 @@ use test_support::trellis_command::TrellisCommand;
 use trellis::{AppFile, FileApp, systems::Starter};
 
 use self::checker::{CLUSTER, Checker};
-use crate::{TRELLIS, V0_1_0, read, sample_of};
+use crate::{TRELLIS, V0_1_0, V0_1_1, read, sample_of};
 
 /// Effects that were wrong in the release, and that the changelog names.
 const CORRECTED: [(&str, &str); 1] = [
@@ -116,7 +116,7 @@ fn the_check_accepts_phrases_for_the_same_applications() {
 fn phrases_have_the_same_effects() {
     let probes = effects::Probes::new();
     let mut changes = Vec::new();
-    for row in table().1 {
+    for row in table().1.into_iter().filter(|row| row.phrase != REPLACED) {
         let (mut released, mut today) = (row.effects, probes.effects_of(&row.step));
         today.retain(|effect| !released.contains(&format!("{effect}?")));
         released.retain(|effect| !effect.ends_with('?'));
@@ -131,13 +131,16 @@ fn phrases_have_the_same_effects() {
     assert_unchanged("effects", &changes);
 }
 
+/// The shipped phrase whose place [`own_step`] takes in this program.
+pub(crate) const REPLACED: &str = "I kill all nodes";
+
 /// A program for 0.1.0 had to define this phrase itself.
 #[cucumber::when("I kill all nodes")]
 fn own_step(_: &mut trellis::TrellisWorld) {}
 
 #[test]
 fn a_later_phrase_does_not_make_the_step_of_a_program_ambiguous() {
-    let problems = Checker::universal().problems(&[CLUSTER, "I kill all nodes"]);
+    let problems = Checker::universal().problems(&[CLUSTER, REPLACED]);
     assert_eq!(problems, BTreeSet::new());
 }
 
@@ -150,9 +153,17 @@ fn assert_unchanged(property: &str, changes: &[String]) {
     );
 }
 
-/// The applications and the rows of the table.
+/// The applications, and the rows of all releases. A later table has only the added phrases.
 fn table() -> (Vec<String>, Vec<Row>) {
-    let text = read(&sample_of(V0_1_0, "phrases.tsv"));
+    let (apps, mut rows) = table_of(V0_1_0);
+    let (later_apps, added) = table_of(V0_1_1);
+    assert_eq!(apps, later_apps);
+    rows.extend(added);
+    (apps, rows)
+}
+
+fn table_of(release: &str) -> (Vec<String>, Vec<Row>) {
+    let text = read(&sample_of(release, "phrases.tsv"));
     let mut lines = text.lines().filter(|line| !line.starts_with('#'));
     let apps = lines.next().unwrap().split(' ').map(str::to_owned);
     let row = |line: &str| {

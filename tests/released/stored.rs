@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use trellis_report::EventReader;
 
-use crate::{RELEASES, V0_1_0, parse, read, sample_of, trellis_of};
+use crate::{RELEASES, V0_0_2, V0_1_0, V0_1_1, parse, read, sample_of, trellis_of};
 
 const RUNS: [&str; 2] = ["features", "scenario"];
 
@@ -38,7 +38,7 @@ fn history_shows_what_the_release_showed() {
 /// Only a dry run: the processes and folders in the ledger do not belong to this test.
 #[test]
 fn clean_lists_the_leftovers_in_a_ledger() {
-    for release in RELEASES {
+    for release in [V0_0_2, V0_1_0] {
         let trellis = trellis_of(release, "killed");
         let printed = trellis.call(&["clean", "--dry-run"]);
         let released = read(&trellis.path("clean.txt"));
@@ -53,8 +53,17 @@ fn clean_lists_the_leftovers_in_a_ledger() {
 
 #[test]
 fn check_history_gives_the_released_verdicts() {
-    let trellis = trellis_of(V0_1_0, "histories");
-    for (name, code) in [("linearizable", 0), ("violation", 1)] {
+    for (release, name, code) in [
+        (V0_1_0, "linearizable", 0),
+        (V0_1_0, "violation", 1),
+        (V0_1_1, "keys", 0),
+        (V0_1_1, "keys-violation", 1),
+        (V0_1_1, "transactions", 0),
+        (V0_1_1, "transactions-violation", 1),
+        (V0_1_1, "logs", 0),
+        (V0_1_1, "logs-violation", 1),
+    ] {
+        let trellis = trellis_of(release, "histories");
         let released = read(&trellis.path(&format!("{name}.txt")));
         let lines = released
             .lines()
