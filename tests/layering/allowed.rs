@@ -29,6 +29,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-steps",
         ],
     ),
+    ("released-paths-5e2428ff", &[]),
     ("released-paths-ba129d29", &[]),
     ("outside-crate", &["trellis"]),
     ("trellis-domain", &["readable"]),
