@@ -6,6 +6,12 @@ mod allowed;
 mod api;
 #[path = "layering/folders.rs"]
 mod folders;
+#[path = "layering/hidden.rs"]
+mod hidden;
+#[path = "layering/library.rs"]
+mod library;
+#[path = "layering/private.rs"]
+mod private;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -16,7 +16,7 @@ fn the_facade_documents_only_the_listed_names() {
     let unlisted: Vec<_> = names.difference(&listed).collect();
     assert!(
         unlisted.is_empty(),
-        "add {unlisted:?} to src/trellis/api.txt if they are supported for good, or else hide them"
+        "add {unlisted:?} to src/trellis/api.txt if they are supported for good, or else do not export them"
     );
     let lost: Vec<_> = listed.difference(&names).collect();
     assert!(lost.is_empty(), "the facade no longer documents {lost:?}");
