@@ -2,22 +2,13 @@
 //!
 //! Before Linux 6.2, the header of a packet socket cannot describe such a batch, and the kernel drops it.
 
-use std::{
-    io,
-    net::UdpSocket,
-    time::{Duration, Instant},
-};
+use std::{io, net::UdpSocket};
 
 use socket2::{Domain, Type};
 
-use crate::{Host, LocalNetwork, NetworkError, control::During as _, sys};
+use crate::{Host, LocalNetwork, NetworkError, activation::CROSSES_WITHIN, control::During as _, sys};
 
 const DATAGRAM_BYTES: u16 = 100;
-/// Only a broken network takes this long.
-const CROSSES_WITHIN: Duration = Duration::from_secs(30);
-/// The time between two packets that ask whether a link is up.
-const GREET_EVERY: Duration = Duration::from_millis(2);
-const GREETING: &[u8] = b"up?";
 
 /// Sends a batch through `network`, which is used up by that.
 pub(crate) fn probe(network: LocalNetwork) -> Result<bool, NetworkError> {
@@ -38,39 +29,19 @@ fn batch_crosses(from: &Host, to: &Host) -> io::Result<bool> {
     Ok(receive(&receiver)? == usize::from(DATAGRAM_BYTES))
 }
 
-/// The length of the next datagram that is no late greeting.
+/// The length of the next datagram.
 fn receive(receiver: &UdpSocket) -> io::Result<usize> {
-    loop {
-        let length = receiver.recv(&mut [0; 2_000])?;
-        if length != GREETING.len() {
-            return Ok(length);
-        }
-    }
+    receiver.recv(&mut [0; 2_000])
 }
 
-/// Waits until a packet has crossed. The kernel activates a new device in the background, and drops its packets until then.
-fn await_link(sender: &UdpSocket, receiver: &UdpSocket) -> io::Result<()> {
-    receiver.set_read_timeout(Some(GREET_EVERY))?;
-    let deadline = Instant::now() + CROSSES_WITHIN;
-    loop {
-        sender.send(GREETING)?;
-        match receiver.recv(&mut [0; GREETING.len()]) {
-            Ok(_) => return receiver.set_read_timeout(Some(CROSSES_WITHIN)),
-            Err(error) if Instant::now() >= deadline => return Err(error),
-            Err(_) => {}
-        }
-    }
-}
-
-/// A sender and a receiver, with a link between them that is up.
+/// A sender that is connected to a receiver.
 fn sockets(from: &Host, to: &Host) -> io::Result<(UdpSocket, UdpSocket)> {
     let receiver = to.socket(Domain::IPV4, Type::DGRAM)?;
     receiver.bind(&std::net::SocketAddr::from((to.address(), 0)).into())?;
     let sender = from.socket(Domain::IPV4, Type::DGRAM)?;
     sender.connect(&receiver.local_addr()?)?;
-    let (sender, receiver) = (sender.into(), receiver.into());
-    await_link(&sender, &receiver)?;
-    Ok((sender, receiver))
+    receiver.set_read_timeout(Some(CROSSES_WITHIN))?;
+    Ok((sender.into(), receiver.into()))
 }
 
 #[cfg(test)]
@@ -99,9 +70,6 @@ mod tests {
         let (a, b) = ("A".parse().unwrap(), "B".parse().unwrap());
         let frames = async || network.counters().await.unwrap().link(&a, &b).sent;
         let (sender, receiver) = sockets(from, to).unwrap();
-        // It arrives after all greetings, which must not be counted.
-        sender.send(&[0]).unwrap();
-        assert_eq!(receive(&receiver).unwrap(), 1);
         let before = frames().await;
         sys::batch_datagrams(&sender, DATAGRAM_BYTES).unwrap();
         for _ in 0..20 {

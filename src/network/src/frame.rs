@@ -19,6 +19,18 @@ pub(crate) fn packet(frame: &[u8]) -> &[u8] {
     &frame[PACKET_AT..]
 }
 
+/// A UDP datagram without data, from 0.0.0.0 to `port` of 255.255.255.255.
+pub(crate) fn empty_broadcast(port: u16) -> Vec<u8> {
+    let offloads = [0; OFFLOAD_BYTES / 2];
+    let ethernet = [0xffff, 0xffff, 0xffff, 0, 0, 0, 0x0800];
+    // Version, length, id, fragment, TTL with protocol, checksum, and both addresses.
+    let ip = [0x4500, 28, 0, 0, 0x0111, 0xb9d2, 0, 0, 0xffff, 0xffff];
+    // Both ports, length, and no checksum.
+    let udp = [0, port, 8, 0];
+    let words = [&offloads[..], &ethernet, &ip, &udp].concat();
+    words.into_iter().flat_map(u16::to_be_bytes).collect()
+}
+
 /// Whether the frame is a batch of UDP datagrams.
 #[cfg(test)]
 pub(crate) fn is_udp_batch(frame: &[u8]) -> bool {

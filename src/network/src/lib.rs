@@ -4,6 +4,7 @@
 //!
 //! Linux only. All `unsafe` code is in `sys`.
 
+mod activation;
 mod batches;
 mod control;
 mod counters;

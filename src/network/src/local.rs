@@ -21,7 +21,7 @@ use tokio::task::spawn_blocking;
 use trellis_domain::NodeName;
 
 use crate::{
-    Counters, Namespaces, NetworkControl, NetworkError, NetworkState, batches,
+    Counters, Namespaces, NetworkControl, NetworkError, NetworkState, activation, batches,
     control::During as _,
     keeper::Request,
     netlink::{self, LOOPBACK, Netlink},
@@ -116,7 +116,7 @@ impl LocalNetwork {
         self.0.passes_batches
     }
 
-    /// Creates the namespace of `node`. The current rules apply to it.
+    /// Creates the namespace of `node`, and returns when its link carries packets. The current rules apply to it.
     ///
     /// # Errors
     /// A full network, or a system that refuses a part of it; see [`Namespaces::REMEDY`].
@@ -294,6 +294,8 @@ impl Host {
         netlink.add_address(device, address.into(), 24)?;
         let wire = Arc::new(raw(libc::AF_PACKET)?);
         netlink::attach_wire(&wire, wire_device)?;
+        let receiver = open_socket(namespaces, &namespace, Domain::IPV4, Type::DGRAM)?;
+        activation::await_link(&wire, receiver.into())?;
         network.router.add_wire(node, Arc::clone(&wire));
         let exit = Exit::Wire(Arc::clone(&wire));
         network.router.add_route(address, node, exit);

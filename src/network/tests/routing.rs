@@ -165,6 +165,32 @@ async fn an_isolation_applies_to_a_node_that_is_added_later() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_new_node_gets_its_first_datagram_and_no_other_is_counted() {
+    const NODES: u64 = 40;
+    // The kernel activates links late while other networks change theirs.
+    let nets: Option<Vec<_>> = (0..8).map(|_| fixture()).collect();
+    let Some(nets) = nets else { return };
+    thread::scope(|threads| {
+        for net in &nets {
+            threads.spawn(|| {
+                let a = udp(&net.a);
+                for _ in 0..NODES {
+                    let late = net.network.add(&node("C")).unwrap();
+                    let c = udp(&late);
+                    send(&a, &c, "first");
+                    assert_eq!(receive(&c), "first");
+                }
+            });
+        }
+    });
+    for net in &nets {
+        let counters = net.network.counters().await.unwrap();
+        assert_eq!(counters.link(&node("A"), &node("C")).sent, NODES);
+        assert_eq!(counters.link(&node("C"), &node("A")).sent, 0);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn tcp_stays_intact_under_every_impairment() {
     let Some(net) = fixture() else { return };
     let listener = listen(&net.b, 0);
