@@ -18,7 +18,7 @@ use std::{
 
 use openraft_kv::OpenRaftKv;
 use rustix::process::{Pid, Signal, kill_process};
-use test_support::test_folder::processes_of;
+use test_support::{signallable, test_folder::processes_of};
 use trellis::SuiteApp;
 use trellis::systems::openraft::OpenRaftPort;
 
@@ -205,7 +205,7 @@ impl Round {
     fn start(&self) -> Child {
         let output = fs::File::create(self.path("output")).unwrap();
         let ports = format!("{}-{}", self.ports.start(), self.ports.end());
-        Command::new(env::current_exe().unwrap())
+        signallable(env::current_exe().unwrap())
             .arg("--input")
             .arg(self.path("killed.feature"))
             .arg("--out")

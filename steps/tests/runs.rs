@@ -4,6 +4,8 @@
 mod harness;
 #[path = "runs/process.rs"]
 mod process;
+#[path = "../../tests/support/signallable.rs"]
+mod signallable;
 
 use std::{
     env, fs,

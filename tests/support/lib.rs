@@ -9,6 +9,7 @@ pub mod long_chain;
 pub mod machine;
 pub mod port_conflict;
 pub mod prometheus;
+mod signallable;
 pub mod signals;
 mod skip;
 pub mod sleeper;
@@ -20,3 +21,4 @@ pub use copy_program::copy_program;
 pub use legacy::{bitcoin, bitcoin_wallets, devchain, etcd_kv, logos, openraft};
 #[doc(hidden)]
 pub use legacy::{bitcoin_outsiders, chain_outsiders, etcd_outside, outsiders, squatter};
+pub use signallable::signallable;

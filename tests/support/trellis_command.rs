@@ -17,7 +17,7 @@ use std::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::copy_program;
+use crate::{copy_program, signallable};
 
 /// Longer than any wait here.
 const WITHIN: Duration = Duration::from_mins(1);
@@ -128,7 +128,7 @@ impl TrellisCommand {
 
     /// A call with `arguments`, not started yet.
     pub fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(&self.program);
+        let mut command = signallable(&self.program);
         command
             .args(arguments)
             .current_dir(self.folder.path())

@@ -6,7 +6,9 @@ use std::{io, net::UdpSocket};
 
 use socket2::{Domain, Type};
 
-use crate::{Host, LocalNetwork, NetworkError, activation::CROSSES_WITHIN, control::During as _, sys};
+use crate::{
+    Host, LocalNetwork, NetworkError, activation::CROSSES_WITHIN, control::During as _, sys,
+};
 
 const DATAGRAM_BYTES: u16 = 100;
 

@@ -6,7 +6,7 @@ use std::{
     fs,
     os::unix::process::ExitStatusExt as _,
     path::PathBuf,
-    process::{Child, Command, Stdio},
+    process::{Child, Stdio},
     thread,
     time::{Duration, Instant},
 };
@@ -16,7 +16,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::FEATURES;
+use crate::{FEATURES, signallable::signallable};
 
 /// Far longer than any of these runs.
 const WITHIN: Duration = Duration::from_mins(1);
@@ -55,11 +55,11 @@ impl Run {
     pub(crate) fn start(&self, arguments: &[&str]) -> Child {
         let program = env::current_exe().expect("this program is somewhere");
         let mut command = if let Some(script) = self.script {
-            let mut shell = Command::new("sh");
+            let mut shell = signallable("sh");
             shell.arg("-c").arg(script).arg(program);
             shell
         } else {
-            Command::new(program)
+            signallable(program)
         };
         let output = fs::File::create(self.path("printed")).expect("a file can be made");
         command

@@ -58,7 +58,7 @@ impl HarnessRun {
                 tokio::fs::create_dir_all(&out).await?;
                 on_another_disk(&out, &format!("size={mib}m"), &program)
             }
-            None => Command::new(program),
+            None => Command::from(crate::signallable(program)),
         };
         command
             .arg("--input")
