@@ -3,7 +3,7 @@
 //! Further rounds kill it during a network fault.
 //! With the feature `docker`, the same is done with containers, next to a project that must not be affected.
 //! This program is also the harness, if [`HARNESS`] is in its environment.
-//! `TRELLIS_TEST_KILLS=50` sets the number of kills; `TRELLIS_TEST_SEED` repeats a run.
+//! `TRELLIS_TEST_KILLS=50` sets the number of kills; `TRELLIS_TEST_SEED` chooses other moments.
 
 use std::{
     env, fs,
@@ -60,7 +60,7 @@ fn main() -> ExitCode {
     let rounds = number("TRELLIS_TEST_KILLS").map_or(ROUNDS, |rounds: u64| {
         usize::try_from(rounds).expect("it is a count")
     });
-    let seed = number("TRELLIS_TEST_SEED").unwrap_or_else(|| fastrand::u64(..));
+    let seed = number("TRELLIS_TEST_SEED").unwrap_or(1);
     println!("{rounds} rounds with TRELLIS_TEST_SEED={seed}");
     let mut random = fastrand::Rng::with_seed(seed);
     kill_rounds("local", rounds, &mut random);

@@ -29,7 +29,7 @@ fn secs(seconds: u64) -> Duration {
 #[track_caller]
 fn scenario(name: &str) -> ScenarioBuilder {
     let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../trellis-scenarios");
-    Scenario::builder(name).target_dir(target)
+    Scenario::builder(name).target_dir(target).seed(7)
 }
 
 fn openraft() -> ScenarioApp {

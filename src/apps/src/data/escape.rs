@@ -113,13 +113,11 @@ fn engine(escape: fn(&str) -> String) -> Environment<'static> {
 
 #[cfg(test)]
 mod tests {
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn operands_are_inserted_as_the_engine_does(
             text in r#"([a/"{}%#\n-]|\{\{ key \}\}|\{\{old\}\}|\{\{ key \| base64 \}\}){0,6}"#,

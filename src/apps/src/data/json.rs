@@ -253,7 +253,7 @@ fn write(value: &Value, missing: &str, bytes_max: usize, text: &mut String) {
 
 #[cfg(test)]
 mod tests {
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
 
@@ -295,8 +295,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn numbers_keep_their_digits(text in r"-?[1-9][0-9]{0,30}(\.[0-9]{1,25})?(e-?[0-9]{1,3})?") {
             let list = parse_json(&format!(r#"[{text}, "\" {text}"]"#)).unwrap();

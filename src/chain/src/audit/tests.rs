@@ -1,6 +1,6 @@
 //! The audit is compared with a replay of each branch.
 
-use proptest::{prelude::*, test_runner::RngSeed};
+use proptest::prelude::*;
 
 use super::*;
 use crate::{
@@ -40,7 +40,7 @@ fn refused(tree: &Tree, moves: &[(Vec<usize>, u64)], floor: fn(usize) -> u64) ->
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 200, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
     fn exactly_the_blocks_that_a_replay_refuses_are_violations(

@@ -1,6 +1,6 @@
 //! The check against ground truth, in seeded worlds on paused time.
 //!
-//! `TRELLIS_TEST_WORLDS=100000` runs more of them, and `TRELLIS_TEST_WORLD=SEED` one.
+//! `TRELLIS_TEST_WORLDS=100000` runs more of them, from `TRELLIS_TEST_SEED` on, and `TRELLIS_TEST_WORLD=SEED` one.
 
 mod node;
 mod world;
@@ -69,9 +69,10 @@ async fn simulate(seed: u64) -> Result<Option<Outcome>, String> {
 #[tokio::test(start_paused = true)]
 async fn no_verdict_is_false_and_a_healthy_majority_gives_the_true_one() {
     let number = |name| std::env::var(name).ok().map(|it| it.parse().unwrap());
+    let first = number("TRELLIS_TEST_SEED").unwrap_or(0);
     let seeds = match number("TRELLIS_TEST_WORLD") {
         Some(seed) => seed..seed + 1,
-        None => 0..number("TRELLIS_TEST_WORLDS").unwrap_or(500),
+        None => first..first + number("TRELLIS_TEST_WORLDS").unwrap_or(500),
     };
     let (mut counts, mut failures) = (BTreeMap::new(), Vec::new());
     for seed in seeds.clone() {

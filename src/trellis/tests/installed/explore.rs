@@ -150,7 +150,13 @@ fn no_failure_is_a_result_only_if_scenarios_ran_with_faults() {
         ),
     ] {
         trellis.write_scenario(&steps);
-        let printed = trellis.call(&["explore", "features/a.feature", "--for", "0s", "-j", "1"]);
+        let printed = trellis.call(&[
+            "explore",
+            "features/a.feature",
+            "--seed=1",
+            "--for=0s",
+            "-j1",
+        ]);
         printed.assert(code, &[expected]);
     }
     trellis.write_scenario(FAULTS);

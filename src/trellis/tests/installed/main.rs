@@ -100,5 +100,7 @@ fn texts_below(folder: &Path) -> String {
 #[track_caller]
 fn assert_steps(trellis: &TrellisCommand, steps: &str, code: i32, parts: &[&str]) {
     trellis.write("my.feature", &format!("Feature: F\nScenario: S\n{steps}\n"));
-    trellis.call(&["test", "my.feature"]).assert(code, parts);
+    trellis
+        .call(&["test", "my.feature", "--seed", "1"])
+        .assert(code, parts);
 }

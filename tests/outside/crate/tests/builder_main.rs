@@ -23,6 +23,7 @@ fn main() -> StepResult {
             })
             .expect_consensus_liveness()
             .with_run_duration(Duration::from_secs(6))
+            .seed(1)
             .target_dir(env!("CARGO_TARGET_TMPDIR").to_owned() + "/builder-main")
             .build()?;
         let deployer = LocalDeployer::new(LocalConfig::default());

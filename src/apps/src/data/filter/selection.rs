@@ -135,7 +135,7 @@ impl<'de> Visitor<'de> for Pick<'_> {
 
 #[cfg(test)]
 mod tests {
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
     use crate::data::{filter::Interpreter, json, text::TextForm};
@@ -159,7 +159,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), cases: 8, ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig::with_cases(8))]
 
         #[test]
         fn a_selection_gives_the_result_of_jq(

@@ -1,6 +1,6 @@
 //! Values that are inserted into conditions stay data.
 
-use proptest::{prelude::*, test_runner::RngSeed};
+use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::Condition;
@@ -25,7 +25,7 @@ fn a_value_in_a_condition_is_never_syntax() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), cases: 64, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
     fn any_string_arrives_unchanged(text in r#"([ -~\n\x00ü]|["\\{}~/ ]|~u0041){1,10}"#) {

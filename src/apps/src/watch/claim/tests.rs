@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Instant};
 
-use proptest::{prelude::*, test_runner::RngSeed};
+use proptest::prelude::*;
 use serde_json::json;
 
 use super::*;
@@ -316,7 +316,7 @@ const MODEL: [Modelled; 12] = [
 ];
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 500, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(500))]
 
     #[test]
     fn a_pass_holds_for_every_way_to_fill_in_unknown_values(

@@ -1,6 +1,6 @@
 //! The monitor on scripted timelines, and on random ones against a plain model.
 
-use proptest::{prelude::*, test_runner::RngSeed};
+use proptest::prelude::*;
 use serde_json::{Value, json};
 use trellis_domain::NodeName;
 
@@ -351,7 +351,7 @@ fn passes(quantifier: &str, seconds: &[Vec<(bool, Seen)>]) -> bool {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1_000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(1_000))]
 
     #[test]
     fn a_pass_means_that_the_claim_held_for_every_way_to_fill_the_gaps(
