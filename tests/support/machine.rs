@@ -6,7 +6,12 @@ use trellis::network::{LocalNetwork, Namespaces};
 
 use crate::skip::skip;
 
-/// Whether the command line `probe` succeeds.
+/// Whether the calling test is to run: one that `.ci/owners` gives to a part of `.ci/full` needs `TRELLIS_TEST_FULL`.
+pub fn is_selected() -> bool {
+    crate::skip::is_selected()
+}
+
+/// Whether the command line `probe` succeeds, and the calling test [is selected](is_selected).
 ///
 /// # Panics
 /// It fails in CI.
@@ -16,7 +21,7 @@ pub fn has(probe: &[&str], install: &str) -> bool {
     if !succeeds {
         skip(&format!("`{}` fails; try: {install}", probe.join(" ")));
     }
-    succeeds
+    succeeds && is_selected()
 }
 
 /// Whether the search path has the program `name`.

@@ -34,7 +34,7 @@ const IMAGE: &str = "nats:2";
 /// Tests take turns at a server that they share, because they share its stream.
 static TURN: Mutex<()> = Mutex::new(());
 
-/// The servers to test with. Without any, prints how to install one, or fails in CI.
+/// The servers to test with; none for a test that is left to `.ci/full`. Without any, prints how to install one, or fails in CI.
 pub(crate) fn servers() -> Vec<PathBuf> {
     if let Some(url) = env::var_os(URL) {
         return vec![url.into()];
@@ -56,6 +56,8 @@ pub(crate) fn servers() -> Vec<PathBuf> {
     }
     if servers.is_empty() {
         skip(&format!("there is no NATS server; try: {INSTALL}"));
+    } else if !skip::is_selected() {
+        servers.clear();
     }
     servers
 }

@@ -38,7 +38,7 @@ pub struct Backend {
 }
 
 impl Backend {
-    /// Whether the backend is installed. Otherwise its tests are skipped.
+    /// Whether the backend is installed, and the calling test [is selected](is_selected). Otherwise it is skipped.
     ///
     /// # Panics
     /// In CI, where all backends are required.
@@ -47,8 +47,13 @@ impl Backend {
         if let Err(error) = &checked {
             skip(&error.to_string());
         }
-        checked.is_ok()
+        checked.is_ok() && is_selected()
     }
+}
+
+/// Whether the calling test is to run, rather than left to a part of `.ci/full`.
+pub fn is_selected() -> bool {
+    crate::skip::is_selected()
 }
 
 /// Reports that a test cannot run on this machine.

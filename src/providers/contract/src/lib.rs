@@ -15,8 +15,8 @@ mod program;
 mod skip;
 
 pub use cluster::{
-    Backend, SOON, TestCluster, TestNode, ask, ask_until_answered, command, http, node, owned,
-    permit, serve, skip, unique, until,
+    Backend, SOON, TestCluster, TestNode, ask, ask_until_answered, command, http, is_selected,
+    node, owned, permit, serve, skip, unique, until,
 };
 pub use copy_program::copy_program;
 pub use program::program;

@@ -103,7 +103,7 @@ fn is_available() -> bool {
     if !answers {
         skip::skip("`docker info` fails; try: apt-get install docker.io");
     }
-    answers
+    answers && skip::is_selected()
 }
 
 fn docker(args: &[&str]) -> (bool, String) {

@@ -13,7 +13,7 @@ use std::{
     thread,
 };
 
-use deployer_contract::{copy_program, skip, until};
+use deployer_contract::{copy_program, is_selected, skip, until};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use trellis_bootstrap::{Deployer as _, known_runs};
@@ -113,6 +113,8 @@ impl Engine {
         let is_possible = is_root() && Command::new("dockerd").arg("--version").output().is_ok();
         if !is_possible {
             skip("cannot start a Docker engine; run as root, after apt-get install docker.io");
+        }
+        if !is_possible || !is_selected() {
             return None;
         }
         let folder = tempfile::tempdir().unwrap();
