@@ -262,6 +262,19 @@ impl TrellisCommand {
     }
 }
 
+impl Drop for TrellisCommand {
+    /// The logs and histories of a failed test may be the only ones that show its cause.
+    fn drop(&mut self) {
+        if thread::panicking() {
+            self.folder.disable_cleanup(true);
+            eprintln!(
+                "the files of this test are in {}",
+                self.folder.path().display()
+            );
+        }
+    }
+}
+
 /// A call that has not ended. Dropping it kills the process.
 pub struct Running {
     child: Child,
@@ -288,6 +301,11 @@ impl Running {
                 return;
             }
         }
+    }
+
+    /// The line at which the last wait has ended.
+    pub fn last_line(&self) -> &str {
+        self.printed.last().map_or("", String::as_str)
     }
 
     /// Sends it a signal, such as `INT`.

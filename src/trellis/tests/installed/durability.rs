@@ -10,7 +10,11 @@ use test_support::{
     trellis_command::{Printed, TrellisCommand},
 };
 
-use super::{number, trellis};
+use super::{
+    number,
+    search::{assert_found, refuted},
+    trellis,
+};
 
 const LOST: &str = "the history shows a lost write";
 
@@ -30,19 +34,11 @@ fn rounds() -> usize {
     number("TRELLIS_TEST_ROUNDS").unwrap_or(1)
 }
 
-/// Each run of the weak example must pass or fail with one of `reasons`, and 9 of 10 must fail.
+/// The weak example must fail with one of `reasons`.
 #[track_caller]
 fn assert_found_and_control_clean(trellis: &TrellisCommand, feature: &str, reasons: &[&str]) {
     let file = format!("features/{feature}.feature");
     copy(trellis, &file);
-    if rounds() == 1 {
-        // Now and then, etcd does not read the one flipped bit, and a single run has no rate.
-        let (text, step) = (
-            fs::read_to_string(trellis.path(&file)).unwrap(),
-            "And <damage>\n",
-        );
-        trellis.write(&file, &text.replace(step, &step.repeat(5)));
-    }
     let path = format!(
         "{}:{}",
         trellis.path("bin").display(),
@@ -52,18 +48,11 @@ fn assert_found_and_control_clean(trellis: &TrellisCommand, feature: &str, reaso
         let mut command = trellis.command(&["test", "--tags", tag]);
         command.env("PATH", &path).output().unwrap().into()
     };
-    let mut found = 0;
-    for _ in 0..rounds() {
-        let weak = run("@weak");
-        if weak.code != Some(0) {
-            let reason = reasons.iter().find(|it| weak.out.contains(**it));
-            weak.assert(1, &[reason.unwrap_or(&reasons[0])]);
-            found += 1;
-        }
+    let failures: Vec<_> = reasons.chunks(1).collect();
+    assert_found(feature, |_| {
         run("@control").assert(0, &["1 passed, 0 failed, 0 skipped"]);
-    }
-    println!("{feature}: found in {found} of {} runs", rounds());
-    assert!(found >= rounds() - rounds() / 10);
+        refuted(run("@weak"), &failures)
+    });
     trellis.assert_clean();
 }
 

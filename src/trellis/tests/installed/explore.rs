@@ -3,7 +3,7 @@
 use std::fs;
 
 use test_support::{
-    machine::has_namespaces,
+    machine::{has_namespaces, is_selected},
     trellis_command::{Printed, TrellisCommand},
 };
 
@@ -22,18 +22,9 @@ fn shrunk(trellis: &TrellisCommand, name: &str) -> String {
     fs::read_to_string(trellis.path(&format!("features/{name}-shrunk.feature"))).unwrap()
 }
 
-/// Explores from `seed` on, one run at a time, until a simpler schedule has failed too. Returns the output.
-pub(super) fn until_shrunk(trellis: &TrellisCommand, feature: &str, seed: &str) -> String {
-    let mut explore = trellis.start(&["explore", feature, "--seed", seed, "-j", "1"]);
-    explore.wait_for("shrinking for up to");
-    explore.wait_for(" s: 1 of ");
-    explore.signal("INT");
-    explore.wait().1
-}
-
 #[test]
 fn a_deposed_leader_that_serves_reads_is_found_and_shrunk() {
-    if !has_namespaces() {
+    if !is_selected() || !has_namespaces() {
         return;
     }
     let trellis = trellis();

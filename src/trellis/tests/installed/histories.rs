@@ -8,7 +8,9 @@ use test_support::{
     trellis_command::{TrellisCommand, is_alive},
 };
 
-use super::{assert_steps, trellis, with_file};
+use super::{
+    assert_steps, lists::with_app, search::assert_shown_and_controls_clean, trellis, with_file,
+};
 
 /// Copies a file of `fixtures/anomalies`.
 pub(super) fn copy(trellis: &TrellisCommand, file: &str) {
@@ -18,13 +20,8 @@ pub(super) fn copy(trellis: &TrellisCommand, file: &str) {
 
 #[track_caller]
 fn assert_found_and_control_clean(name: &str, anomaly: &str) {
-    let trellis = trellis().without_root();
-    copy(&trellis, &format!("apps/{name}.toml"));
-    copy(&trellis, &format!("features/{name}.feature"));
     let found = format!("the history shows {anomaly} of key");
-    let printed = trellis.call(&["test"]);
-    printed.assert(0, &["2 passed, 0 failed, 0 skipped", &found]);
-    trellis.assert_clean();
+    assert_shown_and_controls_clean(&with_app(name), name, &[&found]);
 }
 
 fn has_redis() -> bool {

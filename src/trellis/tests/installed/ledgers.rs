@@ -4,7 +4,10 @@
 
 use std::fs;
 
-use test_support::{machine::has_namespaces, trellis_command::TrellisCommand};
+use test_support::{
+    machine::{has_namespaces, is_selected},
+    trellis_command::TrellisCommand,
+};
 
 use super::{histories::copy, number, trellis};
 
@@ -44,7 +47,7 @@ fn assert_found_and_shrunk(bug: &str, scenario: &str, expected: &str) {
 
 #[test]
 fn an_input_that_is_spent_again_after_a_reorg_is_found() {
-    if has_namespaces() {
+    if is_selected() && has_namespaces() {
         assert_found_and_shrunk(
             "respends-after-reorg",
             "Partitions",
@@ -55,7 +58,9 @@ fn an_input_that_is_spent_again_after_a_reorg_is_found() {
 
 #[test]
 fn final_blocks_that_are_forgotten_at_a_restart_are_found() {
-    assert_found_and_shrunk("forgets-final", "Kills", "a final transaction is missing");
+    if is_selected() {
+        assert_found_and_shrunk("forgets-final", "Kills", "a final transaction is missing");
+    }
 }
 
 #[test]

@@ -1,6 +1,4 @@
 //! Transactions and logs: known anomalies with their controls, the preflight, drivers, scenario files and stored histories.
-//!
-//! `TRELLIS_TEST_ROUNDS=10` sets the runs of each pair.
 
 use std::fs;
 
@@ -9,7 +7,10 @@ use test_support::{
     trellis_command::TrellisCommand,
 };
 
-use super::{SLEEPER, assert_steps, histories::copy, number, trellis, with_file};
+use super::{
+    SLEEPER, assert_steps, histories::copy, search::assert_shown_and_controls_clean, trellis,
+    with_file,
+};
 
 pub(super) fn has_postgres() -> bool {
     let postgres = ["/usr/lib/postgresql/15/bin/postgres", "--version"];
@@ -23,41 +24,17 @@ pub(super) fn with_app(name: &str) -> TrellisCommand {
     trellis
 }
 
-/// Each weak example must show its anomaly in 9 of 10 runs, and each control must always pass.
-#[track_caller]
-fn assert_found_and_controls_clean(name: &str) {
-    let (trellis, rounds) = (with_app(name), number("TRELLIS_TEST_ROUNDS").unwrap_or(1));
-    copy(&trellis, &format!("features/{name}.feature"));
-    let mut missed = 0;
-    for _ in 0..rounds {
-        let weak = trellis.call(&["test", "--tags", "@weak"]);
-        if weak.code != Some(0) {
-            weak.assert(1, &["the history does not show"]);
-            println!("{}", weak.out);
-            missed += 1;
-        }
-        let control = trellis.call(&["test", "--tags", "@control"]);
-        control.assert(0, &[" passed, 0 failed, 0 skipped"]);
-    }
-    println!(
-        "{name}: all were found in {} of {rounds} runs",
-        rounds - missed
-    );
-    assert!(missed <= rounds / 10);
-    trellis.assert_clean();
-}
-
 #[test]
 fn each_level_of_postgresql_allows_its_own_anomalies() {
     if has_postgres() {
-        assert_found_and_controls_clean("transactions");
+        assert_shown_and_controls_clean(&with_app("transactions"), "transactions", &[]);
     }
 }
 
 #[test]
 fn a_table_that_is_polled_by_serial_id_skips_messages() {
     if has_postgres() {
-        assert_found_and_controls_clean("outbox");
+        assert_shown_and_controls_clean(&with_app("outbox"), "outbox", &[]);
     }
 }
 
@@ -68,7 +45,7 @@ fn redis_streams_lose_messages_at_a_failover() {
         "apt-get install redis-server",
     ) && has_namespaces()
     {
-        assert_found_and_controls_clean("streams");
+        assert_shown_and_controls_clean(&with_app("streams"), "streams", &[]);
     }
 }
 

@@ -35,6 +35,7 @@ mod provisioning;
 mod requests;
 mod rough_store;
 mod schemas;
+mod search;
 mod selection;
 mod snapshots;
 mod subsets;

@@ -1,16 +1,19 @@
 //! The verdicts on `fixtures/rough-store`: it passes under random faults, and each of its planted bugs is found.
 //!
-//! `TRELLIS_TEST_ROUNDS=30` sets the runs of the correct store; each bug gets a third as many.
 //! The seeds count up from `TRELLIS_TEST_SEED`.
 
-use std::{fs, iter, path::Path, sync::Mutex, thread};
+use std::{fs, path::Path, thread};
 
 use test_support::{
-    machine::{has, has_namespaces},
+    machine::{has, has_namespaces, is_selected},
     trellis_command::{Printed, TrellisCommand},
 };
 
-use super::{explore::until_shrunk, number, trellis};
+use super::{
+    number,
+    search::{Miss, assert_found, refuted},
+    trellis,
+};
 
 /// Its schedule is short, and restarts only some of the nodes.
 const FIRST_SEED: usize = 9;
@@ -48,37 +51,26 @@ fn the_correct_store_always_passes_and_each_bug_is_found_in_nine_of_ten_runs() {
     if !has(&["python3", "--version"], "apt-get install python3") || !has_namespaces() {
         return;
     }
-    let rounds = number("TRELLIS_TEST_ROUNDS").unwrap_or(1);
-    assert!(rounds > 0, "TRELLIS_TEST_ROUNDS must be at least 1");
-    let seeds = |count| (number("TRELLIS_TEST_SEED").unwrap_or(FIRST_SEED)..).take(count);
-    let with_bugs =
-        seeds(rounds.div_ceil(3)).flat_map(|seed| BUGS.iter().map(move |it| (it.0, seed)));
-    let runs = run_side_by_side(with_bugs.chain(seeds(rounds).map(|seed| (CORRECT, seed))));
-
-    let mut missed = Vec::new();
-    for &(bug, failures) in [(CORRECT, &[][..])].iter().chain(BUGS) {
-        let (right, wrong): (Vec<_>, Vec<_>) = runs
-            .iter()
-            .filter(|run| run.bug == bug)
-            .partition(|run| run.ended_with(failures));
-        for Run { seed, printed, .. } in &wrong {
-            println!(
-                "wrong verdict on bug {bug} with --seed {seed}:\n{}{}",
-                printed.out, printed.err
-            );
+    thread::scope(|scope| {
+        for (bug, failures) in BUGS {
+            scope.spawn(|| {
+                assert_found(bug, |round| {
+                    let (_files, printed) = run_with_bug(bug, round);
+                    refuted(printed, failures)
+                });
+            });
         }
-        let all = right.len() + wrong.len();
-        println!("bug {bug}: {} of {all} verdicts are right", right.len());
-        if wrong.len() > if bug == CORRECT { 0 } else { all / 10 } {
-            missed.push(bug);
+        // A false alarm is worse than a miss, so a measurement gives the correct store more runs.
+        for round in 0..number("TRELLIS_TEST_ROUNDS").map_or(1, |rounds| 3 * rounds) {
+            let (_files, printed) = run_with_bug(CORRECT, round);
+            printed.assert(0, &["1 passed, 0 failed, 0 skipped"]);
         }
-    }
-    assert!(missed.is_empty(), "too many wrong verdicts on {missed:?}");
+    });
 }
 
 #[test]
 fn writes_that_only_the_leader_has_are_found_with_one_isolation() {
-    if !has_namespaces() {
+    if !is_selected() || !has_namespaces() {
         return;
     }
     let random = "When I inject random partitions and delays for 22 seconds";
@@ -87,28 +79,43 @@ fn writes_that_only_the_leader_has_are_found_with_one_isolation() {
         And at least 2 nodes have state/role = leader within 30 seconds
         And I heal the network";
     let feature = read("explore/leader-ack.feature").replace(random, isolation);
-    let (trellis, rounds) = (
-        with_feature(&feature),
-        number("TRELLIS_TEST_ROUNDS").unwrap_or(1),
-    );
-    let runs = (0..rounds).map(|_| trellis.call(&["test"]));
-    let missed: Vec<_> = runs
-        .filter(|it| !it.out.contains("the history shows a lost write"))
-        .map(|it| it.out + &it.err)
-        .collect();
-    println!("found in {} of {rounds} runs", rounds - missed.len());
-    assert!(missed.len() <= rounds / 10, "{}", missed.join("\n"));
+    let trellis = with_feature(&feature);
+    assert_found("leader-ack", |_| {
+        refuted(
+            trellis.call(&["test"]),
+            &[&["the history shows a lost write"]],
+        )
+    });
 }
 
 #[test]
 fn their_loss_is_shrunk_to_its_fault_at_the_first_attempt() {
-    if !has_namespaces() {
+    if !is_selected() || !has_namespaces() {
         return;
     }
-    let trellis = with_feature(&read("explore/leader-ack.feature"));
-    let output = until_shrunk(&trellis, "features/a.feature", DEPOSING_SEED);
-    assert_eq!(output.matches(" runs fail").count(), 1, "{output}");
-    assert!(output.contains("Shrunk from 5 faults to 1"), "{output}");
+    assert_found("shrinking of leader-ack", |_| {
+        let trellis = with_feature(&read("explore/leader-ack.feature"));
+        let mut explore = trellis.start(&[
+            "explore",
+            "features/a.feature",
+            "--seed",
+            DEPOSING_SEED,
+            "-j1",
+        ]);
+        explore.wait_for(&format!("seed {DEPOSING_SEED}: "));
+        let is_found = explore.last_line().contains("failed");
+        if is_found {
+            explore.wait_for(" runs fail");
+        }
+        explore.signal("INT");
+        let (_, output) = explore.wait();
+        if !is_found {
+            return Err(Miss(output));
+        }
+        assert_eq!(output.matches(" runs fail").count(), 1, "{output}");
+        assert!(output.contains("Shrunk from 5 faults to 1"), "{output}");
+        Ok(())
+    });
 }
 
 fn read(file: &str) -> String {
@@ -126,47 +133,12 @@ fn with_feature(feature: &str) -> TrellisCommand {
     trellis
 }
 
-/// Runs as many at one time as one round has.
-fn run_side_by_side(due: impl Iterator<Item = (&'static str, usize)> + Send) -> Vec<Run> {
-    let due = Mutex::new(due);
-    let next = || due.lock().unwrap().next();
-    let work = || -> Vec<Run> {
-        iter::from_fn(next)
-            .map(|(bug, seed)| Run::new(bug, seed))
-            .collect()
-    };
-    thread::scope(|scope| {
-        let workers: Vec<_> = (0..=BUGS.len()).map(|_| scope.spawn(work)).collect();
-        workers
-            .into_iter()
-            .flat_map(|it| it.join().unwrap())
-            .collect()
-    })
-}
-
-struct Run {
-    bug: &'static str,
-    seed: usize,
-    printed: Printed,
-}
-
-impl Run {
-    fn new(bug: &'static str, seed: usize) -> Self {
-        let feature = read("features/faults.feature");
-        let trellis = with_feature(&feature.replacen("\"none\"", &format!("{bug:?}"), 1));
-        let printed = trellis.call(&["test", "--seed", &seed.to_string()]);
-        trellis.assert_clean();
-        Self { bug, seed, printed }
-    }
-
-    /// Whether it failed with one of `failures`, or passed if there are none.
-    fn ended_with(&self, failures: &[&[&str]]) -> bool {
-        let Printed { code, out, err } = &self.printed;
-        let text = format!("{out}{err}");
-        if failures.is_empty() {
-            return *code == Some(0) && text.contains("1 passed, 0 failed, 0 skipped");
-        }
-        let is_printed = |parts: &&[&str]| parts.iter().all(|part| text.contains(part));
-        *code == Some(1) && failures.iter().any(is_printed)
-    }
+/// Also returns the command, whose folder has the history.
+fn run_with_bug(bug: &str, round: usize) -> (TrellisCommand, Printed) {
+    let seed = number("TRELLIS_TEST_SEED").unwrap_or(FIRST_SEED) + round;
+    let feature = read("features/faults.feature");
+    let trellis = with_feature(&feature.replacen("\"none\"", &format!("{bug:?}"), 1));
+    let printed = trellis.call(&["test", "--seed", &seed.to_string()]);
+    trellis.assert_clean();
+    (trellis, printed)
 }
