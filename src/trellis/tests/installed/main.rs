@@ -32,6 +32,7 @@ mod phrases;
 mod platforms;
 mod processes;
 mod provisioning;
+mod recorded;
 mod requests;
 mod rough_store;
 mod schemas;
