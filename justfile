@@ -12,13 +12,13 @@ lint:
 doc:
     RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps
 
-# All tests, the feature suite among them.
+# The tests of the gate, the feature suite among them.
 test:
     cargo test --workspace --all-features
 
-# One test program, or `lib` for the unit tests; CONTRIBUTING.md lists them by area.
+# One test program, or `lib` for the unit tests, also with the tests that the gate leaves to `.ci/full`.
 quick PROGRAM *ARGS:
-    cargo test --workspace --all-features {{ if PROGRAM == "lib" { "--lib" } else { "--test " + PROGRAM } }} -- {{ARGS}}
+    TRELLIS_TEST_FULL=1 cargo test --workspace --all-features {{ if PROGRAM == "lib" { "--lib" } else { "--test " + PROGRAM } }} -- {{ARGS}}
 
 # The main job: the feature suite.
 features *ARGS:

@@ -4,6 +4,8 @@
 mod allowed;
 #[path = "layering/api.rs"]
 mod api;
+#[path = "layering/ci.rs"]
+mod ci;
 #[path = "layering/folders.rs"]
 mod folders;
 #[path = "layering/hidden.rs"]

@@ -6,7 +6,10 @@ use async_trait::async_trait;
 use openraft_kv::OpenRaftKv;
 use serde_json::Value;
 use test_support::{
-    machine::has_etcd, sleeper::Sleeper, test_folder::processes_of, trellis_command::TrellisCommand,
+    machine::{has_etcd, is_selected},
+    sleeper::Sleeper,
+    test_folder::processes_of,
+    trellis_command::TrellisCommand,
 };
 use trellis::systems::{logos::LogosPort, openraft::OpenRaftPort};
 use trellis_local::{LocalConfig, LocalDeployer};
@@ -78,6 +81,9 @@ async fn no_write_is_lost_when_all_nodes_are_killed_at_once() -> StepResult {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_acknowledges_before_it_writes_is_found() -> StepResult {
+    if !is_selected() {
+        return Ok(());
+    }
     let run = deploy(&killed_at_once(openraft(), true)?).await?.run();
     let failed = run.await.unwrap_err();
     let failures: Vec<&str> = failed.failures.iter().map(|it| &*it.source).collect();
@@ -128,6 +134,9 @@ async fn assert_fails(scenario: ScenarioBuilder, error: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stale_reads_are_found() {
+    if !is_selected() {
+        return;
+    }
     let scenario = scenario("local reads")
         .topology(Topology::full_mesh(3))
         .application(openraft())

@@ -10,6 +10,7 @@ use std::{
 use devchain::DevchainClient;
 use serde_json::Value;
 use test_support::{
+    machine::is_selected,
     test_folder::{TestFolder, node},
     trellis_command::Printed,
 };
@@ -269,6 +270,9 @@ async fn a_node_on_the_smaller_branch_of_split_peers_is_forked() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn peers_without_new_blocks_stall_for_a_node_behind_them_but_not_for_one_ahead() {
+    if !is_selected() {
+        return;
+    }
     let network = network(5).await;
     // Only node 4 makes blocks, so that there are no other branches.
     let follow = [("leads".to_owned(), "false".to_owned())].into();

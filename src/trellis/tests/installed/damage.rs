@@ -1,5 +1,7 @@
 //! Damaged files: what a node finds at its next start, and when it may refuse that.
 
+use test_support::machine::is_selected;
+
 use super::{assert_steps, with_file};
 
 /// Logs its data at each start, and refuses a file `checked` that has changed.
@@ -110,6 +112,9 @@ fn damage_without_an_effect_fails_or_is_refused() {
 
 #[test]
 fn random_faults_go_on_around_a_node_that_has_refused_to_start() {
+    if !is_selected() {
+        return;
+    }
     // Each of its files is checked.
     let trellis = with_file(&STORE.replace("printf 12345 >>log; ", "rm -f seed; "));
     let file = "nodes = 3\nrun_for = '22s'\nseed = 2\n[[workload]]\ntype = 'random_faults'\nfaults = ['damaged_files', 'kills']\n";

@@ -58,6 +58,9 @@ fn a_deposed_leader_that_serves_reads_is_found_and_shrunk() {
 
 #[test]
 fn a_crash_is_shrunk_to_its_fault_and_the_result_fails() {
+    if !is_selected() {
+        return;
+    }
     let trellis = with_file(FRAGILE);
     trellis.write_scenario(FAULTS);
     let explore = ["explore", "features/a.feature", "--seed", "1", "-j", "4"];

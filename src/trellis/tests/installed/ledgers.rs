@@ -65,6 +65,9 @@ fn final_blocks_that_are_forgotten_at_a_restart_are_found() {
 
 #[test]
 fn a_lost_final_transaction_fails_a_scenario_that_claims_nothing_about_it() {
+    if !is_selected() {
+        return;
+    }
     let steps = r#"Given the cluster uses cryptarchia security parameter 2
         And the genesis block has the following wallet resources:
           | account_index | token_count | token_amount |
@@ -88,7 +91,7 @@ fn a_lost_final_transaction_fails_a_scenario_that_claims_nothing_about_it() {
 
 #[test]
 fn a_node_that_catches_up_for_longer_than_the_last_check_waits_has_lost_nothing() {
-    if !has_namespaces() {
+    if !is_selected() || !has_namespaces() {
         return;
     }
     // NODE_1 serves one block a second, so NODE_2 needs about 40 seconds after the last step.

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use test_support::trellis_command::TrellisCommand;
+use test_support::{machine::is_selected, trellis_command::TrellisCommand};
 
 use crate::{assert_steps, trellis};
 
@@ -109,6 +109,9 @@ fn the_file_of_the_first_release_still_runs() {
 
 #[test]
 fn the_wallet_features_of_devchain_pass_or_are_refused_with_the_reason() {
+    if !is_selected() {
+        return;
+    }
     let trellis = trellis().without_root();
     let features = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../features/chain");
     for name in ["funding", "mempool", "transactions", "workloads"] {

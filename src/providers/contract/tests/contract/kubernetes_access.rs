@@ -227,7 +227,7 @@ async fn use_namespace(namespace: &str) {
 }
 
 #[tokio::test]
-#[ignore = "it starts 70 pods"]
+#[ignore = "it starts 70 pods; `.ci/full kubernetes` runs it"]
 async fn a_node_that_loses_its_peer_in_a_large_teardown_is_not_reported() {
     let backend = configured(KubernetesConfig {
         storage: Some("none".to_owned()),

@@ -117,7 +117,7 @@ async fn transactions_and_data_are_included() -> StepResult {
 }
 
 #[tokio::test]
-#[ignore = "takes 100 seconds"]
+#[ignore = "takes 100 seconds; `.ci/full slow` runs it"]
 async fn the_plan_passes_at_its_full_length() -> StepResult {
     if is_in_own_process(true) {
         deploy(&scenario_plan()?).await?.run().await?;
