@@ -46,9 +46,9 @@ bench:
 dist:
     .ci/dist
 
-# Compares the public API with a release; needs jq and `cargo install cargo-semver-checks`.
-semver RELEASE="ba129d29":
-    .ci/semver {{RELEASE}}
+# Compares the public API with releases; needs jq and `cargo install cargo-semver-checks`.
+semver +RELEASES="5e2428ff ba129d29":
+    .ci/semver {{RELEASES}}
 
 # The book; needs `cargo install mdbook`.
 book:
