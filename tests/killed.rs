@@ -77,11 +77,11 @@ fn main() -> ExitCode {
 }
 
 fn kill_rounds(on: &'static str, rounds: usize, random: &mut fastrand::Rng) {
-    let whole = Round::new(on, random).run(KillTime::Never);
+    let whole = Round::new(on).run(KillTime::Never);
     for number in 1..=rounds {
         let moment = KillTime::random(on, random, whole);
         print!("round {number}: {moment:?}");
-        let took = Round::new(on, random).run(moment);
+        let took = Round::new(on).run(moment);
         println!(", ended after {took:?}");
     }
     println!("{on}: nothing was left, {rounds} of {rounds}");
@@ -140,10 +140,10 @@ struct Round {
 }
 
 impl Round {
-    fn new(on: &'static str, random: &mut fastrand::Rng) -> Self {
-        // Below the ephemeral ports of the system.
+    fn new(on: &'static str) -> Self {
+        // Below the ephemeral ports of the system. Not by the seed, or two runs on one machine would take the same ones.
         let ports = loop {
-            let first = random.u16(20_000..32_000);
+            let first = fastrand::u16(20_000..32_000);
             let ports = first..=first + PORTS;
             if taken(&ports).is_empty() {
                 break ports;

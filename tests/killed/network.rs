@@ -15,7 +15,7 @@ Feature: Killed
 
 pub(super) fn kill_rounds(rounds: usize, random: &mut fastrand::Rng) {
     for _ in 0..rounds {
-        let (round, before) = (Round::new("local", random), host_network());
+        let (round, before) = (Round::new("local"), host_network());
         fs::write(round.path("killed.feature"), FEATURE).unwrap();
         let mut harness = round.start();
         until("a fault", || {
