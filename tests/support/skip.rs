@@ -48,7 +48,9 @@ fn test_name() -> String {
 
 /// The part of `.ci/full` that owns the calling test.
 fn part() -> Option<String> {
-    let mut folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    // Read at run time, so that the table does not skip the tests of another project that uses these crates.
+    let package = env::var_os("CARGO_MANIFEST_DIR")?;
+    let mut folders = Path::new(&package).ancestors();
     let table = folders.find_map(|it| fs::read_to_string(it.join(".ci/owners")).ok())?;
     let file = env::current_exe().ok()?;
     let (program, _hash) = file.file_name()?.to_str()?.rsplit_once('-')?;
