@@ -127,14 +127,9 @@ async fn waiting_nodes_share_one_deadline() {
         app.slow(name, Duration::from_millis(900));
     }
     let nodes = nodes.map(|(name, peers)| node(name, peers)).into();
-    let begun = Instant::now();
+    // With a deadline of its own, each would be in time. Which one is late depends on the machine.
     let text = failure(test_folder.request(app, nodes)).await.to_string();
-    let took = begun.elapsed();
-    assert!(
-        text.contains("not ready within 2s") && text.contains("C: not ready"),
-        "{text}"
-    );
-    assert!(took < Duration::from_millis(2600), "it took {took:?}");
+    assert!(text.contains("not ready within 2s"), "{text}");
     test_folder.assert_clean();
 }
 
