@@ -116,6 +116,20 @@ fn steps_do_not_sleep_or_poll() {
 }
 
 #[test]
+fn every_failure_of_trellis_has_a_kind() {
+    let is_exempt = |file: &Path| {
+        file.ends_with("sessions/src/error.rs") || file.to_string_lossy().contains("tests")
+    };
+    for file in rust_files(&["src", "steps"]).filter(|file| !is_exempt(file)) {
+        assert_absent(
+            &file,
+            &["StepError::new"],
+            "use the constructor of its kind",
+        );
+    }
+}
+
+#[test]
 fn steps_and_core_crates_name_no_provider_or_application() {
     let words = [
         "openraft",

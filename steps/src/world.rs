@@ -162,7 +162,7 @@ impl TrellisWorld {
     /// A cluster that is already running.
     pub fn draft(&mut self) -> StepResult<&mut Draft> {
         if self.running.is_some() {
-            return Err(StepError::new(
+            return Err(StepError::mistake(
                 "the cluster is already running; move this step before its first node starts",
             ));
         }
@@ -269,7 +269,7 @@ impl TrellisWorld {
     pub fn session<T: Extension>(&self, subject: &str) -> StepResult<&T> {
         let cluster = self.cluster()?;
         let session = self.sessions.get();
-        session.ok_or_else(|| StepError::new(unsupported(cluster.app().name(), subject)))
+        session.ok_or_else(|| StepError::mistake(unsupported(cluster.app().name(), subject)))
     }
 
     /// The same, to change it.
@@ -279,7 +279,7 @@ impl TrellisWorld {
     pub(crate) fn session_mut<T: Extension>(&mut self, subject: &str) -> StepResult<&mut T> {
         let app = self.cluster()?.app().name().clone();
         let session = self.sessions.get_mut();
-        session.ok_or_else(|| StepError::new(unsupported(&app, subject)))
+        session.ok_or_else(|| StepError::mistake(unsupported(&app, subject)))
     }
 
     /// Changes the wallets and groups of the scenario, before or after its cluster has come up.

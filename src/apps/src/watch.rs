@@ -26,7 +26,7 @@ use std::{
 use thiserror::Error;
 use tokio::time::timeout;
 use trellis_bootstrap::SharedInventory;
-use trellis_domain::{Evidence, NodeName};
+use trellis_domain::{Evidence, NodeName, VerdictKind};
 
 use self::{
     confirmation::{Confirmation, Confirmed},
@@ -57,6 +57,7 @@ const CHECK_REQUESTS: u32 = 3;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{problem} {claim}; last seen: {seen}")]
 pub struct Unmet {
+    kind: VerdictKind,
     /// `waited 10s for`
     problem: String,
     claim: String,
@@ -64,19 +65,33 @@ pub struct Unmet {
     seen: String,
 }
 
+/// Why an invariant has failed.
+type Problem = (VerdictKind, String);
+
 impl Unmet {
-    fn of(problem: &str, timelines: &Timelines<'_>) -> Self {
-        Self::with(format!("{problem}; expected"), timelines)
+    /// Whether the claim was false, or could not be judged.
+    pub fn verdict_kind(&self) -> VerdictKind {
+        self.kind
+    }
+
+    fn of((kind, problem): Problem, timelines: &Timelines<'_>) -> Self {
+        Self::with(kind, format!("{problem}; expected"), timelines)
     }
 
     /// `words` precede the claim, after the reason why it is unknown, if it is.
     fn doubting(words: &str, timelines: &Timelines<'_>) -> Self {
         let doubt = timelines.doubt().map(|doubt| format!("{doubt}; "));
-        Self::with(format!("{}{words}", doubt.unwrap_or_default()), timelines)
+        let kind = VerdictKind::of_unmet(doubt.is_none());
+        Self::with(
+            kind,
+            format!("{}{words}", doubt.unwrap_or_default()),
+            timelines,
+        )
     }
 
-    fn with(problem: String, timelines: &Timelines<'_>) -> Self {
+    fn with(kind: VerdictKind, problem: String, timelines: &Timelines<'_>) -> Self {
         Self {
+            kind,
             problem,
             claim: timelines.claim().to_string(),
             seen: timelines.describe(),

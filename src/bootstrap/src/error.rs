@@ -5,7 +5,7 @@ use std::{fmt, path::PathBuf, time::Duration};
 use thiserror::Error;
 use trellis_domain::{
     EndpointError, InventoryError, KindName, MergeError, NodeName, ReadinessPolicy, Refusal,
-    SourcesError, UnknownNode,
+    SourcesError, UnknownNode, VerdictKind,
 };
 
 use crate::{
@@ -225,6 +225,45 @@ pub enum BootstrapError {
 }
 
 impl BootstrapError {
+    /// The kind of the failure of a scenario that it ends.
+    pub fn verdict_kind(&self) -> VerdictKind {
+        match self {
+            Self::Provider(error) => error.verdict_kind(),
+            Self::Dependency { source, .. } => source
+                .downcast_ref()
+                .map_or(VerdictKind::Mistake, Self::verdict_kind),
+            Self::Membership { .. } => VerdictKind::Violation,
+            // Until a cluster has run, a broken node looks the same as a wrong command line or probe.
+            Self::Exited { .. }
+            | Self::NotReady { .. }
+            | Self::NeverReady { .. }
+            | Self::Identify { .. }
+            | Self::Init { .. }
+            | Self::Setup { .. } => VerdictKind::Inconclusive,
+            Self::Sources(_)
+            | Self::NoAttachProvider { .. }
+            | Self::Attach {
+                source: AttachError::UnknownCluster { .. },
+                ..
+            }
+            | Self::NoFleet { .. }
+            | Self::Refused(_)
+            | Self::Artifacts { .. }
+            | Self::Patch { .. }
+            | Self::Merge(_)
+            | Self::Unknown(_)
+            | Self::Preflight(_)
+            | Self::Kind { .. } => VerdictKind::Mistake,
+            Self::Attach { .. }
+            | Self::NothingFound { .. }
+            | Self::TooFewFound { .. }
+            | Self::Address { .. }
+            | Self::PortTaken { .. }
+            | Self::DiskFull { .. }
+            | Self::Cancelled(_) => VerdictKind::Environment,
+        }
+    }
+
     pub(crate) fn kind(node: &NodeName, kind: &KindName, source: impl Into<DynError>) -> Self {
         Self::Kind {
             node: node.clone(),

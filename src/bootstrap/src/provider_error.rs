@@ -3,7 +3,7 @@
 use std::fmt;
 
 use thiserror::Error;
-use trellis_domain::{NodeName, Operation};
+use trellis_domain::{NodeName, Operation, VerdictKind};
 use trellis_network::NetworkError;
 
 use crate::{DynError, in_one_line};
@@ -78,6 +78,20 @@ pub enum ProviderError {
 }
 
 impl ProviderError {
+    /// The kind of the failure of a scenario that it ends.
+    pub fn verdict_kind(&self) -> VerdictKind {
+        match self {
+            Self::PathEscape { .. } | Self::UnknownCopy { .. } | Self::Unsupported { .. } => {
+                VerdictKind::Mistake
+            }
+            Self::Failed { .. }
+            | Self::NoPort { .. }
+            | Self::Backend { .. }
+            | Self::LeftBehind { .. }
+            | Self::Network(_) => VerdictKind::Environment,
+        }
+    }
+
     /// Fails if a cleanup has `left` resources.
     pub fn check_nothing_left(left: Vec<String>) -> Result<(), Self> {
         if left.is_empty() {

@@ -21,6 +21,7 @@ mod owned;
 mod readiness;
 mod secret;
 mod sources;
+mod verdict;
 
 pub use capability::{Capability, CapabilitySet};
 pub use context::ClusterContext;
@@ -42,3 +43,4 @@ pub use secret::{Credential, Secret};
 pub use sources::{
     AttachSpec, ExternalNode, ManagedNode, ScenarioSources, ScenarioSpec, SourcesError, start_waves,
 };
+pub use verdict::VerdictKind;

@@ -55,7 +55,7 @@ fn element(results: &RunResults, scenario: &ScenarioResult) -> Value {
     });
     // Tools require a start, also of a scenario that was not run.
     let began = results.time(last.map_or(0, AttemptResult::began_us));
-    json!({
+    let mut element = json!({
         "id": selected.id(),
         "start_timestamp": humantime::format_rfc3339_millis(began).to_string(),
         "keyword": selected.keyword,
@@ -67,7 +67,11 @@ fn element(results: &RunResults, scenario: &ScenarioResult) -> Value {
         "before": before.chain(hooks(Hook::Before)).collect::<Value>(),
         "steps": steps.collect::<Value>(),
         "after": hooks(Hook::After).chain(whole).collect::<Value>(),
-    })
+    });
+    if let Some(kind) = last.and_then(|it| it.kind) {
+        element["kind"] = json!(kind);
+    }
+    element
 }
 
 /// A hook that reports earlier attempts, or why the scenario was not run.

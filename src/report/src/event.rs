@@ -18,6 +18,7 @@ mod masking;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use trellis_domain::VerdictKind;
 
 pub use anomaly::OperationRecord;
 pub use cluster::ClusterEvent;
@@ -137,6 +138,12 @@ pub enum Event {
         /// Whether it was stopped before all scenarios had run.
         interrupted: bool,
     },
+    /// The kind of the failure of an attempt. Comes before its end, unless the user's own code has failed without a kind.
+    #[non_exhaustive]
+    AttemptFailed {
+        /// The kind.
+        kind: VerdictKind,
+    },
     /// An event of a later version.
     #[serde(other)]
     Unknown,
@@ -146,6 +153,11 @@ impl Event {
     /// An [`Event::Invoked`].
     pub fn invoked(command: String) -> Self {
         Self::Invoked { command }
+    }
+
+    /// An [`Event::AttemptFailed`].
+    pub fn attempt_failed(kind: VerdictKind) -> Self {
+        Self::AttemptFailed { kind }
     }
 
     /// An [`Event::Repeated`].

@@ -111,7 +111,10 @@ fn test_case(scenario: &ScenarioResult, name: &str, feature: &str) -> String {
 fn failure(element: &str, attempt: &AttemptResult, open: &str, close: &str) -> String {
     let message = attribute(&one_line(&attempt.reason.message));
     let details = text(attempt.reason.text());
-    format!("<{element} message=\"{message}\" type=\"failed\">{open}{details}{close}</{element}>")
+    let kind = attempt
+        .kind
+        .map_or("failed".to_owned(), |it| it.to_string());
+    format!("<{element} message=\"{message}\" type=\"{kind}\">{open}{details}{close}</{element}>")
 }
 
 /// The beginning of an error in one line, since some tools show nothing else.

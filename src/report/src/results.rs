@@ -5,6 +5,8 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use trellis_domain::VerdictKind;
+
 use crate::{
     Attempt, Event, FinishedStep, Hook, Reason, RecordedEvent, SelectedFeature, SelectedScenario,
     Status, StepDefinition, StepMatch,
@@ -116,6 +118,7 @@ pub(crate) struct AttemptResult {
     pub(crate) ended_us: u64,
     pub(crate) duration_us: u64,
     pub(crate) reason: Reason,
+    pub(crate) kind: Option<VerdictKind>,
     pub(crate) steps: Vec<FinishedStep>,
     /// When each step ended.
     pub(crate) steps_ended_us: Vec<u64>,
@@ -153,6 +156,9 @@ impl RunResults {
                 let running = self.running(attempt);
                 running.steps.push(step);
                 running.steps_ended_us.push(recorded.at_us);
+            }
+            (Event::AttemptFailed { kind }, Some(attempt)) => {
+                self.running(attempt).kind = Some(kind);
             }
             (Event::HookFailed { hook, error }, Some(attempt)) => {
                 self.running(attempt).hooks.push((hook, error));

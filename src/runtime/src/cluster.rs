@@ -17,7 +17,7 @@ use trellis_bootstrap::{
 };
 use trellis_domain::{
     Evidence, NodeHandle, NodeKinds, NodeName, NodeState, Operation, Permit, ReadinessPolicy,
-    ScenarioSources, ScenarioSpec, UnknownNode,
+    ScenarioSources, ScenarioSpec, UnknownNode, VerdictKind,
 };
 use trellis_observation::{ObservationConfig, ObservationHandle, ObservationRuntime, Observer};
 use trellis_report::ClusterEvent;
@@ -268,7 +268,10 @@ impl Cluster {
             runtime.shutdown().await;
             // The runtime goes on after a panic, but has lost what the observer knew.
             if let Some(panic) = observed.first_panic() {
-                journal.violated(format!("the observer {:?}: {panic}", observed.name()));
+                journal.failed(
+                    VerdictKind::Environment,
+                    format!("the observer {:?}: {panic}", observed.name()),
+                );
             }
         });
         handle

@@ -4,7 +4,7 @@ use std::fmt;
 
 use thiserror::Error;
 use trellis_bootstrap::{BootstrapError, LogTail, ProviderError, in_one_line};
-use trellis_domain::{NodeName, Operation, Permit, Refusal, UnknownNode};
+use trellis_domain::{NodeName, Operation, Permit, Refusal, UnknownNode, VerdictKind};
 use trellis_network::{InvalidFault, NetworkError};
 
 /// A failed or rejected operation.
@@ -79,6 +79,8 @@ pub enum OperationError {
         action: String,
         /// What was seen.
         problem: String,
+        /// Whether the request has failed, or should not have been made.
+        kind: VerdictKind,
     },
 }
 
@@ -87,7 +89,46 @@ impl OperationError {
     #[doc(hidden)]
     pub fn request(action: String, problem: impl fmt::Display) -> Self {
         let problem = problem.to_string();
-        Self::Request { action, problem }
+        Self::Request {
+            action,
+            problem,
+            kind: VerdictKind::Inconclusive,
+        }
+    }
+
+    /// The error of an `action` that makes no sense after the earlier steps.
+    pub(crate) fn pointless(action: String, problem: &str) -> Self {
+        Self::Request {
+            action,
+            problem: problem.to_owned(),
+            kind: VerdictKind::Mistake,
+        }
+    }
+
+    /// The kind of the failure of a scenario that it ends.
+    pub fn verdict_kind(&self) -> VerdictKind {
+        match self {
+            Self::Unknown(_)
+            | Self::Refused(_)
+            | Self::NoOperations { .. }
+            | Self::Invalid(_)
+            | Self::NoNetwork => VerdictKind::Mistake,
+            Self::Unconfirmed { .. } => VerdictKind::Inconclusive,
+            Self::Network(_) => VerdictKind::Environment,
+            Self::Request { kind, .. } => *kind,
+            Self::Provider { source, .. } => source.verdict_kind(),
+            Self::Bootstrap { source, .. } => match **source {
+                // The cluster runs, so its application file can start a node.
+                BootstrapError::Exited { .. } | BootstrapError::NotReady { .. } => {
+                    VerdictKind::Violation
+                }
+                _ => source.verdict_kind(),
+            },
+            Self::Several(errors) => {
+                let kinds = errors.iter().map(|it| Some(it.verdict_kind()));
+                VerdictKind::of_all(kinds).unwrap_or(VerdictKind::Environment)
+            }
+        }
     }
 
     /// Wraps an error of the backend, without the log of the node.

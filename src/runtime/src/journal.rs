@@ -9,11 +9,11 @@ use std::{
 
 use serde_json::Value;
 use tokio::sync::watch;
-use trellis_bootstrap::ExitReport;
-use trellis_domain::{Evidence, NodeHandle, NodeName};
+use trellis_bootstrap::{ExitReport, in_one_line};
+use trellis_domain::{Evidence, NodeHandle, NodeName, VerdictKind};
 use trellis_report::{Attempt, ClusterEvent, Event, EventLog, Fact};
 
-use crate::{LogDigest, logs::contains_any};
+use crate::{LogDigest, OperationError, logs::contains_any};
 
 /// The number of events in memory; the oldest are dropped.
 const ENTRIES_MAX: usize = 1_000;
@@ -67,6 +67,7 @@ struct State {
 #[derive(Debug)]
 struct Incident {
     event: ClusterEvent,
+    kind: VerdictKind,
     is_expected: bool,
     /// A fault explains it, so it needs no such step.
     is_excused: bool,
@@ -164,16 +165,21 @@ impl Journal {
 
     /// Makes a recorded event an incident. Returns whether it is new.
     pub(crate) fn add_incident(&self, event: ClusterEvent) -> bool {
-        self.add(event, false)
+        let kind = match event {
+            ClusterEvent::NotKept { .. } => VerdictKind::Environment,
+            _ => VerdictKind::Violation,
+        };
+        self.add(event, kind, false)
     }
 
-    fn add(&self, event: ClusterEvent, is_excused: bool) -> bool {
+    fn add(&self, event: ClusterEvent, kind: VerdictKind, is_excused: bool) -> bool {
         self.0.state.send_if_modified(|state| {
             let mut known = state.incidents.iter();
             let is_new = !known.any(|incident| incident.event == event);
             if is_new {
                 state.incidents.push(Incident {
                     event,
+                    kind,
                     is_expected: false,
                     is_excused,
                 });
@@ -202,8 +208,25 @@ impl Journal {
 
     /// Records a violated invariant, with the step that was running. No step can expect that.
     pub fn violated(&self, text: String) {
+        self.failed(VerdictKind::Violation, text);
+    }
+
+    /// Like [`Journal::violated`], for a failure of background work of any `kind`.
+    pub fn failed(&self, kind: VerdictKind, text: String) {
         let step = self.step();
-        self.record_incident(ClusterEvent::Violated { text, step });
+        self.record_failure(ClusterEvent::Violated { text, step }, kind);
+    }
+
+    /// Records a fault that has failed after its step.
+    pub(crate) fn fault_failed(&self, failure: &OperationError) {
+        let error = in_one_line(failure);
+        self.record_failure(ClusterEvent::FaultFailed { error }, failure.verdict_kind());
+    }
+
+    fn record_failure(&self, event: ClusterEvent, kind: VerdictKind) {
+        if self.add(event.clone(), kind, false) {
+            self.record(event);
+        }
     }
 
     /// The first violated invariant.
@@ -242,7 +265,8 @@ impl Journal {
             log_lines: lines[last..].to_vec(),
         };
         let last_excused = self.0.state.borrow().may_end.get(node.name()).copied();
-        if self.add(event.clone(), Some(node.incarnation) <= last_excused) {
+        let is_excused = Some(node.incarnation) <= last_excused;
+        if self.add(event.clone(), VerdictKind::Violation, is_excused) {
             self.record(event);
         }
     }
@@ -330,6 +354,11 @@ impl Journal {
 
     /// The unexpected incidents, oldest first. They are never dropped.
     pub fn incidents(&self) -> Vec<ClusterEvent> {
+        self.failures().into_iter().map(|(_, it)| it).collect()
+    }
+
+    /// The same, each with its kind.
+    pub fn failures(&self) -> Vec<(VerdictKind, ClusterEvent)> {
         let state = self.0.state.borrow();
         let is_allowed = |event: &ClusterEvent| match event {
             ClusterEvent::Alarm { lines, .. } => contains_any(lines, &state.allowed_alarms),
@@ -338,7 +367,7 @@ impl Journal {
         let incidents = state.incidents.iter();
         incidents
             .filter(|it| !it.is_expected && !it.is_excused && !is_allowed(&it.event))
-            .map(|incident| incident.event.clone())
+            .map(|it| (it.kind, it.event.clone()))
             .collect()
     }
 

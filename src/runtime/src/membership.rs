@@ -57,7 +57,7 @@ impl Cluster {
     ) -> Result<(), E> {
         if self.is_removed(name) {
             let problem = "it was removed and is down; start it first";
-            return Err(OperationError::request(format!("add {name}"), problem).into());
+            return Err(OperationError::pointless(format!("add {name}"), problem).into());
         }
         self.timeline().set(FaultKind::Join, name, true);
         let changed = change.await;
@@ -84,7 +84,7 @@ impl Cluster {
         let name = permit.name();
         if self.is_removed(name) {
             let problem = "it was removed before";
-            return Err(OperationError::request(format!("remove {name}"), problem).into());
+            return Err(OperationError::pointless(format!("remove {name}"), problem).into());
         }
         let _announced = self.announce(Operation::Stop, name).await;
         let set = |is_open| self.timeline().set(FaultKind::Removal, name, is_open);

@@ -76,7 +76,7 @@ impl NodeClient {
     /// An application without a chain port, or a node without the necessary endpoints.
     pub fn source(&self) -> StepResult<Arc<dyn ChainSource>> {
         let chain = self.chain.as_ref();
-        let chain = chain.ok_or_else(|| StepError::new("the application has no chain port"))?;
+        let chain = chain.ok_or_else(|| StepError::mistake("the application has no chain port"))?;
         chain.source(&self.node()?)
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{Deployer, FaultSupport, Progress, Silent};
+use trellis_domain::VerdictKind;
 use trellis_runtime::{ClusterPlan, OwnedCluster, Run, RunRequest, SingleScenario};
 use trellis_settings::RunSettings;
 
@@ -69,7 +70,7 @@ impl Deployment {
         stop: CancellationToken,
     ) -> StepResult<Self> {
         if scenario.plan.queries_metrics && settings.metrics_query_url.is_none() {
-            return Err(StepError::new(Query::NO_SERVER));
+            return Err(StepError::mistake(Query::NO_SERVER));
         }
         let chain = scenario.app.chain.as_ref();
         let chain = chain
@@ -113,7 +114,7 @@ impl Deployment {
                 let mut error = StepError::from(error);
                 if let Some(program) = missing {
                     let (problem, advice) = (program.missing_message(), program.advice());
-                    error = StepError::new(format!("{error}\n{problem}; {advice}"));
+                    error = error.with_text(format!("{error}\n{problem}; {advice}"));
                 }
                 let mut failures = vec![Failure::new("the start of the cluster", error)];
                 finish(&run, &record, &mut failures);
@@ -143,13 +144,18 @@ impl Deployment {
         let history = self.run.folder().path().join("history.ndjson");
         let dashboard = self.observations.finish(history, failures.is_empty()).await;
         self.owned.halt().await;
-        let incidents = self.context.cluster.journal().incidents().into_iter();
-        let incidents = incidents.map(|event| StepError::new(event.to_string()));
+        let incidents = self.context.cluster.journal().failures().into_iter();
+        let incidents = incidents.map(|(kind, event)| StepError::of(kind, event.to_string()));
         failures.extend(incidents.map(|error| Failure::new("nodes", error)));
         if !failures.is_empty() {
             self.owned.collect().await;
         }
-        let problems = self.owned.release().await.into_iter().map(StepError::new);
+        let problems = self
+            .owned
+            .release()
+            .await
+            .into_iter()
+            .map(StepError::environment);
         failures.extend(problems.map(|error| Failure::new("cleanup", error)));
         self.is_released = true;
         finish(&self.run, &self.record, failures);
@@ -188,8 +194,11 @@ fn finish(run: &Run, record: &SingleScenario, failures: &mut Vec<Failure>) {
     failures.extend(unclosed.map(|error| Failure::new("cleanup", error)));
     let texts: Vec<String> = failures.iter().map(ToString::to_string).collect();
     // An interruption after the last expectation changes nothing.
-    let lost = record
-        .finish(&texts, run.is_interrupted() && !texts.is_empty())
-        .err();
+    let is_interrupted = run.is_interrupted() && !texts.is_empty();
+    let kind = VerdictKind::of_all(failures.iter().map(|it| it.error.kind()));
+    if let Some(kind) = kind.filter(|_| !is_interrupted) {
+        record.failed(kind);
+    }
+    let lost = record.finish(&texts, is_interrupted).err();
     failures.extend(lost.map(|error| Failure::new("record of the run", error)));
 }

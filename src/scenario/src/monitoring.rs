@@ -12,7 +12,7 @@ use std::{
 
 use serde_json::{Value, json};
 use tokio::sync::watch;
-use trellis_domain::{Endpoint, NodeHandle, NodeInventory, NodeState};
+use trellis_domain::{Endpoint, NodeHandle, NodeInventory, NodeState, VerdictKind};
 use trellis_runtime::Cluster;
 use trellis_settings::RunSettings;
 use url::Url;
@@ -109,7 +109,7 @@ async fn keep_targets(cluster: Cluster, file: PathBuf, uptimes: watch::Sender<Up
                 "cannot write the scrape targets {}: {error}",
                 file.display()
             );
-            cluster.journal().violated(text);
+            cluster.journal().failed(VerdictKind::Environment, text);
             break;
         }
         let changed = cluster

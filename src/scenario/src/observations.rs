@@ -4,6 +4,7 @@ use std::{path::PathBuf, sync::Arc};
 
 use trellis_apps::FileApp;
 use trellis_runtime::Cluster;
+use trellis_sessions::__private::fail_in_background;
 use trellis_settings::RunSettings;
 
 use crate::{
@@ -105,7 +106,7 @@ impl Observations {
     pub async fn finish(&self, history: PathBuf, has_passed: bool) -> Option<String> {
         if let Some(kv) = &self.kv {
             if has_passed && let Err(error) = kv.confirm_writer_works().await {
-                kv.cluster().journal().violated(error.to_string());
+                fail_in_background(kv.cluster().journal(), &error);
             }
             kv.save_history(history).await;
         }

@@ -37,7 +37,7 @@ impl Publishing {
     pub async fn end(self) -> StepResult {
         match timeout(PUBLISHED_WITHIN, self.0).await {
             Ok(published) => published?,
-            Err(_) => Err(StepError::new(format!(
+            Err(_) => Err(StepError::environment(format!(
                 "the server did not accept all events of the run within {PUBLISHED_WITHIN:?} of its end"
             ))),
         }

@@ -14,8 +14,8 @@ use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
 };
-use trellis_domain::ReadinessPolicy;
-use trellis_runtime::panic_message;
+use trellis_domain::{ReadinessPolicy, VerdictKind};
+use trellis_sessions::__private::error_of_panic;
 
 use crate::{
     Context, Expectation, Plan, Publishing, RequestSummary, StepError, StepResult, Workload,
@@ -59,6 +59,13 @@ pub struct ScenarioFailed {
     pub failures: Vec<Failure>,
 }
 
+impl ScenarioFailed {
+    /// The kind of its failures together.
+    pub fn kind(&self) -> Option<VerdictKind> {
+        VerdictKind::of_all(self.failures.iter().map(|it| it.error.kind()))
+    }
+}
+
 impl fmt::Display for ScenarioFailed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Report {
@@ -71,6 +78,9 @@ impl fmt::Display for ScenarioFailed {
         for failure in &self.failures {
             let failure = failure.to_string().replace('\n', "\n    ");
             write!(f, "\n  {failure}")?;
+        }
+        if let Some(kind) = self.kind() {
+            write!(f, "\n  kind: {kind} ({})", kind.meaning())?;
         }
         if let Some(link) = &self.report.dashboard {
             write!(f, "\n  dashboard: {link}")?;
@@ -216,7 +226,7 @@ impl Load {
         if timeout(STOP_WITHIN, stopped).await.is_err() {
             let text = format!("it did not stop within {STOP_WITHIN:?}");
             let late = workloads.running.iter();
-            failures.extend(late.map(|name| Failure::new(name, StepError::new(&*text))));
+            failures.extend(late.map(|name| Failure::new(name, StepError::inconclusive(&*text))));
         }
         // Watches that failed while the workloads completed their last operations.
         while let Some((name, result)) = watches.tasks.try_join_next().and_then(Result::ok) {
@@ -250,10 +260,11 @@ impl fmt::Display for Failure {
 
 impl Failure {
     pub(crate) fn new(source: impl fmt::Display, error: impl Into<StepError>) -> Self {
+        let error = error.into();
         Self {
             source: source.to_string(),
             // A Rust test prints its failures itself.
-            error: StepError::new(readable::masked(&error.into().to_string())),
+            error: error.with_text(readable::masked(&error.to_string())),
         }
     }
 }
@@ -299,10 +310,7 @@ impl Group {
 /// Turns a panic into an error.
 async fn catch_panic(work: impl Future<Output = StepResult>) -> StepResult {
     let result = AssertUnwindSafe(work).catch_unwind().await;
-    result.unwrap_or_else(|panic| {
-        let text = format!("it panicked: {}", panic_message(&*panic));
-        Err(StepError::new(text))
-    })
+    result.unwrap_or_else(|panic| Err(error_of_panic(&*panic).within("it panicked")))
 }
 
 #[cfg(test)]

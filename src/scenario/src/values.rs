@@ -137,7 +137,7 @@ impl NodeValues {
 
     /// Parses a statement such as `at most 1 node has status/role = leader`.
     pub(crate) fn claim(&self, statement: &str) -> StepResult<Claim> {
-        parse_claim(statement, self.file(), self.size()).map_err(StepError::new)
+        parse_claim(statement, self.file(), self.size()).map_err(StepError::mistake)
     }
 
     /// The number of nodes, stopped ones included.

@@ -280,7 +280,7 @@ impl Context {
     /// An application without a key-value port.
     pub fn kv(&self) -> StepResult<&KvSession> {
         let kv = self.kv.as_ref();
-        kv.ok_or_else(|| StepError::new("the application has no key-value port"))
+        kv.ok_or_else(|| StepError::mistake("the application has no key-value port"))
     }
 
     /// The chain side of the cluster.
@@ -289,7 +289,7 @@ impl Context {
     /// An application without a chain port.
     pub fn chain(&self) -> StepResult<&ChainSession> {
         let chain = self.chain.as_ref();
-        chain.ok_or_else(|| StepError::new("the application has no chain port"))
+        chain.ok_or_else(|| StepError::mistake("the application has no chain port"))
     }
 
     /// Random numbers that depend on the seed of the scenario and on `name` only.

@@ -23,3 +23,10 @@ pub use probes::Probes;
 pub use program::Program;
 pub use registry::{AppRegistry, AppSource, FindError};
 pub use waiter::Waiter;
+
+/// For the other crates of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::error::{background_failure, error_of_panic, fail_in_background, fail_with_all};
+    pub use crate::waiter::failed_wait;
+}

@@ -1,6 +1,7 @@
 //! Needs: the nodes that a wait depends on. It fails as soon as they are down, and not at its deadline.
 
 use trellis_domain::{NodeHandle, NodeInventory, NodeName, NodeState};
+use trellis_runtime::Cluster;
 
 /// The nodes that must run until the goal of a wait is reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,6 +18,23 @@ impl Needs {
     /// Only this node.
     pub fn node(name: &NodeName) -> Self {
         Self::All(vec![name.clone()])
+    }
+
+    /// Whether a poll could have shown the goal. `asked` has each node, and whether it answered.
+    pub(crate) fn have_answered<'a>(
+        &self,
+        cluster: &Cluster,
+        asked: impl Iterator<Item = (&'a str, bool)>,
+    ) -> bool {
+        let (answering, silent): (Vec<_>, Vec<_>) = asked.partition(|(_, answers)| *answers);
+        if let Self::All(names) = self {
+            return names
+                .iter()
+                .all(|it| answering.contains(&(it.as_str(), true)));
+        }
+        let excuses = cluster.excuses();
+        let is_excused = |node: &str| excuses.keys().any(|it| it.as_str() == node);
+        !answering.is_empty() && silent.iter().all(|(node, _)| is_excused(node))
     }
 
     /// Why the goal cannot be reached, given the present state of `nodes`. Steps follow one another, so no node is started or resumed during a wait.

@@ -110,7 +110,7 @@ impl<'a> Probes<'a> {
             Ok(confirmed) if confirmed.len() == count => {
                 Ok(Evidence::new(confirmed, count as u64, began.elapsed())?)
             }
-            _ => Err(StepError::new(format!(
+            _ => Err(StepError::violation(format!(
                 "waited {within:?} for {goal}; last seen:\n  {}",
                 seen(),
                 within = readable::rounded(within)

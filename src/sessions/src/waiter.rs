@@ -6,9 +6,11 @@ use futures::future::{Either, select};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::Progress;
+use trellis_domain::VerdictKind;
+use trellis_observation::{WaitError, WaitReason};
 use trellis_runtime::Cluster;
 
-use crate::{Needs, StepError, StepResult};
+use crate::{Needs, StepError, StepResult, error::background_failure};
 
 /// The interval of progress reports.
 const PROGRESS_EVERY: Duration = Duration::from_millis(500);
@@ -77,7 +79,7 @@ impl Waiter {
             tokio::select! {
                 biased;
                 why = &mut lost => {
-                    return StepError::new(format!(
+                    return why.with_text(format!(
                         "cannot wait any longer for {goal}: {why}; last seen: {}",
                         seen()
                     ));
@@ -103,7 +105,7 @@ impl Waiter {
     }
 
     /// Waits until required nodes are down or an invariant is violated, and returns the reason. Stays pending if nodes are starting in the background.
-    async fn lost(&self, needs: Needs) -> String {
+    async fn lost(&self, needs: Needs) -> StepError {
         let cluster = self.cluster.as_ref();
         let Some(cluster) = cluster.filter(|cluster| !cluster.has_pending_starts()) else {
             return std::future::pending().await;
@@ -111,12 +113,33 @@ impl Waiter {
         let mut changes = cluster.inventory().watch();
         let lost = changes.wait_for(|nodes| needs.lost(nodes).is_some());
         let why = tokio::select! {
-            lost = lost => lost.ok().and_then(|nodes| needs.lost(&nodes)),
-            violation = cluster.journal().await_violation() => Some(violation),
+            // If a node has crashed, the journal has that violation.
+            lost = lost => lost.ok().and_then(|nodes| needs.lost(&nodes)).map(StepError::inconclusive),
+            _ = cluster.journal().await_violation() => background_failure(cluster.journal()),
         };
         match why {
             Some(why) => why,
             None => std::future::pending().await,
         }
+    }
+}
+
+/// The error of a wait on an observer. `is_complete` says whether a snapshot could have shown the goal.
+pub fn failed_wait<S>(
+    error: &WaitError<S>,
+    describe: impl FnOnce(&S) -> String,
+    is_complete: impl FnOnce(&S) -> bool,
+) -> StepError {
+    let text = error.describe_with(describe);
+    if error.reason != WaitReason::Timeout {
+        return StepError::environment(text);
+    }
+    match error
+        .last
+        .as_ref()
+        .filter(|_| error.last_age <= Some(error.waited))
+    {
+        Some(last) => StepError::of(VerdictKind::of_unmet(is_complete(&last.snapshot)), text),
+        None => StepError::inconclusive(format!("{text}; no poll ended in that time")),
     }
 }

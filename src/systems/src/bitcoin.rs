@@ -26,7 +26,7 @@ pub(crate) fn bind(app: ScenarioApp, file: &FileApp) -> StepResult<ScenarioApp> 
         .iter()
         .find(|name| !file.file().uses_value(name))
     {
-        return Err(StepError::new(format!(
+        return Err(StepError::mistake(format!(
             "this binding needs a template that passes values.{name} to the node"
         )));
     }

@@ -46,7 +46,7 @@ fn check_ports(file: &FileApp) -> StepResult {
     if has("http") && has("p2p") {
         return Ok(());
     }
-    Err(StepError::new(
+    Err(StepError::mistake(
         "this binding needs the ports `http`, for clients, and `p2p`, for peers",
     ))
 }

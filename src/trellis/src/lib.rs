@@ -10,7 +10,7 @@
 //! async fn managed_node_leads(world: &mut TrellisWorld, within: Within) -> Verdict {
 //!     let nodes = world.inventory()?;
 //!     let replicas = world.observations()?.kv();
-//!     let replicas = replicas.ok_or_else(|| StepError::new("the application has no leader"))?;
+//!     let replicas = replicas.ok_or_else(|| StepError::mistake("the application has no leader"))?;
 //!     let leads = |view: &ReplicaView| {
 //!         let mut managed = nodes.running().filter(|node| node.is_managed());
 //!         managed.any(|node| view.leader.as_ref() == Some(node.name()))

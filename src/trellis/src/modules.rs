@@ -53,6 +53,7 @@ pub mod domain {
         Evidence, ExternalNode, HostPort, KindName, ManagedNode, NameError, NetworkIdentity,
         NoEndpoint, NoEvidence, NodeHandle, NodeInventory, NodeName, NodeSighting, NodeState,
         Operation, Origin, OwnedNode, Ownership, PeerId, Permit, RunId, Secret, UnknownNode,
+        VerdictKind,
     };
 }
 

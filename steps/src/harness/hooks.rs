@@ -8,6 +8,7 @@ use std::{
 };
 
 use cucumber::event::ScenarioFinished;
+use trellis_domain::VerdictKind;
 use trellis_report::{Attempt, ClusterEvent, FailedStep, FailureReport, LogLine};
 use trellis_runtime::{Cluster, Journal};
 
@@ -59,6 +60,7 @@ pub(crate) struct Context {
 /// The state of a failed attempt's cluster before its release.
 #[derive(Default)]
 struct Evidence {
+    kind: Option<VerdictKind>,
     situation: Option<Situation>,
     nodes: Option<String>,
     journal: Vec<String>,
@@ -82,20 +84,20 @@ impl Context {
         }
     }
 
-    /// The report of a failed attempt, with the evidence that the `after` hook kept.
+    /// The report and the kind of a failed attempt, with the evidence that the `after` hook kept.
     pub(crate) fn report(
         &self,
         key: &AttemptKey,
         title: String,
         step: Option<FailedStep>,
         error: String,
-    ) -> FailureReport {
+    ) -> (FailureReport, Option<VerdictKind>) {
         let mut evidence = self.evidence.lock().unwrap_or_else(PoisonError::into_inner);
         let evidence = evidence.remove(key).unwrap_or_else(|| Evidence {
             bundle: self.suite.run.folder().path().to_owned(),
             ..Evidence::default()
         });
-        FailureReport {
+        let report = FailureReport {
             title,
             attempt: key.attempt,
             step,
@@ -108,7 +110,8 @@ impl Context {
             log_lines: evidence.log_lines,
             bundle: evidence.bundle,
             again: self.again(&key.scenario, evidence.seed),
-        }
+        };
+        (report, evidence.kind)
     }
 
     fn again(&self, scenario: &ScenarioKey, seed: Option<u64>) -> String {
@@ -185,7 +188,7 @@ impl Context {
         // The node states after the last step, before they are stopped.
         let nodes = world.cluster().ok().map(describe_nodes);
         let situation = Situation::of(world);
-        let incidents = world.halt(passed).await;
+        let (kinds, incidents): (Vec<_>, Vec<_>) = world.halt(passed).await.into_iter().unzip();
         // After the halt, which reads the counters once more.
         let network = world
             .cluster()
@@ -206,7 +209,8 @@ impl Context {
         // A failure report has room for few events, and passed assertions do not explain a failure.
         let mut entries = world.attempt.journal.entries();
         entries.retain(|entry| !matches!(entry.event, ClusterEvent::Passed { .. }));
-        let evidence = Evidence {
+        let mut evidence = Evidence {
+            kind: None,
             situation: situation.map(|it| it.with_incidents(&incidents)),
             nodes,
             journal: entries.iter().map(ToString::to_string).collect(),
@@ -219,15 +223,27 @@ impl Context {
             self.remove_folder(&world.attempt.folder).await;
             return;
         }
+        let others: Vec<_> = [started.err(), released.err()]
+            .into_iter()
+            .flatten()
+            .collect();
+        let of_others = others
+            .iter()
+            .map(|it| it.kind().unwrap_or(VerdictKind::Environment));
+        let of_step = match finished {
+            ScenarioFinished::StepPassed => None,
+            ScenarioFinished::StepFailed(..) => Some(world.attempt.failed_as),
+            ScenarioFinished::StepSkipped => Some(Some(VerdictKind::Mistake)),
+            ScenarioFinished::BeforeHookFailed(_) => Some(Some(VerdictKind::Environment)),
+        };
+        evidence.kind =
+            VerdictKind::of_all(kinds.into_iter().chain(of_others).map(Some).chain(of_step));
         let key = AttemptKey { scenario, attempt };
         self.evidence
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .insert(key, evidence);
-        let others = [started, released]
-            .into_iter()
-            .filter_map(Result::err)
-            .map(|error| error.to_string());
+        let others = others.iter().map(ToString::to_string);
         let errors = incidents.iter().map(ToString::to_string).chain(others);
         let errors: Vec<String> = errors.collect();
         if has_passed_steps && !errors.is_empty() {

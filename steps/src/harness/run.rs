@@ -54,7 +54,7 @@ pub(crate) async fn run(
     let recorded = tracker.recording().end(interrupted);
     let ended = listened.map_err(|panic| {
         let text = panic_text(&panic.into());
-        StepError::new(format!("the harness itself failed: {text}"))
+        StepError::environment(format!("the harness itself failed: {text}"))
     });
     (outcome, ended.and(recorded))
 }

@@ -251,7 +251,12 @@ impl Tracker {
 
     fn fail(&mut self, key: &AttemptKey, title: String, running: Running) -> (Status, Reason) {
         let error = running.errors.join("\n");
-        let report = self.context.report(key, title, running.failed_step, error);
+        let (mut report, kind) = self.context.report(key, title, running.failed_step, error);
+        let message = report.error.clone();
+        if let Some(kind) = kind.filter(|_| !running.interrupted) {
+            report.error = format!("{message}\nkind: {kind} ({})", kind.meaning());
+            self.recording.add(Some(key), Event::attempt_failed(kind));
+        }
         if let Err(error) = report.write() {
             let folder = report.bundle.display();
             let context = format!("cannot write the failure report in {folder}");
@@ -259,7 +264,7 @@ impl Tracker {
                 .report_error(trellis_sessions::StepError::from(error).within(context));
         }
         let reason = Reason {
-            message: report.error.clone(),
+            message,
             details: format!("{report:#}"),
         };
         if running.interrupted {

@@ -195,7 +195,12 @@ pub(super) fn run_and_show(
 
 /// Runs a step of a feature, or the steps that it stands for.
 async fn run_step(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let _running = begin_step(world, step);
+    let ran = run_expanded(world, step).await;
+    ran.inspect_err(|error| world.attempt.failed_as = error.kind())
+}
+
+async fn run_expanded(world: &mut TrellisWorld, step: &Step) -> StepResult {
+    let _running = begin_step(world, step)?;
     let attempt = &world.attempt;
     let Some(expansion) = attempt.plan.expansions.get(&attempt.steps.begun).cloned() else {
         return world.run_defined(step).await;

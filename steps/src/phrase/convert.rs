@@ -130,13 +130,13 @@ fn position(location: Location) -> LineCol {
 pub(crate) fn parsed_steps(text: &str) -> StepResult<Vec<Step>> {
     let feature = format!("Feature: composite\n  Scenario: composite\n{text}\n");
     let document = trellis_gherkin::parse(&feature)
-        .map_err(|errors| StepError::new(errors.to_string()).within("composite step"))?;
+        .map_err(|errors| StepError::mistake(errors.to_string()).within("composite step"))?;
     let pickles: Vec<Pickle<'_>> = document.pickles().collect();
     let feature = converted(Path::new("composite"), &pickles);
     let scenarios = feature.into_iter().flat_map(|feature| feature.scenarios);
     let mut complete = scenarios.filter(|it| it.description.is_none() && !it.steps.is_empty());
     let scenario = complete.next().ok_or_else(|| {
-        StepError::new(format!(
+        StepError::mistake(format!(
             "each composite step needs a keyword such as `When`: {text:?}"
         ))
     })?;

@@ -215,7 +215,7 @@ impl NodeRef {
     /// A role: it can only be resolved in a running cluster.
     pub fn named(&self) -> StepResult<NodeName> {
         self.name().cloned().ok_or_else(|| {
-            StepError::new(format!(
+            StepError::mistake(format!(
                 "{self} is not known before the cluster runs; name the node"
             ))
         })

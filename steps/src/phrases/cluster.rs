@@ -87,7 +87,7 @@ fn override_one(
         .ok()
         .is_some_and(|cluster| cluster.node(&name).is_ok())
     {
-        return Err(StepError::new(already_in_cluster(&name)));
+        return Err(StepError::mistake(already_in_cluster(&name)));
     }
     world
         .draft
@@ -122,7 +122,7 @@ async fn cluster(world: &mut TrellisWorld, count: Count) -> StepResult {
 async fn composed(world: &mut TrellisWorld, files: String) -> StepResult {
     world.replace_cluster().await?;
     let Some(described) = world.attempt.plan.described.get(&files).cloned() else {
-        return Err(StepError::new(format!(
+        return Err(StepError::mistake(format!(
             "{files} was not read before the run; name it in the feature itself"
         )));
     };
@@ -140,7 +140,7 @@ async fn running(world: &mut TrellisWorld, count: Count) -> Verdict {
     require_reachable(cluster)?;
     let running = cluster.running();
     if running.len() != *count {
-        return Err(StepError::new(format!(
+        return Err(StepError::violation(format!(
             "{} nodes are running, not {count}\n{}",
             running.len(),
             describe_nodes(cluster)
@@ -160,7 +160,7 @@ pub(crate) fn require_reachable(cluster: &Cluster) -> StepResult {
     let mut nodes = inventory.nodes();
     match nodes.find(|node| node.state == NodeState::Unreachable) {
         None => Ok(()),
-        Some(node) => Err(StepError::new(format!(
+        Some(node) => Err(StepError::inconclusive(format!(
             "{node} is unreachable, so a claim about all nodes cannot be confirmed; wait for it with `all nodes are ready within 30 seconds`, or remove it from the scenario"
         ))),
     }

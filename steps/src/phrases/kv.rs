@@ -18,7 +18,7 @@ fn running_nodes(world: &TrellisWorld) -> StepResult<Vec<NodeHandle>> {
     require_reachable(world.cluster()?)?;
     let running = world.kv()?.running();
     if running.is_empty() {
-        return Err(StepError::new("no node is running"));
+        return Err(StepError::inconclusive("no node is running"));
     }
     Ok(running)
 }

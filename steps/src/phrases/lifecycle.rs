@@ -286,7 +286,7 @@ async fn ends(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdic
         .watched(Needs::Nothing, &goal, *within, seen, wait)
         .await?;
     if ended.is_err() {
-        return Err(StepError::new(format!(
+        return Err(StepError::violation(format!(
             "waited {within} for {goal}; last seen:\n{}",
             seen()
         )));
@@ -324,7 +324,9 @@ pub(crate) async fn expect_state(
     if state == expected {
         return Ok(node);
     }
-    Err(StepError::new(format!("{name} is {state}, not {expected}")))
+    Err(StepError::violation(format!(
+        "{name} is {state}, not {expected}"
+    )))
 }
 
 pub(super) async fn stop_one(cluster: Cluster, node: NodeName) -> Result<(), OperationError> {

@@ -69,9 +69,10 @@ impl FromStr for OptIn {
 /// Lists running nodes, in a table with the columns `node` and `url`. Optional columns are `endpoint` (default `http`; one row for each endpoint of a node), and `user` with `password`, or `token`. `env(NAME)` reads an environment variable, and is required for passwords and tokens. A row with only a name refers to a node in `trellis.toml`. The nodes are borrowed: a step that would stop or change one is refused before the run. Must come before the cluster.
 #[given(expr = "external nodes:")]
 fn external(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let rows = external_rows(table_of(step)).map_err(StepError::new)?;
+    let rows = external_rows(table_of(step)).map_err(StepError::mistake)?;
     let listed_in = format!("{}, line {}", world.attempt.title, step.position.line);
-    let nodes = external_nodes(&rows, &world.suite.settings, &listed_in).map_err(StepError::new)?;
+    let nodes =
+        external_nodes(&rows, &world.suite.settings, &listed_in).map_err(StepError::mistake)?;
     world.draft()?.external.extend(nodes);
     Ok(())
 }
@@ -166,7 +167,7 @@ async fn expect_ownership(world: &TrellisWorld, node: &NodeRef, expected: Owners
     if node.ownership == expected {
         return world.passed(Evidence::of(format!("the origins of {name}")));
     }
-    Err(StepError::new(format!(
+    Err(StepError::violation(format!(
         "{node} is {}, not {expected}; it is {}",
         node.ownership,
         node.shown_origins()
@@ -179,7 +180,7 @@ async fn is_unreachable(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let node = expect_state(world, &node, &NodeState::Unreachable).await?;
     let probes = Probes::of(world.cluster()?);
     if world.interruptible(probes.answers(&node)).await? {
-        return Err(StepError::new(format!(
+        return Err(StepError::violation(format!(
             "{node} was unreachable when the cluster started, but answers now"
         )));
     }
@@ -194,7 +195,7 @@ fn journal_says(world: &mut TrellisWorld, text: String) -> Verdict {
     if entries.iter().any(|entry| entry.contains(&text)) {
         return world.passed(Evidence::of("the journal"));
     }
-    Err(StepError::new(format!(
+    Err(StepError::violation(format!(
         "the journal does not contain {text:?}; its entries:\n{}",
         entries.join("\n")
     )))
@@ -208,7 +209,7 @@ async fn one_node(world: &mut TrellisWorld, left: NodeRef, right: NodeRef) -> Ve
         return world.passed(Evidence::of(format!("the identity of {left}")));
     }
     let cluster = world.cluster()?;
-    Err(StepError::new(format!(
+    Err(StepError::violation(format!(
         "{left} and {right} are two nodes\n{}",
         describe_nodes(cluster)
     )))
@@ -222,7 +223,7 @@ fn is_missing(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     if cluster.missing().iter().any(|missing| missing.name == name) {
         return world.passed(Evidence::of("the discovery of the cluster"));
     }
-    Err(StepError::new(format!(
+    Err(StepError::violation(format!(
         "{name} is not missing\n{}",
         describe_nodes(cluster)
     )))

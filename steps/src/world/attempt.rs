@@ -5,7 +5,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use trellis_apps::LogMarks;
 use trellis_bootstrap::{Progress, RunLedger, Silent};
-use trellis_domain::NodeName;
+use trellis_domain::{NodeName, VerdictKind};
 use trellis_runtime::Journal;
 
 use super::{ScenarioPlan, serial::SerialGuard, snapshots::Snapshots};
@@ -24,6 +24,8 @@ pub(crate) struct Attempt {
     /// Shows its notes and waits.
     pub(crate) progress: Arc<dyn Progress>,
     pub(crate) steps: StepsSoFar,
+    /// The kind of the error of the step that has failed.
+    pub(crate) failed_as: Option<VerdictKind>,
     pub(super) snapshots: Snapshots,
     /// The ledger for the resources of its clusters.
     pub(super) ledger: Arc<RunLedger>,
@@ -63,6 +65,7 @@ impl Attempt {
             journal: Journal::default(),
             progress: Arc::new(Silent),
             steps: StepsSoFar::default(),
+            failed_as: None,
             snapshots: Snapshots::default(),
             ledger,
             earlier_clusters: 0,

@@ -94,7 +94,9 @@ impl TrellisWorld {
         faults.disk_bytes = std::mem::take(&mut self.draft.disk_bytes);
         faults.disks |= !faults.disk_bytes.is_empty();
         let peers = &self.draft.chain.initial_peers;
-        faults.set_outside_peers(peers).map_err(StepError::new)?;
+        faults
+            .set_outside_peers(peers)
+            .map_err(StepError::mistake)?;
         Ok(faults)
     }
 
@@ -109,7 +111,7 @@ impl TrellisWorld {
         self.finish_starts().await?;
         let nodes = owned.cluster().inventory().snapshot();
         if !nodes.nodes().all(|node| node.state.is_down()) {
-            return Err(StepError::new(ALREADY_RUNNING));
+            return Err(StepError::mistake(ALREADY_RUNNING));
         }
         Box::pin(self.keep_snapshots()).await?;
         // Incidents stay in the journal, for the verdict.

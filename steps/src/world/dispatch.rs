@@ -4,9 +4,13 @@ use std::{panic::AssertUnwindSafe, time::Duration};
 
 use cucumber::gherkin::{Step, StepType};
 use futures::FutureExt;
+use trellis_domain::VerdictKind;
 use trellis_report::ClusterEvent;
 use trellis_runtime::Journal;
-use trellis_sessions::{StepError, StepResult};
+use trellis_sessions::{
+    __private::{background_failure, error_of_panic},
+    StepError, StepResult,
+};
 
 use super::{
     TrellisWorld,
@@ -14,10 +18,10 @@ use super::{
 };
 use crate::phrase::parsed_steps;
 
-/// Records the start of a step of a feature, unless an invariant was violated before. Like a step function, it panics to fail.
-pub(crate) fn begin_step(world: &mut TrellisWorld, step: &Step) -> RunningStep {
-    if let Some(violation) = world.attempt.journal.violation() {
-        panic!("not run, since the scenario has failed: {violation}");
+/// Records the start of a step of a feature, unless background work has failed before.
+pub(crate) fn begin_step(world: &mut TrellisWorld, step: &Step) -> StepResult<RunningStep> {
+    if let Some(failure) = background_failure(&world.attempt.journal) {
+        return Err(failure.within("not run, since the scenario has failed"));
     }
     let text = format!("{} {}", step.keyword.trim(), step.value);
     world.attempt.journal.begin_step(text);
@@ -25,7 +29,7 @@ pub(crate) fn begin_step(world: &mut TrellisWorld, step: &Step) -> RunningStep {
     if step.ty == StepType::When {
         world.attempt.steps.last_action = world.log_marks();
     }
-    RunningStep::begin(world)
+    Ok(RunningStep::begin(world))
 }
 
 fn definition_of(step: &Step) -> StepResult<&'static Definition> {
@@ -34,7 +38,10 @@ fn definition_of(step: &Step) -> StepResult<&'static Definition> {
         Found::Undefined(_) => "undefined",
         Found::Ambiguous(_) => "ambiguous",
     };
-    Err(StepError::new(format!("{problem} step: {:?}", step.value)))
+    Err(StepError::mistake(format!(
+        "{problem} step: {:?}",
+        step.value
+    )))
 }
 
 /// Records when a step begins, and when it ends in any way.
@@ -68,7 +75,7 @@ impl TrellisWorld {
             // The check before the run has not seen this step.
             let needs = definition.declaration.map_or(&[][..], |it| it.kv_features);
             if let Some(message) = self.app().ok().and_then(|app| app.lacking_kv(needs)) {
-                return Err(StepError::new(message).within(&step.value));
+                return Err(StepError::mistake(message).within(&step.value));
             }
             let ran = self.run_defined(&step).await;
             ran.map_err(|error| error.within(&step.value))?;
@@ -82,14 +89,14 @@ impl TrellisWorld {
         self.attempt.steps.role_wait.send_replace(Duration::ZERO);
         // Cucumber turns the error of a step into a panic.
         let run = (definition.function)(self, definition.context(step.clone()));
-        AssertUnwindSafe(run)
-            .catch_unwind()
-            .await
-            .map_err(|panic| {
-                let text = panic.downcast_ref::<String>().map(String::as_str);
-                let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
-                StepError::new(text.unwrap_or("a panic without a message"))
-            })?;
+        let ran = AssertUnwindSafe(run).catch_unwind().await;
+        ran.map_err(|panic| match error_of_panic(&*panic) {
+            // An error of the operating system or of another library, or a bug of Trellis.
+            error if error.kind().is_none() && definition.is_shipped() => {
+                error.with_kind(VerdictKind::Environment)
+            }
+            error => error,
+        })?;
         Box::pin(self.confirm_restored()).await
     }
 }

@@ -125,7 +125,7 @@ impl Draft {
         credential: Option<Credential>,
     ) -> Result<(), StepError> {
         if self.attach.is_some() {
-            return Err(StepError::new(TWO_CLUSTERS));
+            return Err(StepError::mistake(TWO_CLUSTERS));
         }
         self.attach = Some(attach);
         self.attached_credential = credential;
@@ -144,7 +144,7 @@ impl Draft {
         let nodes: Vec<ManagedNode> = names.into_iter().map(|name| self.node(name)).collect();
         let external = self.external.clone();
         let sources = match (&self.attach, nodes.is_empty()) {
-            (Some(_), false) => return Err(StepError::new(MANAGED_AND_ATTACHED)),
+            (Some(_), false) => return Err(StepError::mistake(MANAGED_AND_ATTACHED)),
             (None, false) if let Some((file, _)) = &self.described => ScenarioSources::Composed {
                 file: file.clone(),
                 nodes,

@@ -1,5 +1,6 @@
 //! Release: ends the nodes of a scenario and removes everything that it owns.
 
+use trellis_domain::VerdictKind;
 use trellis_report::ClusterEvent;
 use trellis_sessions::{StepError, StepResult};
 
@@ -7,9 +8,9 @@ use super::{TrellisWorld, extension::Ending, snapshots::Snapshots};
 
 impl TrellisWorld {
     /// Ends all nodes and reads their logs to the end. Returns the incidents that no step expected.
-    pub(crate) async fn halt(&mut self, steps_passed: bool) -> Vec<ClusterEvent> {
+    pub(crate) async fn halt(&mut self, steps_passed: bool) -> Vec<(VerdictKind, ClusterEvent)> {
         self.halt_cluster(steps_passed).await;
-        let mut incidents = self.attempt.journal.incidents();
+        let mut incidents = self.attempt.journal.failures();
         if let Some(public) = &mut self.public_chain {
             incidents.extend(Box::pin(public.halt(steps_passed)).await);
         }
@@ -67,7 +68,7 @@ impl TrellisWorld {
         };
         match &running.owned.release().await[..] {
             [] => Ok(()),
-            problems => Err(StepError::new(problems.join("\n"))),
+            problems => Err(StepError::environment(problems.join("\n"))),
         }
     }
 

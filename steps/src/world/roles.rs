@@ -54,7 +54,7 @@ impl TrellisWorld {
         match node {
             _ if node.is_isolated() => {
                 let isolated = self.attempt.steps.isolated.clone();
-                isolated.ok_or_else(|| StepError::new(NONE_ISOLATED))
+                isolated.ok_or_else(|| StepError::mistake(NONE_ISOLATED))
             }
             _ if let Some(role) = node.role() => self.resolve_role(role).await,
             NodeRef::Named(name) => Ok(self.cluster()?.node(name)?.name().clone()),
@@ -70,7 +70,7 @@ impl TrellisWorld {
                 let follower = others
                     .min_by_key(|node| Some(node.name()) == self.attempt.steps.isolated.as_ref());
                 follower.map(|node| node.name().clone()).ok_or_else(|| {
-                    StepError::new(format!(
+                    StepError::inconclusive(format!(
                         "there is no follower: only the leader {leader} is running"
                     ))
                 })
@@ -95,7 +95,7 @@ impl TrellisWorld {
         }
         let waited = Duration::new(waited.as_secs(), waited.subsec_millis() * 1_000_000);
         within.checked_sub(waited).ok_or_else(|| {
-            StepError::new(format!(
+            StepError::violation(format!(
                 "the step has {within:?}, but it took {waited:?} until a node had its role"
             ))
         })
@@ -161,7 +161,9 @@ impl TrellisWorld {
         let nodes = nodes.filter(|node| node.kind.as_ref() == Some(kind));
         let names: Vec<NodeName> = nodes.map(|node| node.name().clone()).collect();
         if names.is_empty() {
-            return Err(StepError::new(format!("the cluster has no {kind} node")));
+            return Err(StepError::mistake(format!(
+                "the cluster has no {kind} node"
+            )));
         }
         Ok(names)
     }
@@ -175,8 +177,10 @@ impl TrellisWorld {
         }
         match &nodes[..] {
             [node] => Ok(node.clone()),
-            [] => Err(StepError::new(format!("no {kind} node is running"))),
-            several => Err(StepError::new(format!(
+            [] => Err(StepError::inconclusive(format!(
+                "no {kind} node is running"
+            ))),
+            several => Err(StepError::mistake(format!(
                 "the cluster has {} {kind} nodes; write `a {kind} node`, or name one",
                 several.len()
             ))),
@@ -202,7 +206,7 @@ impl TrellisWorld {
     ) -> StepResult<NodeName> {
         let holders = self.holders()?.get(role).cloned();
         let (last, earlier) = holders.ok_or_else(|| {
-            StepError::new(format!(
+            StepError::mistake(format!(
                 "there is no former {role}: no earlier step named the {role}"
             ))
         })?;

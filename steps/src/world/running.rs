@@ -77,13 +77,13 @@ impl TrellisWorld {
     pub(crate) fn running(&self) -> StepResult<&RunningCluster> {
         self.running
             .as_ref()
-            .ok_or_else(|| StepError::new(NO_CLUSTER))
+            .ok_or_else(|| StepError::mistake(NO_CLUSTER))
     }
 
     pub(crate) fn running_mut(&mut self) -> StepResult<&mut RunningCluster> {
         self.running
             .as_mut()
-            .ok_or_else(|| StepError::new(NO_CLUSTER))
+            .ok_or_else(|| StepError::mistake(NO_CLUSTER))
     }
 
     /// Takes over a cluster that has started, observes its `parts`, and connects `ports` to it.

@@ -111,7 +111,8 @@ impl Suite {
         &self,
         name: &str,
     ) -> Result<(AttachSpec, Option<Credential>), StepError> {
-        let attach = attach_spec(name, &self.settings, &self.providers).map_err(StepError::new)?;
+        let attach =
+            attach_spec(name, &self.settings, &self.providers).map_err(StepError::mistake)?;
         Ok((attach, self.settings.cluster_credential(name)?))
     }
 

@@ -4,6 +4,7 @@ use std::{error::Error as _, iter, time::Duration};
 
 use rustix::io::Errno;
 use thiserror::Error;
+use trellis_domain::VerdictKind;
 
 /// A request or command that produced no answer.
 #[derive(Debug, Error)]
@@ -86,6 +87,28 @@ pub enum RequestError {
 }
 
 impl RequestError {
+    /// The kind of the failure of a scenario that it ends.
+    pub fn verdict_kind(&self) -> VerdictKind {
+        match self {
+            _ if self.is_local() => VerdictKind::Environment,
+            Self::FilterBusy(_) => VerdictKind::Environment,
+            Self::Template { .. }
+            | Self::UnknownPort { .. }
+            | Self::InvalidPath(_)
+            | Self::InvalidCommand(_)
+            | Self::Program { .. }
+            | Self::OtherKind(_) => VerdictKind::Mistake,
+            // A filter or a driver may fail because it is wrong, or because the node is.
+            Self::Filter { .. }
+            | Self::Driver(_)
+            | Self::Http(_)
+            | Self::Body(_)
+            | Self::Unreadable { .. }
+            | Self::OutputTooLarge { .. }
+            | Self::TimedOut(_) => VerdictKind::Inconclusive,
+        }
+    }
+
     /// Whether this machine has lacked a resource, so that the error says nothing about the node.
     #[doc(hidden)]
     pub fn is_local(&self) -> bool {

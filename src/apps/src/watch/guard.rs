@@ -7,7 +7,7 @@ use std::{
 };
 
 use tokio::sync::{mpsc, oneshot, watch};
-use trellis_domain::Evidence;
+use trellis_domain::{Evidence, VerdictKind};
 
 use super::{
     Following, Unmet, host::Task, invariant::Invariant, sampler::Sampler, timeline::Timelines,
@@ -101,6 +101,7 @@ impl Guard {
 
     async fn failure(&self) -> Unmet {
         self.verdict().await.unwrap_or_else(|| Unmet {
+            kind: VerdictKind::Environment,
             problem: "the invariant monitor has ended; expected".to_owned(),
             claim: self.0.text.clone(),
             seen: "nothing".to_owned(),
@@ -134,12 +135,15 @@ async fn monitor(
         match invariant.advance(now) {
             Ok(true) => feed.ask_again(),
             Ok(false) => {}
-            Err(problem) => return Unmet::of(&problem, &invariant.timelines),
+            Err(problem) => return Unmet::of(problem, &invariant.timelines),
         }
         let reached = checkpoints.extract_if(.., |(time, _)| invariant.is_covered_since(*time));
         for (_, reply) in reached {
             let evidence = invariant.evidence(now);
-            let _ = reply.send(evidence.map_err(|why| Unmet::of(&why, &invariant.timelines)));
+            let _ =
+                reply.send(evidence.map_err(|why| {
+                    Unmet::of((VerdictKind::Inconclusive, why), &invariant.timelines)
+                }));
         }
     }
 }

@@ -10,9 +10,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use trellis_domain::{Evidence, InvariantMonitor, NodeName, Sighting};
+use trellis_domain::{Evidence, InvariantMonitor, Lapse, NodeName, Sighting, VerdictKind};
 
 use super::{
+    Problem,
     confirmation::{Confirmation, Confirmed},
     members::Presence,
     timeline::{Observation, Timeline, Timelines},
@@ -47,20 +48,21 @@ impl<'c> Invariant<'c> {
     ///
     /// # Errors
     /// Why the invariant has failed.
-    pub(super) fn advance(&mut self, now: Instant) -> Result<bool, String> {
+    pub(super) fn advance(&mut self, now: Instant) -> Result<bool, Problem> {
         let breach = self.breach.advance(&self.timelines, now);
         let sighting = if breach == Confirmed::Yes {
             Sighting::False
         } else if let Some(problem) = self.timelines.incomparable(is_expected)
             && self.timelines.latest() != Truth::True
         {
-            return Err(format!("cannot check the invariant: {problem}"));
+            let text = format!("cannot check the invariant: {problem}");
+            return Err((VerdictKind::Inconclusive, text));
         } else {
             self.sighting(|it| it.answered > self.monitor.covered_at())
         };
         self.note_needed();
         let advanced = self.monitor.advance(now, sighting);
-        advanced.map_err(|lapse| lapse.to_string())?;
+        advanced.map_err(|it| (VerdictKind::of_unmet(it == Lapse::Breach), it.to_string()))?;
         Ok(breach == Confirmed::AskAgain)
     }
 

@@ -152,6 +152,11 @@ impl LogSearch {
         Ok(self.unknown().fold(evidence, leave_out))
     }
 
+    /// Whether each of `nodes` that the claim depends on had a complete log at the last read.
+    pub fn is_decided(&self, nodes: &[NodeName]) -> bool {
+        self.verdict(nodes).is_some()
+    }
+
     fn unknown(&self) -> impl Iterator<Item = (&NodeName, &str)> {
         let scans = self.scans.iter();
         scans.filter_map(|(node, scan)| match scan.finding() {

@@ -47,6 +47,7 @@ impl Event {
                 steps: _,
             }
             | Self::AttemptStarted
+            | Self::AttemptFailed { kind: _ }
             | Self::RunFinished { interrupted: _ }
             | Self::Unknown => {}
         }

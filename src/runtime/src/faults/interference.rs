@@ -8,9 +8,8 @@ use std::{
 use async_trait::async_trait;
 use futures::future::join_all;
 use tokio::time::sleep;
-use trellis_bootstrap::{Interference, in_one_line};
+use trellis_bootstrap::Interference;
 use trellis_domain::{NodeName, Operation};
-use trellis_report::ClusterEvent;
 
 use crate::{Cluster, Fault, FaultKind, OperationError};
 
@@ -164,9 +163,7 @@ impl Cluster {
             .filter(|it| is_ours(&it.kind) && self.node(&it.nodes[0]).is_ok());
         let confirmed = join_all(open.map(|it| self.confirm_calls(it.kind, &it.nodes[0]))).await;
         for error in confirmed.into_iter().filter_map(Result::err) {
-            let error = in_one_line(&error);
-            self.journal()
-                .record_incident(ClusterEvent::FaultFailed { error });
+            self.journal().fault_failed(&error);
         }
     }
 
@@ -176,7 +173,8 @@ impl Cluster {
         name: &NodeName,
         action: &str,
     ) -> Result<(), OperationError> {
-        let lacking = || OperationError::request(format!("{action} of {name}"), "it has no fault");
+        let lacking =
+            || OperationError::pointless(format!("{action} of {name}"), "it has no fault");
         let kind = self.open_among(kinds, name).ok_or_else(lacking)?;
         let confirmed = self.confirm_calls(kind, name).await;
         self.end_interference(kind, name).await.and(confirmed)

@@ -14,7 +14,6 @@ use tokio::{
     sync::{Mutex, watch},
     time::{Instant, sleep},
 };
-use trellis_bootstrap::in_one_line;
 use trellis_domain::NodeName;
 use trellis_network::{
     Counters, InvalidFault, LinkCounters, NetworkControl, NetworkFault, NetworkState,
@@ -172,7 +171,7 @@ impl Links {
     /// Judges the faults that are still active, and completes the record. The rules stay until the nodes are gone.
     pub(crate) async fn finish(&self) {
         if let Err(error) = self.confirm(|_| true).await {
-            self.fail(&error);
+            self.journal.fault_failed(&error);
         }
         let left = std::mem::take(&mut *self.active.lock().await);
         if self.is_sampled.get().is_some() {
@@ -251,15 +250,9 @@ impl Links {
             sleep(SAMPLE_EVERY).await;
             match self.sample(&mut self.active.lock().await).await {
                 Ok(()) => self.journal.observe(|| charted(&self.latest.borrow())),
-                Err(error) => return self.fail(&error),
+                Err(error) => return self.journal.fault_failed(&error),
             }
         }
-    }
-
-    fn fail(&self, error: &OperationError) {
-        let error = in_one_line(error);
-        self.journal
-            .record_incident(ClusterEvent::FaultFailed { error });
     }
 
     fn record_ends(&self, ended: Vec<Active>) {

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Instant};
 
+use trellis_domain::VerdictKind;
 use trellis_report::{Attempt, Event, Reason, SelectedFeature, SelectedScenario, Status};
 
 use super::{Run, RunError};
@@ -49,6 +50,12 @@ impl SingleScenario {
     /// A new journal that writes to its record.
     pub fn journal(&self) -> Journal {
         Journal::new(self.run.log.clone(), self.attempt.clone())
+    }
+
+    /// Records the kind of its failure, before it [finishes](SingleScenario::finish).
+    pub fn failed(&self, kind: VerdictKind) {
+        self.run
+            .record(Some(&self.attempt), Event::attempt_failed(kind));
     }
 
     /// Records its result, and finishes the run.

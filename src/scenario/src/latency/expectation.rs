@@ -35,7 +35,7 @@ impl Latency {
     pub async fn check(&self, context: &Context) -> StepResult<Evidence> {
         let limit = context.latencies().default_limit();
         if let Some(limit) = limit.filter(|limit| *limit < self.within) {
-            return Err(StepError::new(format!(
+            return Err(StepError::mistake(format!(
                 "requests are given up after {limit:?}, so a limit of {:?} cannot be judged; lower it, or set `answer_within` in the application file",
                 self.within
             )));
@@ -45,7 +45,7 @@ impl Latency {
         let asked: BTreeSet<&str> = evidence.sources().chain(left_out).collect();
         let mut running = context.cluster.running().into_iter();
         if let Some(node) = running.find(|node| !asked.contains(node.name().as_str())) {
-            return Err(StepError::new(format!(
+            return Err(StepError::inconclusive(format!(
                 "{node} has had no request yet, so its latency is unknown; let the load run longer"
             )));
         }
@@ -53,7 +53,7 @@ impl Latency {
             .resolution()
             .max(SAMPLES_MIN);
         if evidence.samples() < needed {
-            return Err(StepError::new(format!(
+            return Err(StepError::inconclusive(format!(
                 "too few requests: a claim about {} % needs {needed}, and there were {}; let the load run longer, or raise its rate",
                 self.percent,
                 evidence.samples()
@@ -73,7 +73,7 @@ impl Latency {
                     .last_error()
                     .map(|it| format!("the last error: {it}")),
             );
-            StepError::new(lines.join("\n  "))
+            error.with_text(lines.join("\n  "))
         })
     }
 }

@@ -92,13 +92,13 @@ impl Tally {
     pub(super) fn judge(&self, share: Share) -> StepResult<Evidence> {
         let (in_time, due) = (self.in_time(), self.due());
         if due == 0 {
-            return Err(StepError::new("no request was sent"));
+            return Err(StepError::inconclusive("no request was sent"));
         }
         if !share.is_met(in_time + self.unknown(), due) {
-            return Err(StepError::new(self.describe_nodes()));
+            return Err(StepError::violation(self.describe_nodes()));
         }
         if !share.is_met(in_time, due) {
-            return Err(StepError::new(self.describe_harness()));
+            return Err(StepError::environment(self.describe_harness()));
         }
         let asked = self.nodes.iter().filter(|node| node.due() > 0);
         let (sources, silent): (Vec<_>, Vec<_>) = asked.partition(|node| node.in_time > 0);

@@ -90,7 +90,7 @@ impl Prometheus {
             .is_empty()
         {
             if Instant::now() >= deadline {
-                return Err(StepError::new(format!(
+                return Err(StepError::environment(format!(
                     "Prometheus at {} did not scrape {targets} within {SCRAPED_WITHIN:?}; check its targets",
                     self.url
                 )));
@@ -118,8 +118,8 @@ impl Prometheus {
         let status = response.status();
         match serde_json::from_slice(&node_http::body(response, ANSWER_BYTES_MAX).await?) {
             Ok(Response::Success { data }) => Ok(data.result),
-            Ok(Response::Error { error }) => Err(StepError::new(error)),
-            Err(_) => Err(StepError::new(format!(
+            Ok(Response::Error { error }) => Err(StepError::mistake(error)),
+            Err(_) => Err(StepError::environment(format!(
                 "not a Prometheus response ({status})"
             ))),
         }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt, time::Duration};
 
 use async_trait::async_trait;
 use tokio::time::sleep;
-use trellis_domain::Evidence;
+use trellis_domain::{Evidence, VerdictKind};
 
 use super::{
     Monitoring,
@@ -59,7 +59,9 @@ impl Query {
     pub async fn confirm(&self, monitoring: &Monitoring) -> StepResult<Evidence> {
         let url = monitoring.prometheus.as_ref();
         let server = Prometheus {
-            url: url.ok_or_else(|| StepError::new(Self::NO_SERVER))?.into(),
+            url: url
+                .ok_or_else(|| StepError::mistake(Self::NO_SERVER))?
+                .into(),
             http: node_http::client(),
         };
         let cluster = monitoring.cluster.id();
@@ -121,7 +123,7 @@ impl Query {
             .iter()
             .max_by(|(_, left), (_, right)| left.0.total_cmp(&right.0));
         let Some((time, (value, Series { metric, .. }))) = highest else {
-            return Err(StepError::new(
+            return Err(StepError::inconclusive(
                 "the query has no data; check its names, or add `or vector(0)` if no data means zero",
             ));
         };
@@ -130,7 +132,8 @@ impl Query {
         let points = observed.clone().count() + window.times().filter(in_gap).count();
         let below = observed.filter(|(_, (value, _))| *value < self.threshold);
         #[expect(clippy::cast_precision_loss, reason = "there are few points")]
-        let percent = 100.0 * below.count() as f64 / points as f64;
+        let percent_of = |count: usize| 100.0 * count as f64 / points as f64;
+        let percent = percent_of(below.count());
         if percent >= self.percent {
             return evidence(series, peaks.len(), window);
         }
@@ -144,7 +147,11 @@ impl Query {
             let (start, end) = (seconds(*times.start()), seconds(*times.end()));
             format!("{node} was not scraped from {start}s to {end}s, which counts as a breach")
         }));
-        Err(StepError::new(lines.join("\n")))
+        let above = peaks
+            .iter()
+            .filter(|(time, (value, _))| !in_gap(time) && *value >= self.threshold);
+        let kind = VerdictKind::of_unmet(percent_of(points - above.count()) < self.percent);
+        Err(StepError::of(kind, lines.join("\n")))
     }
 }
 

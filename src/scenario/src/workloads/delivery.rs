@@ -130,7 +130,7 @@ impl Delivery {
             Some((Some(node), length)) if recovery.is_of_each_node => (node.as_str(), length),
             _ => return Ok(()),
         };
-        Err(StepError::new(format!(
+        Err(StepError::violation(format!(
             "it did not succeed on {nodes} in the end: it had failed for {:.1} s before a fault that has not ended",
             length.as_secs_f64()
         )))
@@ -186,7 +186,7 @@ impl Delivery {
         let fault = self.ledger().last_fault(&view);
         let fault = fault.map(|it| format!(" after the last fault ({it})"));
         let seen = last_error.map_or_else(|| "no answer".to_owned(), |it| it.to_string());
-        StepError::new(format!(
+        StepError::violation(format!(
             "it did not succeed{nodes} in the end: tried for {:?} more{}\n  last seen: {seen}",
             recovery.within,
             fault.unwrap_or_default()

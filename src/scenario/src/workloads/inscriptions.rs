@@ -148,7 +148,7 @@ impl Workload for Inscriptions {
         };
         Err(match sent.last_error {
             Some(error) => error.within(problem),
-            None => StepError::new(problem),
+            None => StepError::inconclusive(problem),
         })
     }
 }
@@ -241,10 +241,7 @@ impl Inscriptions {
                 None => format!("\n  {id}: unknown"),
             });
         let listed: String = listed.collect();
-        Err(StepError::new(format!(
-            "{error}\n{} are not included:{listed}",
-            lost.len()
-        )))
+        Err(error.with_text(format!("{error}\n{} are not included:{listed}", lost.len())))
     }
 }
 

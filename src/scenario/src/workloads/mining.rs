@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep};
-use trellis_domain::{NodeName, NodeState};
+use trellis_domain::{NodeName, NodeState, VerdictKind};
 
 use super::ANSWER_WITHIN;
 use crate::{StepResult, chain::ChainSession};
@@ -30,7 +30,8 @@ pub async fn keep_mining(chain: &ChainSession, node: &NodeName) -> StepResult {
                 && let Err(error) = deployment.mine(&node, 1, &owner).await
             {
                 if failing_since.get_or_insert_with(Instant::now).elapsed() >= ANSWER_WITHIN {
-                    return journal.violated(format!("cannot keep mining on {name}: {error}"));
+                    let text = format!("cannot keep mining on {name}: {error}");
+                    return journal.failed(VerdictKind::Inconclusive, text);
                 }
             } else {
                 failing_since = None;

@@ -70,7 +70,9 @@ impl Workload for Reads {
             return Ok(());
         };
         let cause = last_error.unwrap_or_else(|| "a write was not acknowledged".to_owned());
-        Err(StepError::new(format!("{problem}; last seen: {cause}")))
+        Err(StepError::violation(format!(
+            "{problem}; last seen: {cause}"
+        )))
     }
 }
 
@@ -81,7 +83,7 @@ impl Reads {
         let nodes = kv.running();
         let reads = join_all(nodes.iter().map(|node| kv.get(node, &key, self.0))).await;
         let best = reads.into_iter().min_by_key(Result::is_err);
-        best.ok_or_else(|| StepError::new("no node is running"))??;
+        best.ok_or_else(|| StepError::inconclusive("no node is running"))??;
         Ok(())
     }
 

@@ -78,9 +78,9 @@ impl Requests {
     }
 
     async fn send(&self, context: &Context, mode: Mode) -> StepResult {
-        let rate = self.checked_rate().map_err(StepError::new)?;
+        let rate = self.checked_rate().map_err(StepError::mistake)?;
         let request = self.parsed_request(context.values().file());
-        let request = Arc::new(request.map_err(StepError::new)?);
+        let request = Arc::new(request.map_err(StepError::mistake)?);
         if !request.has_time_limit() {
             context.latencies().note_default_limit();
         }
@@ -134,7 +134,7 @@ impl Requests {
                 Mode::Background => "write `requests may keep failing`",
                 Mode::Workload => "expect a latency with a `percent` below 50",
             };
-            StepError::new(format!(
+            error.with_text(format!(
                 "{error}\n  if the system needs longer, let it run longer; if some nodes never answer by design, {remedy}"
             ))
         })
@@ -169,7 +169,7 @@ async fn probe_any(targets: Targets, node: Option<NodeName>, within: Duration) -
         }
     }
     if probes.is_empty() {
-        return Err(StepError::new("no node is running"));
+        return Err(StepError::inconclusive("no node is running"));
     }
     select_ok(probes).await.map(drop)
 }

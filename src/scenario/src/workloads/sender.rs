@@ -9,7 +9,7 @@ use tokio::{
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_apps::{RepeatedRequest, RequestError};
-use trellis_domain::NodeName;
+use trellis_domain::{NodeName, VerdictKind};
 
 use super::{delivery::Delivery, schedule::Schedule};
 use crate::{
@@ -223,18 +223,27 @@ impl Sender {
     fn judge(&self) -> StepResult<Option<String>> {
         let (due, skipped) = (self.schedule.taken(), self.skipped);
         let mut lines = Vec::new();
-        if !Share::from_percent(KEPT_PERCENT_MIN).is_met(due - skipped, due) {
+        let is_kept = Share::from_percent(KEPT_PERCENT_MIN).is_met(due - skipped, due);
+        if !is_kept {
             lines.push(missed_rate(self.job.per_second.into(), skipped, due));
             lines.extend(self.last_own_error.clone());
             lines.push(REMEDY.to_owned());
             self.job.latencies.note_missed_rate();
         }
         let required = self.job.latencies.required();
-        if self.answered == 0 || !self.job.delivery.is_met(required) {
+        let has_failed = self.answered == 0 || !self.job.delivery.is_met(required);
+        if has_failed {
             lines.extend(self.describe_failures(required));
         }
         if !lines.is_empty() {
-            return Err(StepError::new(lines.join("\n  ")));
+            // The skipped requests might all have succeeded.
+            let is_certain = self.answered > 0 && self.job.delivery.is_certain(required, skipped);
+            let kind = if has_failed && (is_certain || is_kept) {
+                VerdictKind::Violation
+            } else {
+                VerdictKind::Environment
+            };
+            return Err(StepError::of(kind, lines.join("\n  ")));
         }
         Ok((skipped > 0).then(|| format!("Trellis skipped {skipped} of {due} requests")))
     }
@@ -278,7 +287,7 @@ pub(super) async fn probe(request: Arc<RepeatedRequest>, within: Duration) -> St
     let answer = async { request.send(within).await?.read(within).await };
     match answer.await {
         Ok(answer) if answer.is_success => Ok(()),
-        Ok(answer) => Err(StepError::new(format!("{node} answered {answer}"))),
+        Ok(answer) => Err(StepError::violation(format!("{node} answered {answer}"))),
         Err(error) => Err(StepError::from(error).within(node)),
     }
 }

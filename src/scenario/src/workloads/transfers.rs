@@ -215,7 +215,7 @@ impl Transfers {
         };
         Err(match last_error {
             Some(error) => error.within(problem),
-            None => StepError::new(problem),
+            None => StepError::inconclusive(problem),
         })
     }
 }

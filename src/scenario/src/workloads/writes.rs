@@ -58,12 +58,12 @@ impl Workload for Writes {
             "{self}: {acknowledged} acknowledged, {failed} failed"
         ));
         if acknowledged == 0 {
-            return Err(StepError::new(format!(
+            return Err(StepError::violation(format!(
                 "no write was acknowledged; {failed} failed"
             )));
         }
         if !delivery.is_met(Share::HALF) {
-            return Err(StepError::new(format!(
+            return Err(StepError::violation(format!(
                 "writes failed for more than half of the time, and no fault explains it; {acknowledged} were acknowledged, {failed} failed"
             )));
         }

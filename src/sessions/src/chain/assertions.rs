@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, slice, time::Duration};
 
 use trellis_chain::{ChainView, Inclusion, TxId, Wallet};
-use trellis_domain::Evidence;
+use trellis_domain::{Evidence, VerdictKind};
 
 use super::{
     ChainSession, WalletView, Witnesses, describe_chain,
@@ -87,7 +87,8 @@ impl ChainSession {
         };
         if let Some(problem) = problem {
             let seen = describe_chain(&view);
-            return Err(StepError::new(format!("{problem}\n{seen}")));
+            let kind = VerdictKind::of_unmet(witnesses.have_answered(&view));
+            return Err(StepError::of(kind, format!("{problem}\n{seen}")));
         }
         tally.count(answering(&view));
         witnesses.evidence(&tally, &view, self.cluster())
@@ -114,9 +115,9 @@ impl ChainSession {
             wallets.iter().all(holds)
         };
         let waited = self.confirm_unless(stall, voters(wallets), goal, within, all);
-        waited
-            .await
-            .map_err(|error| StepError::new(format!("{error}\n{}", self.describe_wallets(wallets))))
+        waited.await.map_err(|error| {
+            error.with_text(format!("{error}\n{}", self.describe_wallets(wallets)))
+        })
     }
 
     /// Waits until `predicate` holds for every transaction that was submitted so far, by `wallet` or by all. `state` is the end of "all transactions to be ..".
@@ -139,7 +140,7 @@ impl ChainSession {
         let sent = sent.filter(|sent| name.is_none_or(|name| sent.wallet == *name));
         let ids: Vec<TxId> = sent.map(|sent| sent.id).collect();
         if ids.is_empty() {
-            return Err(StepError::new(format!(
+            return Err(StepError::inconclusive(format!(
                 "{owner} has submitted no transaction that could be {state}"
             )));
         }
@@ -165,7 +166,7 @@ impl ChainSession {
                 write!(text, "\n  {id}: {inclusion}")?;
             }
         }
-        Err(StepError::new(text))
+        Err(error.with_text(text))
     }
 }
 

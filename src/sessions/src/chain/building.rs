@@ -35,7 +35,7 @@ impl Payload<'_> {
         let value = values.try_fold(0u64, u64::checked_add);
         value
             .map(u128::from)
-            .ok_or_else(|| StepError::new("the sum of the outputs does not fit in 64 bits"))
+            .ok_or_else(|| StepError::mistake("the sum of the outputs does not fit in 64 bits"))
     }
 }
 
@@ -105,14 +105,16 @@ impl ChainSession {
         };
         let goal = format!("{} to have no encumbered outputs", wallet.wallet.name);
         let idle = self.wait_for(Needs::AnyNode, &goal, within, is_idle).await;
-        idle.map_err(|error| StepError::new(format!("{error}\n{}", self.describe_wallet(wallet))))?;
+        idle.map_err(|error| {
+            error.with_text(format!("{error}\n{}", self.describe_wallet(wallet)))
+        })?;
         let mut moved = 0;
         for coins in all.chunks(DRAINED_MAX) {
             let worth = coins
                 .iter()
                 .try_fold(0_u64, |sum, coin| sum.checked_add(coin.1));
             let worth =
-                worth.ok_or_else(|| StepError::new("the balance does not fit in 64 bits"))?;
+                worth.ok_or_else(|| StepError::mistake("the balance does not fit in 64 bits"))?;
             let mut outputs = [(to.clone(), worth)];
             let built = if self.options().sponsor.is_some() {
                 let (terms, payment) = (FeeTerms::default(), Payload::Payment(&outputs));
@@ -124,7 +126,7 @@ impl ChainSession {
                 let fee = fee.await?(coins.len());
                 outputs[0].1 = worth.checked_sub(fee).filter(|it| *it > 0).ok_or_else(|| {
                     let name = &wallet.wallet.name;
-                    StepError::new(format!(
+                    StepError::mistake(format!(
                         "cannot drain {name}: {worth} LGO leave nothing after the fee of {fee}"
                     ))
                 })?;
@@ -236,7 +238,7 @@ impl ChainSession {
         let waited = self.chain().wait_for(&*goal, within, enough).await;
         waited.map_err(|error| {
             let text = error.describe_with(describe_chain);
-            StepError::new(format!("{text}\n{}", self.describe_wallet(wallet)))
+            StepError::inconclusive(format!("{text}\n{}", self.describe_wallet(wallet)))
         })?;
         Ok(coins.unwrap_or_default())
     }

@@ -94,12 +94,12 @@ impl FileChain {
 
     /// The client of a node outside of a cluster. Its first address stands for all ports that it lacks.
     fn outside(&self, node: &ExternalNode, name: &str) -> StepResult<Arc<dyn ChainSource>> {
-        let no_address = || StepError::new(format!("{name} has no endpoint"));
+        let no_address = || StepError::mistake(format!("{name} has no endpoint"));
         let url = node.endpoints.first().ok_or_else(no_address)?.url();
         let exposed = url.expose();
         if !matches!(exposed.scheme(), "http" | "https") {
             let text = format!("unknown scheme {:?}; use http or https", exposed.scheme());
-            return Err(StepError::new(text));
+            return Err(StepError::mistake(text));
         }
         let listed_in = node.listed_in.clone();
         let mut sighting = NodeSighting::new(node.name.clone(), Origin::External { listed_in });
@@ -132,7 +132,7 @@ impl FileChain {
 impl ChainApp for FileChain {
     fn deploy(&self, options: &ChainOptions) -> StepResult<Arc<dyn ChainDeployment>> {
         if let Some(unsupported) = self.unsupported(options) {
-            return Err(StepError::new(format!(
+            return Err(StepError::mistake(format!(
                 "the [chain] table of {} does not support {unsupported}",
                 self.app.name()
             )));

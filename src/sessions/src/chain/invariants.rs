@@ -6,7 +6,7 @@ use std::{
 };
 
 use trellis_chain::{ChainView, NodeView};
-use trellis_domain::{Evidence, InvariantMonitor, Lapse, Sighting};
+use trellis_domain::{Evidence, InvariantMonitor, Lapse, Sighting, VerdictKind};
 use trellis_observation::WaitReason;
 
 use super::{
@@ -45,7 +45,7 @@ impl ChainSession {
                 self.reach(&mut no_stall, Needs::Nothing, &goal, within, &mut is_over)
                     .await?
             }
-            Err(error) => return Err(StepError::new(self.describe_failure(&error))),
+            Err(error) => return Err(StepError::environment(self.describe_failure(&error))),
         };
         guard.conclude(&last)
     }
@@ -156,6 +156,7 @@ impl<'a> Guard<'a> {
             None => format!("the invariant was never seen to be true; expected {invariant}"),
         };
         let seen = describe_chain(last);
-        Err(StepError::new(format!("{problem}\n{seen}")))
+        let kind = VerdictKind::of_unmet(self.failure == Some(Lapse::Breach));
+        Err(StepError::of(kind, format!("{problem}\n{seen}")))
     }
 }

@@ -12,7 +12,7 @@ use trellis_report::ClusterEvent;
 use trellis_runtime::{FaultKind, FaultPeriod, Journal};
 
 use super::{ChainSession, Witnesses};
-use crate::{Needs, StepError, StepResult};
+use crate::{Needs, StepError, StepResult, error::fail_in_background};
 
 /// How long the last check waits for the final transactions. It waits again while nodes are catching up.
 const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(30);
@@ -122,7 +122,7 @@ impl ChainSession {
         let evidence = confirmed.map_err(|error| explained(problem, error))?;
         let last_begin_us = faults().map(|it| it.begin_us).max();
         if last_begin_us.is_some() && guard.seen().first_final_us > last_begin_us {
-            return Err(StepError::new(
+            return Err(StepError::inconclusive(
                 "too little evidence: no transaction was final before a fault; wait for one first, as with `1 more transaction is final within 60 seconds`",
             ));
         }
@@ -174,7 +174,7 @@ impl ChainSession {
             // A node that is still catching up has lost nothing.
             if !(1..before).contains(&to_go) {
                 let journal = self.cluster().journal();
-                return journal.violated(explained(problem, error).to_string());
+                return fail_in_background(journal, &explained(problem, error));
             }
         }
     }
@@ -268,7 +268,7 @@ fn split(view: &ChainView) -> Option<String> {
 /// Puts the `problem` of the last view before the `error` of a wait.
 fn explained(problem: Option<String>, error: StepError) -> StepError {
     match problem {
-        Some(problem) => StepError::new(format!("{problem}\n{error}")),
+        Some(problem) => error.with_text(format!("{problem}\n{error}")),
         None => error,
     }
 }

@@ -145,7 +145,7 @@ pub trait ChainDeployment: Send + Sync + 'static {
     /// Nodes that do not support it.
     async fn refuse_peers(&self, node: &NodeHandle, others: &[NodeHandle]) -> StepResult {
         let _ = others;
-        Err(StepError::new(format!(
+        Err(StepError::mistake(format!(
             "{} does not support refusing peers",
             node.name()
         )))
@@ -157,7 +157,7 @@ pub trait ChainDeployment: Send + Sync + 'static {
     /// Nodes that make blocks by themselves only.
     async fn mine(&self, node: &NodeHandle, blocks: u32, owner: &Owner) -> StepResult {
         let _ = (blocks, owner);
-        Err(StepError::new(format!(
+        Err(StepError::mistake(format!(
             "{} does not support mining on request",
             node.name()
         )))

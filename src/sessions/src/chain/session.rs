@@ -192,7 +192,7 @@ impl ChainSession {
     pub async fn now(&self) -> StepResult<ChainView> {
         match self.0.chain.refresh().await {
             Ok(seen) => Ok(self.with_unpolled(&seen.snapshot)),
-            Err(error) => Err(StepError::new(error.describe_with(describe_chain))),
+            Err(error) => Err(StepError::inconclusive(error.describe_with(describe_chain))),
         }
     }
 
@@ -261,7 +261,7 @@ impl ChainSession {
     /// A chain without wallets.
     pub fn signer(&self) -> StepResult<&dyn ChainWallets> {
         let signer = self.0.signer.as_deref();
-        signer.ok_or_else(|| StepError::new("the chain of this application has no wallets"))
+        signer.ok_or_else(|| StepError::mistake("the chain of this application has no wallets"))
     }
 
     /// The owner of the rewards that `node` mines: its funding wallet, or nobody on a chain without wallets.

@@ -131,7 +131,7 @@ pub trait ChainWallets: Send + Sync + 'static {
         fee: u64,
     ) -> StepResult<BuiltTransaction> {
         if fee < self.fee(node, payload, 0, 0).await?(coins.len() + sponsor.len()) {
-            return Err(StepError::new(
+            return Err(StepError::mistake(
                 "the wallets of this chain cannot pay a lower fee",
             ));
         }

@@ -161,7 +161,7 @@ impl ChainSession {
         let mut group =
             running.filter(|node| wallet.group.is_empty() || wallet.group.contains(node.name()));
         group.next().ok_or_else(|| {
-            StepError::new(format!(
+            StepError::inconclusive(format!(
                 "{} cannot submit transactions: {} is {}, and no other node of its group is running",
                 wallet.wallet.name,
                 home.name(),

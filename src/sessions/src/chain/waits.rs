@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use trellis_chain::{ChainView, Inclusion, Reorg, Wallet};
+use trellis_domain::VerdictKind;
 use trellis_observation::{WaitError, WaitReason};
 
 use super::{ChainSession, WalletView, Witnesses, describe_chain, describe_reorg};
-use crate::{Needs, StepError, StepResult};
+use crate::{Needs, StepError, StepResult, waiter::failed_wait};
 
 /// A condition on a view. Not generic, so that each wait is compiled once instead of for each step.
 pub(super) type Condition<'a> = &'a mut (dyn FnMut(&ChainView) -> bool + Send);
@@ -89,17 +90,23 @@ impl ChainSession {
         let waiter = self.waiter();
         let waited = waiter.watched(Needs::AnyNode, goal, within, seen, wait);
         if let Ok(reorg) = waited.await? {
-            return reorg.ok_or_else(|| StepError::new("the observation of the chain has ended"));
+            return reorg
+                .ok_or_else(|| StepError::environment("the observation of the chain has ended"));
         }
         let deepest = match self.deepest_reorg() {
             Some(deepest) => format!("the deepest reorg: {}", describe_reorg(&deepest)),
             None => "there was no reorg".to_owned(),
         };
-        Err(StepError::new(format!(
-            "waited {within:?} for {goal}; {deepest}\n{}",
-            self.last_seen(),
-            within = readable::rounded(within)
-        )))
+        let last = self.chain().latest();
+        let is_watched = last.is_some_and(|it| self.has_answers(&Needs::AnyNode, &it.snapshot));
+        Err(StepError::of(
+            VerdictKind::of_unmet(is_watched),
+            format!(
+                "waited {within:?} for {goal}; {deepest}\n{}",
+                self.last_seen(),
+                within = readable::rounded(within)
+            ),
+        ))
     }
 
     /// [`ChainSession::confirm_wallets`] without the evidence.
@@ -151,25 +158,39 @@ impl ChainSession {
             reason = stall(view);
             reason.is_some()
         };
-        let ended = self.follow(needs, goal, within, &mut is_over).await?;
-        let text = match (ended, reason) {
+        let ended = self
+            .follow(needs.clone(), goal, within, &mut is_over)
+            .await?;
+        let is_complete = |view: &ChainView| self.has_answers(&needs, view);
+        let error = match (ended, reason) {
             (Ok(view), None) => return Ok(view),
             (Ok(view), Some(reason)) => {
                 let seen = describe_chain(&view);
-                format!("cannot wait for {goal}: {reason}\n{seen}")
+                let kind = VerdictKind::of_unmet(is_complete(&view));
+                StepError::of(kind, format!("cannot wait for {goal}: {reason}\n{seen}"))
             }
             // A silent node delays the poll, and the view from before would show it as healthy.
             (Err(error), _) if error.reason == WaitReason::Timeout && !was_polled => {
                 let next = self.waiter().interruptible(self.now()).await?;
                 let seen = next.map_or_else(|error| error.to_string(), |it| describe_chain(&it));
-                format!(
+                StepError::inconclusive(format!(
                     "waited {within:?} for {goal}; no poll ended in that time; the next one: {seen}",
                     within = readable::rounded(within)
-                )
+                ))
             }
-            (Err(error), _) => self.describe_failure(&error),
+            (Err(error), _) => {
+                let describe = |view: &_| describe_chain(&self.with_unpolled(view));
+                failed_wait(&error, describe, is_complete)
+            }
         };
-        Err(StepError::new(text))
+        Err(error)
+    }
+
+    /// Whether the nodes that a wait `needs` have answered in `view`.
+    fn has_answers(&self, needs: &Needs, view: &ChainView) -> bool {
+        let view = self.with_unpolled(view);
+        let asked = view.nodes.values().filter(|it| it.observed);
+        needs.have_answered(self.cluster(), asked.map(|it| (&*it.name, it.is_running())))
     }
 
     /// Passes each view from after this call to `is_over`, and returns the one that ends the wait. The inner error is that of the observation.

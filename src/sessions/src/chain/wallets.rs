@@ -48,10 +48,12 @@ impl WalletRegistry {
     pub fn add(&mut self, wallet: NamedWallet) -> StepResult {
         let NamedWallet { name, home, .. } = &wallet;
         if name.is_empty() {
-            return Err(StepError::new(format!("the wallet of {home} has no name")));
+            return Err(StepError::mistake(format!(
+                "the wallet of {home} has no name"
+            )));
         }
         match self.wallets.get(name) {
-            Some(known) if *known != wallet => Err(StepError::new(format!(
+            Some(known) if *known != wallet => Err(StepError::mistake(format!(
                 "{name} is already the name of a wallet of {}",
                 known.home
             ))),
@@ -79,7 +81,7 @@ impl WalletRegistry {
         let found = known.iter().find(|wallet| wallet.name == name);
         found.cloned().ok_or_else(|| {
             let known: Vec<&str> = known.iter().map(|wallet| wallet.name.as_str()).collect();
-            StepError::new(format!(
+            StepError::mistake(format!(
                 "there is no wallet {name:?}; known wallets: {}",
                 known.join(", ")
             ))

@@ -56,7 +56,7 @@ impl Client {
     async fn operate(&self, port: &dyn ReplicatedKv, generator: &mut dyn Generator) -> StepResult {
         let (recorder, clients) = (&self.session.recorder, &self.session.clients);
         if recorder.history().len() >= OPERATIONS_MAX {
-            return Err(StepError::new(format!(
+            return Err(StepError::mistake(format!(
                 "the history has reached its limit of {OPERATIONS_MAX} operations; use fewer clients or a shorter time"
             )));
         }

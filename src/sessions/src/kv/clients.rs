@@ -20,7 +20,10 @@ use trellis_domain::{Evidence, NodeName};
 use trellis_settings::Limit;
 
 use super::{KvError, KvSession, client::Client, work::Work};
-use crate::{Needs, StepError, StepResult};
+use crate::{
+    Needs, StepError, StepResult,
+    error::{background_failure, fail_in_background},
+};
 
 /// How long a client waits for an answer by default.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(3);
@@ -160,19 +163,21 @@ impl KvSession {
         clients: usize,
         keys: usize,
     ) -> StepResult {
-        Self::check_clients(clients, keys).map_err(StepError::new)?;
+        Self::check_clients(clients, keys).map_err(StepError::mistake)?;
         if let Some(needed) = self.port().lacks(kind.into()) {
-            return Err(StepError::new(format!("the application needs {needed}")));
+            return Err(StepError::mistake(format!(
+                "the application needs {needed}"
+            )));
         }
         if self.had_clients() {
             self.require_kind(kind)?;
         }
         if self.clients.state().running.is_some() {
-            return Err(StepError::new("clients are running already"));
+            return Err(StepError::mistake("clients are running already"));
         }
         let nodes = self.members().len().max(1);
         if clients < nodes {
-            return Err(StepError::new(format!(
+            return Err(StepError::mistake(format!(
                 "each of the {nodes} nodes needs a client; use at least {nodes} clients"
             )));
         }
@@ -220,7 +225,7 @@ impl KvSession {
             ClientKind::Logs => "use logs",
             _ => "use single keys",
         };
-        Err(StepError::new(format!(
+        Err(StepError::mistake(format!(
             "the clients of this cluster {doing}; other clients need a scenario of their own"
         )))
     }
@@ -304,9 +309,10 @@ impl KvSession {
             .watched(Needs::Nothing, &goal, duration, seen, ended)
             .await?
         {
-            Ok(()) => Err(StepError::new(
-                self.cluster().journal().violation().unwrap_or_default(),
-            )),
+            Ok(()) => {
+                Err(background_failure(self.cluster().journal())
+                    .unwrap_or_else(StepError::interrupted))
+            }
             Err(_) => Ok(()),
         }
     }
@@ -345,7 +351,7 @@ impl KvSession {
             .await?
         {
             Ok(evidence) => Ok(self.cluster().with_left_out(evidence?)),
-            Err(_) => Err(StepError::new(format!(
+            Err(_) => Err(StepError::violation(format!(
                 "waited {within:?} for {goal}; last seen: {}",
                 self.progress()
             ))),
@@ -375,7 +381,7 @@ impl KvSession {
     fn require_running(&self) -> StepResult<CancellationToken> {
         match &*self.clients.state() {
             State { layout: None, .. } => Err(no_clients()),
-            State { running: None, .. } => Err(StepError::new(
+            State { running: None, .. } => Err(StepError::mistake(
                 "the clients were stopped by the check of their history; start them again",
             )),
             State {
@@ -390,14 +396,14 @@ impl KvSession {
 async fn work(client: Client, stop: CancellationToken) {
     if let Some(error) = stop.run_until_cancelled(client.run()).await {
         let journal = client.session.cluster().journal();
-        journal.violated(error.to_string());
+        fail_in_background(journal, &error);
         // One report is enough.
         stop.cancel();
     }
 }
 
 fn no_clients() -> StepError {
-    StepError::new("there are no clients; start them first")
+    StepError::mistake("there are no clients; start them first")
 }
 
 #[cfg(test)]

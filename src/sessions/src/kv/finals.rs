@@ -103,7 +103,7 @@ impl KvSession {
         let (mut markers, mut turn) = (Vec::new(), 0);
         loop {
             let node = self.leader_or(turn);
-            let node = node.ok_or_else(|| StepError::new("no node is running"))?;
+            let node = node.ok_or_else(|| StepError::inconclusive("no node is running"))?;
             let (key, value) = (&keys[markers.len()], self.clients.next_value());
             let ops = vec![ListAction::append(key, &value)];
             let action = if has_logs {

@@ -96,7 +96,7 @@ impl KvSession {
         let Some(violation) = found else {
             completed?;
             let others = self.violations().into_iter().map(|it| format!("\n{it}"));
-            return Err(StepError::new(format!(
+            return Err(StepError::violation(format!(
                 "the history does not show {anomaly} in its {} operations{}",
                 self.recorder.history().len(),
                 others.collect::<String>()
@@ -132,7 +132,7 @@ impl KvSession {
             self.recorder.record(violation);
         }
         let texts: Vec<String> = violations.iter().map(ToString::to_string).collect();
-        Err(StepError::new(texts.join("\n")))
+        Err(StepError::violation(texts.join("\n")))
     }
 
     /// Stops the clients, and writes the history to `path` if there were any, or if it has an anomaly. If that fails, so does the scenario.
@@ -188,7 +188,9 @@ impl KvSession {
             return Ok(());
         };
         let (counts, progress) = (counts.join("\n  "), self.progress());
-        Err(StepError::new(format!("{gap}\n  {counts}\n  {progress}")))
+        Err(StepError::inconclusive(format!(
+            "{gap}\n  {counts}\n  {progress}"
+        )))
     }
 
     fn counts(&self) -> Vec<String> {

@@ -26,7 +26,7 @@ impl KvSession {
                 return Ok(());
             };
             self.recorder.record(first);
-            Err(StepError::new(report.to_string()))
+            Err(StepError::violation(report.to_string()))
         };
         let evidence = self.confirm_by(&check, Purpose::Order, within).await?;
         let history = self.recorder.history();

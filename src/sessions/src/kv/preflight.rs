@@ -48,7 +48,7 @@ impl KvSession {
         let (waiter, seen) = (self.waiter(), || problem.last());
         let passed = waiter.watched(Needs::AnyNode, GOAL, PASSED_WITHIN, &seen, tries);
         passed.await?.unwrap_or_else(|_| {
-            Err(StepError::new(format!(
+            Err(StepError::mistake(format!(
                 "waited {PASSED_WITHIN:?} for {GOAL}; last seen: {}",
                 seen()
             )))
@@ -208,5 +208,5 @@ impl Problem {
 }
 
 fn no_node() -> StepError {
-    StepError::new("no node is running")
+    StepError::inconclusive("no node is running")
 }

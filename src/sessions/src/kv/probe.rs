@@ -67,7 +67,7 @@ impl KvSession {
     async fn probe(&self, readers: &[NodeHandle], read: Read) -> StepResult {
         if self.has_borrowed_nodes() && self.recorder.history().changed_keys().next().is_none() {
             let text = "Trellis writes no key of its own to borrowed nodes";
-            return Err(StepError::new(text));
+            return Err(StepError::inconclusive(text));
         }
         self.connect().await?;
         let (key, last) = (self.own_name(PROBE_KEY.to_owned()), Mutex::new(None));
@@ -95,7 +95,7 @@ impl KvSession {
         let probed = waiter.watched(Needs::AnyNode, GOAL, READ_WITHIN, &seen, tries);
         probed.await?.map_err(|_| {
             let seen = seen();
-            StepError::new(format!(
+            StepError::inconclusive(format!(
                 "waited {READ_WITHIN:?} for {GOAL}; last seen: {seen}"
             ))
         })

@@ -23,7 +23,7 @@ use super::{
     recorder::Recorder,
     writer::{WriteCounts, Writer},
 };
-use crate::{Needs, StepError, StepResult, Waiter, tally::Tally};
+use crate::{Needs, StepError, StepResult, Waiter, tally::Tally, waiter::failed_wait};
 
 /// How long a failed write waits for a leader before it is tried again.
 const LEADER_WITHIN: Duration = Duration::from_secs(2);
@@ -155,12 +155,15 @@ impl KvSession {
             predicate(view)
         });
         let seen = || self.latest().to_string();
-        let view = match self.waiter.watched(needs, goal, within, seen, wait).await? {
+        let waited = self.waiter.watched(needs.clone(), goal, within, seen, wait);
+        let view = match waited.await? {
             Ok(seen) => seen.snapshot.clone(),
-            Err(error) => return Err(StepError::new(error.describe_with(ToString::to_string))),
+            Err(error) => {
+                let is_complete = |view: &_| needs.have_answered(&self.cluster, asked(view));
+                return Err(failed_wait(&error, ToString::to_string, is_complete));
+            }
         };
-        let asked = view.members.iter();
-        let evidence = tally.evidence(asked.map(|(node, it)| (node.as_str(), it.answers)));
+        let evidence = tally.evidence(asked(&view));
         Ok((view, evidence))
     }
 
@@ -208,7 +211,7 @@ impl KvSession {
             .watched(Needs::AnyNode, goal, within, seen, work)
             .await?;
         done.map_err(|_| {
-            StepError::new(format!(
+            StepError::violation(format!(
                 "waited {within:?} for {goal}; last seen: {}",
                 seen(),
                 within = readable::rounded(within)
@@ -361,7 +364,7 @@ impl KvSession {
     pub fn start_writing(&self) -> StepResult {
         let mut state = self.state();
         if state.writer.is_some() {
-            return Err(StepError::new("a background writer is running already"));
+            return Err(StepError::mistake("a background writer is running already"));
         }
         state.writer = Some(Writer::start(self));
         Ok(())
@@ -432,4 +435,10 @@ impl KvSession {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Each node of `view`, and whether it answered.
+fn asked(view: &ReplicaView) -> impl Iterator<Item = (&str, bool)> {
+    let members = view.members.iter();
+    members.map(|(node, it)| (node.as_str(), it.answers))
 }

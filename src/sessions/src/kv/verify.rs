@@ -154,7 +154,7 @@ impl KvSession {
         let (keys, at_us): (Vec<_>, _) = (keys.collect(), self.recorder.now_us());
         if keys.is_empty() {
             let text = "there is nothing to check: no write was acknowledged";
-            return Err(StepError::new(text));
+            return Err(StepError::inconclusive(text));
         }
         Ok(Acknowledged { keys, at_us })
     }
@@ -168,7 +168,7 @@ impl KvSession {
     ) -> Result<Vec<NodeHandle>, Failure> {
         let running = self.running();
         if running.is_empty() {
-            return Err(StepError::new("no node is running").into());
+            return Err(StepError::inconclusive("no node is running").into());
         }
         self.recorder.history().clear_final_reads_of_keys();
         for node in &running {
@@ -247,7 +247,7 @@ impl KvSession {
             format!("{} reads {}, {expected}", read.key, shown(found))
         };
         let lines: Vec<String> = lost.iter().take(LOST_SHOWN).map(line).collect();
-        let error = StepError::new(format!(
+        let error = StepError::violation(format!(
             "{} of {} acknowledged writes are not on {node}:\n  {}\n{first}",
             lost.len(),
             acknowledged.keys.len(),

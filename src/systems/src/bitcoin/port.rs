@@ -45,7 +45,7 @@ impl ChainApp for BitcoinPort {
     fn deploy(&self, options: &ChainOptions) -> StepResult<Arc<dyn ChainDeployment>> {
         if let Some(unsupported) = unsupported(options) {
             let text = format!("nodes on regtest do not support {unsupported}");
-            return Err(StepError::new(text));
+            return Err(StepError::mistake(text));
         }
         let mut app = self
             .app
@@ -63,7 +63,7 @@ impl ChainApp for BitcoinPort {
     fn public_source(&self, node: &ExternalNode) -> StepResult<Arc<dyn ChainSource>> {
         let endpoint = node.endpoints.first();
         let endpoint =
-            endpoint.ok_or_else(|| StepError::new(format!("{} has no endpoint", node.name)))?;
+            endpoint.ok_or_else(|| StepError::mistake(format!("{} has no endpoint", node.name)))?;
         let auth = match &node.credential {
             None => HttpAuth::None,
             Some(Credential::Basic { user, password }) => HttpAuth::Basic {
@@ -72,7 +72,7 @@ impl ChainApp for BitcoinPort {
             },
             Some(Credential::Bearer(_)) => {
                 let text = format!("{} needs a user and a password, not a token", node.name);
-                return Err(StepError::new(text));
+                return Err(StepError::mistake(text));
             }
         };
         let config = HttpConfig::new(node.name.as_str(), endpoint.url().clone(), auth);
@@ -235,7 +235,7 @@ async fn disconnect(name: &NodeName, rpc: &BitcoinRpc, others: &BTreeSet<String>
         }
         if Instant::now() > deadline {
             let text = format!("{name} did not close its connections within {CLOSED_WITHIN:?}");
-            return Err(StepError::new(text));
+            return Err(StepError::violation(text));
         }
         for id in open {
             if closing.insert(id) {

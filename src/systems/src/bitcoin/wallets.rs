@@ -41,7 +41,7 @@ impl BitcoinWallets {
             AccountRef::Index(index) => format!("account-{index}"),
             AccountRef::Node(node) => format!("node-{node}"),
             AccountRef::Sponsor => {
-                return Err(StepError::new("this chain has no sponsored fees"));
+                return Err(StepError::mistake("this chain has no sponsored fees"));
             }
         };
         let source = self.app.source(node)?;
@@ -73,7 +73,7 @@ impl ChainWallets for BitcoinWallets {
             .checked_add(FEE)
             .and_then(|cost| available.checked_sub(cost));
         let change = change.ok_or_else(|| {
-            StepError::new(format!(
+            StepError::mistake(format!(
                 "the coins are worth {available}, but {paid} and a fee of {FEE} are needed"
             ))
         })?;
@@ -85,7 +85,7 @@ impl ChainWallets for BitcoinWallets {
         let signed = sign(&wallet, &unsigned(&spent, &made)?).await?;
         if !signed.complete {
             let text = format!("{} has no wallet with the keys of {from:?}", node.name());
-            return Err(StepError::new(text));
+            return Err(StepError::mistake(text));
         }
         let fee = if change >= DUST { FEE } else { FEE + change };
         built(&wallet, signed.hex, fee).await
@@ -99,7 +99,7 @@ impl ChainWallets for BitcoinWallets {
         _: Vec<u8>,
         _: &[(OutputId, u64)],
     ) -> StepResult<BuiltTransaction> {
-        Err(StepError::new("this chain has no inscriptions"))
+        Err(StepError::mistake("this chain has no inscriptions"))
     }
 
     async fn defective(
@@ -135,7 +135,7 @@ impl ChainWallets for BitcoinWallets {
 
 fn sum(mut values: impl Iterator<Item = u64>) -> StepResult<u64> {
     let sum = values.try_fold(0u64, u64::checked_add);
-    sum.ok_or_else(|| StepError::new("the sum of the outputs does not fit in 64 bits"))
+    sum.ok_or_else(|| StepError::mistake("the sum of the outputs does not fit in 64 bits"))
 }
 
 /// `validateaddress`.
@@ -186,7 +186,7 @@ struct ScriptHex {
 /// The owner of the first coin, who receives the change.
 async fn script_of_coins(node: &BitcoinRpc, coins: &[(OutputId, u64)]) -> StepResult<String> {
     let Some((coin, _)) = coins.first() else {
-        return Err(StepError::new("a payment needs coins"));
+        return Err(StepError::mistake("a payment needs coins"));
     };
     let (txid, index) = outpoint(coin)?;
     // Include outputs of pending transactions.
@@ -196,7 +196,7 @@ async fn script_of_coins(node: &BitcoinRpc, coins: &[(OutputId, u64)]) -> StepRe
         .await?
     {
         Some(output) => Ok(output.script.hex),
-        None => Err(StepError::new(format!(
+        None => Err(StepError::inconclusive(format!(
             "{coin} cannot be spent at {}: it does not exist or is spent",
             node.name()
         ))),
@@ -206,8 +206,8 @@ async fn script_of_coins(node: &BitcoinRpc, coins: &[(OutputId, u64)]) -> StepRe
 fn outpoint(output: &OutputId) -> StepResult<(TxId, u32)> {
     let text = output.to_string();
     let parts = text.rsplit_once(':');
-    let (txid, index) =
-        parts.ok_or_else(|| StepError::new(format!("{text} is not an output of this chain")))?;
+    let (txid, index) = parts
+        .ok_or_else(|| StepError::mistake(format!("{text} is not an output of this chain")))?;
     Ok((txid.parse()?, index.parse()?))
 }
 

@@ -35,6 +35,8 @@ impl Faucet for FaucetClient {
             return Ok(());
         }
         let message = answer.text().await?;
-        Err(StepError::new(format!("{message} (status {status})")))
+        Err(StepError::environment(format!(
+            "{message} (status {status})"
+        )))
     }
 }

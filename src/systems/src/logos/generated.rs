@@ -48,7 +48,7 @@ impl Generated {
         let existing = options.existing_deployment.as_deref();
         let makes_genesis = genesis::is_generated(file) && existing.is_none();
         if makes_genesis && options.joins_existing {
-            return Err(StepError::new(
+            return Err(StepError::mistake(
                 "cannot join an existing network: the application file generates a genesis block; give it the file of the network, with \"deployment.yaml\" = { from = \"FILE\" } in [files]",
             ));
         }

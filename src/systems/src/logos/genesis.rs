@@ -59,7 +59,7 @@ pub(super) fn funds(options: &ChainOptions) -> StepResult<Vec<(Holder, u64)>> {
         .iter()
         .fold(stakers, |sum, row| sum.saturating_add(row.1));
     if count > OUTPUTS_MAX as u64 {
-        return Err(StepError::new(format!(
+        return Err(StepError::mistake(format!(
             "a Logos genesis block has at most {OUTPUTS_MAX} outputs; this one needs {count}, of which each node has 2; use fewer and larger ones"
         )));
     }
@@ -68,7 +68,7 @@ pub(super) fn funds(options: &ChainOptions) -> StepResult<Vec<(Holder, u64)>> {
     });
     let total = total.filter(|it| it.checked_mul(STAKE_FACTOR + 1).is_some());
     let total = total.ok_or_else(|| {
-        StepError::new("the funds and stakes of the genesis block do not fit in 64 bits")
+        StepError::mistake("the funds and stakes of the genesis block do not fit in 64 bits")
     })?;
     let notes = rows.iter().filter(|(.., value)| *value > 0);
     let notes = notes

@@ -102,14 +102,14 @@ impl KeySupply {
                 }
             }
             if keys.len() == known {
-                return Err(StepError::new(format!(
+                return Err(StepError::mistake(format!(
                     "`{}` made no new key; it must print or write lines such as `PUBLIC: !Zk SECRET`",
                     args.join(" ")
                 )));
             }
         }
         if keys.len() < holders.len() {
-            return Err(StepError::new(format!(
+            return Err(StepError::mistake(format!(
                 "the scenario needs {} keys, and values.key_pairs has {}; add more, or set values.key_args",
                 holders.len(),
                 keys.len()
@@ -128,7 +128,7 @@ fn listed(file: &AppFile) -> StepResult<Vec<KeyPair>> {
     for (number, pair) in (1..).zip(&pairs) {
         let is_new = decode(&pair.public).is_ok_and(|key| seen.insert(key));
         if !is_new || decode(&pair.secret).is_err() {
-            return Err(StepError::new(format!(
+            return Err(StepError::mistake(format!(
                 "entry {number} of values.key_pairs must have two keys of 64 hexadecimal digits, and differ from the others"
             )));
         }
@@ -171,7 +171,7 @@ impl ChainKeys {
         let Assigned { held, spare } = &mut *self.assigned();
         if !held.contains_key(holder) {
             let key = spare.pop().ok_or_else(|| {
-                StepError::new(format!(
+                StepError::mistake(format!(
                     "no key is left for {}; give it a row in the genesis block, which may have 0 tokens",
                     holder.0
                 ))

@@ -105,7 +105,7 @@ pub(super) fn hash(parts: &[&[u8]]) -> Bytes32 {
 
 fn count(count: usize, items: &str) -> StepResult<u8> {
     u8::try_from(count).map_err(|_| {
-        StepError::new(format!(
+        StepError::mistake(format!(
             "a Logos transaction has at most 255 {items}; this one has {count}"
         ))
     })
@@ -114,7 +114,7 @@ fn count(count: usize, items: &str) -> StepResult<u8> {
 pub(super) fn decode(digits: &str) -> StepResult<Bytes32> {
     let mut bytes = [0; 32];
     let decoded = hex::decode_to_slice(digits.trim_start_matches("0x"), &mut bytes);
-    decoded.map_err(|_| StepError::new(format!("{digits:?} is not 64 hexadecimal digits")))?;
+    decoded.map_err(|_| StepError::mistake(format!("{digits:?} is not 64 hexadecimal digits")))?;
     Ok(bytes)
 }
 

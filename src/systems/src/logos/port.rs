@@ -146,7 +146,7 @@ impl LogosPort {
         } else if !self.makes_genesis() {
             let is_funded = options.resources.iter().any(|it| it.token_count > 0);
             if is_funded || options.sponsor.is_some() {
-                return Err(StepError::new(
+                return Err(StepError::mistake(
                     "cannot fund wallets on these nodes: their application file defines the genesis block; see values.release_deployment in the file of `trellis init logos`",
                 ));
             }
@@ -157,7 +157,7 @@ impl LogosPort {
 
 /// The scenario sets a value that no template uses.
 fn not_used(name: &str) -> StepError {
-    StepError::new(format!(
+    StepError::mistake(format!(
         "cannot configure the nodes: their application file does not use values.{name}"
     ))
 }
@@ -223,7 +223,7 @@ impl ChainApp for LogosPort {
                 Err(error) => failures.push(format!("; {}: {error}", node.name)),
             }
         }
-        Err(StepError::new(format!(
+        Err(StepError::inconclusive(format!(
             "no node of the chain to join answered with its genesis; list its nodes as external nodes or public peers{}",
             failures.concat()
         )))
@@ -329,7 +329,7 @@ impl ChainDeployment for Logos {
     async fn refuse_peers(&self, node: &NodeHandle, others: &[NodeHandle]) -> StepResult {
         if !self.is_devchain {
             let text = format!("{} does not support refusing peers", node.name());
-            return Err(StepError::new(text));
+            return Err(StepError::mistake(text));
         }
         let names = others.iter().map(|other| other.name().to_string());
         Ok(client(node)?.block_peers(names).await?)

@@ -27,7 +27,7 @@ pub(super) fn setting<T: Default + DeserializeOwned>(file: &AppFile, name: &str)
 /// Runs the program of `file` in `folder`, and returns what it printed.
 pub(super) fn run(file: &AppFile, args: &[String], folder: &Path) -> StepResult<String> {
     let program = file.program.as_ref().ok_or_else(|| {
-        StepError::new("the application has no `program`; set it, also beside an `image`")
+        StepError::mistake("the application has no `program`; set it, also beside an `image`")
     })?;
     // The command runs in another folder.
     let program = match program.components().count() {
@@ -49,7 +49,9 @@ pub(super) fn run(file: &AppFile, args: &[String], folder: &Path) -> StepResult<
         if begun.elapsed() > ENDS_WITHIN {
             child.kill()?;
             child.wait()?;
-            return Err(StepError::new(format!("no end within {ENDS_WITHIN:?}")));
+            return Err(StepError::environment(format!(
+                "no end within {ENDS_WITHIN:?}"
+            )));
         }
         thread::sleep(Duration::from_millis(2));
     }
@@ -66,5 +68,5 @@ pub(super) fn run(file: &AppFile, args: &[String], folder: &Path) -> StepResult<
         [] => "no output".to_owned(),
         last => last.join("\n"),
     };
-    Err(StepError::new(format!("{status}: {last}")))
+    Err(StepError::mistake(format!("{status}: {last}")))
 }

@@ -56,7 +56,7 @@ impl Release {
                 return Ok(source);
             }
             with_includes(&file.folder().join(source), INCLUDES_MAX).map_err(|error| {
-                StepError::new(format!(
+                StepError::mistake(format!(
                     "{error}; set values.{DEPLOYMENT_SOURCE} to the deployment file of your release, such as its standalone-deployment-config.yaml"
                 ))
             })

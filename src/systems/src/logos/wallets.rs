@@ -56,7 +56,7 @@ impl Unsigned {
     fn spend(&mut self, key: &str, coins: Coins<'_>, spent: u128) -> StepResult {
         let worth: u128 = coins.iter().map(|(_, value)| u128::from(*value)).sum();
         let change = worth.checked_sub(spent).ok_or_else(|| {
-            StepError::new(format!(
+            StepError::mistake(format!(
                 "the notes are worth {worth}, but {spent} are needed"
             ))
         })?;
@@ -201,7 +201,7 @@ impl ChainWallets for LogosWallets {
             let mut keys = self.generated.keys.of_node(node.name()).into_iter();
             let other = keys.find(|other| other.public != key);
             key = other
-                .ok_or_else(|| StepError::new("the node has only one key"))?
+                .ok_or_else(|| StepError::mistake("the node has only one key"))?
                 .public;
         }
         let pk = to.to_string();

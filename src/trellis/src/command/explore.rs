@@ -17,6 +17,7 @@ use std::{
 use clap::Args;
 use futures::{StreamExt as _, stream::FuturesUnordered};
 use tokio_util::sync::CancellationToken;
+use trellis_domain::VerdictKind;
 
 use self::{
     call::Options,
@@ -30,6 +31,9 @@ use super::{
     exit::{FAILED, Failure, INTERRUPTED},
     signals::cancel_on_signal,
 };
+
+/// The number of runs in a row that the environment must fail to end a search.
+const TROUBLED_MAX: usize = 3;
 
 /// Searches for a failure with random faults, and shrinks it to a short feature.
 ///
@@ -109,6 +113,7 @@ async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Ended>,
         trials.jobs
     ));
     let (mut passed, mut faults, mut result) = (0, 0, None);
+    let mut troubled = 0;
     while let Some(trial) = running.next().await {
         if stop.is_cancelled() {
             continue;
@@ -117,6 +122,7 @@ async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Ended>,
         match trial {
             Ok(trial) if trial.verdict == Verdict::Passed => {
                 (passed, faults) = (passed + 1, faults + trial.injected);
+                troubled = 0;
                 print_progress(format_args!(
                     "{seconds:>5} s  seed {}: passed with {}",
                     trial.seed,
@@ -125,6 +131,19 @@ async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Ended>,
                 if began.elapsed() < arguments.search_for {
                     running.push(start());
                 }
+            }
+            Ok(trial)
+                if is_troubled(&trial)
+                    && troubled + 1 < TROUBLED_MAX
+                    && began.elapsed() < arguments.search_for =>
+            {
+                troubled += 1;
+                print_progress(format_args!(
+                    "{seconds:>5} s  seed {}: no result, since {}",
+                    trial.seed,
+                    VerdictKind::Environment.meaning()
+                ));
+                running.push(start());
             }
             other => {
                 result = Some(other.and_then(|trial| found(trial, seconds)));
@@ -143,14 +162,26 @@ async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Ended>,
     result.transpose()
 }
 
+fn is_troubled(trial: &Ended) -> bool {
+    matches!(trial.verdict, Verdict::Invalid { kind, .. } if kind == VerdictKind::Environment)
+}
+
 fn found(mut trial: Ended, seconds: u64) -> Result<Ended, Failure> {
-    let Verdict::Failed { report, .. } = trial.verdict.clone() else {
+    let (Verdict::Failed { report, .. } | Verdict::Invalid { report, .. }) = trial.verdict.clone()
+    else {
         return Err(Failure::new(INTERRUPTED, "a run was interrupted"));
     };
     trial.keep();
     if trial.injected == 0 {
         return Err(Failure::usage(format!(
             "the scenario fails before its first random fault:\n{report}"
+        )));
+    }
+    if let Verdict::Invalid { kind, .. } = trial.verdict {
+        return Err(Failure::usage(format!(
+            "cannot go on after seed {}, since {}:\n{report}",
+            trial.seed,
+            kind.meaning()
         )));
     }
     print_progress(format_args!(

@@ -9,7 +9,7 @@ use trellis_scenario::{
     Convergence, Liveness, Load, Plan, Transfers,
     chain::{ChainApp, ChainOptions},
 };
-use trellis_sessions::{StepError, StepResult, chain::ChainFeature};
+use trellis_sessions::{__private::fail_with_all, StepError, StepResult, chain::ChainFeature};
 
 use crate::{
     phrase::{ChainEffect, Companion, Effect, OwnEffectFn, Position, Topic, declare},
@@ -147,7 +147,7 @@ fn run_duration(world: &mut TrellisWorld, seconds: u64) {
 fn total_funds(world: &mut TrellisWorld, funds: u64, users: u64) -> StepResult {
     let declared = world.extension_mut::<Declared>();
     let each = funds.checked_div(users);
-    declared.funds = Some(each.ok_or_else(|| StepError::new("there are no users"))?);
+    declared.funds = Some(each.ok_or_else(|| StepError::mistake("there are no users"))?);
     declared.users = Some(users);
     Ok(())
 }
@@ -184,7 +184,7 @@ async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
     let declared = world.extension_mut::<Declared>().clone();
     let names: Vec<NodeName> = Draft::names(declared.nodes).collect();
     let Some(first) = names.first() else {
-        return Err(StepError::new(
+        return Err(StepError::mistake(
             "the scenario has no nodes; add the step `topology has 3 validators` first",
         ));
     };
@@ -192,7 +192,7 @@ async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
     let options = world.draft()?.chain.clone();
     let plan = declared.planned(options, world.app()?.chain());
     if !plan.mistakes.is_empty() {
-        return Err(StepError::new(plan.mistakes.join("\n")));
+        return Err(StepError::mistake(plan.mistakes.join("\n")));
     }
     let file = world.app()?.file();
     let draft = world.draft()?;
@@ -214,10 +214,8 @@ async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
     let context = world.observations()?.context(SEED);
     let began = world.attempt.journal.entries().last().map(|entry| entry.at);
     let failures = world.interruptible(load.run(&Arc::new(context))).await?;
-    if !failures.is_empty() {
-        let failures: Vec<String> = failures.iter().map(ToString::to_string).collect();
-        return Err(StepError::new(failures.join("\n")));
-    }
+    let errors = failures.into_iter().map(|it| it.error.within(it.source));
+    fail_with_all(&errors.collect::<Vec<_>>())?;
     let evidence = evidence_since(world, began).await?;
     world.extension_mut::<Declared>().evidence = Some(evidence);
     Ok(())
@@ -246,11 +244,9 @@ async fn evidence_since(world: &TrellisWorld, began: Option<Duration>) -> StepRe
 #[then(expr = "scenario should succeed")]
 fn succeeded(world: &mut TrellisWorld) -> Verdict {
     let evidence = world.extension_mut::<Declared>().evidence.clone();
-    world.passed(
-        evidence.ok_or_else(|| {
-            StepError::new("no scenario was run; add the step `run scenario` first")
-        })?,
-    )
+    world.passed(evidence.ok_or_else(|| {
+        StepError::mistake("no scenario was run; add the step `run scenario` first")
+    })?)
 }
 
 impl Declared {

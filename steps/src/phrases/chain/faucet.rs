@@ -105,13 +105,13 @@ async fn fund_nodes(world: &mut TrellisWorld, rounds: usize) -> StepResult {
 async fn request(world: &TrellisWorld, rounds: usize, wallets: Wallets) -> StepResult {
     let wallets = wallets.open(world).await?;
     let Some(endpoint) = world.extension::<FaucetEndpoint>() else {
-        return Err(StepError::new(
+        return Err(StepError::mistake(
             "there is no faucet; add the step `I have a faucet with URL ..` first",
         ));
     };
     let faucet = world.app()?.chain().and_then(ChainApp::faucet);
     let Some(faucet) = faucet else {
-        return Err(StepError::new("the application has no faucets"));
+        return Err(StepError::mistake("the application has no faucets"));
     };
     let url = endpoint.endpoint.url();
     for round in 1..=rounds {
@@ -121,7 +121,7 @@ async fn request(world: &TrellisWorld, rounds: usize, wallets: Wallets) -> StepR
             let request = tokio::time::timeout(ANSWER_WITHIN, request);
             let context = format!("round {round} of {rounds}, the faucet at {url} for {name}");
             let late = |_| {
-                Err(StepError::new(format!(
+                Err(StepError::environment(format!(
                     "no answer within {ANSWER_WITHIN:?}"
                 )))
             };

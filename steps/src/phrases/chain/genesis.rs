@@ -118,7 +118,7 @@ fn join_external(world: &mut TrellisWorld) -> StepResult {
 /// Adds outputs to the genesis block, in a table with the columns `account_index`, `token_count` and `token_amount`: the number of the account, the number of outputs, and the value of each. An account may have several rows. Must come before the first node.
 #[given(expr = "the genesis block has the following wallet resources:")]
 fn genesis_resources(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let resources = resources(step).map_err(StepError::new)?;
+    let resources = resources(step).map_err(StepError::mistake)?;
     world.draft()?.chain.resources.extend(resources);
     Ok(())
 }
@@ -169,7 +169,7 @@ fn use_ibd_peers(world: &mut TrellisWorld) -> StepResult {
 /// Makes every node download the chain from these nodes before it takes part, in a table with the column `ibd_peer`: names of nodes, of which only its peers count, or peer ids of Logos nodes. There may be several tables. Must come before the first node.
 #[given(expr = "I have IBD peers:")]
 fn have_ibd_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let peers = ibd_peers(step).map_err(StepError::new)?;
+    let peers = ibd_peers(step).map_err(StepError::mistake)?;
     let options = &mut world.draft()?.chain;
     options.uses_ibd = true;
     options.ibd_peers.extend(peers);
@@ -179,7 +179,7 @@ fn have_ibd_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
 /// Adds peers outside the cluster, in a table with the column `initial_peer`: addresses in the form of the application, such as a multiaddr, or `env(NAME)` for a variable. Must come before the first node.
 #[given(expr = "I have initial peers:")]
 fn initial_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let rows = rows_of(step, ["initial_peer"]).map_err(StepError::new)?;
+    let rows = rows_of(step, ["initial_peer"]).map_err(StepError::mistake)?;
     let settings = &world.suite.settings;
     let peers = rows.iter().map(|[peer]| settings.cell(peer));
     let peers = peers.map(|peer| Ok(peer?.text().to_owned()));
@@ -219,7 +219,7 @@ fn prolonged_bootstrap(world: &mut TrellisWorld, seconds: u64) -> StepResult {
 /// Defines groups of nodes, in a table with the columns `group_name` and `node_name`. A wallet is read from the chain that a majority of its node's group has.
 #[given(expr = "we will have distinct node groups to query wallet balances:")]
 fn node_groups(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let groups = groups(step).map_err(StepError::new)?;
+    let groups = groups(step).map_err(StepError::mistake)?;
     world.with_wallets(|wallets| {
         for (group, node) in groups {
             wallets.add_to_group(group, node);

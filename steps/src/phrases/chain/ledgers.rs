@@ -39,11 +39,11 @@ fn transfers(rate: Count, value: u64) -> Result<Transfers, String> {
 async fn keep_transferring(world: &mut TrellisWorld, rate: Count, value: u64) -> StepResult {
     let wallets = Wallets::User.open(world).await?;
     if wallets.len() < 2 {
-        return Err(StepError::new(
+        return Err(StepError::mistake(
             "transfers need two named wallets with funds",
         ));
     }
-    let transfers = transfers(rate, value).map_err(StepError::new)?;
+    let transfers = transfers(rate, value).map_err(StepError::mistake)?;
     let transfers = transfers.between(wallets.len() as u64);
     run_in_background(world, transfers.to_string(), |context| async move {
         transfers.run_between(&context, &wallets).await

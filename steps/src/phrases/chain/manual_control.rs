@@ -8,7 +8,7 @@ use cucumber::when;
 use tokio::time::{Instant, timeout};
 use trellis_chain::Wallet;
 use trellis_scenario::CommandFile;
-use trellis_sessions::{Program, StepError, StepResult};
+use trellis_sessions::{__private::fail_with_all, Program, StepError, StepResult};
 
 use self::command::Command;
 use super::{
@@ -63,7 +63,7 @@ async fn control_until_stopped(world: &mut TrellisWorld) -> StepResult {
 }
 
 async fn control(world: &mut TrellisWorld, duration: Duration) -> StepResult {
-    let path = path().ok_or_else(|| StepError::new(format!("set {VARIABLE}")))?;
+    let path = path().ok_or_else(|| StepError::mistake(format!("set {VARIABLE}")))?;
     let earlier = world.extension_mut::<Continued>().0.take();
     let mut file = earlier.unwrap_or_else(|| CommandFile::new(path.clone()));
     let path = path.display();
@@ -75,7 +75,9 @@ async fn control(world: &mut TrellisWorld, duration: Duration) -> StepResult {
         let (number, line) = match next {
             Ok(next) => next,
             Err(error) => {
-                failures.push(format!("cannot continue with {path}: {error}"));
+                failures.push(StepError::mistake(format!(
+                    "cannot continue with {path}: {error}"
+                )));
                 break;
             }
         };
@@ -92,7 +94,7 @@ async fn control(world: &mut TrellisWorld, duration: Duration) -> StepResult {
             }
         };
         let text = result.unwrap_or_else(|error| {
-            failures.push(format!("{command_line}: {error}"));
+            failures.push(error.clone().within(&command_line));
             format!("failed: {error}")
         });
         world.report(&format!("{command_line}: {text}"));
@@ -106,13 +108,12 @@ async fn control(world: &mut TrellisWorld, duration: Duration) -> StepResult {
             Ok(_) => "the step ended before it".to_owned(),
             Err(problem) => problem,
         };
-        failures.push(format!("{path}:{number}: {line}: not run: {why}"));
+        failures.push(StepError::mistake(format!(
+            "{path}:{number}: {line}: not run: {why}"
+        )));
     }
     world.extension_mut::<Continued>().0 = Some(file);
-    if failures.is_empty() {
-        return Ok(());
-    }
-    Err(StepError::new(failures.join("\n")))
+    fail_with_all(&failures)
 }
 
 async fn run(world: &mut TrellisWorld, command: Command) -> StepResult {

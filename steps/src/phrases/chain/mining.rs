@@ -52,7 +52,7 @@ async fn mine_on(
     let chain = world.chain()?;
     let miner = chain.cluster().node(&name)?;
     if !miner.state.is_running() {
-        return Err(StepError::new(format!("{name} is {}", miner.state)));
+        return Err(StepError::mistake(format!("{name} is {}", miner.state)));
     }
     let owner = match wallet {
         Some(wallet) => super::wallets::wallet(world, wallet).await?.owner,

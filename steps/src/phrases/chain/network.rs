@@ -9,6 +9,7 @@ use cucumber::{then, when};
 use trellis_chain::{ChainView, Mode, NodeView};
 use trellis_domain::{Evidence, NodeName};
 use trellis_sessions::{
+    __private::failed_wait,
     Needs, StepError, StepResult,
     chain::{BlockStall, ChainFeature, ChainSession, Witnesses, describe_chain, describe_peers},
 };
@@ -70,7 +71,11 @@ async fn has_peers(
     let waited = world
         .watched(Needs::node(&name), &goal, *within, seen, wait)
         .await?;
-    waited.map_err(|error| StepError::new(error.describe_with(describe_peers)))?;
+    waited.map_err(|error| {
+        failed_wait(&error, describe_peers, |it| {
+            it.get(name.as_str()).is_some_and(Result::is_ok)
+        })
+    })?;
     world.passed(Evidence::new([name], answers, begun.elapsed())?)
 }
 
@@ -133,7 +138,7 @@ async fn height_now(world: &TrellisWorld, name: &NodeName) -> StepResult<u64> {
     let view = world.chain()?.now().await?;
     height_of(&view, name).ok_or_else(|| {
         let seen = describe_chain(&view);
-        StepError::new(format!("the height of {name} is unknown\n{seen}"))
+        StepError::inconclusive(format!("the height of {name} is unknown\n{seen}"))
     })
 }
 

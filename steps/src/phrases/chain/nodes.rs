@@ -221,7 +221,7 @@ async fn start_peer_of_two_between(
 /// Starts the nodes in a table with the columns `node_name`, `account_index`, `wallet_name` and `connected_to` (comma-separated names; empty means none after a declared capacity, and otherwise all), and waits until all are ready. Each node starts after its peers, and otherwise concurrently. A stopped node restarts with its data; a running one fails the step. Each row also defines a wallet of the node, unless `account_index` is empty. A node may have several rows.
 #[when(expr = "I start nodes with wallet resources:")]
 async fn start_with_wallets(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let nodes = wallet_nodes(step).map_err(StepError::new)?;
+    let nodes = wallet_nodes(step).map_err(StepError::mistake)?;
     let connected = connections(&nodes);
     for node in &nodes {
         if let Some(account) = node.account {
@@ -245,14 +245,16 @@ async fn start_with_wallets(world: &mut TrellisWorld, step: &Step) -> StepResult
 /// Splits the running nodes into two groups: those in the table with the column `node_name`, and all others. The nodes of one group drop and refuse those of the other as peers, until `all nodes accept each other as peers again`.
 #[given(expr = "these nodes and the others refuse each other as peers:")]
 async fn split(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let names = node_names(step).map_err(StepError::new)?;
+    let names = node_names(step).map_err(StepError::mistake)?;
     let chain = world.chain()?;
     let running = chain.cluster().running();
     let (ones, others): (Vec<NodeHandle>, Vec<NodeHandle>) = running
         .into_iter()
         .partition(|node| names.contains(node.name()));
     if ones.is_empty() || others.is_empty() {
-        return Err(StepError::new("one of the two groups has no running node"));
+        return Err(StepError::mistake(
+            "one of the two groups has no running node",
+        ));
     }
     chain.note_refusals(true);
     for (side, opposite) in [(&ones, &others), (&others, &ones)] {

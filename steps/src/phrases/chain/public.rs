@@ -10,7 +10,9 @@ use trellis_chain::{
     ChainSource,
     sync::{PeerState, SyncCheck, SyncProgress},
 };
-use trellis_domain::{Credential, Endpoint, Evidence, ExternalNode, NodeName, NodeState};
+use trellis_domain::{
+    Credential, Endpoint, Evidence, ExternalNode, NodeName, NodeState, VerdictKind,
+};
 use trellis_sessions::{Needs, StepError, StepResult};
 
 use self::rough::RoughPeers;
@@ -61,9 +63,9 @@ impl Extension for PublicPeers {}
 #[given(expr = "I have public cryptarchia endpoint peers:")]
 fn public_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     if world.public_chain.is_some() {
-        return Err(StepError::new(TWO_CHAINS));
+        return Err(StepError::mistake(TWO_CHAINS));
     }
-    let rows = rows_of(step, PEERS).map_err(StepError::new)?;
+    let rows = rows_of(step, PEERS).map_err(StepError::mistake)?;
     for row in rows {
         let number = world.draft.public_peers.len() + 1;
         let peer = public_peer(world, number, &row)?;
@@ -79,7 +81,7 @@ fn public_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
 async fn local_public_chain(world: &mut TrellisWorld, count: Count, blocks: u32) -> StepResult {
     let options = world.draft()?.chain.clone();
     if world.public_chain.is_some() || !world.draft.public_peers.is_empty() {
-        return Err(StepError::new(TWO_CHAINS));
+        return Err(StepError::mistake(TWO_CHAINS));
     }
     let mut public = world.foreign(world.folder().join("public"))?;
     public.attempt.title = format!("public chain of {}", world.attempt.title);
@@ -192,7 +194,7 @@ fn reject_duplicate(listed: &[ExternalNode], peer: &ExternalNode) -> StepResult 
     });
     let Some(known) = same else { return Ok(()) };
     let url = peer.endpoints.first().map(|own| own.url().to_string());
-    Err(StepError::new(format!(
+    Err(StepError::mistake(format!(
         "{} is the same node as {}: {} is listed twice, and would count as two peers",
         peer.name,
         known.name,
@@ -224,7 +226,7 @@ fn public_sources(world: &TrellisWorld) -> StepResult<Vec<Arc<dyn ChainSource>>>
     }
     let listed = Some(&world.draft.public_peers).filter(|peers| !peers.is_empty());
     let Some((app, listed)) = world.app()?.chain().zip(listed) else {
-        return Err(StepError::new(
+        return Err(StepError::mistake(
             "no public peers are known; add the step `I have public cryptarchia endpoint peers:`",
         ));
     };
@@ -269,7 +271,11 @@ async fn await_synced(world: &TrellisWorld, within: Duration) -> Verdict {
     } else {
         String::new()
     };
-    Err(StepError::new(format!("{waited}{verdict}")))
+    let has_target = !matches!(verdict.verdict, trellis_chain::sync::Verdict::NoTarget(_));
+    Err(StepError::of(
+        VerdictKind::of_unmet(has_target),
+        format!("{waited}{verdict}"),
+    ))
 }
 
 /// The answers of the round in which all nodes were synced.

@@ -63,7 +63,7 @@ pub(super) fn named_transaction<'a>(
     label: &str,
 ) -> StepResult<&'a mut NamedTransaction> {
     let named = chain_records(world)?.transactions.get_mut(label);
-    named.ok_or_else(|| StepError::new(format!("no transaction is called {label:?}")))
+    named.ok_or_else(|| StepError::mistake(format!("no transaction is called {label:?}")))
 }
 
 /// The height that was recorded as `label`.
@@ -96,7 +96,7 @@ fn recorded<T: Clone>(known: &BTreeMap<String, T>, kind: &str, label: &str) -> S
         } else {
             known.join(", ")
         };
-        StepError::new(format!(
+        StepError::mistake(format!(
             "no {kind} is called {label:?}; known names: {known}"
         ))
     })

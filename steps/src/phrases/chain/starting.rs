@@ -48,7 +48,7 @@ pub(super) async fn start_timed(
     let online = await_mode(world.chain()?, &name, &Mode::Online, left).await?;
     let took = begun.elapsed();
     if took < least {
-        return Err(StepError::new(format!(
+        return Err(StepError::violation(format!(
             "{name} was ready after {took:.1?}, which is less than {least:?}"
         )));
     }
@@ -66,7 +66,7 @@ pub(super) async fn start_in_background(
         return finish_in_background(world, name, async { Ok(()) });
     };
     if world.draft.begin_from.is_some() && cluster.node(&name).is_err() {
-        return Err(StepError::new(format!(
+        return Err(StepError::mistake(format!(
             "cannot start {name} from a snapshot in the background; use `I start`"
         )));
     }
@@ -122,7 +122,9 @@ async fn go_online(chain: &ChainSession, name: &NodeName, within: Duration) -> S
     let online = await_mode(chain, name, &Mode::Online, within).await;
     // After a failed step the cluster is stopped, but the run is not interrupted.
     if online.is_err() && chain.cluster().tasks().token().is_cancelled() {
-        return Err(StepError::new("the scenario ended before it was online"));
+        return Err(StepError::inconclusive(
+            "the scenario ended before it was online",
+        ));
     }
     online.map(drop)
 }
@@ -136,7 +138,7 @@ pub(super) async fn await_starting(world: &mut TrellisWorld, within: Duration) -
         let seen = || format!("{name} is starting");
         let wait = tokio::time::timeout(left, is_ready);
         let wait = world.watched(Needs::Nothing, &goal, within, seen, wait);
-        let late = |_| StepError::new(format!("{name} did not come up within {within:?}"));
+        let late = |_| StepError::violation(format!("{name} did not come up within {within:?}"));
         if wait.await?.map_err(late)?.is_err() {
             // The start has failed, and its task has the error.
             let tasks = world

@@ -196,7 +196,7 @@ async fn prepare(
 /// Submits the same signed bytes to each node in a table with the column `node_name`. Fails if a node does not accept them.
 #[when(expr = "I submit prepared transaction {string} to nodes:")]
 async fn submit_prepared(world: &mut TrellisWorld, alias: String, step: &Step) -> StepResult {
-    let nodes = node_names(step).map_err(StepError::new)?;
+    let nodes = node_names(step).map_err(StepError::mistake)?;
     let named = recorded_transaction(world, &alias)?;
     for (position, node) in nodes.iter().enumerate() {
         let submitted = submit_to(world, node, &alias).await?;

@@ -217,7 +217,7 @@ pub(super) async fn log_wallets(world: &TrellisWorld, wallets: &[WalletView]) ->
 async fn fees_equal(world: &mut TrellisWorld) -> Verdict {
     let chain = world.chain()?;
     let Some(sponsor) = chain.options().sponsor else {
-        return Err(StepError::new(
+        return Err(StepError::mistake(
             "no account pays fees for others; add the step `we have a sponsored genesis fee account ..` first",
         ));
     };
@@ -272,7 +272,7 @@ impl Wallets {
         let wallets = world.chain()?.wallets(user, funding);
         let wallets = world.interruptible(wallets).await??;
         if wallets.is_empty() {
-            return Err(StepError::new(format!("the scenario has no {kind}")));
+            return Err(StepError::mistake(format!("the scenario has no {kind}")));
         }
         Ok(wallets)
     }

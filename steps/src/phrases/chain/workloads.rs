@@ -193,7 +193,7 @@ pub(super) async fn perform(
     done.unwrap_or_else(|_| {
         let wallets = world.chain()?.describe_wallets(wallets);
         let text = format!("not done within {within:?}\n{wallets}");
-        Err(StepError::new(text))
+        Err(StepError::violation(text))
     })
 }
 

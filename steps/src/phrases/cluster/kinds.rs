@@ -84,7 +84,7 @@ impl FromStr for KindList {
 #[given(expr = "a cluster of {node_kinds} node(s)")]
 async fn cluster(world: &mut TrellisWorld, kinds: KindList) -> StepResult {
     world.replace_cluster().await?;
-    let names = Draft::checked_names(kinds.0.nodes()).map_err(StepError::new)?;
+    let names = Draft::checked_names(kinds.0.nodes()).map_err(StepError::mistake)?;
     let draft = world.draft()?;
     draft.only_named_peers = false;
     draft.kinds = kinds.0.assign(names.clone());
@@ -144,7 +144,7 @@ fn check_upgrade(world: &TrellisWorld, nodes: &[NodeName], kind: &KindName) -> S
     let nodes = nodes.iter().filter_map(|node| cluster.node(node).ok());
     let from: Vec<_> = nodes.map(|node| node.kind.clone()).collect();
     let checked = world.app()?.file().check_upgrade(&from, kind);
-    checked.map_err(StepError::new)
+    checked.map_err(StepError::mistake)
 }
 
 async fn upgrade(world: &TrellisWorld, nodes: &[NodeName], kind: &KindName) -> StepResult {

@@ -71,7 +71,7 @@ async fn set(
 ) -> StepResult {
     let fault = fault(
         world.resolve(node).await?,
-        offset(by).map_err(StepError::new)?,
+        offset(by).map_err(StepError::mistake)?,
     );
     Ok(world
         .interruptible(fault.inject(world.cluster()?))

@@ -48,7 +48,7 @@ async fn cut(
     files: FilePattern,
     node: NodeRef,
 ) -> StepResult {
-    let bytes = bytes(count).map_err(StepError::new)?;
+    let bytes = bytes(count).map_err(StepError::mistake)?;
     damage(world, &node, Damage::Truncate(files, bytes)).await
 }
 

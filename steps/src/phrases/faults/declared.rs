@@ -29,8 +29,10 @@ async fn inject(world: &mut TrellisWorld, name: String, node: NodeRef) -> StepRe
 #[when(expr = "I heal {word} on {node}")]
 async fn heal(world: &mut TrellisWorld, name: String, node: NodeRef) -> StepResult {
     let is_lasting = world.app()?.file().is_lasting_fault(&name);
-    if !is_lasting.map_err(StepError::new)? {
-        return Err(StepError::new(format!("the fault {name} has no `heal`")));
+    if !is_lasting.map_err(StepError::mistake)? {
+        return Err(StepError::mistake(format!(
+            "the fault {name} has no `heal`"
+        )));
     }
     let fault = DeclaredFault::of(name, world.resolve(&node).await?);
     Ok(world.interruptible(fault.heal(world.cluster()?)).await??)

@@ -35,7 +35,7 @@ fn mebibytes(count: Count) -> Result<u32, String> {
 /// Sets the size of the node's disk, up to 4,096 MiB; writes beyond it fail with "No space left on device". Before the cluster, it applies from the node's first start. Later it fails if the node already has more data.
 #[given(expr = "{node} has a disk of {count} MiB")]
 async fn has_disk(world: &mut TrellisWorld, node: NodeRef, size: Count) -> StepResult {
-    let size = mebibytes(size).map_err(StepError::new)?;
+    let size = mebibytes(size).map_err(StepError::mistake)?;
     if world.cluster().is_err() {
         let sizes = &mut world.draft.disk_bytes;
         sizes.insert(node.named()?, u64::from(size) << 20);

@@ -103,7 +103,7 @@ async fn isolate(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// Drops all packets between nodes that are not in the same row. The table has no header. A cell has nodes, separated by commas, or `the other nodes`, or is empty. A node in two rows is a bridge: it reaches both groups. Every managed node must be in a row; one that joins later is cut off. A node of `needs` reaches all groups unless the table names it.
 #[when(expr = "I partition the network into:")]
 async fn partition(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let written = Groups::of(step).map_err(StepError::new)?;
+    let written = Groups::of(step).map_err(StepError::mistake)?;
     let mut names = Vec::new();
     for node in written.nodes() {
         names.push((node.clone(), resolve_in_network(world, &node).await?));
@@ -123,7 +123,7 @@ async fn cut(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult
 /// Holds back each packet to and from the node, so a round trip takes twice the delay longer. At most 60 seconds. It replaces an earlier delay of the same node.
 #[when(expr = "the links of {node} have {duration} delay")]
 async fn have_delay(world: &mut TrellisWorld, node: NodeRef, mean: Within) -> StepResult {
-    let impairment = delay(mean, Duration::ZERO).map_err(StepError::new)?;
+    let impairment = delay(mean, Duration::ZERO).map_err(StepError::mistake)?;
     impair(world, &node, impairment).await
 }
 
@@ -135,7 +135,7 @@ async fn have_jitter(
     mean: Within,
     jitter: Within,
 ) -> StepResult {
-    let impairment = delay(mean, *jitter).map_err(StepError::new)?;
+    let impairment = delay(mean, *jitter).map_err(StepError::mistake)?;
     impair(world, &node, impairment).await
 }
 
@@ -159,7 +159,7 @@ async fn heal_link(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> Step
     let to = resolve_in_network(world, &to).await?;
     let (cut, cluster) = (NetworkFault::Cut { from, to }, world.cluster()?);
     if !cluster.network_faults().borrow().contains(&cut) {
-        return Err(StepError::new(format!("there is no {cut}")));
+        return Err(StepError::mistake(format!("there is no {cut}")));
     }
     world.interruptible(cut.confirm(cluster)).await??;
     Ok(cut.heal(cluster).await?)

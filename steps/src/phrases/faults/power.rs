@@ -54,7 +54,7 @@ async fn cut_all(world: &mut TrellisWorld) -> StepResult {
 /// Delays each sync of its data, by up to 10 minutes. The scenario fails if the node makes none before the repair or the end.
 #[when(expr = "the disk of {node} takes {duration} to sync")]
 async fn slow(world: &mut TrellisWorld, node: NodeRef, time: Within) -> StepResult {
-    let time = delay(time).map_err(StepError::new)?;
+    let time = delay(time).map_err(StepError::mistake)?;
     let fault = CallFault::slow_disk(world.resolve(&node).await?, time);
     Ok(world
         .interruptible(fault.inject(world.cluster()?))

@@ -146,7 +146,7 @@ async fn expect_read(
         (Some(found), None) => format!("{found:?} on {name}"),
         (None, _) => format!("nothing on {name}, not {:?}", expected.unwrap_or_default()),
     };
-    Err(StepError::new(format!("key {key:?} reads {text}")))
+    Err(StepError::violation(format!("key {key:?} reads {text}")))
 }
 
 /// Reads every acknowledged key from the leader, linearizably. Then waits until every running node has the same keys and values at the same log entry, reads every acknowledged key from each of them, and compares. The time is for the reads from the leader and the wait together. Fails if no write was acknowledged, or a node is unreachable.
@@ -185,7 +185,7 @@ async fn stop_writing(world: &mut TrellisWorld) -> StepResult {
     ));
     if acknowledged == 0 {
         let text = format!("no write was acknowledged; {failed} failed");
-        return Err(StepError::new(text));
+        return Err(StepError::violation(text));
     }
     Ok(())
 }
@@ -219,7 +219,8 @@ async fn refused(world: &mut TrellisWorld, within: Within) -> Verdict {
 
 /// Writes through `node`, and returns its refusal.
 async fn refusal(kv: &KvSession, node: &NodeHandle, within: Within) -> StepResult<KvError> {
-    let failed = |text: &str| Err(StepError::new(format!("{node} {text}")));
+    let failed = |text: &str| Err(StepError::violation(format!("{node} {text}")));
+    let unknown = |text: &str| Err(StepError::inconclusive(format!("{node} {text}")));
     let key = kv.next_key();
     // The start of a driver is not the time of the node.
     kv.port().connect(node, ClientKind::Keys).await?;
@@ -231,13 +232,13 @@ async fn refusal(kv: &KvSession, node: &NodeHandle, within: Within) -> StepResul
             return Err(StepError::from(error).within(context));
         }
         Ok(Ok(())) => return failed("acknowledged a write"),
-        Err(_) => return failed(&format!("did not answer a write within {within}")),
+        Err(_) => return unknown(&format!("did not answer a write within {within}")),
     };
     match timeout(*within, kv.port().get(node, &key, Read::Local)).await {
         Ok(Ok(Some(value))) if value == REFUSED_VALUE => {
             failed("refused a write, but has stored it")
         }
-        Ok(Err(KvError::Unreachable(_))) | Err(_) => failed(
+        Ok(Err(KvError::Unreachable(_))) | Err(_) => unknown(
             "refused a write, but did not answer the read that shows whether it has stored it",
         ),
         // A node that refuses writes may refuse reads, too.
@@ -256,5 +257,5 @@ async fn accepted(world: &mut TrellisWorld, within: Within) -> Verdict {
 }
 
 fn no_writer() -> StepError {
-    StepError::new("there is no background writer; add the step `I keep writing` first")
+    StepError::mistake("there is no background writer; add the step `I keep writing` first")
 }

@@ -89,7 +89,7 @@ async fn no_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
         .confirm(Needs::All(nodes.clone()), goal, *within, none)
         .await?;
     if world.app()?.inner.file.is_some() && !kv.had_leader() {
-        return Err(StepError::new(
+        return Err(StepError::inconclusive(
             "no leader was ever seen, so `roles.leader` or [replica] may be wrong; add `the nodes agree on a leader` before the fault",
         ));
     }
@@ -111,7 +111,7 @@ async fn is_leader(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
         .confirm(Needs::node(&name), "a leader", FOUND_WITHIN, any)
         .await?;
     match seen.get() {
-        Some(leader) if *leader != name => Err(StepError::new(format!(
+        Some(leader) if *leader != name => Err(StepError::violation(format!(
             "{name} does not lead; {leader} does"
         ))),
         _ => world.passed(evidence),
@@ -150,7 +150,7 @@ async fn caught_up(world: &mut TrellisWorld, node: NodeRef, within: Within) -> V
 #[then(expr = "{count} node(s) has/have a vote within {duration}")]
 async fn voters(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
     if *count == 0 {
-        return Err(StepError::new("a cluster has at least one voter"));
+        return Err(StepError::mistake("a cluster has at least one voter"));
     }
     let goal = format!("every running node to know the same {count} voters");
     let nodes = running(world)?;

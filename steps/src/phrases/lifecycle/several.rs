@@ -39,7 +39,7 @@ impl NodeList {
         for node in &self.0 {
             let name = world.resolve(node).await?;
             if names.contains(&name) {
-                return Err(StepError::new(format!("the step names {name} twice")));
+                return Err(StepError::mistake(format!("the step names {name} twice")));
             }
             names.push(name);
         }
@@ -102,7 +102,7 @@ async fn pause_all(world: &mut TrellisWorld) -> StepResult {
 
 fn some(cluster: &Cluster, wanted: fn(&NodeState) -> bool) -> StepResult<Vec<NodeName>> {
     let nodes = Some(managed_nodes(cluster, wanted)).filter(|it| !it.is_empty());
-    nodes.ok_or_else(|| StepError::new("no managed node is running"))
+    nodes.ok_or_else(|| StepError::mistake("no managed node is running"))
 }
 
 async fn kill_nodes(cluster: &Cluster, nodes: &[NodeName]) -> StepResult {

@@ -79,7 +79,7 @@ async fn run_command(
     if is_expected {
         return Ok(());
     }
-    Err(StepError::new(shown))
+    Err(StepError::violation(shown))
 }
 
 /// Repeats a command until its exit code is 0 on this many nodes; for one node, it runs against no other. A run may take the whole time. For example `"pg_isready -p {{ node.client.port }}" succeeds on every node within 10 seconds`.

@@ -36,9 +36,9 @@ pub(super) fn claim(
     let text = world
         .extension_mut::<ValueState>()
         .fill_condition(&value.to_string())?;
-    let value: ValueRef = text.parse().map_err(StepError::new)?;
+    let value: ValueRef = text.parse().map_err(StepError::mistake)?;
     let claim = Claim::compares(values.file(), &value, comparison, values.size());
-    Ok((values, claim.map_err(StepError::new)?))
+    Ok((values, claim.map_err(StepError::mistake)?))
 }
 
 async fn wait(

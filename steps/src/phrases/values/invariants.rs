@@ -9,6 +9,7 @@ use cucumber::{given, then};
 use futures::future::{BoxFuture, FutureExt as _, join_all, pending};
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{Claim, Comparison, Guard, Quantifier, SILENCE_MAX};
+use trellis_domain::VerdictKind;
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
 
@@ -69,7 +70,7 @@ impl Extension for Invariants {
             values.take_invariant(&step);
             match result {
                 Ok(evidence) => journal.passed(step, evidence),
-                Err(unmet) => journal.violated(unmet.to_string()),
+                Err(unmet) => journal.failed(unmet.verdict_kind(), unmet.to_string()),
             }
         }
     }
@@ -99,7 +100,7 @@ async fn has_always(
     };
     let evidence = tokio::select! {
         held = world.interruptible(held) => held??,
-        problem = takeover => return Err(StepError::new(problem)),
+        problem = takeover => return Err(StepError::inconclusive(problem)),
     };
     world.passed(evidence)
 }
@@ -222,8 +223,8 @@ async fn keep_true(
     values.cluster().tasks().spawn(name, async move {
         tokio::select! {
             () = end.cancelled() => {}
-            unmet = guard.breached() => journal.violated(unmet.to_string()),
-            problem = takeover => journal.violated(problem),
+            unmet = guard.breached() => journal.failed(unmet.verdict_kind(), unmet.to_string()),
+            problem = takeover => journal.failed(VerdictKind::Inconclusive, problem),
         }
     });
     Ok(passed)

@@ -69,7 +69,7 @@ pub(super) fn last_answer(world: &TrellisWorld) -> StepResult<&(NodeName, Answer
     let last = world.extension::<LastAnswer>();
     let last = last.inspect(|it| _ = it.is_read.set(()));
     let last = last.and_then(|it| it.answer.as_ref());
-    last.ok_or_else(|| StepError::new(missing))
+    last.ok_or_else(|| StepError::mistake(missing))
 }
 
 /// If the last answer, which is `seen`, is an error of JSON-RPC with a successful status, a later step must read it.

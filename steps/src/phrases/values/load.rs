@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use cucumber::{then, when};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_scenario::{Context, Latency, Requests};
-use trellis_sessions::{Needs, StepError, StepResult};
+use trellis_sessions::{__private::fail_in_background, Needs, StepError, StepResult};
 use trellis_settings::Limit;
 
 use super::{ValueState, effects::request, parameters::RequestText};
@@ -61,13 +61,13 @@ impl Extension for Load {
 }
 
 impl Load {
-    /// Runs a workload until the scenario ends. Its error is a violation.
+    /// Runs a workload until the scenario ends. Its error fails the scenario.
     fn spawn(&self, name: String, work: impl Future<Output = StepResult> + Send + 'static) {
         let (cluster, reported) = (self.context.cluster.clone(), self.reported.clone());
         let shown = name.clone();
         let work = async move {
             if let Some(Err(error)) = reported.run_until_cancelled(work).await {
-                cluster.journal().violated(error.within(shown).to_string());
+                fail_in_background(cluster.journal(), &error.within(shown));
             }
         };
         let tasks = self.context.cluster.tasks();
@@ -117,7 +117,7 @@ async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Coun
     let load = current_load(world)?;
     let context = &load.context;
     let state = world.extension_mut::<ValueState>();
-    let rate = checked_rate(rate).map_err(StepError::new)?;
+    let rate = checked_rate(rate).map_err(StepError::mistake)?;
     let requests = Requests::per_second(rate, state.template(&request.to_string())?)
         .with_headers(state.headers.clone());
     let goal = format!("a success for {requests}");
@@ -134,7 +134,7 @@ async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Coun
     let answered = world.watched(Needs::AnyNode, &goal, ANSWERED_WITHIN, seen, answered);
     let answered = answered.await?.map_err(|_| {
         let seen = seen();
-        StepError::new(format!(
+        StepError::violation(format!(
             "waited {ANSWERED_WITHIN:?} for {goal}; last seen: {seen}"
         ))
     });

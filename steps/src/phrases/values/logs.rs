@@ -5,7 +5,7 @@ use regex::bytes::Regex;
 use tokio::{task::spawn_blocking, time::timeout};
 use trellis_apps::{LogMarks, LogSearch, Quantifier, count_lines};
 use trellis_bootstrap::log_file;
-use trellis_domain::{Evidence, NodeName};
+use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_sessions::{Needs, StepError, StepResult};
 
 use super::{
@@ -71,7 +71,7 @@ fn log_search(
     world.cluster()?;
     if world.logging_nodes().is_empty() {
         let text = "logs are only available for managed nodes, and the scenario has none";
-        return Err(StepError::new(text));
+        return Err(StepError::mistake(text));
     }
     let text = world.extension_mut::<ValueState>().fill(&unescape(text))?;
     Ok(LogSearch::new(text, nodes, world.nodes_folder(), since))
@@ -87,14 +87,18 @@ fn passed(world: &TrellisWorld, search: &LogSearch) -> Verdict {
     }
 }
 
-fn failure(search: &LogSearch, problem: &str) -> StepError {
-    StepError::new(format!(
-        "{problem} {} to log {:?}; {}\n  the logs are in {}",
-        search.nodes,
-        search.text,
-        search.shown(),
-        search.logs.display()
-    ))
+fn failure(search: &LogSearch, nodes: &[NodeName], problem: &str) -> StepError {
+    let kind = VerdictKind::of_unmet(search.is_decided(nodes));
+    StepError::of(
+        kind,
+        format!(
+            "{problem} {} to log {:?}; {}\n  the logs are in {}",
+            search.nodes,
+            search.text,
+            search.shown(),
+            search.logs.display()
+        ),
+    )
 }
 
 /// Waits until this many nodes have logged the text since the last `When` step began. With `exactly`, it watches for the whole time, unless that is all nodes. For example `NODE_2 logs "became leader" within 10 seconds`.
@@ -122,14 +126,18 @@ async fn logs_within(
         if world.interruptible(search.evaluate(&logging())).await? == Some(true) {
             return passed(world, &search);
         }
-        return Err(failure(&search, "since the last `When` step, expected"));
+        return Err(failure(
+            &search,
+            &logging(),
+            "since the last `When` step, expected",
+        ));
     }
     let found = timeout(world.time_left(*within)?, search.until_true(logging));
     let found = world
         .watched(Needs::Nothing, &goal, *within, String::new, found)
         .await?;
     let waited = format!("since the last `When` step, waited {within} for");
-    found.map_err(|_| failure(&search, &waited))?;
+    found.map_err(|_| failure(&search, &logging(), &waited))?;
     passed(world, &search)
 }
 
@@ -142,7 +150,7 @@ async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: String) -> 
     if world.interruptible(search.evaluate(&logging)).await? == Some(true) {
         return passed(world, &search);
     }
-    Err(failure(&search, "expected"))
+    Err(failure(&search, &logging, "expected"))
 }
 
 /// Counts the lines that the node has logged in this scenario and that match the regular expression. For example `NODE_1 has logged 3 or less lines matching "term [0-9]+"`. Fails if its log is unreadable or incomplete.
@@ -159,18 +167,21 @@ async fn has_logged_lines(
         .fill_pattern(&unescape(&text))?;
     let (log, pattern) = (
         log_file(&world.nodes_folder(), &name),
-        pattern(&text).map_err(StepError::new)?,
+        pattern(&text).map_err(StepError::mistake)?,
     );
     let counted = world
         .interruptible(spawn_blocking(move || count_lines(&log, &pattern)))
         .await??;
-    let unknown =
-        |error| StepError::from(error).within(format!("cannot count in the log of {name}"));
+    let unknown = |error| {
+        StepError::from(error)
+            .with_kind(VerdictKind::Inconclusive)
+            .within(format!("cannot count in the log of {name}"))
+    };
     let count = counted.map_err(unknown)?;
     if amount.holds(count.into()) {
         return world.passed(Evidence::of(name));
     }
-    Err(StepError::new(format!(
+    Err(StepError::violation(format!(
         "expected {amount} lines matching {text:?} in the log of {name}; it has {count}"
     )))
 }
@@ -189,5 +200,5 @@ async fn never_logs(world: &mut TrellisWorld, duration: Within, text: String) ->
     if world.interruptible(held).await? {
         return passed(world, &search);
     }
-    Err(failure(&search, "expected"))
+    Err(failure(&search, &logging(), "expected"))
 }

@@ -87,7 +87,7 @@ impl ValueState {
             if !self.recorded.contains_key(&name) {
                 let known: Vec<&str> = self.recorded.keys().map(String::as_str).collect();
                 let known = known.join(", ");
-                return Err(StepError::new(format!(
+                return Err(StepError::mistake(format!(
                     "unknown recorded value {name:?}; known: {known}"
                 )));
             }

@@ -93,7 +93,9 @@ impl NodesRef {
     pub(super) async fn resolve(&self, world: &TrellisWorld) -> StepResult<Quantifier> {
         match self.node() {
             Some(node) => Ok(Quantifier::Node(world.resolve(&node).await?)),
-            None => self.quantifier().map_err(trellis_sessions::StepError::new),
+            None => self
+                .quantifier()
+                .map_err(trellis_sessions::StepError::mistake),
         }
     }
 }

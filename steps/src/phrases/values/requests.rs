@@ -155,7 +155,7 @@ async fn send_request(
         return Ok(());
     }
     let expected = status.map_or("a success".to_owned(), |status| status.to_string());
-    Err(StepError::new(format!("{seen}\nexpected {expected}")))
+    Err(StepError::violation(format!("{seen}\nexpected {expected}")))
 }
 
 impl ValueState {
@@ -170,12 +170,12 @@ impl ValueState {
         let text = self.template(request)?;
         let request = file
             .request(&text)
-            .map_err(|error| StepError::new(data::fill_text(&error)))?;
+            .map_err(|error| StepError::mistake(data::fill_text(&error)))?;
         let mut request = request.with_headers(self.headers.clone());
         if let Some(body) = body {
             if request.has_params() {
                 let text = "the parameters are given twice: after the method, and below the step";
-                return Err(StepError::new(text));
+                return Err(StepError::mistake(text));
             }
             request = request.with_body(self.template(body)?);
         }
@@ -193,9 +193,9 @@ pub(super) fn value_in_answer(
     shown: fn(&Answer) -> String,
 ) -> StepResult<Value> {
     let value = world.extension_mut::<ValueState>().fill_condition(value)?;
-    let value: ValueRef = value.parse().map_err(StepError::new)?;
+    let value: ValueRef = value.parse().map_err(StepError::mistake)?;
     let (_, answer) = last_answer(world)?;
-    let missing = || StepError::new(format!("the answer has no {value}\n{}", shown(answer)));
+    let missing = || StepError::violation(format!("the answer has no {value}\n{}", shown(answer)));
     find(&value, answer).ok_or_else(missing)
 }
 
@@ -204,7 +204,7 @@ fn check_answer(world: &mut TrellisWorld, conditions: &[String]) -> Verdict {
     let mut unmet = Vec::new();
     for text in conditions {
         let text = world.extension_mut::<ValueState>().fill_condition(text)?;
-        let condition: Condition = text.parse().map_err(StepError::new)?;
+        let condition: Condition = text.parse().map_err(StepError::mistake)?;
         let found = find(&condition.value, &last_answer(world)?.1);
         if !condition.holds(found.as_ref()) {
             let mismatch = condition.mismatch(found.as_ref());
@@ -231,7 +231,7 @@ fn check_text(
         return world.passed(Evidence::of(node));
     }
     let (expected, text) = (abridged(&expected), abridged(answer.text.trim()));
-    Err(StepError::new(format!(
+    Err(StepError::violation(format!(
         "expected the answer {goal} {expected:?}\nthe answer was {text:?}"
     )))
 }
@@ -243,8 +243,9 @@ fn compare_answer(
 ) -> Verdict {
     let text = step.docstring.as_deref().unwrap_or_default();
     let text = world.extension_mut::<ValueState>().fill_json(text)?;
-    let expected = parse_json(&text)
-        .map_err(|problem| StepError::new(problem).within("the text below the step is not JSON"))?;
+    let expected = parse_json(&text).map_err(|problem| {
+        StepError::mistake(problem).within("the text below the step is not JSON")
+    })?;
     let differs = !is_same(&last_answer(world)?.1.value, &expected);
     let unmet = differs.then(|| format!("expected {}", shown(&expected)));
     judge_answer(world, unmet.as_slice())
@@ -256,7 +257,9 @@ fn judge_answer(world: &TrellisWorld, unmet: &[String]) -> Verdict {
         return world.passed(Evidence::of(node));
     }
     let unmet = unmet.join("\n");
-    Err(StepError::new(format!("{unmet}\nthe answer was {answer}")))
+    Err(StepError::violation(format!(
+        "{unmet}\nthe answer was {answer}"
+    )))
 }
 
 pub(super) fn find(value: &ValueRef, answer: &Answer) -> Option<Value> {
@@ -280,7 +283,7 @@ fn abridged(condition: &str) -> String {
 /// Adds headers to the requests of `I send` from now on. Each replaces one of its name. The table has the columns `header` and `value`; `env(NAME)` at the end of a value, as in `Bearer env(TOKEN)`, reads an environment variable, which no message shows.
 #[given(expr = "requests carry these headers:")]
 fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    for [name, value] in header_rows(step).map_err(StepError::new)? {
+    for [name, value] in header_rows(step).map_err(StepError::mistake)? {
         // `Bearer env(TOKEN)`
         let secret = value.find("env(").unwrap_or_default();
         let (before, rest) = value.split_at(secret);
@@ -348,7 +351,7 @@ fn answer_has(world: &mut TrellisWorld, condition: ConditionText) -> Verdict {
 /// The same for all conditions in the table, one in each row. All that are not met are shown.
 #[then(expr = "the answer has:")]
 fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> Verdict {
-    let conditions = rows(step).map_err(StepError::new)?;
+    let conditions = rows(step).map_err(StepError::mistake)?;
     check_answer(world, &conditions)
 }
 
@@ -383,10 +386,12 @@ fn header_is(world: &mut TrellisWorld, name: String, expected: String) -> Verdic
     let (node, _) = last_answer(world)?;
     match last_header(world, &name) {
         Some(found) if found == expected => world.passed(Evidence::of(node)),
-        Some(found) => Err(StepError::new(format!(
+        Some(found) => Err(StepError::violation(format!(
             "the header {name} is {found:?}, not {expected:?}"
         ))),
-        None => Err(StepError::new(format!("the answer has no header {name}"))),
+        None => Err(StepError::violation(format!(
+            "the answer has no header {name}"
+        ))),
     }
 }
 

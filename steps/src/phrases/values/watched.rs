@@ -52,13 +52,13 @@ pub(super) async fn claim_with_role(
     let mut parsed = Vec::new();
     for text in conditions {
         let condition = state.fill_condition(text)?.parse::<Condition>();
-        parsed.push(condition.map_err(StepError::new)?);
+        parsed.push(condition.map_err(StepError::mistake)?);
     }
     if let (Some(role), Quantifier::Node(node)) = (role, &nodes) {
         parsed.extend(values.file().role_condition(role, node));
     }
     let claim = Claim::has(values.file(), nodes, parsed, values.size());
-    Ok((values, claim.map_err(StepError::new)?.among(kind)))
+    Ok((values, claim.map_err(StepError::mistake)?.among(kind)))
 }
 
 /// Asks the running nodes now. For example `exactly 1 node has status/role = leader`.
@@ -89,7 +89,7 @@ async fn has_all_in_time(
     within: Within,
     step: &Step,
 ) -> Verdict {
-    let conditions = rows(step).map_err(StepError::new)?;
+    let conditions = rows(step).map_err(StepError::mistake)?;
     let (values, claim) = claim(world, &nodes, &conditions).await?;
     await_claim(world, &values, claim, *within).await
 }
@@ -108,13 +108,13 @@ async fn record(
         .extension_mut::<ValueState>()
         .fill_condition(&value.to_string())?;
     let nodes = Quantifier::Node(node.clone());
-    let conditions = vec![text.parse::<Condition>().map_err(StepError::new)?];
+    let conditions = vec![text.parse::<Condition>().map_err(StepError::mistake)?];
     let mut claim =
-        Claim::has(values.file(), nodes, conditions, values.size()).map_err(StepError::new)?;
+        Claim::has(values.file(), nodes, conditions, values.size()).map_err(StepError::mistake)?;
     let view = values.watcher().check(&mut claim);
     let view = world.interruptible(view).await??;
     let found = claim.value_of(&node, &view);
-    let found = found.ok_or_else(|| StepError::new(format!("{node} has no {text}")))?;
+    let found = found.ok_or_else(|| StepError::violation(format!("{node} has no {text}")))?;
     world
         .extension_mut::<ValueState>()
         .recorded

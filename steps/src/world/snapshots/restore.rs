@@ -26,12 +26,15 @@ impl TrellisWorld {
             return Ok(None);
         };
         let Some(snapshot) = self.find_snapshot(&name).await? else {
-            return Err(StepError::new(format!(
+            return Err(StepError::mistake(format!(
                 "this scenario has taken no {name}; to use one of an earlier run, name its folder with --snapshots"
             )));
         };
         let app = self.app()?.name().as_str();
-        snapshot.manifest.check_app(app).map_err(StepError::new)?;
+        snapshot
+            .manifest
+            .check_app(app)
+            .map_err(StepError::mistake)?;
         Ok(Some((snapshot.manifest.clone(), snapshot.data()?)))
     }
 
@@ -43,11 +46,11 @@ impl TrellisWorld {
         };
         let (cluster, manifest) = (self.cluster()?, &snapshot.manifest);
         let app = cluster.app().name().as_str();
-        manifest.check_app(app).map_err(StepError::new)?;
+        manifest.check_app(app).map_err(StepError::mistake)?;
         let chain = self.chain_identity();
         manifest
             .check_chain(chain.as_ref())
-            .map_err(StepError::new)?;
+            .map_err(StepError::mistake)?;
         let data = snapshot.data()?;
         self.interruptible(cluster.import_data(&data)).await??;
         self.note_restored(name, &[]);
@@ -132,8 +135,8 @@ impl Snapshot {
         let context = format!("{} ended with its cluster", self.manifest.name);
         match &self.file {
             Some(Ok(stored)) => Ok(stored.data()),
-            Some(Err(reason)) => Err(StepError::new(reason).within(context)),
-            None => Err(StepError::new(context)),
+            Some(Err(reason)) => Err(StepError::environment(reason).within(context)),
+            None => Err(StepError::mistake(context)),
         }
     }
 }
@@ -151,7 +154,7 @@ async fn confirm(chain: &ChainSession, node: &NodeHandle, block: &Block) -> Step
     if head.tip == id || source.block(id).await?.is_some() {
         return Ok(());
     }
-    Err(StepError::new(format!(
+    Err(StepError::violation(format!(
         "it lacks block {} at height {}, the head when the snapshot was taken, and is at height {}; check that the node keeps its chain in its data folder, and that no override changes the genesis",
         id.short(),
         block.height,

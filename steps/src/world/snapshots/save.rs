@@ -152,7 +152,7 @@ async fn publish(cluster: &Cluster, manifest: &Manifest, folder: &Path) -> StepR
 async fn write(cluster: &Cluster, manifest: &Manifest, folder: &Path) -> StepResult<Partial> {
     let SnapshotName { label, node } = &manifest.name;
     if !cluster.node(node)?.is_managed() {
-        return Err(StepError::new(format!(
+        return Err(StepError::mistake(format!(
             "{node} is borrowed, and its data stays with its own cluster"
         )));
     }

@@ -44,7 +44,8 @@ impl<'c> Script<'c> {
     }
 
     fn tick(&mut self, ms: u64) -> Result<bool, String> {
-        self.invariant.advance(self.at(ms))
+        let advanced = self.invariant.advance(self.at(ms));
+        advanced.map_err(|(_, text)| text)
     }
 
     /// A request that was sent at `asked` ends at `ms`, with `{"x": ..}` or an error.

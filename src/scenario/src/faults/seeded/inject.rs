@@ -49,7 +49,7 @@ impl Schedule {
         kinds: &[FaultKind],
         duration: Duration,
     ) -> StepResult<Self> {
-        Self::check(kinds, duration).map_err(StepError::new)?;
+        Self::check(kinds, duration).map_err(StepError::mistake)?;
         let (nodes, file) = (available(&context.cluster), context.values().file());
         let changes_voters = context
             .kv
@@ -59,7 +59,7 @@ impl Schedule {
             let checked = kind
                 .check_nodes(nodes.len())
                 .and(kind.check_app(file, changes_voters));
-            checked.map_err(StepError::new)?;
+            checked.map_err(StepError::mistake)?;
         }
         // A borrowed node may have a role, and is never changed.
         let is_all_managed = context
@@ -196,7 +196,7 @@ impl Round {
                 let holder = names.find(|node| (role_of(node) == Some(role)) == has_role);
                 holder
                     .cloned()
-                    .ok_or_else(|| StepError::new("no running node has the role"))
+                    .ok_or_else(|| StepError::inconclusive("no running node has the role"))
             };
             let first = &mut round.faults[0];
             first.nodes = vec![holder(true)?];
@@ -238,7 +238,7 @@ fn require_health(cluster: &Cluster) -> StepResult {
         (None, None) => return Ok(()),
     };
     let text = format!("random faults need a healthy cluster, but {problem}");
-    Err(StepError::new(text))
+    Err(StepError::mistake(text))
 }
 
 /// Ends early when the context is stopped.

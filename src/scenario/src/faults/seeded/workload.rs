@@ -74,7 +74,7 @@ impl Workload for RandomFaults {
         if schedule.inject(context).await? < self.kinds.len() && !context.interrupt.is_cancelled() {
             let text =
                 "the workloads ended before each kind of fault had happened; run them longer";
-            return Err(StepError::new(text));
+            return Err(StepError::inconclusive(text));
         }
         Ok(())
     }

@@ -49,6 +49,6 @@ pub(super) async fn spend_until_stopped(
     match last_error {
         _ if spent > 0 => Ok(()),
         Some(error) => Err(error.within(problem)),
-        None => Err(StepError::new(problem)),
+        None => Err(StepError::inconclusive(problem)),
     }
 }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use trellis_domain::VerdictKind;
 use trellis_report::{ClusterEvent, Event, EventReader, OperationRecord, Status};
 use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
 
@@ -14,6 +15,11 @@ pub(super) enum Verdict {
     Failed {
         /// The same for runs that fail in the same way, whatever their nodes, times and numbers are.
         kind: String,
+        report: String,
+    },
+    /// It has failed for a reason that says nothing about the system.
+    Invalid {
+        kind: VerdictKind,
         report: String,
     },
     #[default]
@@ -71,6 +77,7 @@ impl Record {
         let mut events = EventReader::open(folder)?;
         let (mut rounds, mut ends) = (Vec::new(), Vec::new());
         let (mut anomaly, mut failure) = (None, None);
+        let mut failed_as = None;
         while let Some(recorded) = events.next_event()? {
             let at_us = recorded.at_us;
             match recorded.event {
@@ -100,6 +107,7 @@ impl Record {
                     };
                     failure = failure.or(anomaly.take()).or(Some(Failed::at(kind, at_us)));
                 }
+                Event::AttemptFailed { kind, .. } => failed_as = Some(kind),
                 Event::AttemptFinished { status, reason, .. } => ends.push((status, reason)),
                 _ => {}
             }
@@ -114,7 +122,17 @@ impl Record {
                     cause_us,
                 } = failure.unwrap_or_else(at_the_end);
                 let report = reason.details.clone();
-                (Verdict::Failed { kind, report }, at_us, cause_us)
+                let verdict = match failed_as {
+                    Some(kind @ (VerdictKind::Environment | VerdictKind::Mistake)) => {
+                        Verdict::Invalid { kind, report }
+                    }
+                    Some(VerdictKind::Inconclusive) => Verdict::Failed {
+                        kind: format!("{kind} (inconclusive)"),
+                        report,
+                    },
+                    _ => Verdict::Failed { kind, report },
+                };
+                (verdict, at_us, cause_us)
             }
             _ => return Ok(None),
         };

@@ -62,7 +62,7 @@ pub(super) struct RoughPeers {
 impl RoughPeers {
     /// Starts a proxy for each HTTP port of each peer in the table of `step`. `public` is the local public chain, if there is one.
     pub(super) async fn start(step: &Step, public: Option<&NodeInventory>) -> StepResult<Self> {
-        let habits = read(step, public.map(NodeInventory::len)).map_err(StepError::new)?;
+        let habits = read(step, public.map(NodeInventory::len)).map_err(StepError::mistake)?;
         let mut nodes = public.cloned().unwrap_or_default();
         let mut proxies = Vec::new();
         for (name, roughness) in habits {
@@ -147,7 +147,7 @@ fn http_endpoints(node: &NodeHandle) -> StepResult<Vec<&Endpoint>> {
         endpoints.filter(move |it| it.url().expose().scheme() == scheme)
     };
     if with("http").next().is_none() || with("https").next().is_some() {
-        return Err(StepError::new(format!(
+        return Err(StepError::mistake(format!(
             "cannot make {} rough: that needs an HTTP port, and none with TLS",
             node.name()
         )));

@@ -123,7 +123,7 @@ async fn debited(world: &mut TrellisWorld, name: String, alias: String, within: 
     );
     let debits = named.debits.filter(|(owner, _)| *owner == payer.owner);
     let (_, before) = debits
-        .ok_or_else(|| StepError::new(format!("{alias:?} is not a self-transfer of {name}")))?;
+        .ok_or_else(|| StepError::mistake(format!("{alias:?} is not a self-transfer of {name}")))?;
     let (id, fee) = (named.built.effect.id, named.built.fee);
     let goal =
         format!("{alias:?} to be included, and {name} to have {before} LGO less its fee of {fee}");
@@ -140,7 +140,7 @@ async fn debited(world: &mut TrellisWorld, name: String, alias: String, within: 
         .await;
     world.passed(evidence.map_err(|error| {
         let seen = chain.describe_wallets(slice::from_ref(&payer));
-        StepError::new(format!("{error}\n{seen}"))
+        error.with_text(format!("{error}\n{seen}"))
     })?)
 }
 
@@ -167,11 +167,13 @@ fn rejected(world: &mut TrellisWorld, alias: String) -> Verdict {
         Some((node, Err(error))) if is_refusal(&error) => {
             return world.passed(Evidence::new([node], 1, Duration::ZERO)?);
         }
-        Some((node, Err(error))) => format!("{node} did not refuse {alias:?}: {error}"),
-        Some((node, Ok(()))) => format!("{node} accepted {alias:?}"),
-        None => format!("{alias:?} was not submitted by the scenario"),
+        Some((node, Err(error))) => {
+            StepError::inconclusive(format!("{node} did not refuse {alias:?}: {error}"))
+        }
+        Some((node, Ok(()))) => StepError::violation(format!("{node} accepted {alias:?}")),
+        None => StepError::mistake(format!("{alias:?} was not submitted by the scenario")),
     };
-    Err(StepError::new(problem))
+    Err(problem)
 }
 
 fn is_refusal(error: &SourceError) -> bool {

@@ -237,7 +237,7 @@ async fn fund_many(
 /// Has nodes fund, sign and submit all payments of a table at the same time. Its columns are `amount`, `funding_wallets` (comma-separated; the first gets the change), `recipient_wallet`, `node`, and `alias`, the name for later steps.
 #[when(expr = "I concurrently fund the following transfers:")]
 async fn fund_concurrently(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let transfers = transfers(step).map_err(StepError::new)?;
+    let transfers = transfers(step).map_err(StepError::mistake)?;
     let answers = join_all(transfers.iter().map(|it| it.request(world))).await;
     for (transfer, answer) in transfers.into_iter().zip(answers) {
         transfer.record(world, answer?)?;

@@ -90,11 +90,11 @@ async fn finalized(
     let mut ids = BTreeSet::new();
     if let Some((alias, id)) = open.iter().find(|(_, id)| !ids.insert(*id)) {
         let text = format!("{alias:?} is the same transaction as an earlier one: {id}");
-        return Err(StepError::new(text));
+        return Err(StepError::mistake(text));
     }
     if open.is_empty() {
         let text = format!("the name of no transaction begins with {prefix:?}");
-        return Err(StepError::new(text));
+        return Err(StepError::mistake(text));
     }
     let goal = format!("{} transactions to be final on {name}", open.len());
     let are_final = |view: &ChainView| {
@@ -141,7 +141,7 @@ async fn not_included_for(
 /// Waits until the transaction is in the mempools of all nodes in a table with the column `node_name`, at the same time. If the step before submitted it, the mempool that a node listed right after that counts too. Fails as soon as the transaction is final.
 #[then(expr = "transaction {string} is pending in mempool of nodes in {duration}:")]
 async fn pending(world: &mut TrellisWorld, alias: String, within: Within, step: &Step) -> Verdict {
-    let nodes = node_names(step).map_err(StepError::new)?;
+    let nodes = node_names(step).map_err(StepError::mistake)?;
     let id = id_of(world, &alias)?;
     let goal = format!("{alias:?} to be in the mempools");
     let (submitted_in, mut listed) = recorded_transaction(world, &alias)?.listed;
@@ -253,7 +253,7 @@ fn with_inclusion(
             format!("\n  on {}: {inclusion}", node.name)
         });
         let lines: String = lines.collect();
-        StepError::new(format!("{error}\n{alias:?} ({id}):{lines}"))
+        error.with_text(format!("{error}\n{alias:?} ({id}):{lines}"))
     })?;
     world.passed(evidence)
 }

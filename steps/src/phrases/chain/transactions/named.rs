@@ -25,7 +25,7 @@ pub(super) async fn submit_to(
     let signed = recorded_transaction(world, alias)?.built.signed;
     if signed.is_empty() {
         let text = format!("cannot submit {alias:?}: only the node that funded it has it");
-        return Err(StepError::new(text));
+        return Err(StepError::mistake(text));
     }
     let chain = world.chain()?;
     let source = chain.source(&chain.cluster().node(node)?)?;
@@ -82,7 +82,7 @@ pub(super) fn record(
     let known = &mut chain_records(world)?.transactions;
     if known.contains_key(&alias) {
         let text = format!("{alias:?} is already the name of a transaction");
-        return Err(StepError::new(text));
+        return Err(StepError::mistake(text));
     }
     let named = NamedTransaction {
         built: built.clone(),
