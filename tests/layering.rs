@@ -6,6 +6,8 @@ mod allowed;
 mod api;
 #[path = "layering/ci.rs"]
 mod ci;
+#[path = "layering/clock.rs"]
+mod clock;
 #[path = "layering/folders.rs"]
 mod folders;
 #[path = "layering/hidden.rs"]

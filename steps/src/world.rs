@@ -19,6 +19,7 @@ mod running;
 mod scenario;
 mod serial;
 pub(crate) mod snapshots;
+mod stated_time;
 mod suite;
 mod verdict;
 

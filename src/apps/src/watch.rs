@@ -18,14 +18,11 @@ mod tests;
 mod timeline;
 pub(crate) mod view;
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
 use thiserror::Error;
-use tokio::time::timeout;
 use trellis_bootstrap::SharedInventory;
+use trellis_clock::{Deadline, Instant, timeout};
 use trellis_domain::{Evidence, NodeName, VerdictKind};
 
 use self::{
@@ -234,9 +231,16 @@ impl Watcher {
                 }
                 Err(_) => break,
             };
+            let seen = proof.suggested().unwrap_or(now);
             if feed.confirms(&mut proof, &timelines, now)
                 && let Ok(evidence) = timelines.evidence(now)
             {
+                if let Err(stalled) = Deadline::new(begun, within).check_at(seen) {
+                    return Err(Unmet::of(
+                        (VerdictKind::Environment, stalled.to_string()),
+                        &timelines,
+                    ));
+                }
                 let view = Arc::new(timelines.view());
                 return Ok(Proof { view, evidence });
             }

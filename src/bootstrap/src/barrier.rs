@@ -3,10 +3,8 @@
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 use futures::{TryStreamExt as _, stream::FuturesUnordered};
-use tokio::{
-    sync::watch,
-    time::{Instant, sleep, sleep_until, timeout},
-};
+use tokio::sync::watch;
+use trellis_clock::{Deadline, Instant, sleep, sleep_until, timeout};
 use trellis_domain::{
     NodeHandle, NodeName, NodeState, ReadinessPolicy, ReadinessTally, ReadinessVerdict,
     UnknownIdentity,
@@ -106,7 +104,7 @@ impl ReadinessBarrier<'_> {
         nodes: &[NodeHandle],
         policy: ReadinessPolicy,
         missing: usize,
-        since: Instant,
+        since: tokio::time::Instant,
     ) -> Result<Vec<UnknownField>, BootstrapError> {
         let mut ready = Vec::new();
         for name in self.wait(nodes, policy, missing, since).await? {
@@ -120,8 +118,13 @@ impl ReadinessBarrier<'_> {
     /// Like [`Self::admit`], for one node that has just started.
     pub async fn admit_one(&self, name: &NodeName) -> Result<NodeHandle, BootstrapError> {
         let nodes = [self.inventory.node(name)?];
-        self.admit(&nodes, ReadinessPolicy::AllReady, 0, Instant::now())
-            .await?;
+        self.admit(
+            &nodes,
+            ReadinessPolicy::AllReady,
+            0,
+            tokio::time::Instant::now(),
+        )
+        .await?;
         Ok(self.inventory.node(name)?)
     }
 
@@ -131,8 +134,9 @@ impl ReadinessBarrier<'_> {
         nodes: &[NodeHandle],
         policy: ReadinessPolicy,
         missing: usize,
-        since: Instant,
+        since: tokio::time::Instant,
     ) -> Result<Vec<NodeName>, BootstrapError> {
+        let since = Instant::from_real(since);
         let deadline = since + self.within;
         let (states, mut changes) = watch::channel(initial_states(nodes));
         let watches: FuturesUnordered<_> =
@@ -150,6 +154,7 @@ impl ReadinessBarrier<'_> {
         let mut states = states.borrow().clone();
         match verdict(policy, missing, &states) {
             ReadinessVerdict::Ready => {
+                Deadline::new(since, self.within).check()?;
                 states.retain(|_, state| state.stage == Stage::Ready);
                 Ok(states.into_keys().collect())
             }

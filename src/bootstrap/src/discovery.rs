@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use tokio::time::timeout;
+use trellis_clock::timeout;
 use trellis_domain::{
     AttachSpec, CapabilitySet, Credential, ExternalNode, NetworkIdentity, NodeSighting, Origin,
     ReadinessTally, ReadinessVerdict, ScenarioSources, ScenarioSpec,

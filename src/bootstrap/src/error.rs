@@ -3,6 +3,7 @@
 use std::{fmt, path::PathBuf, time::Duration};
 
 use thiserror::Error;
+use trellis_clock::Stalled;
 use trellis_domain::{
     EndpointError, InventoryError, KindName, MergeError, NodeName, ReadinessPolicy, Refusal,
     SourcesError, UnknownNode, VerdictKind,
@@ -222,6 +223,9 @@ pub enum BootstrapError {
         /// The last request and its answer.
         source: DynError,
     },
+    /// A stall of the harness leaves it unknown whether the nodes were ready in time.
+    #[error("the nodes are ready, but perhaps too late")]
+    Stalled(#[from] Stalled),
 }
 
 impl BootstrapError {
@@ -260,7 +264,8 @@ impl BootstrapError {
             | Self::Address { .. }
             | Self::PortTaken { .. }
             | Self::DiskFull { .. }
-            | Self::Cancelled(_) => VerdictKind::Environment,
+            | Self::Cancelled(_)
+            | Self::Stalled(_) => VerdictKind::Environment,
         }
     }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use tokio::time::timeout;
+use trellis_clock::timeout;
 use trellis_domain::{
     Credential, NetworkIdentity, NodeHandle, NodeInventory, NodeSighting, Ownership,
 };

@@ -2,7 +2,7 @@
 
 use std::{fs::File, io::Read as _, time::Duration};
 
-use tokio::time::timeout;
+use trellis_clock::timeout;
 use trellis_domain::NodeName;
 
 use crate::{ArtifactFile, DynError, NodeCommand, NodeControl, backend::RunEnd};

@@ -13,12 +13,10 @@ use std::{
 };
 
 use futures::{StreamExt, TryStreamExt, stream};
-use tokio::{
-    sync::Mutex,
-    time::{Instant, timeout_at},
-};
+use tokio::{sync::Mutex, time::Instant};
 use tokio_util::sync::CancellationToken;
 use tracing::info;
+use trellis_clock::timeout_at;
 use trellis_domain::{
     NodeHandle, NodeInventory, NodeName, NodeSighting, NodeState, Ownership, ReadinessPolicy,
     ScenarioSpec, start_waves,
@@ -292,7 +290,8 @@ impl Attempt<'_> {
             if self.data.is_none() {
                 since += initialize_all(fleet, &names, InitStage::BeforeStart).await?;
             }
-            let deadline = since + self.request.spec.ready_within;
+            let deadline =
+                trellis_clock::Instant::from_real(since) + self.request.spec.ready_within;
             let launches = launch_all(fleet, inventory, &names);
             // A node that is not started by the deadline is not ready, which the barrier reports.
             if let Ok(launched) = timeout_at(deadline, launches).await {

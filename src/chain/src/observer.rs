@@ -24,7 +24,7 @@ use std::{slice, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use futures::future::join_all;
-use tokio::time::{Instant, timeout};
+use trellis_clock::{Instant, timeout};
 use trellis_observation::{
     DynError, ObservedSource, Observer, PollFailure, SourcePollError, poll_sources,
 };

@@ -15,7 +15,7 @@ mod voters;
 use std::{sync::Arc, time::Duration};
 
 use futures::future::{join, join_all};
-use tokio::time::{Instant, sleep_until};
+use trellis_clock::{Instant, sleep_until};
 
 pub use self::verdict::{
     LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncProgress, SyncVerdict, Verdict,

@@ -6,9 +6,10 @@ use std::{panic::AssertUnwindSafe, sync::Arc};
 use futures::FutureExt;
 use tokio::{
     select,
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep},
 };
 use tokio_util::sync::CancellationToken;
+use trellis_clock::timeout;
 
 use crate::{
     config::ObservationConfig,

@@ -4,7 +4,7 @@ use std::{panic::AssertUnwindSafe, time::Duration};
 
 use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
 use thiserror::Error;
-use tokio::time::timeout;
+use trellis_clock::timeout;
 
 use crate::{
     health::Request,

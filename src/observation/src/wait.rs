@@ -3,7 +3,8 @@
 use std::{error::Error, fmt, sync::Arc, time::Duration};
 
 use readable::rounded;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
+use trellis_clock::{Deadline, Stalled, timeout};
 
 use crate::{
     shared::Shared,
@@ -43,6 +44,8 @@ pub enum WaitReason {
     Stopped(StopReason),
     /// The cycle that `refresh` started failed.
     CycleFailed,
+    /// The goal was reached, but a stall of the harness leaves it unknown whether that was in time.
+    Stalled(Stalled),
 }
 
 impl<S> WaitError<S> {
@@ -65,6 +68,9 @@ impl<S> WaitError<S> {
             WaitReason::Stopped(reason) => format!(
                 "waited {waited:?} of {within:?} for {goal}; observation stopped, because {reason}"
             ),
+            WaitReason::Stalled(stalled) => {
+                format!("waited {waited:?} of {within:?} for {goal}: {stalled}")
+            }
             WaitReason::CycleFailed => {
                 format!("waited {waited:?} for {goal}, but it failed")
             }
@@ -120,10 +126,16 @@ pub(crate) async fn for_observed<S, E>(
     mut first_cycle: u64,
     mut predicate: impl FnMut(&Observed<S>) -> bool,
 ) -> Result<Arc<Observed<S>>, WaitError<S>> {
+    let deadline = Deadline::after(within);
     let check = || {
         let latest = shared.latest().filter(|it| it.cycle >= first_cycle)?;
         first_cycle = latest.cycle + 1;
-        predicate(&latest).then_some(Ok(latest))
+        predicate(&latest).then(|| {
+            deadline
+                .check()
+                .map(|()| latest)
+                .map_err(WaitReason::Stalled)
+        })
     };
     wait(shared, goal, within, check).await
 }

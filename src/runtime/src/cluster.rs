@@ -83,6 +83,7 @@ impl Cluster {
         journal: Journal,
         timeline: Timeline,
     ) -> Result<Self, BootstrapError> {
+        trellis_clock::start_heartbeat();
         let access = request.deployer.port_access();
         if let Some(app) = request.app.for_cluster(&request.cluster.logs, access) {
             request.app = app;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::time::timeout;
+use trellis_clock::timeout;
 use trellis_domain::{NodeHandle, NodeName, NodeState};
 use trellis_report::ClusterEvent;
 

@@ -4,11 +4,11 @@ use std::{
     collections::{BTreeMap, BTreeSet, HashMap, VecDeque},
     fmt,
     sync::{Arc, Mutex, PoisonError},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use serde_json::Value;
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
 use trellis_bootstrap::{ExitReport, in_one_line};
 use trellis_domain::{Evidence, NodeHandle, NodeName, VerdictKind};
 use trellis_report::{Attempt, ClusterEvent, Event, EventLog, Fact};

@@ -1,8 +1,9 @@
 //! The kinds of the nodes of a running cluster. A change of kind is an upgrade.
 
-use std::{slice, time::Instant};
+use std::slice;
 
 use trellis_bootstrap::BootstrapError;
+use trellis_clock::Instant;
 use trellis_domain::{KindName, NodeHandle, NodeName, Operation};
 
 use crate::{Cluster, OperationError};

@@ -1,9 +1,8 @@
 //! Changes of the members of a running cluster.
 
-use std::time::Instant;
-
 use tokio::sync::MutexGuard;
 use trellis_bootstrap::{AdminRequest, change_membership};
+use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation};
 
 use crate::{Cluster, FaultKind, OperationError};

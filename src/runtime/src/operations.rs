@@ -1,14 +1,11 @@
 //! Operations on nodes. Each requires a [`Permit`].
 
-use std::{
-    collections::BTreeMap,
-    future::Future,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeMap, future::Future, time::Duration};
 
 use futures::future::join_all;
 use tracing::warn;
 use trellis_bootstrap::{Fleet, LogTail, NodeOperations, ProviderError, StopReport};
+use trellis_clock::Instant;
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, NodeState, Operation, Permit};
 use trellis_report::ClusterEvent;
 

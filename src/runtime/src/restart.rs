@@ -1,8 +1,7 @@
 //! Later starts of a node, from their preparation until it is ready.
 
-use std::time::Instant;
-
 use trellis_bootstrap::{BootstrapError, Instance};
+use trellis_clock::Instant;
 use trellis_domain::{NodeHandle, Permit};
 
 use crate::{Cluster, FaultKind, OperationError};

@@ -11,8 +11,8 @@ use std::{
 
 use futures::FutureExt;
 use thiserror::Error;
-use tokio::time::timeout;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use trellis_clock::timeout;
 
 /// A failed background task.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]

@@ -55,14 +55,14 @@ impl Timeline {
 
     /// The current time.
     pub fn now_us(&self) -> u64 {
-        self.time_us(Instant::now())
+        self.journal.elapsed_us()
     }
 
     /// The time of `instant`.
     pub fn time_us(&self, instant: impl Into<Instant>) -> u64 {
         let elapsed = instant
             .into()
-            .saturating_duration_since(self.journal.began());
+            .saturating_duration_since(self.journal.began().into_std());
         u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX)
     }
 

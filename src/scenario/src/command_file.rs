@@ -7,7 +7,8 @@ use std::{
     time::Duration,
 };
 
-use tokio::{fs, time::sleep};
+use tokio::fs;
+use trellis_clock::sleep;
 
 const READ_EVERY: Duration = Duration::from_millis(200);
 

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use tokio::{task::JoinHandle, time::timeout};
+use tokio::task::JoinHandle;
+use trellis_clock::timeout;
 
 use crate::{StepError, StepResult};
 

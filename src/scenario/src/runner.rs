@@ -5,15 +5,13 @@ use std::{
     panic::AssertUnwindSafe,
     path::{Path, PathBuf},
     sync::Arc,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use futures::FutureExt as _;
 use thiserror::Error;
-use tokio::{
-    task::JoinSet,
-    time::{sleep, timeout},
-};
+use tokio::task::JoinSet;
+use trellis_clock::{Instant, sleep, timeout};
 use trellis_domain::{ReadinessPolicy, VerdictKind};
 use trellis_sessions::__private::error_of_panic;
 

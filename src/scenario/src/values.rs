@@ -8,11 +8,11 @@ use std::{
 
 use async_trait::async_trait;
 use futures::future::{BoxFuture, join_all};
-use tokio::time::timeout;
 use trellis_apps::{
     AppFile, Claim, Condition, FileApp, Guard, NodeClient, Quantifier, Variables, WatchHost,
     Watcher, nodes_variable,
 };
+use trellis_clock::timeout;
 use trellis_domain::{KindName, NodeName, Operation};
 use trellis_runtime::{Cluster, OperationHook};
 

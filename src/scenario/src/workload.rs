@@ -8,10 +8,10 @@ use std::{
 };
 
 use async_trait::async_trait;
-use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::PlannedOperation;
+use trellis_clock::sleep;
 use trellis_domain::{Evidence, NodeKinds, NodeName, Operation};
 use trellis_runtime::Cluster;
 use trellis_settings::{Limit, RunSettings};

@@ -9,11 +9,9 @@ use std::{
 };
 
 use futures::{StreamExt as _, stream::FuturesUnordered};
-use tokio::{
-    net::TcpStream,
-    time::{Instant, sleep, timeout},
-};
+use tokio::net::TcpStream;
 use trellis_bootstrap::{Probe, probe_within};
+use trellis_clock::{Instant, sleep, timeout};
 use trellis_domain::{Evidence, NodeHandle, NodeName, NodeState};
 use trellis_runtime::Cluster;
 

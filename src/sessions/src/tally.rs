@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tokio::time::Instant;
+use trellis_clock::Instant;
 use trellis_domain::{Evidence, NoEvidence};
 
 /// The number of answers of each node since it began.

@@ -3,9 +3,10 @@
 use std::{pin::pin, sync::Arc, time::Duration};
 
 use futures::future::{Either, select};
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::Progress;
+use trellis_clock::{Deadline, Instant};
 use trellis_domain::VerdictKind;
 use trellis_observation::{WaitError, WaitReason};
 use trellis_runtime::Cluster;
@@ -45,7 +46,7 @@ impl Waiter {
     /// Awaits `work` while reporting the goal, the last `seen` state and the remaining time. `work` must enforce the deadline.
     ///
     /// # Errors
-    /// An interruption, or a node that it `needs` and that is down; the result of `work` is the caller's.
+    /// An interruption, a node that it `needs` and that is down, or a stall that leaves it unknown whether `work` ended in time; the result of `work` is the caller's.
     pub async fn watched<T>(
         &self,
         needs: Needs,
@@ -54,10 +55,11 @@ impl Waiter {
         seen: impl Fn() -> String + Sync,
         work: impl Future<Output = T>,
     ) -> StepResult<T> {
+        let deadline = Deadline::after(within);
         let failure = pin!(self.supervise(needs, goal, within, &seen));
         // `work` is polled first, since the goal may have been reached before a node went down.
         match select(pin!(work), failure).await {
-            Either::Left((done, _)) => Ok(done),
+            Either::Left((done, _)) => judged(deadline, goal).map(|()| done),
             Either::Right((error, _)) => Err(error),
         }
     }
@@ -142,4 +144,9 @@ pub fn failed_wait<S>(
         Some(last) => StepError::of(VerdictKind::of_unmet(is_complete(&last.snapshot)), text),
         None => StepError::inconclusive(format!("{text}; no poll ended in that time")),
     }
+}
+
+fn judged(deadline: Deadline, goal: &str) -> StepResult {
+    let checked = deadline.check();
+    checked.map_err(|it| StepError::from(it).within(format!("waited for {goal}")))
 }

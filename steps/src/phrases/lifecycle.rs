@@ -2,9 +2,10 @@
 
 mod several;
 
-use std::{collections::BTreeMap, slice, time::Instant};
+use std::{collections::BTreeMap, slice};
 
 use cucumber::{given, then, when};
+use trellis_clock::{Instant, timeout};
 use trellis_domain::{
     Evidence, ManagedNode, NodeHandle, NodeName, NodeState, Operation, start_waves,
 };
@@ -281,7 +282,7 @@ async fn ends(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdic
     let ended = world.attempt.journal.expect_end(&name);
     let seen = || trellis_report::inventory_table(&inventory.snapshot());
     let goal = format!("{name} to end by itself");
-    let wait = tokio::time::timeout(world.time_left(*within)?, ended);
+    let wait = timeout(world.time_left(*within)?, ended);
     let ended = world
         .watched(Needs::Nothing, &goal, *within, seen, wait)
         .await?;

@@ -1,8 +1,9 @@
 //! Sources: phrases about external and attached nodes, ownership and opt-ins.
 
-use std::{str::FromStr, time::Instant};
+use std::str::FromStr;
 
 use cucumber::{Parameter, gherkin::Step, given, then};
+use trellis_clock::Instant;
 use trellis_domain::{
     Capability, Evidence, NodeHandle, NodeState, Ownership, ReadinessPolicy, UnknownIdentity,
 };

@@ -1,9 +1,10 @@
 //! Runs step functions, for the runner and for composite steps.
 
-use std::{panic::AssertUnwindSafe, time::Duration};
+use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use cucumber::gherkin::{Step, StepType};
 use futures::FutureExt;
+use trellis_clock::Instant;
 use trellis_domain::VerdictKind;
 use trellis_report::ClusterEvent;
 use trellis_runtime::Journal;
@@ -15,8 +16,12 @@ use trellis_sessions::{
 use super::{
     TrellisWorld,
     definitions::{Definition, Definitions, Found},
+    stated_time,
 };
 use crate::phrase::parsed_steps;
+
+/// Shorter stalls in one step would only fill the journal.
+const NOTED_STALL_MIN: Duration = Duration::from_secs(2);
 
 /// Records the start of a step of a feature, unless background work has failed before.
 pub(crate) fn begin_step(world: &mut TrellisWorld, step: &Step) -> StepResult<RunningStep> {
@@ -32,9 +37,9 @@ pub(crate) fn begin_step(world: &mut TrellisWorld, step: &Step) -> StepResult<Ru
     Ok(RunningStep::begin(world))
 }
 
-fn definition_of(step: &Step) -> StepResult<&'static Definition> {
+fn definition_of(step: &Step) -> StepResult<(&'static Definition, Arc<Vec<String>>)> {
     let problem = match Definitions::get().find(&step.value) {
-        Found::One(definition, _) => return Ok(definition),
+        Found::One(definition, arguments) => return Ok((definition, arguments)),
         Found::Undefined(_) => "undefined",
         Found::Ambiguous(_) => "ambiguous",
     };
@@ -45,7 +50,11 @@ fn definition_of(step: &Step) -> StepResult<&'static Definition> {
 }
 
 /// Records when a step begins, and when it ends in any way.
-pub(crate) struct RunningStep(Journal, u64);
+pub(crate) struct RunningStep {
+    journal: Journal,
+    number: u64,
+    begun: Instant,
+}
 
 impl RunningStep {
     fn begin(world: &TrellisWorld) -> Self {
@@ -54,13 +63,23 @@ impl RunningStep {
             .attempt
             .journal
             .attach(ClusterEvent::step_began(number));
-        Self(world.attempt.journal.clone(), number)
+        Self {
+            journal: world.attempt.journal.clone(),
+            number,
+            begun: Instant::now(),
+        }
     }
 }
 
 impl Drop for RunningStep {
     fn drop(&mut self) {
-        self.0.attach(ClusterEvent::step_ended(self.1));
+        let stalled = self.begun.stalled();
+        if stalled >= NOTED_STALL_MIN {
+            let seconds = stalled.as_secs_f64();
+            self.journal
+                .note(format!("Trellis stalled for {seconds:.1} s"));
+        }
+        self.journal.attach(ClusterEvent::step_ended(self.number));
     }
 }
 
@@ -71,7 +90,7 @@ impl TrellisWorld {
     /// The first step that fails, or is undefined.
     pub async fn run(&mut self, steps: &str) -> StepResult {
         for step in parsed_steps(steps)? {
-            let definition = definition_of(&step)?;
+            let (definition, _) = definition_of(&step)?;
             // The check before the run has not seen this step.
             let needs = definition.declaration.map_or(&[][..], |it| it.kv_features);
             if let Some(message) = self.app().ok().and_then(|app| app.lacking_kv(needs)) {
@@ -85,18 +104,20 @@ impl TrellisWorld {
 
     /// Calls the function of `step`.
     pub(crate) async fn run_defined(&mut self, step: &Step) -> StepResult {
-        let definition = definition_of(step)?;
+        let (definition, arguments) = definition_of(step)?;
+        let begun = Instant::now();
         self.attempt.steps.role_wait.send_replace(Duration::ZERO);
         // Cucumber turns the error of a step into a panic.
         let run = (definition.function)(self, definition.context(step.clone()));
         let ran = AssertUnwindSafe(run).catch_unwind().await;
-        ran.map_err(|panic| match error_of_panic(&*panic) {
+        let ran = ran.map_err(|panic| match error_of_panic(&*panic) {
             // An error of the operating system or of another library, or a bug of Trellis.
             error if error.kind().is_none() && definition.is_shipped() => {
                 error.with_kind(VerdictKind::Environment)
             }
             error => error,
-        })?;
+        });
+        stated_time::judged(definition, &arguments, begun, ran)?;
         Box::pin(self.confirm_restored()).await
     }
 }

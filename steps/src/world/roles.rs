@@ -3,10 +3,11 @@
 use std::{
     collections::BTreeMap,
     sync::{Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use trellis_apps::{Claim, Quantifier};
+use trellis_clock::Instant;
 use trellis_domain::{KindName, NodeHandle, NodeName};
 use trellis_runtime::Cluster;
 use trellis_scenario::NodeValues;

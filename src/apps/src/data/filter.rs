@@ -6,11 +6,8 @@ mod selection;
 use std::{sync::Arc, time::Duration};
 
 use serde_json::Value;
-use tokio::{
-    sync::Semaphore,
-    task::spawn_blocking,
-    time::{Instant, timeout},
-};
+use tokio::{sync::Semaphore, task::spawn_blocking};
+use trellis_clock::{Instant, timeout};
 
 pub(crate) use interpreter::Interpreter;
 use selection::Selection;

@@ -17,7 +17,7 @@ use futures::future::BoxFuture;
 use node_http::{Connections, RateLimit};
 use opaque::Opaque;
 use reqwest::Client;
-use tokio::time::timeout;
+use trellis_clock::timeout;
 use trellis_domain::NodeHandle;
 
 pub(super) use redirect::Unfollowed;

@@ -8,7 +8,7 @@ mod process;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tokio::time::timeout;
+use trellis_clock::timeout;
 
 use self::process::Launch;
 pub(crate) use self::{

@@ -10,7 +10,7 @@ use std::{sync::Arc, time::Duration};
 use node_http::Connections;
 use serde_json::Value;
 use thiserror::Error;
-use tokio::time::timeout;
+use trellis_clock::timeout;
 use trellis_consistency::{ClientKind, ListAction};
 
 use self::{

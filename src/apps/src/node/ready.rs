@@ -2,8 +2,9 @@
 
 use std::{fs, io, net::SocketAddr, path::Path, time::Duration};
 
-use tokio::{io::AsyncReadExt as _, net::TcpStream, time::timeout};
+use tokio::{io::AsyncReadExt as _, net::TcpStream};
 use trellis_bootstrap::{DynError, PortAccess, Probe, log_file};
+use trellis_clock::timeout;
 use trellis_domain::Endpoint;
 use trellis_network::connect_past_relay;
 

@@ -3,7 +3,7 @@
 //! Nodes answer at different times. If one steps down after its answer and another takes over before its own, both seem to lead.
 //! So such a result counts only if there is a moment before and after which each of its nodes gave the same answer.
 
-use std::time::Instant;
+use trellis_clock::Instant;
 
 use super::timeline::{Observation, Timelines};
 use crate::watch::claim::Truth;
@@ -32,6 +32,10 @@ impl Confirmation {
             wanted,
             suggested: None,
         }
+    }
+
+    pub(super) fn suggested(&self) -> Option<Instant> {
+        self.suggested
     }
 
     /// Whether a result that was suggested by `time` still waits for its confirmation.

@@ -1,12 +1,9 @@
 //! Guards: tasks that run the invariant monitor on the samples of a cluster.
 
-use std::{
-    fmt,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{fmt, sync::Arc, time::Duration};
 
 use tokio::sync::{mpsc, oneshot, watch};
+use trellis_clock::{Deadline, Instant, Stalled, check_polling, timeout};
 use trellis_domain::{Evidence, VerdictKind};
 
 use super::{
@@ -23,6 +20,8 @@ pub struct Guard(Arc<Monitor>);
 
 struct Monitor {
     text: String,
+    begun: Instant,
+    silence_max: Duration,
     failure: watch::Receiver<Option<Unmet>>,
     checkpoints: mpsc::Sender<Reply>,
     _task: Task,
@@ -45,6 +44,8 @@ impl Guard {
         });
         Self(Arc::new(Monitor {
             text,
+            begun,
+            silence_max,
             failure,
             checkpoints,
             _task: task,
@@ -80,15 +81,31 @@ impl Guard {
 
     /// The outer error is a failure of the invariant; the inner one is a lack of evidence so far.
     async fn checkpoint_after(&self, duration: Duration) -> Result<Result<Evidence, Unmet>, Unmet> {
-        if let Ok(failure) = tokio::time::timeout(duration, self.failure()).await {
+        let deadline = Deadline::after(duration);
+        if let Ok(failure) = timeout(duration, self.failure()).await {
+            deadline
+                .check()
+                .map_err(|it| self.stalled(it, failure.seen.clone()))?;
             return Err(failure);
         }
         let (reply, answer) = oneshot::channel();
         // A monitor that has failed drops the reply.
         let _ = self.0.checkpoints.send(reply).await;
-        match answer.await {
-            Ok(evidence) => Ok(evidence),
-            Err(_) => Err(self.failure().await),
+        let Ok(evidence) = answer.await else {
+            return Err(self.failure().await);
+        };
+        // Only now, so that a breach after the stall is still found.
+        let polled = check_polling(self.0.begun, self.0.silence_max);
+        polled.map_err(|it| self.stalled(it, "no breach".to_owned()))?;
+        Ok(evidence)
+    }
+
+    fn stalled(&self, stalled: Stalled, seen: String) -> Unmet {
+        Unmet {
+            kind: VerdictKind::Environment,
+            problem: format!("{stalled}; expected"),
+            claim: self.0.text.clone(),
+            seen,
         }
     }
 

@@ -5,11 +5,9 @@
 #[cfg(test)]
 mod tests;
 
-use std::{
-    collections::BTreeSet,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeSet, time::Duration};
 
+use trellis_clock::Instant;
 use trellis_domain::{Evidence, InvariantMonitor, Lapse, NodeName, Sighting, VerdictKind};
 
 use super::{
@@ -40,7 +38,7 @@ impl<'c> Invariant<'c> {
             failed: BTreeSet::new(),
             covered: BTreeSet::new(),
             breach: Confirmation::of(Truth::False),
-            monitor: InvariantMonitor::new(silence_max, begun),
+            monitor: InvariantMonitor::new(silence_max, begun.into_std()),
         }
     }
 
@@ -58,10 +56,10 @@ impl<'c> Invariant<'c> {
             let text = format!("cannot check the invariant: {problem}");
             return Err((VerdictKind::Inconclusive, text));
         } else {
-            self.sighting(|it| it.answered > self.monitor.covered_at())
+            self.sighting(|it| it.answered.into_std() > self.monitor.covered_at())
         };
         self.note_needed();
-        let advanced = self.monitor.advance(now, sighting);
+        let advanced = self.monitor.advance(now.into_std(), sighting);
         advanced.map_err(|it| (VerdictKind::of_unmet(it == Lapse::Breach), it.to_string()))?;
         Ok(breach == Confirmed::AskAgain)
     }

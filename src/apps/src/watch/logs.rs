@@ -8,11 +8,9 @@ use std::{
     time::Duration,
 };
 
-use tokio::{
-    task::yield_now,
-    time::{Instant, sleep},
-};
+use tokio::task::yield_now;
 use trellis_bootstrap::log_file;
+use trellis_clock::{Instant, sleep};
 use trellis_domain::{Evidence, NoEvidence, NodeName};
 
 use crate::{

@@ -5,13 +5,11 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use tokio::{
-    sync::{Notify, Semaphore, mpsc},
-    time::timeout,
-};
+use tokio::sync::{Notify, Semaphore, mpsc};
+use trellis_clock::{Instant, timeout};
 use trellis_domain::{KindName, NodeName};
 
 use super::{

@@ -1,12 +1,8 @@
 //! Timelines: what each node has answered for one claim, and when. No I/O, and no clock.
 
-use std::{
-    collections::BTreeMap,
-    fmt::Write as _,
-    mem::discriminant,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeMap, fmt::Write as _, mem::discriminant, time::Duration};
 
+use trellis_clock::Instant;
 use trellis_domain::{Evidence, NoEvidence, NodeName};
 
 use super::members::Presence;

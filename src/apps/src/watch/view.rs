@@ -1,13 +1,9 @@
 //! The latest answers of nodes.
 
-use std::{
-    collections::BTreeMap,
-    fmt::Write as _,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 
 use serde_json::Value;
+use trellis_clock::Instant;
 use trellis_domain::NodeName;
 
 use crate::{

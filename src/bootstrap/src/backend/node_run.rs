@@ -1,12 +1,8 @@
 //! The state of a node in a container or pod: whether it runs, how it ended, and its log.
 
 use std::{
-    io,
-    os::unix::process::ExitStatusExt as _,
-    path::PathBuf,
-    process::ExitStatus,
-    sync::OnceLock,
-    time::{Duration, Instant},
+    io, os::unix::process::ExitStatusExt as _, path::PathBuf, process::ExitStatus, sync::OnceLock,
+    time::Duration,
 };
 
 use async_trait::async_trait;
@@ -15,6 +11,7 @@ use tokio::{
     task::JoinHandle,
 };
 use tracing::debug;
+use trellis_clock::{Instant, timeout};
 use trellis_domain::NodeName;
 
 use super::{
@@ -203,7 +200,7 @@ impl NodeRun {
 
     /// Records the end, after `copying` has completed the log.
     pub async fn finish(&self, end: RunEnd, mut copying: JoinHandle<io::Result<()>>) {
-        let copied = tokio::time::timeout(KILLED_WITHIN, &mut copying).await;
+        let copied = timeout(KILLED_WITHIN, &mut copying).await;
         copying.abort();
         let copied = copied.unwrap_or_else(|_| Ok(Err(io::Error::other("its stream did not end"))));
         if let Err(error) = copied.map_err(io::Error::other).flatten() {
@@ -234,7 +231,7 @@ impl NodeRun {
         let begun = Instant::now();
         self.check_launched()?;
         self.request_end(process, Signal::Stop).await?;
-        let is_late = tokio::time::timeout(grace, self.ended()).await.is_err();
+        let is_late = timeout(grace, self.ended()).await.is_err();
         let forced = is_late && self.request_end(process, Signal::Kill).await?;
         let end = self.confirm_end().await?;
         Ok(StopReport {
@@ -263,7 +260,7 @@ impl NodeRun {
         if let Some(shutdown) = shutdown
             && matches!(self.request_end(process, Signal::Stop).await, Ok(true))
         {
-            let _ = tokio::time::timeout(shutdown.grace, self.ended()).await;
+            let _ = timeout(shutdown.grace, self.ended()).await;
         }
         if self.is_running() {
             self.request_end(process, Signal::Kill).await?;
@@ -293,7 +290,7 @@ impl NodeRun {
     }
 
     async fn wait_after_kill(&self) -> Result<Ended, DynError> {
-        let ended = tokio::time::timeout(KILLED_WITHIN, self.ended()).await;
+        let ended = timeout(KILLED_WITHIN, self.ended()).await;
         ended.map_err(|_| {
             format!("it is still running {KILLED_WITHIN:?} after it was killed").into()
         })

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json, value::RawValue};
-use tokio::time::{Instant, sleep};
+use trellis_clock::{Instant, sleep};
 
 use crate::{
     error::{SourceError, SourceErrorKind},

@@ -10,7 +10,7 @@ use reqwest::{
     Client, Response,
     header::{CONTENT_TYPE, LOCATION},
 };
-use tokio::time::timeout;
+use trellis_clock::timeout;
 
 use super::config::{HttpAuth, HttpConfig, HttpConfigError};
 use crate::error::{SourceError, SourceErrorKind};

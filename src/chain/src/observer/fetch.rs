@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::{StreamExt as _, future::select_ok, stream};
-use tokio::time::timeout;
+use trellis_clock::timeout;
 use trellis_observation::ObservedSource;
 
 use super::{config::StartAt, state::ChainState};

@@ -10,7 +10,7 @@ use std::{
 };
 
 use futures::future::join_all;
-use tokio::time::timeout;
+use trellis_clock::timeout;
 
 use super::{
     config::ChainObserverConfig,

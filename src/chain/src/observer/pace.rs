@@ -5,8 +5,8 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::FutureExt as _;
-use tokio::time::{Instant, timeout};
 use tokio_util::task::AbortOnDropHandle;
+use trellis_clock::{Instant, timeout};
 
 use super::fetch::Source;
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures::{StreamExt as _, stream};
-use tokio::time::timeout;
+use trellis_clock::timeout;
 use trellis_observation::ObservedSource;
 
 use super::state::ChainState;

@@ -44,7 +44,7 @@ pub(super) struct NodeFacts {
     pub(super) is_asked: bool,
     answered: Instant,
     /// When its tip last changed.
-    moved: Instant,
+    moved: trellis_clock::Instant,
     /// The time and the height of its first answer.
     first: Option<(Instant, u64)>,
 }
@@ -164,7 +164,7 @@ impl NodeFacts {
             network: None,
             is_asked: false,
             answered: Instant::now(),
-            moved: Instant::now(),
+            moved: trellis_clock::Instant::now(),
             first: None,
         }
     }
@@ -172,7 +172,7 @@ impl NodeFacts {
     pub(super) fn answered(&mut self, head: BlockPosition) {
         let now = Instant::now();
         if self.head.is_none_or(|old| old.id != head.id) {
-            self.moved = now;
+            self.moved = trellis_clock::Instant::now();
         }
         self.first.get_or_insert((now, head.height));
         (self.head, self.answered) = (Some(head), now);

@@ -4,11 +4,11 @@ use std::{
     collections::BTreeSet,
     fmt,
     sync::{MutexGuard, PoisonError},
-    time::Instant,
 };
 
 use async_trait::async_trait;
 use trellis_bootstrap::Damage;
+use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation};
 
 use crate::{Cluster, Fault, OperationError};

@@ -1,9 +1,10 @@
 //! Faults that an application declares as requests or commands.
 
-use std::{fmt, time::Instant};
+use std::fmt;
 
 use async_trait::async_trait;
 use trellis_bootstrap::{AdminRequest, in_one_line};
+use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation};
 
 use crate::{Cluster, Fault, OperationError};

@@ -1,9 +1,10 @@
 //! Faults of the disk with the data folder of a node.
 
-use std::{fmt, time::Instant};
+use std::fmt;
 
 use async_trait::async_trait;
 use trellis_bootstrap::DiskChange;
+use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation};
 
 use crate::{Cluster, Fault, FaultKind, OperationError};

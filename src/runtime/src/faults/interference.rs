@@ -1,14 +1,11 @@
 //! Faults that change the system calls of a node: slow and failing syncs, and wrong clocks. All last across restarts.
 
-use std::{
-    fmt, slice,
-    time::{Duration, Instant},
-};
+use std::{fmt, slice, time::Duration};
 
 use async_trait::async_trait;
 use futures::future::join_all;
-use tokio::time::sleep;
 use trellis_bootstrap::Interference;
+use trellis_clock::{Instant, sleep};
 use trellis_domain::{NodeName, Operation};
 
 use crate::{Cluster, Fault, FaultKind, OperationError};

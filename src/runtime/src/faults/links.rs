@@ -10,10 +10,8 @@ use std::{
 };
 
 use serde_json::{Map, Value};
-use tokio::{
-    sync::{Mutex, watch},
-    time::{Instant, sleep},
-};
+use tokio::sync::{Mutex, watch};
+use trellis_clock::{Instant, sleep};
 use trellis_domain::NodeName;
 use trellis_network::{
     Counters, InvalidFault, LinkCounters, NetworkControl, NetworkFault, NetworkState,

@@ -1,9 +1,10 @@
 //! Power loss: a kill that also takes the writes that were not synced.
 
-use std::{fmt, slice, time::Instant};
+use std::{fmt, slice};
 
 use async_trait::async_trait;
 use futures::future::{join_all, try_join_all};
+use trellis_clock::Instant;
 use trellis_domain::{NodeName, NodeState, Operation, Permit};
 
 use crate::{Cluster, Fault, OperationError};

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, fmt, ops::Range, time::Duration};
 
 use async_trait::async_trait;
 use futures::FutureExt as _;
-use tokio::time::Instant;
+use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation, Ownership};
 use trellis_network::NetworkFault;
 use trellis_runtime::Fault;

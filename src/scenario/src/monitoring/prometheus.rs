@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use node_http::HttpError;
 use readable::NodeUrl;
 use serde::Deserialize;
-use tokio::time::{Instant, sleep};
+use trellis_clock::{Instant, sleep};
 
 use super::now;
 use crate::{StepError, StepResult};

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 use async_trait::async_trait;
-use tokio::time::sleep;
+use trellis_clock::sleep;
 use trellis_domain::{Evidence, VerdictKind};
 
 use super::{

@@ -8,7 +8,8 @@ use std::{
 };
 
 use futures::future::join_all;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::Instant;
+use trellis_clock::{sleep, timeout_at};
 use trellis_domain::NodeName;
 use trellis_runtime::Timeline;
 
@@ -76,10 +77,11 @@ impl Delivery {
     /// For clients that wait for each answer: they make few attempts while the system hangs, so a count would hide that.
     pub(super) fn spend(&self, since: &mut Instant, has_succeeded: bool) {
         let begun = std::mem::replace(since, Instant::now());
+        let watched_us = micros(trellis_clock::Instant::from_real(begun).elapsed());
         if has_succeeded {
-            self.succeed(None, micros(*since - begun), begun);
+            self.succeed(None, watched_us, begun);
         } else {
-            self.fail(None, micros(*since - begun), begun);
+            self.fail(None, watched_us, begun);
         }
     }
 
@@ -141,7 +143,7 @@ impl Delivery {
         recovery: Recovery,
         attempt: impl Fn(Option<NodeName>) -> F,
     ) -> StepResult {
-        let deadline = Instant::now() + recovery.within;
+        let deadline = trellis_clock::Instant::now() + recovery.within;
         let mut last_error = None;
         loop {
             let missing = self.ledger().missing(&self.timeline.view(), recovery);
@@ -149,7 +151,7 @@ impl Delivery {
                 return Ok(());
             }
             let begun = Instant::now();
-            if begun >= deadline {
+            if trellis_clock::Instant::now() >= deadline {
                 return Err(self.describe(&missing, recovery, last_error));
             }
             let mut attempts = Vec::new();

@@ -8,7 +8,8 @@ use std::{
 
 use async_trait::async_trait;
 use futures::future::join_all;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
+use trellis_clock::timeout;
 
 use super::{ANSWER_WITHIN, delivery::Delivery};
 use crate::{

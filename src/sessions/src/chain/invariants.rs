@@ -1,11 +1,9 @@
 //! Invariants on the observed chain: states that no node may have for a time, or for a number of blocks.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
 use trellis_chain::{ChainView, NodeView};
+use trellis_clock::{Instant, check_polling};
 use trellis_domain::{Evidence, InvariantMonitor, Lapse, Sighting, VerdictKind};
 use trellis_observation::WaitReason;
 
@@ -87,6 +85,7 @@ struct Guard<'a> {
     is_known: &'a (dyn Fn(&ChainView) -> bool + Sync),
     breach: Condition<'a>,
     tally: Tally,
+    begun: Instant,
     monitor: InvariantMonitor,
     failure: Option<Lapse>,
 }
@@ -105,7 +104,8 @@ impl<'a> Guard<'a> {
             is_known,
             breach,
             tally: Tally::begin(),
-            monitor: InvariantMonitor::new(session.silence_max(), Instant::now()),
+            begun: Instant::now(),
+            monitor: InvariantMonitor::new(session.silence_max(), Instant::now().into_std()),
             failure: None,
         })
     }
@@ -115,7 +115,10 @@ impl<'a> Guard<'a> {
         if sighting == Sighting::True {
             self.tally.count(answering(view));
         }
-        if let Err(lapse) = self.monitor.advance(Instant::now(), sighting.clone()) {
+        if let Err(lapse) = self
+            .monitor
+            .advance(Instant::now().into_std(), sighting.clone())
+        {
             self.failure = Some(lapse);
         }
         sighting
@@ -151,6 +154,7 @@ impl<'a> Guard<'a> {
             Some(Lapse::Breach) => format!("{invariant} did not last"),
             Some(gap) => format!("{gap}; expected {invariant}"),
             None if self.monitor.was_true() => {
+                check_polling(self.begun, self.session.silence_max())?;
                 return Witnesses::All.evidence(&self.tally, last, self.session.cluster());
             }
             None => format!("the invariant was never seen to be true; expected {invariant}"),

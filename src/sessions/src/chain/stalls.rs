@@ -2,9 +2,10 @@
 //!
 //! They are detected only if all nodes are managed: other nodes may produce blocks and pay wallets.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use trellis_chain::{ChainView, NodeView, TxId};
+use trellis_clock::{Instant, timeout};
 use trellis_domain::NodeHandle;
 
 use super::{ChainSession, WalletView, all_answer};
@@ -40,7 +41,7 @@ impl BlockStall {
         }
         for node in session.cluster().running() {
             let request = session.deployment().makes_blocks(&node);
-            let answer = tokio::time::timeout(ANSWER_WITHIN, request).await;
+            let answer = timeout(ANSWER_WITHIN, request).await;
             if !matches!(answer, Ok(Ok(false))) {
                 return None;
             }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use trellis_chain::{ChainView, Inclusion, Reorg, Wallet};
+use trellis_clock::timeout;
 use trellis_domain::VerdictKind;
 use trellis_observation::{WaitError, WaitReason};
 
@@ -85,7 +86,7 @@ impl ChainSession {
         within: Duration,
         predicate: impl Fn(&Reorg) -> bool + Sync,
     ) -> StepResult<Reorg> {
-        let wait = tokio::time::timeout(within, self.reorg(predicate));
+        let wait = timeout(within, self.reorg(predicate));
         let seen = || self.last_seen();
         let waiter = self.waiter();
         let waited = waiter.watched(Needs::AnyNode, goal, within, seen, wait);

@@ -5,6 +5,7 @@ use std::{error::Error, iter};
 use trellis_apps::{RequestError, Unmet};
 use trellis_bootstrap::{BootstrapError, LedgerError, PatchError, ProviderError};
 use trellis_chain::{ChainView, IdError, SourceError, SourceErrorKind};
+use trellis_clock::Stalled;
 use trellis_domain::{
     EndpointError, NameError, NoEndpoint, NoEvidence, NotOwned, Refusal, SourcesError, UnknownNode,
     VerdictKind::{self, Environment, Inconclusive, Mistake},
@@ -51,7 +52,7 @@ fn own_kind(error: &Cause) -> Option<VerdictKind> {
     if is_any!(NoEvidence, WaitError<ChainView>, WaitError<ReplicaView>) {
         return Some(Inconclusive);
     }
-    if is_any!(LedgerError, RunError) {
+    if is_any!(LedgerError, RunError, Stalled) {
         return Some(Environment);
     }
     None.or(error.downcast_ref().map(BootstrapError::verdict_kind))

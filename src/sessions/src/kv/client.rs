@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::time::sleep;
+use trellis_clock::sleep;
 use trellis_consistency::{Action, ListAction, OPERATIONS_MAX};
 use trellis_domain::{NodeHandle, NodeName, NodeState};
 

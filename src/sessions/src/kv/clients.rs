@@ -10,11 +10,9 @@ use std::{
 };
 
 use futures::FutureExt as _;
-use tokio::{
-    sync::watch,
-    time::{Instant, timeout},
-};
+use tokio::sync::watch;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use trellis_clock::{Instant, timeout};
 use trellis_consistency::ClientKind;
 use trellis_domain::{Evidence, NodeName};
 use trellis_settings::Limit;

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
+use trellis_clock::Instant;
 use trellis_consistency::{Action, ClientKind, ListAction, Operation, Outcome};
 use trellis_domain::{Evidence, NodeHandle};
 

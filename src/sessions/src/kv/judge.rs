@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use tokio::time::timeout;
+use trellis_clock::timeout;
 use trellis_consistency::{Anomaly, ClientKind, History, Violation};
 use trellis_domain::{Evidence, NodeName};
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use futures::future::{BoxFuture, join_all};
-use tokio::time::timeout;
+use trellis_clock::timeout;
 use trellis_consistency::ClientKind;
 use trellis_domain::NodeHandle;
 

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use trellis_clock::timeout;
 use trellis_domain::{NodeHandle, NodeName};
 
 use super::{KvSession, Read};
@@ -72,7 +73,7 @@ impl KvSession {
         self.connect().await?;
         let (key, last) = (self.own_name(PROBE_KEY.to_owned()), Mutex::new(None));
         let last = || last.lock().unwrap_or_else(PoisonError::into_inner);
-        let tries = tokio::time::timeout(READ_WITHIN, async {
+        let tries = timeout(READ_WITHIN, async {
             for turn in 0.. {
                 let written = match self.leader_or(turn) {
                     Some(node) => self.port().put(&node, &key, PROBE_VALUE).await.err(),

@@ -10,7 +10,8 @@ use std::{
 };
 
 use opaque::Opaque;
-use tokio::{sync::watch, time::Instant};
+use tokio::sync::watch;
+use trellis_clock::{Instant, timeout};
 use trellis_consistency::Action;
 use trellis_domain::{Evidence, NoEvidence, NodeHandle, NodeName};
 use trellis_observation::ObservationHandle;
@@ -205,7 +206,7 @@ impl KvSession {
             let error = error.map(|text| format!("; the last failed write: {text}"));
             format!("{}{}", self.latest(), error.unwrap_or_default())
         };
-        let work = tokio::time::timeout(within, work);
+        let work = timeout(within, work);
         let done = self
             .waiter
             .watched(Needs::AnyNode, goal, within, seen, work)

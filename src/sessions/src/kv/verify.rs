@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
-use tokio::time::Instant;
+use trellis_clock::Instant;
 use trellis_consistency::{Action, Operation, Outcome, Violation};
 use trellis_domain::{Evidence, NodeHandle};
 

@@ -9,13 +9,13 @@ use std::{
 use async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::json;
-use tokio::time::{Instant, sleep};
 use trellis_bootstrap::Application;
 use trellis_chain::{
     ChainObserverConfig, ChainSource, LedgerConfig, Owner, StartAt,
     bitcoin::{BitcoinRpc, BitcoinSource},
     http::{HttpAuth, HttpConfig},
 };
+use trellis_clock::{Instant, sleep};
 use trellis_domain::{Credential, ExternalNode, NodeHandle, NodeName};
 use trellis_sessions::{
     StepError, StepResult,

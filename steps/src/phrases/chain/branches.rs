@@ -1,9 +1,10 @@
 //! Branches: phrases about the blocks on each node's chain, and about reorgs.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cucumber::{then, when};
 use trellis_chain::{BlockRef, ChainView, NodeView, Reorg};
+use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName};
 use trellis_sessions::{
     Needs, StepResult,

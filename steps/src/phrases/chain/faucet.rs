@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cucumber::{given, when};
+use trellis_clock::timeout;
 use trellis_domain::{Credential, Endpoint, Secret};
 use trellis_sessions::{
     StepError, StepResult,
@@ -118,7 +119,7 @@ async fn request(world: &TrellisWorld, rounds: usize, wallets: Wallets) -> StepR
         for wallet in &wallets {
             let name = &wallet.wallet.name;
             let request = faucet.request(url, endpoint.credential.as_ref(), &wallet.owner);
-            let request = tokio::time::timeout(ANSWER_WITHIN, request);
+            let request = timeout(ANSWER_WITHIN, request);
             let context = format!("round {round} of {rounds}, the faucet at {url} for {name}");
             let late = |_| {
                 Err(StepError::environment(format!(

@@ -5,8 +5,8 @@ mod command;
 use std::{env, path::PathBuf, time::Duration};
 
 use cucumber::when;
-use tokio::time::{Instant, timeout};
 use trellis_chain::Wallet;
+use trellis_clock::{Instant, timeout};
 use trellis_scenario::CommandFile;
 use trellis_sessions::{__private::fail_with_all, Program, StepError, StepResult};
 

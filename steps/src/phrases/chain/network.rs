@@ -1,12 +1,10 @@
 //! Heights and finality: phrases about heights, convergence, finality and peers.
 
-use std::{
-    fmt::Write as _,
-    time::{Duration, Instant},
-};
+use std::{fmt::Write as _, time::Duration};
 
 use cucumber::{then, when};
 use trellis_chain::{ChainView, Mode, NodeView};
+use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName};
 use trellis_sessions::{
     __private::failed_wait,

@@ -1,11 +1,9 @@
 //! Chain nodes: phrases that start nodes of a chain with wallets and peers, and connect or separate them.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Instant,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use cucumber::{gherkin::Step, given, then, when};
+use trellis_clock::Instant;
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, Operation};
 use trellis_report::ClusterEvent;
 use trellis_sessions::{

@@ -1,14 +1,11 @@
 //! Starts chain nodes and waits for them.
 
-use std::{
-    collections::BTreeSet,
-    slice,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeSet, slice, time::Duration};
 
 use tokio::sync::oneshot;
 use tokio_util::task::AbortOnDropHandle;
 use trellis_chain::Mode;
+use trellis_clock::{Deadline, Instant, timeout};
 use trellis_domain::{Evidence, NodeName};
 use trellis_sessions::{Needs, StepError, StepResult, chain::ChainSession};
 
@@ -47,6 +44,8 @@ pub(super) async fn start_timed(
     let left = most.saturating_sub(begun.elapsed());
     let online = await_mode(world.chain()?, &name, &Mode::Online, left).await?;
     let took = begun.elapsed();
+    Deadline::new(begun, least).check()?;
+    Deadline::new(begun, most).check()?;
     if took < least {
         return Err(StepError::violation(format!(
             "{name} was ready after {took:.1?}, which is less than {least:?}"
@@ -136,7 +135,7 @@ pub(super) async fn await_starting(world: &mut TrellisWorld, within: Duration) -
         let left = deadline.saturating_duration_since(Instant::now());
         let goal = format!("{name} to come up");
         let seen = || format!("{name} is starting");
-        let wait = tokio::time::timeout(left, is_ready);
+        let wait = timeout(left, is_ready);
         let wait = world.watched(Needs::Nothing, &goal, within, seen, wait);
         let late = |_| StepError::violation(format!("{name} did not come up within {within:?}"));
         if wait.await?.map_err(late)?.is_err() {

@@ -1,13 +1,10 @@
 //! Wallets: phrases about balances and outputs, on the chain that a majority of the nodes has.
 
-use std::{
-    fmt, slice,
-    str::FromStr,
-    time::{Duration, Instant},
-};
+use std::{fmt, slice, str::FromStr, time::Duration};
 
 use cucumber::{then, when};
 use trellis_chain::{ChainView, Inclusion, Submitted, Wallet};
+use trellis_clock::Instant;
 use trellis_sessions::{
     StepError, StepResult,
     chain::{ChainFeature, PaymentStall, WalletView},

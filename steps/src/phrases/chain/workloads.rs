@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use cucumber::when;
 use trellis_chain::Inclusion;
+use trellis_clock::timeout;
 use trellis_sessions::{
     StepError, StepResult,
     chain::{ChainFeature, FeeTerms, WalletView},
@@ -189,7 +190,7 @@ pub(super) async fn perform(
         }
         Ok(())
     };
-    let done = tokio::time::timeout(within, work).await;
+    let done = timeout(within, work).await;
     done.unwrap_or_else(|_| {
         let wallets = world.chain()?.describe_wallets(wallets);
         let text = format!("not done within {within:?}\n{wallets}");

@@ -1,10 +1,10 @@
 //! Keys: phrases that write, read and delete keys, and check that no write is lost.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cucumber::{then, when};
 use futures::future::join_all;
-use tokio::time::timeout;
+use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeHandle};
 use trellis_sessions::{
     StepError, StepResult,

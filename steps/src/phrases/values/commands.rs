@@ -2,10 +2,11 @@
 //!
 //! There is no shell, and the path of a program begins at the folder of the application file, or else at the current one. `{{ node.NAME.address }}` stands for the address of the port `NAME`; all other variables of the application file can be used, too.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cucumber::{then, when};
 use trellis_apps::{Claim, Request};
+use trellis_clock::Instant;
 use trellis_sessions::{StepError, StepResult};
 
 use super::{

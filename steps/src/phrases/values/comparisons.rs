@@ -1,8 +1,8 @@
 //! Comparisons: phrases that compare a watched value between nodes, or over time.
 
 use cucumber::then;
-use tokio::time::{Instant, sleep_until};
 use trellis_apps::{Claim, Comparison, Quantifier, ValueRef};
+use trellis_clock::{Instant, sleep_until};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
 

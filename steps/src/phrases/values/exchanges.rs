@@ -2,10 +2,11 @@
 //!
 //! A later step may declare a part of an answer a secret, so they are recorded at the end of the attempt.
 
-use std::{collections::VecDeque, time::Instant};
+use std::collections::VecDeque;
 
 use async_trait::async_trait;
 use trellis_apps::{Answer, NodeClient, Request, Variables, json_text};
+use trellis_clock::Instant;
 use trellis_report::{ClusterEvent, Exchange};
 use trellis_runtime::Journal;
 

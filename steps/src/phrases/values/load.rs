@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use cucumber::{then, when};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use trellis_clock::timeout;
 use trellis_scenario::{Context, Latency, Requests};
 use trellis_sessions::{__private::fail_in_background, Needs, StepError, StepResult};
 use trellis_settings::Limit;
@@ -130,7 +131,7 @@ async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Coun
             .last_error()
             .unwrap_or_else(|| "no answer".to_owned())
     };
-    let answered = tokio::time::timeout(ANSWERED_WITHIN, requests.answered());
+    let answered = timeout(ANSWERED_WITHIN, requests.answered());
     let answered = world.watched(Needs::AnyNode, &goal, ANSWERED_WITHIN, seen, answered);
     let answered = answered.await?.map_err(|_| {
         let seen = seen();

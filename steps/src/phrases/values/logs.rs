@@ -2,9 +2,10 @@
 
 use cucumber::then;
 use regex::bytes::Regex;
-use tokio::{task::spawn_blocking, time::timeout};
+use tokio::task::spawn_blocking;
 use trellis_apps::{LogMarks, LogSearch, Quantifier, count_lines};
 use trellis_bootstrap::log_file;
+use trellis_clock::timeout;
 use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_sessions::{Needs, StepError, StepResult};
 

@@ -1,6 +1,6 @@
 //! Requests: phrases that send requests to nodes, and that refer to the last answer. They need an application with a port called `http`.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cucumber::{gherkin::Step, given, then, when};
 use serde_json::Value;
@@ -8,6 +8,7 @@ use trellis_apps::{
     Answer, Claim, Condition, Request, RequestError, ValueRef, Variables, data, is_same,
     is_same_in_any_order, json_text, parse_json, shown,
 };
+use trellis_clock::Instant;
 use trellis_domain::Evidence;
 use trellis_sessions::{StepError, StepResult};
 use trellis_settings::Cell;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
 use trellis_bootstrap::{AdminRequest, DynError};
+use trellis_clock::{Instant, sleep};
 use trellis_domain::NodeHandle;
 
 use super::FileApp;

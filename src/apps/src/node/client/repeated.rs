@@ -7,7 +7,7 @@ use std::{
 
 use node_http::Connections;
 use serde_json::Value;
-use tokio::time::timeout;
+use trellis_clock::timeout;
 
 use super::{NodeClient, Rendered, RequestError};
 use crate::{

@@ -10,10 +10,8 @@ use std::{
 };
 
 use serde_json::Value;
-use tokio::{
-    sync::{self, Notify, OwnedSemaphorePermit, Semaphore},
-    time::{Instant, timeout, timeout_at},
-};
+use tokio::sync::{self, Notify, OwnedSemaphorePermit, Semaphore};
+use trellis_clock::{Instant, timeout, timeout_at};
 
 use super::process::{Driver, Launch, Reply};
 use crate::node::keys::KeyError;

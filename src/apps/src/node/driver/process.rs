@@ -8,8 +8,8 @@ use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
     process::{Child, ChildStderr, ChildStdin, ChildStdout, Command},
     task::JoinHandle,
-    time::{Instant, timeout},
 };
+use trellis_clock::{Instant, timeout};
 
 use crate::{
     data::{

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tokio::time::timeout;
+use trellis_clock::timeout;
 use trellis_consistency::ClientKind;
 
 use super::{Call, KeyError, PATIENT_WITHIN};

@@ -1,9 +1,10 @@
 //! Claims about nodes that are silent, restart or change.
 
-use std::{sync::Arc, time::Instant};
+use std::sync::Arc;
 
 use proptest::prelude::*;
 use serde_json::json;
+use trellis_clock::Instant;
 
 use super::*;
 use crate::{data::json, request::answer::Answer, watch::view::Sample};

@@ -4,7 +4,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use tokio::time::timeout;
+use trellis_clock::timeout;
 
 use crate::{Context, StepError, StepResult, chain::WalletView};
 

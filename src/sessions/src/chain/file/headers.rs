@@ -6,11 +6,12 @@ use std::{
     collections::HashMap,
     str::FromStr,
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use trellis_apps::{ChainClient, ChainError, RequestError};
 use trellis_chain::{Block, BlockId, IdError, SourceError, SourceErrorKind, Transaction};
+use trellis_clock::Instant;
 
 /// The number of headers that are kept, besides those above the final block.
 const KEPT: usize = 512;

@@ -7,7 +7,7 @@ use std::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use async_trait::async_trait;
@@ -17,6 +17,7 @@ use trellis_chain::{
     Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Head, Mode, NetworkIdentity,
     Peers, SourceError, SourceErrorKind, TxId, optional,
 };
+use trellis_clock::Instant;
 use trellis_domain::NodeHandle;
 
 use super::{

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use cucumber::{gherkin::Step, when};
 use futures::future::join_all;
-use tokio::time::{Instant, timeout};
 use trellis_chain::{ChainView, Owner, SourceError, Transaction, TxId};
+use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, Operation};
 use trellis_sessions::{
     Needs, StepError, StepResult,

@@ -1,0 +1,119 @@
+//! Finds stalls: times in which nothing read the clock, although a heartbeat was due to.
+
+use std::{
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use tokio::{
+    runtime::{self, Handle},
+    time::{Instant, sleep},
+};
+
+pub(crate) const BEAT_EVERY: Duration = Duration::from_millis(20);
+/// A shorter time between two readings is ordinary scheduling.
+const GAP_MIN: Duration = Duration::from_millis(100);
+/// Beyond this number, the shortest stall is kept only in the total.
+const STALLS_MAX: usize = 4_096;
+
+static CLOCKS: Mutex<Vec<(runtime::Id, Stalls)>> = Mutex::new(Vec::new());
+
+/// The stalls of one runtime. All instants here are those of tokio.
+pub(crate) struct Stalls {
+    pub(crate) now: Instant,
+    pub(crate) total: Duration,
+    pub(crate) list: Vec<Stall>,
+}
+
+pub(crate) struct Stall {
+    pub(crate) end: Instant,
+    /// The same in watched time, in which it has no length.
+    pub(crate) at: crate::Instant,
+    pub(crate) length: Duration,
+}
+
+/// Lets the clock of this runtime find its stalls, until the runtime ends. Further calls do nothing.
+///
+/// # Panics
+/// Outside a tokio runtime.
+pub fn start_heartbeat() {
+    let id = Handle::current().id();
+    let mut clocks = clocks();
+    if clocks.iter().any(|(known, _)| *known == id) {
+        return;
+    }
+    clocks.push((id, Stalls::none()));
+    // A runtime that is ending drops the task at once, which takes the lock.
+    drop(clocks);
+    let registration = Registration(id);
+    tokio::spawn(async move {
+        let _registration = registration;
+        loop {
+            sleep(BEAT_EVERY).await;
+            read(|_| ());
+        }
+    });
+}
+
+/// Calls `reader` with the stalls up to now.
+pub(crate) fn read<T>(reader: impl FnOnce(&Stalls) -> T) -> T {
+    let id = Handle::try_current().ok().map(|it| it.id());
+    let mut clocks = clocks();
+    let Some((_, stalls)) = clocks.iter_mut().find(|(known, _)| Some(*known) == id) else {
+        return reader(&Stalls::none());
+    };
+    // After a stall, all timers fire at once, and any of them may run before the heartbeat.
+    stalls.advance(Instant::now());
+    reader(stalls)
+}
+
+impl Stalls {
+    fn none() -> Self {
+        Self {
+            now: Instant::now(),
+            total: Duration::ZERO,
+            list: Vec::new(),
+        }
+    }
+
+    pub(crate) fn watched(&self) -> crate::Instant {
+        crate::Instant(self.now - self.total)
+    }
+
+    pub(crate) fn lengths_since(&self, since: crate::Instant) -> impl Iterator<Item = Duration> {
+        let later = self.list.iter().rev().take_while(move |it| it.at > since);
+        later.map(|it| it.length)
+    }
+
+    fn advance(&mut self, now: Instant) {
+        let gap = now - std::mem::replace(&mut self.now, now);
+        if gap < GAP_MIN {
+            return;
+        }
+        if self.list.len() == STALLS_MAX {
+            let shortest = (0..STALLS_MAX).min_by_key(|it| self.list[*it].length);
+            self.list.remove(shortest.unwrap_or_default());
+        }
+        // One beat counts as watched, so that the instants around a stall keep their order.
+        let length = gap.saturating_sub(BEAT_EVERY);
+        self.total += length;
+        self.list.push(Stall {
+            end: now,
+            at: self.watched(),
+            length,
+        });
+    }
+}
+
+/// A later runtime may get the same id.
+struct Registration(runtime::Id);
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        clocks().retain(|(id, _)| *id != self.0);
+    }
+}
+
+fn clocks() -> MutexGuard<'static, Vec<(runtime::Id, Stalls)>> {
+    CLOCKS.lock().unwrap_or_else(PoisonError::into_inner)
+}
