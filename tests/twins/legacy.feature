@@ -1,3 +1,4 @@
+@own-phrases
 Feature: Red twins of the phrases of 9009a13
 
   Background:

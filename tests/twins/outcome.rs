@@ -3,12 +3,21 @@
 use std::{collections::BTreeMap, path::Path, sync::LazyLock};
 
 use regex::Regex;
+use trellis_domain::VerdictKind;
 use trellis_report::{ClusterEvent, Event, EventReader, FinishedStep, Status};
 
 use crate::twin::Twin;
 
 /// The error of a step that an earlier violation kept from running.
 const NOT_RUN: &str = "not run, since";
+
+/// On a busy machine, a short wait may end before it has seen anything.
+const UNOBSERVED: [&str; 4] = [
+    "no answer yet",
+    "no answer within",
+    "no poll ended",
+    "Trellis stalled",
+];
 
 /// Values in the notation of Rust, and times with more digits than anybody reads.
 static UNFINISHED: LazyLock<Regex> =
@@ -20,6 +29,7 @@ pub(crate) type Outcomes = BTreeMap<String, Outcome>;
 #[derive(Default)]
 pub(crate) struct Outcome {
     status: Option<Status>,
+    kind: Option<VerdictKind>,
     steps: Vec<FinishedStep>,
     /// The first violated invariant.
     violation: Option<String>,
@@ -35,6 +45,7 @@ pub(crate) fn read(run: &Path) -> Outcomes {
         let outcome = outcomes.entry(attempt.scenario).or_default();
         match recorded.event {
             Event::StepFinished(step) => outcome.steps.push(step),
+            Event::AttemptFailed { kind, .. } => outcome.kind = Some(kind),
             Event::AttemptFinished { status, .. } => outcome.status = Some(status),
             Event::Cluster(ClusterEvent::Violated { text, .. }) => {
                 outcome.violation.get_or_insert(text);
@@ -80,8 +91,21 @@ impl Outcome {
             ));
         }
         if error.contains(&twin.fails_with) {
-            return Ok(());
+            return self.check_kind(twin, error);
         }
         Err(format!("its error lacks {:?}: {error}", twin.fails_with))
+    }
+
+    fn check_kind(&self, twin: &Twin, error: &str) -> Result<(), String> {
+        let is_unobserved = matches!(
+            self.kind,
+            Some(VerdictKind::Inconclusive | VerdictKind::Environment)
+        ) && UNOBSERVED.iter().any(|it| error.contains(it));
+        match twin.kind() {
+            Some(kind) if self.kind != Some(kind) && !is_unobserved => {
+                Err(format!("its kind is {:?}, not {kind}: {error}", self.kind))
+            }
+            _ => Ok(()),
+        }
     }
 }

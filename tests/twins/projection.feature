@@ -1,3 +1,4 @@
+@own-phrases
 Feature: Twins of the phrases about projection nodes
 
   A poll waits 2 seconds for an answer. Silent twins wait longer, so that they judge a view with a

@@ -2,6 +2,7 @@
 
 use std::{fmt, fs};
 
+use trellis_domain::VerdictKind;
 use trellis_gherkin::{Document, Pickle};
 
 use crate::root;
@@ -64,6 +65,19 @@ impl Twin {
     pub(crate) fn has_tag(&self, tag: &str) -> bool {
         let mut tags = self.tags.iter();
         tags.any(|it| it.trim_start_matches('@') == tag.trim_start_matches('@'))
+    }
+
+    /// The kind of its failure; `None` for the phrase of a fixture, which need not have one.
+    pub(crate) fn kind(&self) -> Option<VerdictKind> {
+        let mut kinds = [
+            VerdictKind::Violation,
+            VerdictKind::Inconclusive,
+            VerdictKind::Mistake,
+        ]
+        .into_iter();
+        let tagged = kinds.find(|it| self.has_tag(&it.to_string()));
+        let usual = VerdictKind::of_unmet(self.has_tag("@false"));
+        (!self.has_tag("@own-phrases")).then(|| tagged.unwrap_or(usual))
     }
 
     /// Whether its phrase may fail after its own step.

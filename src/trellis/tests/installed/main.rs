@@ -39,6 +39,7 @@ mod schemas;
 mod search;
 mod selection;
 mod snapshots;
+mod stalls;
 mod subsets;
 mod supervised;
 mod systems;
@@ -47,6 +48,7 @@ mod timeline;
 mod tls;
 mod unconsumed;
 mod upgrades;
+mod verdicts;
 
 use std::{
     env, fs,

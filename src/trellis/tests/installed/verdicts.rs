@@ -1,0 +1,74 @@
+//! The four kinds of failure, on the screen, in the reports and in `trellis explore`.
+
+use std::{fs, net::TcpListener};
+
+use test_support::trellis_command::TrellisCommand;
+
+use super::{SLEEPER, with_file};
+
+const STOPS_TWICE: &str = "When I stop the first node\nAnd I stop NODE_1";
+
+fn project() -> TrellisCommand {
+    with_file(&format!(
+        "{SLEEPER}ports.http = 80\nwatch.state = 'run echo name={{{{ node.name }}}}'\nroles.first = '/name = NODE_1'"
+    ))
+}
+
+#[track_caller]
+fn assert_kind(trellis: &TrellisCommand, options: &[&str], kind: &str) {
+    let printed = trellis.call(&[&["test"], options].concat());
+    printed.assert(1, &[&format!("| kind: {kind} (")]);
+    for (file, part) in [
+        (
+            "events.ndjson",
+            format!(r#""attempt_failed","kind":"{kind}""#),
+        ),
+        ("cucumber.json", format!(r#""kind":"{kind}""#)),
+        ("junit.xml", format!(r#"type="{kind}""#)),
+    ] {
+        let text = fs::read_to_string(trellis.path("target/trellis/latest").join(file)).unwrap();
+        assert!(text.contains(&part), "{file} lacks {part}: {text}");
+    }
+}
+
+#[test]
+fn the_screen_and_the_reports_have_the_kind_of_a_failure() {
+    for (steps, kind) in [
+        ("Then NODE_1 has /name = other", "violation"),
+        ("Then no node has /nam = other", "inconclusive"),
+        ("Then from now on, no node has /nam = other", "inconclusive"),
+        ("When I send GET / to NODE_1", "inconclusive"),
+        (STOPS_TWICE, "mistake"),
+    ] {
+        let trellis = project();
+        trellis.write_scenario(&format!("Given a cluster of 2 nodes\n{steps}"));
+        assert_kind(&trellis, &[], kind);
+    }
+}
+
+#[test]
+fn a_machine_without_a_free_port_is_the_environment() {
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let ports = format!("{0}-{0}", taken.local_addr().unwrap().port());
+    let trellis = project();
+    trellis.write_scenario("Given a cluster of 1 node");
+    assert_kind(&trellis, &["--ports", &ports], "environment");
+}
+
+#[test]
+fn a_violation_outranks_the_failure_of_a_step() {
+    let trellis = with_file(&format!("{SLEEPER}ports.http = 80\nalarms.fail = ['up']"));
+    trellis.write_scenario("Given a cluster of 1 node\nWhen I send GET / to NODE_1");
+    assert_kind(&trellis, &[], "violation");
+}
+
+#[test]
+fn explore_does_not_take_a_mistake_for_a_bug() {
+    let trellis = project();
+    trellis.write_scenario(&format!(
+        "Given a cluster of 2 nodes\nWhen I inject random pauses for 1 second\n{STOPS_TWICE}"
+    ));
+    let explore = ["explore", "features/a.feature", "--seed", "1", "-j", "1"];
+    trellis.fails(&explore, 2, &["cannot go on after seed 1", "kind: mistake"]);
+    assert!(!trellis.path("features/a-shrunk.feature").exists());
+}
