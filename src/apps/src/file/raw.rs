@@ -315,8 +315,15 @@ impl RawFile {
         }
         replace!(program, image, install, args, ports, files, nodes, secrets);
         replace!(init, setup, stop, ready, answer_within, requests, watch);
-        replace!(roles, replica, client, identity, alarms, after, watch_every);
+        replace!(roles, replica, client, identity, after, watch_every);
         replace!(faults, membership, binding, chain, needs, tls, kinds);
+        let has_alarms = |list| keys.get("alarms").is_some_and(|it| it.get(list).is_some());
+        if has_alarms("fail") {
+            merged.alarms.fail.clone_from(&kind.alarms.fail);
+        }
+        if has_alarms("allow") {
+            merged.alarms.allow.clone_from(&kind.alarms.allow);
+        }
         merged.phrases.extend(kind.phrases.clone());
         merged.values.extend(kind.values.clone());
         merged.env.extend(kind.env.clone());

@@ -49,7 +49,7 @@ impl Written {
 /// Puts the `own` fields of a kind, or of a file that extends another, in place of the inherited `fields`.
 pub(super) fn replace_fields(fields: &mut Table, own: Table) {
     for (key, value) in own {
-        let is_merged = ["values", "env", "phrases"].contains(&key.as_str());
+        let is_merged = ["values", "env", "phrases", "alarms"].contains(&key.as_str());
         match (fields.get_mut(&key), value) {
             (Some(Value::Table(all)), Value::Table(own)) if is_merged => all.extend(own),
             (_, value) => _ = fields.insert(key, value),

@@ -255,3 +255,32 @@ fn one_node_takes_a_write_and_one_link_is_healed() {
     ];
     assert_steps(&trellis(), steps, 1, &failure);
 }
+
+#[test]
+fn an_alarm_is_inherited_unless_a_file_turns_it_off() {
+    for (own, code) in [
+        ("allow = ['other']", 1),
+        ("allow = ['up']", 0),
+        ("fail = []", 0),
+    ] {
+        let trellis = with_phrases(&format!("alarms.fail = ['up']\nkinds.new.alarms.{own}"));
+        trellis.write(
+            "apps/middle.toml",
+            &format!("extends = 'mine.toml'\nalarms.{own}"),
+        );
+        trellis.write("apps/last.toml", "extends = 'middle.toml'");
+        for (app, nodes) in [("mine", "1 new node"), ("last", "1 node")] {
+            let steps = format!("Given the application is \"{app}\"\nAnd a cluster of {nodes}");
+            assert_steps(
+                &trellis,
+                &steps,
+                code,
+                &[if code == 0 {
+                    "1 passed"
+                } else {
+                    "logged an alarm"
+                }],
+            );
+        }
+    }
+}
