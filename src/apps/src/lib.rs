@@ -41,3 +41,9 @@ pub use watch::logs::{LogMarks, LogSearch};
 pub use watch::quantifier::Quantifier;
 pub use watch::view::{Reading, ValuesView};
 pub use watch::{Excuse, Guard, Proof, SILENCE_MAX, Unmet, Watcher};
+
+/// For the other crates of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::data::json::written_number;
+}

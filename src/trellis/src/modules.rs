@@ -11,6 +11,8 @@ pub mod apps {
         Answer, AppFile, ChainClient, ChainTable, FileApp, NodeClient, Request, RequestError,
         Variables,
     };
+    #[allow(hidden_glob_reexports)]
+    mod __private {}
 }
 
 /// The ports that applications and backends implement.

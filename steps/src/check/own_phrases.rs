@@ -89,9 +89,6 @@ impl OwnPhrases {
     /// # Errors
     /// A step without a phrase, a loop, or a `Then` that asserts nothing.
     pub(crate) fn expand(&self, phrase: &OwnPhrase, step: &Step) -> Result<Expansion, String> {
-        if step.table.is_some() || step.docstring.is_some() {
-            return Err("takes no table or doc string".to_owned());
-        }
         let mut steps = Vec::new();
         self.add_steps(phrase, step, &mut Vec::new(), &mut steps)?;
         if step.ty == StepType::Then && !steps.iter().any(|(it, _)| it.is_assertion) {
@@ -121,6 +118,9 @@ impl OwnPhrases {
         if is_loop {
             return Err(format!("never ends: {}", outer.join(" -> ")));
         }
+        if has_data(step) && !phrase.steps.iter().any(lacks_data) {
+            return Err("takes no table or doc string".to_owned());
+        }
         let values = arguments(&phrase.regex, &step.value);
         let values = phrase.parameters.iter().zip(values);
         let values: Vec<Argument<'_>> = values.map(Argument::from).collect();
@@ -130,9 +130,9 @@ impl OwnPhrases {
                 position: step.position,
                 ..it
             };
-            let inline = placed(filled(template, &values, 0).0);
+            let inline = placed(with_data_of(step, filled(template, &values, 0).0));
             let shown = inline.value.clone();
-            if let Some((definition, by_name, named)) = with_most_named(template, &values) {
+            if let Some((definition, by_name, named)) = with_most_named(template, step, &values) {
                 steps.push((
                     definition,
                     InnerStep {
@@ -245,15 +245,34 @@ impl OwnPhrase {
     }
 }
 
+fn has_data(step: &Step) -> bool {
+    step.table.is_some() || step.docstring.is_some()
+}
+
+fn lacks_data(step: &Step) -> bool {
+    step.value.ends_with(':') && !has_data(step)
+}
+
+/// `step` with the table or doc string of `outer`, if it lacks one. Its arguments are inserted already, so nothing in these is taken for a parameter.
+fn with_data_of(outer: &Step, mut step: Step) -> Step {
+    if lacks_data(&step) {
+        step.table.clone_from(&outer.table);
+        step.docstring.clone_from(&outer.docstring);
+    }
+    step
+}
+
 /// `template` with as many `arguments` as possible as recorded values. One that cannot be, as in `NODE_{count}`, must not keep the others from it.
 fn with_most_named(
     template: &Step,
+    outer: &Step,
     arguments: &[Argument<'_>],
 ) -> Option<(&'static Definition, Step, Named)> {
     let mut subsets: Vec<u32> = (1..1 << arguments.len()).collect();
     subsets.sort_by_key(|it| it.count_zeros());
     subsets.into_iter().find_map(|subset| {
         let (step, named) = filled(template, arguments, subset);
+        let step = with_data_of(outer, step);
         Some((recalling(&step, &named)?, step, named))
     })
 }

@@ -108,6 +108,11 @@ pub(crate) fn number(text: &str) -> Value {
     native.map_or_else(|| json!({ NUMBER_KEY: text }), Value::Number)
 }
 
+/// A decimal number that is inserted as it is written, such as `007` or `1.10`.
+pub fn written_number(text: &str) -> Option<Value> {
+    decimal(text).map(|_| json!({ NUMBER_KEY: text }))
+}
+
 /// The text of a number that is not a [`Value::Number`].
 pub(crate) fn number_text(value: &Value) -> Option<&str> {
     reserved(value, NUMBER_KEY)?.as_str()

@@ -38,7 +38,14 @@ pub fn without_comments(template: &str) -> String {
 
 /// Inserts the values without escaping, for a plain text or a message.
 pub fn fill_text(text: &str) -> String {
-    fill(text, |_, value| value.text)
+    fill(text, |before, value| {
+        // The argument of a command may be JSON, too.
+        if !value.is_string && before.trim_end().ends_with("\":") {
+            value.into_json()
+        } else {
+            value.text
+        }
+    })
 }
 
 /// Inserts the values into JSON: escaped within a string, and with their type outside.
@@ -47,6 +54,9 @@ pub fn fill_json(text: &str) -> String {
     fill(text, |before, value| {
         if quotes.are_open_after(before) {
             inside_json_string(&value.text)
+        } else if !value.is_string && before.ends_with(|c: char| c == '.' || c.is_ascii_digit()) {
+            // It continues a number, so its leading zeros count.
+            value.text
         } else {
             value.into_json()
         }
@@ -122,6 +132,7 @@ fn fill_literal(text: &str, operator: &str) -> String {
         _ if has_string => Value::from(word).to_string(),
         json::INFINITY | json::NEGATIVE_INFINITY | json::NAN => json::number(&word).to_string(),
         _ if json::check_syntax(&word).is_ok() => word,
+        _ if operator != "containing" && is_placeholder(text) => fill_json(text),
         _ => Value::from(word).to_string(),
     }
 }
@@ -247,9 +258,19 @@ impl Inserted {
         if self.is_string {
             Value::from(self.text).to_string()
         } else {
-            self.text
+            as_json_number(&self.text).unwrap_or(self.text)
         }
     }
+}
+
+fn is_placeholder(text: &str) -> bool {
+    matches!(text.split(MARK).collect::<Vec<_>>()[..], ["", _, ""])
+}
+
+/// The JSON for a number in another notation, such as `007`, `+1` or `.5`.
+fn as_json_number(text: &str) -> Option<String> {
+    json::check_syntax(text).err()?;
+    Some(json::decimal(text)?.to_string())
 }
 
 /// Follows the strings of a JSON text.

@@ -284,3 +284,53 @@ fn an_alarm_is_inherited_unless_a_file_turns_it_off() {
         }
     }
 }
+
+#[test]
+fn a_number_arrives_as_it_is_written() {
+    let trellis = with_phrases(
+        r#"[phrases]
+        "I print {float}" = ['I run "echo v{float}" on NODE_1']
+        "I pass on {float}" = ["I print {float}"]
+        "it is {float}" = ["the answer has / = {float}", "the answer is:\n```\n{float}\n```"]"#,
+    );
+    let long = "123456789012345678901234567891";
+    let steps = [
+        ("007", "7"),
+        ("1.10", "1.1"),
+        ("1e3", "1000"),
+        (".5", "0.5"),
+        (long, long),
+    ]
+    .map(|(written, value)| {
+        format!(
+            r#"When I pass on {written}
+            Then the answer is "v{written}"
+            When I run "echo {value}" on NODE_1
+            Then it is {written}"#
+        )
+    });
+    let steps = format!("Given a cluster of 1 node\n{}", steps.join("\n"));
+    assert_steps(&trellis, &steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn a_table_goes_to_the_steps_that_lack_one() {
+    let trellis = with_phrases(
+        r#"[phrases]
+        "{node} shows:" = ['I run "echo n=NODE_1" on {node}', "it has:"]
+        "it has:" = ["the answer has:"]
+        "it runs:" = ["NODE_1 is running"]"#,
+    );
+    for (step, code, part) in [
+        ("NODE_1 shows:\n| /n = NODE_1 |", 0, "1 passed"),
+        ("NODE_1 shows:\n| /n = \"{node}\" |", 1, "kind: violation"),
+        ("it runs:\n| a |", 2, "takes no table"),
+    ] {
+        assert_steps(
+            &trellis,
+            &format!("Given a cluster of 1 node\nThen {step}"),
+            code,
+            &[part],
+        );
+    }
+}

@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use cucumber::gherkin::Step;
 use regex::{Captures, Regex};
 use serde_json::Value;
+use trellis_apps::__private::written_number;
 
 use crate::phrase::compile;
 
@@ -62,18 +63,12 @@ impl Argument<'_> {
 
     /// As a recorded value, which keeps its type in a condition and in JSON.
     fn typed(&self) -> Value {
-        let number = || {
-            self.value
-                .parse::<i64>()
-                .map(Value::from)
-                .ok()
-                .or_else(|| self.value.parse().ok())
-        };
+        self.number().unwrap_or_else(|| self.value.clone().into())
+    }
+
+    fn number(&self) -> Option<Value> {
         let is_number = ["count", "int", "float"].contains(&&*self.parameter.kind);
-        is_number
-            .then(number)
-            .flatten()
-            .unwrap_or_else(|| self.value.clone().into())
+        written_number(&self.value).filter(|_| is_number)
     }
 
     fn escaped(&self, quote: char) -> String {
@@ -140,7 +135,7 @@ pub(super) fn filled(template: &Step, arguments: &[Argument<'_>], may_name: u32)
             let quote = open_quote(before).filter(|_| is_line);
             let stands_alone = before.chars().next_back().is_none_or(|it| it == ' ')
                 && after.chars().next().is_none_or(|it| " ,:".contains(it));
-            let is_literal = argument.parameter.kind == "string"
+            let is_literal = (argument.parameter.kind == "string" || argument.number().is_some())
                 && before
                     .split_whitespace()
                     .next_back()
