@@ -13,7 +13,7 @@ use thiserror::Error;
 use tokio::task::JoinSet;
 use trellis_clock::{Instant, sleep, timeout};
 use trellis_domain::{ReadinessPolicy, VerdictKind};
-use trellis_sessions::__private::error_of_panic;
+use trellis_sessions::__private::{error_of_panic, not_ready};
 
 use crate::{
     Context, Expectation, Plan, Publishing, RequestSummary, StepError, StepResult, Workload,
@@ -238,7 +238,7 @@ impl Load {
         let cluster = &context.cluster;
         let settled = cluster.await_ready(ReadinessPolicy::AllReady, SETTLE_WITHIN);
         if let Err(error) = settled.await {
-            failures.push(Failure::new("nodes after the workloads", error));
+            failures.push(Failure::new("nodes after the workloads", not_ready(error)));
         }
         let mut expectations: Vec<_> = self.expectations.iter().collect();
         expectations.sort_by_key(|expectation| expectation.is_evaluated_last());

@@ -6,6 +6,7 @@ mod causes;
 
 use std::{any::Any, cell::Cell, error::Error, fmt, thread};
 
+use trellis_bootstrap::BootstrapError;
 use trellis_domain::VerdictKind;
 use trellis_report::ClusterEvent;
 use trellis_runtime::Journal;
@@ -93,6 +94,14 @@ impl<E: Error + 'static> From<E> for StepError {
             text: readable::with_causes(&error, "\n  because: "),
             kind: causes::kind_of(&error),
         }
+    }
+}
+
+/// The error of a wait for the readiness of a cluster that runs already, and so has a working probe.
+pub fn not_ready(error: BootstrapError) -> StepError {
+    match error {
+        BootstrapError::NotReady { .. } => StepError::from(error).with_kind(VerdictKind::Violation),
+        _ => error.into(),
     }
 }
 

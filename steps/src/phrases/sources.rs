@@ -7,7 +7,7 @@ use trellis_clock::Instant;
 use trellis_domain::{
     Capability, Evidence, NodeHandle, NodeState, Ownership, ReadinessPolicy, UnknownIdentity,
 };
-use trellis_sessions::{Probes, StepError, StepResult};
+use trellis_sessions::{__private::not_ready, Probes, StepError, StepResult};
 
 use super::lifecycle::expect_state;
 use crate::{
@@ -124,7 +124,7 @@ async fn some_ready(world: &mut TrellisWorld, count: Count, within: Within) -> V
 
 async fn await_ready(world: &TrellisWorld, policy: ReadinessPolicy, within: Within) -> StepResult {
     let ready = world.cluster()?.await_ready(policy, *within);
-    Ok(world.interruptible(ready).await??)
+    world.interruptible(ready).await?.map_err(not_ready)
 }
 
 /// Declares a node as owned although another source lists it as borrowed; otherwise that conflict fails the cluster. Accepts any of its names. Must come before the cluster.

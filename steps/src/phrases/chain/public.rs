@@ -8,7 +8,7 @@ use cucumber::{gherkin::Step, given, then};
 use tokio::sync::watch;
 use trellis_chain::{
     ChainSource,
-    sync::{PeerState, SyncCheck, SyncProgress},
+    sync::{self, LocalState, PeerState, SyncCheck, SyncProgress},
 };
 use trellis_domain::{
     Credential, Endpoint, Evidence, ExternalNode, NodeName, NodeState, VerdictKind,
@@ -271,9 +271,18 @@ async fn await_synced(world: &TrellisWorld, within: Duration) -> Verdict {
     } else {
         String::new()
     };
-    let has_target = !matches!(verdict.verdict, trellis_chain::sync::Verdict::NoTarget(_));
+    let is_refuted = match verdict.verdict {
+        sync::Verdict::Forked | sync::Verdict::OtherNetwork { .. } => true,
+        sync::Verdict::NotYet => verdict.locals.iter().any(|it| {
+            matches!(
+                it.state,
+                LocalState::Behind { .. } | LocalState::Forked { .. }
+            )
+        }),
+        sync::Verdict::Synced | sync::Verdict::NoTarget(_) => false,
+    };
     Err(StepError::of(
-        VerdictKind::of_unmet(has_target),
+        VerdictKind::of_unmet(is_refuted),
         format!("{waited}{verdict}"),
     ))
 }
