@@ -108,7 +108,7 @@ Feature: Claims about heights, finality and branches fail when they are false or
       Then the configured genesis time has not passed for 1 seconds
 
     # fails with: no node is running
-    @false
+    @false @inconclusive
     Scenario: Stopped nodes are not responsive
       Given a cluster of 1 node
       When I stop all nodes

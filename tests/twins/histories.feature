@@ -29,14 +29,14 @@ Feature: Twins of the phrases about histories
     Then the history shows a lost write
 
   # fails with: no client worked during a fault
-  @false
+  @false @inconclusive
   Scenario: A fault misses the clients
     Given the history is linearizable
     When I restart NODE_1
     Then the history is linearizable
 
   # fails with: <error>
-  @false
+  @false @inconclusive
   Scenario Outline: The only node is down
     When NODE_1 hangs
     And I kill NODE_1
@@ -54,11 +54,15 @@ Feature: Twins of the phrases about histories
     Then <claim>
 
     Examples:
-      | claim                                     | error               |
-      | 5 more operations succeed within 1 second | waited 1s           |
-      | a leader is agreed on within 3 seconds    | no answer           |
-      | the history is linearizable               | too little evidence |
-      | the history shows a stale read            | too little evidence |
+      | claim                                  | error               |
+      | a leader is agreed on within 3 seconds | no answer           |
+      | the history is linearizable            | too little evidence |
+      | the history shows a stale read         | too little evidence |
+
+    @violation
+    Examples:
+      | claim                                     | error     |
+      | 5 more operations succeed within 1 second | waited 1s |
 
   # fails with: must perform or refuse an operation in the end
   @silent

@@ -51,7 +51,7 @@ Feature: Twins of the key-value phrases
         | key "size" reads nothing on NODE_1                            |
 
     # fails with: to be acknowledged
-    @silent
+    @silent @violation
     Scenario: No node answers a write
       Given a cluster of 1 node
       And writes are accepted within 30 seconds
@@ -59,7 +59,7 @@ Feature: Twins of the key-value phrases
       Then writes are accepted within 1 second
 
     # fails with: to be acknowledged
-    @silent
+    @silent @violation
     Scenario: No node answers the background writer
       Given a cluster of 1 node
       And I keep writing
@@ -169,7 +169,7 @@ Feature: Twins of the key-value phrases
         | no leader is agreed on |
 
     # fails with: no node is running
-    @false
+    @false @inconclusive
     Scenario: No node can be asked for a leader
       Given a cluster of 1 node
       When I stop all nodes
@@ -185,7 +185,7 @@ Feature: Twins of the key-value phrases
       And a cluster of 1 node
 
     # fails with: THEIRS_1 is unreachable
-    @false
+    @false @inconclusive
     Scenario: It does not answer
       Then every node answers within 1 second
 

@@ -34,7 +34,7 @@ Feature: Twins of the phrases about the states and sources of nodes
     Then THEIRS_1 is owned
 
   # fails with: NODE_2
-  @silent
+  @silent @violation
   Scenario Outline: A node hangs
     Given the application is "puppet"
     And a cluster of 2 nodes
@@ -78,7 +78,7 @@ Feature: Twins of the phrases about the states and sources of nodes
       | all nodes are ready        |
       | at least 2 nodes are ready |
 
-  @false
+  @false @inconclusive
   Scenario: No node is left that could be ready
     Given the application is "puppet"
     And a cluster of 1 node

@@ -82,7 +82,11 @@ Feature: Twins of the phrases about values, requests, commands, logs and load
         | claim                                | fault                                 |
         | every node has state/role = follower | I send GET /set/role/leader to NODE_2 |
         | no node has state/role = leader      | I send GET /set/role/leader to NODE_2 |
-        | no node has state/height > 9         | I send GET /set/height/high to NODE_2 |
+
+      @false @inconclusive
+      Examples:
+        | claim                        | fault                                 |
+        | no node has state/height > 9 | I send GET /set/height/high to NODE_2 |
 
       @silent
       Examples:
@@ -194,13 +198,13 @@ Feature: Twins of the phrases about values, requests, commands, logs and load
         | I send GET /state to NODE_2 | deposed | NODE_2 has logged 1 or more lines matching "elect.d"  |
         | I send GET /state to NODE_2 | deposed | NODE_1 has logged exactly 0 lines matching "elect.d$" |
 
-      @silent
+      @silent @violation
       Examples:
         | fault        | text    | claim                                 |
         | NODE_2 hangs | elected | NODE_2 logs "elected" within 1 second |
         | NODE_2 hangs | elected | every node has logged "elected"       |
 
-      @silent
+      @silent @violation
       Examples:
         | fault        | text    | claim                                                |
         | NODE_2 hangs | elected | NODE_2 has logged 1 or more lines matching "elect.d" |
@@ -218,7 +222,7 @@ Feature: Twins of the phrases about values, requests, commands, logs and load
       And the cluster runs for 1 second
       Then the slowest of 50 % of answers took less than 100 ms
 
-    @silent
+    @silent @violation
     Scenario: The nodes stop answering
       When I keep sending GET /state 10 times a second
       And all nodes hang

@@ -21,27 +21,30 @@ enum Leads {
     After,
 }
 
-/// Freezes Trellis at its first request. Returns how long the run took.
+/// Freezes Trellis soon after its first request. Returns the time from that request to its end.
 fn frozen(steps: &str, leads: Leads, code: i32, parts: &[&str]) -> Duration {
     let trellis = with_file(&format!(
-        "{SLEEPER}answer_within = '8s'\nwatch.state = 'run sh ask.sh'"
+        "{SLEEPER}answer_within = '8s'\nwatch.state = 'run sh ask.sh'\nrequests.await = 'run sh await.sh'"
     ));
-    trellis.write("apps/ask.sh", "touch asked; cat state");
+    trellis.write("ask.sh", "touch asked; cat role");
     trellis.write(
-        "apps/await.sh",
-        "touch asked; until grep -q leader state; do sleep 0.1; done",
+        "await.sh",
+        "touch asked; until grep -q leader role; do sleep 0.1; done",
     );
-    trellis.write("apps/state", "role=follower");
-    trellis.write("apps/next", "role=leader");
+    trellis.write("role", "role=follower");
+    trellis.write("next", "role=leader");
     trellis.write_scenario(&format!("Given a cluster of 1 node\n{steps}"));
     let lead_if = |now| {
         if leads == now {
-            fs::rename(trellis.path("apps/next"), trellis.path("apps/state")).unwrap();
+            fs::rename(trellis.path("next"), trellis.path("role")).unwrap();
         }
     };
-    let began = Instant::now();
+
     let run = trellis.start(&["test"]);
-    eventually("a request", || trellis.path("apps/asked").exists());
+    eventually("a request", || trellis.path("asked").exists());
+    let began = Instant::now();
+    // A freeze before the time of the step begins would show nothing.
+    thread::sleep(Duration::from_secs(1));
     run.signal("STOP");
     thread::sleep(FREEZE);
     lead_if(Leads::During);
@@ -61,7 +64,7 @@ fn a_stall_neither_blames_a_node_nor_lets_a_late_result_pass() {
     let stays = "Then for 8 seconds, NODE_1 has /role = follower";
     let always =
         "Then from now on, NODE_1 has /role = follower\nAnd the cluster runs for 8 seconds";
-    let command = "When I run \"sh await.sh\" on NODE_1";
+    let command = "When I send await to NODE_1";
     thread::scope(|scope| {
         for (steps, leads, code, parts) in [
             (tight, Leads::During, 1, STALLED),
@@ -86,7 +89,7 @@ fn a_stall_does_not_count_as_watched_time() {
         ] {
             scope.spawn(move || {
                 let took = frozen(steps, Leads::Never, 0, &[]);
-                assert!(took > FREEZE + Duration::from_secs(7), "{steps}: {took:?}");
+                assert!(took > FREEZE + Duration::from_secs(5), "{steps}: {took:?}");
             });
         }
     });

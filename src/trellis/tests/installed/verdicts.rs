@@ -6,11 +6,13 @@ use test_support::trellis_command::TrellisCommand;
 
 use super::{SLEEPER, with_file};
 
+/// Nothing listens on it.
+const PORT: &str = "ports.http = 80\nenv.LISTEN = '{{ node.http.listen }}'\n";
 const STOPS_TWICE: &str = "When I stop the first node\nAnd I stop NODE_1";
 
 fn project() -> TrellisCommand {
     with_file(&format!(
-        "{SLEEPER}ports.http = 80\nwatch.state = 'run echo name={{{{ node.name }}}}'\nroles.first = '/name = NODE_1'"
+        "{SLEEPER}{PORT}watch.state = 'run echo name={{{{ node.name }}}}'\nroles.first = '/name = NODE_1'"
     ))
 }
 
@@ -57,7 +59,7 @@ fn a_machine_without_a_free_port_is_the_environment() {
 
 #[test]
 fn a_violation_outranks_the_failure_of_a_step() {
-    let trellis = with_file(&format!("{SLEEPER}ports.http = 80\nalarms.fail = ['up']"));
+    let trellis = with_file(&format!("{SLEEPER}{PORT}alarms.fail = ['up']"));
     trellis.write_scenario("Given a cluster of 1 node\nWhen I send GET / to NODE_1");
     assert_kind(&trellis, &[], "violation");
 }
