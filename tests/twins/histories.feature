@@ -7,7 +7,7 @@ Feature: Twins of the phrases about histories
     And 200 more operations succeed within 60 seconds
 
   # fails with: <error>
-  @false
+  @false @serial
   Scenario Outline: The node goes back to earlier data
     When I create a snapshot "early" of NODE_1
     And 500 more operations succeed within 60 seconds
