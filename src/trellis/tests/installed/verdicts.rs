@@ -25,6 +25,7 @@ fn assert_kind(trellis: &TrellisCommand, options: &[&str], kind: &str) {
             "events.ndjson",
             format!(r#""attempt_failed","kind":"{kind}""#),
         ),
+        ("events.ndjson", format!(r#""}},"kind":"{kind}"}}"#)),
         ("cucumber.json", format!(r#""kind":"{kind}""#)),
         ("junit.xml", format!(r#"type="{kind}""#)),
     ] {
