@@ -22,7 +22,7 @@ parameter!(AnomalyName);
 
 /// A kind of violation of [keys](../how-to/find-bugs.md#read-a-violation), [transactions](../how-to/transactions.md#anomalies) or [logs](../how-to/logs.md#anomalies): `a stale read`, `a lost write`, `write skew`, `a skipped message`.
 #[derive(Debug, Clone, Copy, Parameter)]
-#[param(name = "anomaly", regex = "(?:an? )?[a-z]+ [a-z]+")]
+#[param(name = "anomaly", regex = "(?:an? )?[a-z]+ (?:own )?[a-z]+")]
 pub(crate) struct AnomalyName(Anomaly);
 
 impl FromStr for AnomalyName {
@@ -142,4 +142,14 @@ async fn shows(world: &mut TrellisWorld, anomaly: AnomalyName) -> Verdict {
             .confirm_anomaly(anomaly.0, EVIDENCE_WITHIN)
             .await?,
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::phrase::compile;
+
+    #[test]
+    fn an_anomaly_of_three_words_can_be_named() {
+        assert!(compile("{anomaly}").unwrap().is_match("a missed own write"));
+    }
 }
