@@ -29,7 +29,8 @@ enum Test {
     Differs(Value),
     /// The accepted results of comparing the value with the literal.
     Ordered(&'static [Ordering], Value),
-    Contains(Value),
+    /// Also as the text to look for in a string or among keys, where `1.10` is not `1.1`.
+    Contains(Value, String),
     Matches(Regex),
 }
 
@@ -89,13 +90,13 @@ impl Condition {
             _ if !is_comparable(found) => Err(Incomparable::new(found, "a known value")),
             Test::Equals(value) => equals(found, value),
             Test::Differs(value) => equals(found, value).map(|is_equal| !is_equal),
-            Test::Ordered(..) | Test::Contains(_) if found.is_null() => Ok(false),
+            Test::Ordered(..) | Test::Contains(..) if found.is_null() => Ok(false),
             Test::Ordered(orders, value) => {
                 let both = number(found).zip(number(value));
                 let order = both.map(|(found, value)| orders.contains(&found.cmp(&value)));
                 order.ok_or_else(|| Incomparable::new(found, "a number"))
             }
-            Test::Contains(value) => contains(found, value),
+            Test::Contains(value, written) => contains(found, value, written),
             Test::Matches(regex) => Ok(regex.is_match(&text_of(found))),
         }
     }
@@ -108,7 +109,7 @@ fn equals(found: &Value, value: &Value) -> Result<bool, Incomparable> {
     Err(Incomparable::new(found, kind(value)))
 }
 
-fn contains(found: &Value, part: &Value) -> Result<bool, Incomparable> {
+fn contains(found: &Value, part: &Value, written: &str) -> Result<bool, Incomparable> {
     // A number with many digits is stored as a table.
     let is_table = |value: &Value| value.is_object() && number_text(value).is_none();
     let is_scalar = !part.is_array() && !is_table(part);
@@ -121,10 +122,8 @@ fn contains(found: &Value, part: &Value) -> Result<bool, Incomparable> {
             let unknown = results.into_iter().find_map(Result::err);
             unknown.map_or(Ok(false), Err)
         }
-        Value::String(text) if is_scalar => Ok(text.contains(&text_of(part))),
-        Value::Object(table) if is_scalar && is_table(found) => {
-            Ok(table.contains_key(&text_of(part)))
-        }
+        Value::String(text) if is_scalar => Ok(text.contains(written)),
+        Value::Object(table) if is_scalar && is_table(found) => Ok(table.contains_key(written)),
         _ if is_scalar => Err(Incomparable::new(found, "a string, a list or a table")),
         _ => Err(Incomparable::new(found, "a list")),
     }
@@ -165,7 +164,11 @@ impl FromStr for Condition {
                 "<=" => ordered(&[Ordering::Less, Ordering::Equal])?,
                 ">" => ordered(&[Ordering::Greater])?,
                 ">=" => ordered(&[Ordering::Greater, Ordering::Equal])?,
-                "containing" => Test::Contains(literal(wanted)?),
+                "containing" => {
+                    let part = literal(wanted)?;
+                    let written = part.as_str().unwrap_or(wanted).to_owned();
+                    Test::Contains(part, written)
+                }
                 "matching" => {
                     let quoted = wanted
                         .starts_with('"')
@@ -229,6 +232,8 @@ mod tests {
             ("/a containing b", json!(["a", "b"]), true),
             ("/a containing b", json!({"b": 1}), true),
             ("/a containing 1", json!("1"), true),
+            ("/a containing 1.10", json!("1.19"), false),
+            ("/a containing 1.10", json!([1.1]), true),
             ("/a matching ^v[0-9]+", json!("v12"), true),
             ("/a matching [a-c] ", json!("b"), true),
             ("/a matching ^1", json!(12), true),
