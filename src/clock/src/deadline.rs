@@ -79,8 +79,8 @@ pub fn check_polling(since: Instant, silence_max: Duration) -> Result<(), Stalle
 }
 
 fn check_longest(since: Instant, limit: Duration) -> Result<(), Stalled> {
-    match stalls::read(|it| it.lengths_since(since).max()) {
-        Some(length) if length > limit.max(HARMLESS) => Err(Stalled {
+    match stalls::read(|it| it.longest_since(since)) {
+        length if length > limit.max(HARMLESS) => Err(Stalled {
             length,
             unknown: "it did not see what the nodes did meanwhile",
         }),

@@ -41,7 +41,7 @@ impl Instant {
 
     /// For how long the harness has stalled since then.
     pub fn stalled(self) -> Duration {
-        stalls::read(|it| it.lengths_since(self).sum())
+        stalls::read(|it| it.since(self).iter().map(|it| it.length).sum())
     }
 
     /// The watched time since `earlier`, or zero.

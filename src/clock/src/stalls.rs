@@ -13,6 +13,8 @@ use tokio::{
 pub(crate) const BEAT_EVERY: Duration = Duration::from_millis(20);
 /// A shorter time between two readings is ordinary scheduling.
 const GAP_MIN: Duration = Duration::from_millis(100);
+/// The watched time in which a node is asked and answers.
+const POLL_TAKES: Duration = Duration::from_millis(500);
 /// Beyond this number, the shortest stall is kept only in the total.
 const STALLS_MAX: usize = 4_096;
 
@@ -80,9 +82,19 @@ impl Stalls {
         crate::Instant(self.now - self.total)
     }
 
-    pub(crate) fn lengths_since(&self, since: crate::Instant) -> impl Iterator<Item = Duration> {
-        let later = self.list.iter().rev().take_while(move |it| it.at > since);
-        later.map(|it| it.length)
+    pub(crate) fn since(&self, since: crate::Instant) -> &[Stall] {
+        &self.list[self.list.partition_point(|it| it.at <= since)..]
+    }
+
+    /// Stalls in quick succession count as one, since no poll fits between them.
+    pub(crate) fn longest_since(&self, since: crate::Instant) -> Duration {
+        let stalls = self.since(since);
+        let from = |first: usize| {
+            let end = stalls[first].at + POLL_TAKES;
+            let close = stalls[first..].iter().take_while(|it| it.at < end);
+            close.map(|it| it.length).sum()
+        };
+        (0..stalls.len()).map(from).max().unwrap_or_default()
     }
 
     fn advance(&mut self, now: Instant) {

@@ -88,3 +88,13 @@ async fn work_that_never_waits_times_out() {
     };
     assert!(timeout(BEAT_EVERY, work).await.is_err());
 }
+
+#[tokio::test(start_paused = true)]
+async fn stalls_without_a_poll_between_them_count_as_one() {
+    start_heartbeat();
+    let began = Instant::now();
+    for _ in 0..3 {
+        stall(0, 1).await;
+    }
+    assert!(check_polling(began, 5 * SECOND).is_err());
+}
