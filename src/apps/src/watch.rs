@@ -87,6 +87,13 @@ impl Unmet {
     }
 
     fn with(kind: VerdictKind, problem: String, timelines: &Timelines<'_>) -> Self {
+        let kind = match kind {
+            // Its name may be misspelt.
+            VerdictKind::Violation if timelines.claim().never_reported().is_some() => {
+                VerdictKind::Inconclusive
+            }
+            kind => kind,
+        };
         Self {
             kind,
             problem,

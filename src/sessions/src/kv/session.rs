@@ -13,7 +13,7 @@ use opaque::Opaque;
 use tokio::sync::watch;
 use trellis_clock::{Instant, timeout};
 use trellis_consistency::Action;
-use trellis_domain::{Evidence, NoEvidence, NodeHandle, NodeName};
+use trellis_domain::{Evidence, NoEvidence, NodeHandle, NodeName, VerdictKind};
 use trellis_observation::ObservationHandle;
 use trellis_runtime::Cluster;
 
@@ -52,7 +52,7 @@ struct State {
     keys_used: u64,
     /// Moves writes to the next node while there is no leader.
     failed_writes: usize,
-    last_error: Option<String>,
+    last_error: Option<StepError>,
     writer: Option<Writer>,
     may_keep_failing: bool,
 }
@@ -212,11 +212,17 @@ impl KvSession {
             .watched(Needs::AnyNode, goal, within, seen, work)
             .await?;
         done.map_err(|_| {
-            StepError::violation(format!(
-                "waited {within:?} for {goal}; last seen: {}",
-                seen(),
-                within = readable::rounded(within)
-            ))
+            // The writes of a broken driver say nothing about the nodes.
+            let cause = self.state().last_error.as_ref().and_then(StepError::kind);
+            let cause = cause.filter(|it| *it == VerdictKind::Mistake);
+            StepError::of(
+                cause.unwrap_or(VerdictKind::Violation),
+                format!(
+                    "waited {within:?} for {goal}; last seen: {}",
+                    seen(),
+                    within = readable::rounded(within)
+                ),
+            )
         })
     }
 
@@ -298,7 +304,7 @@ impl KvSession {
         match &result {
             Ok(node) => *state.acknowledgements.entry(node.clone()).or_default() += 1,
             Err(error) => {
-                state.last_error = Some(error.to_string());
+                state.last_error = Some(error.clone().into());
                 state.failed_writes += 1;
             }
         }
@@ -345,7 +351,7 @@ impl KvSession {
 
     /// Keeps `error` for the message of a missed deadline, and waits before a retry.
     pub(super) async fn pause_after(&self, error: &StepError) {
-        self.state().last_error = Some(error.to_string());
+        self.state().last_error = Some(error.clone());
         self.await_leader().await;
     }
 

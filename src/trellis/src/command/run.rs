@@ -12,7 +12,7 @@ use clap::Args;
 use serde_json::json;
 use tokio::time::interval;
 use tokio_util::sync::CancellationToken;
-use trellis_domain::Evidence;
+use trellis_domain::{Evidence, VerdictKind};
 use trellis_report::{ClusterEvent, Event, EventReader};
 use trellis_scenario::{Context, Failure as ScenarioFailure, Report, RequestSummary, ScenarioFile};
 
@@ -169,6 +169,7 @@ fn print(
         folder,
         dashboard,
     } = report;
+    let kind = VerdictKind::of_all(failures.iter().map(|it| it.error.kind()));
     if as_json {
         let failures = failures
             .iter()
@@ -182,6 +183,9 @@ fn print(
             "dashboard": dashboard,
             "failures": failures.collect::<Vec<_>>(),
         });
+        if let Some(kind) = kind {
+            result["kind"] = json!(kind);
+        }
         if let Some(passed) = passed {
             let passed = passed.iter();
             let passed = passed.map(|(name, it)| json!({ "source": name, "evidence": it }));
@@ -210,6 +214,9 @@ fn print(
             "  {}",
             failure.to_string().replace('\n', "\n    ")
         ))?;
+    }
+    if let Some(kind) = kind {
+        print_result(format_args!("  kind: {kind} ({})", kind.meaning()))?;
     }
     if let Some(link) = dashboard {
         print_result(format_args!("dashboard: {link}"))?;

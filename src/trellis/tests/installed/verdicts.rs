@@ -41,6 +41,11 @@ fn the_screen_and_the_reports_have_the_kind_of_a_failure() {
         ("Then no node has /nam = other", "inconclusive"),
         ("Then from now on, no node has /nam = other", "inconclusive"),
         ("When I send GET / to NODE_1", "inconclusive"),
+        ("Then NODE_1 has /nam = other", "inconclusive"),
+        (
+            "When I run \"echo 7\" on NODE_1\nThen the answer has / = seven",
+            "inconclusive",
+        ),
         (STOPS_TWICE, "mistake"),
     ] {
         let trellis = project();
@@ -66,12 +71,32 @@ fn a_violation_outranks_the_failure_of_a_step() {
 }
 
 #[test]
+fn a_driver_that_breaks_its_protocol_is_a_mistake() {
+    let trellis = with_file(&format!(
+        "{SLEEPER}client.driver.command = 'run yes {{{{ node.name }}}}'"
+    ));
+    trellis.write_scenario("Given a cluster of 1 node\nThen writes are accepted within 5 seconds");
+    assert_kind(&trellis, &[], "mistake");
+}
+
+#[test]
+fn a_scenario_file_shows_its_kind() {
+    let trellis = project();
+    trellis.write("s.toml", "app = 'mine'\nnodes = 1\nrun_for = '1s'\n[[expect]]\ntype = 'always'\nthat = 'every node has /name = other'");
+    trellis
+        .call(&["run", "s.toml"])
+        .assert(1, &["kind: violation"]);
+}
+
+#[test]
 fn explore_does_not_take_a_mistake_for_a_bug() {
     let trellis = project();
     trellis.write_scenario(&format!(
         "Given a cluster of 2 nodes\nWhen I inject random pauses for 1 second\n{STOPS_TWICE}"
     ));
     let explore = ["explore", "features/a.feature", "--seed", "1", "-j", "1"];
-    trellis.fails(&explore, 2, &["cannot go on after seed 1", "kind: mistake"]);
+    trellis
+        .call(&explore)
+        .assert(2, &["cannot go on after seed 1", "kind: mistake"]);
     assert!(!trellis.path("features/a-shrunk.feature").exists());
 }

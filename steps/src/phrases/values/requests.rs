@@ -9,7 +9,7 @@ use trellis_apps::{
     is_same_in_any_order, json_text, parse_json, shown,
 };
 use trellis_clock::Instant;
-use trellis_domain::Evidence;
+use trellis_domain::{Evidence, VerdictKind};
 use trellis_sessions::{StepError, StepResult};
 use trellis_settings::Cell;
 
@@ -202,6 +202,7 @@ pub(super) fn value_in_answer(
 
 /// Passes if the last answer meets all conditions.
 fn check_answer(world: &mut TrellisWorld, conditions: &[String]) -> Verdict {
+    let mut is_refuted = false;
     let mut unmet = Vec::new();
     for text in conditions {
         let text = world.extension_mut::<ValueState>().fill_condition(text)?;
@@ -209,12 +210,13 @@ fn check_answer(world: &mut TrellisWorld, conditions: &[String]) -> Verdict {
         let found = find(&condition.value, &last_answer(world)?.1);
         if !condition.holds(found.as_ref()) {
             let mismatch = condition.mismatch(found.as_ref());
+            is_refuted |= mismatch.is_none();
             let why = mismatch.map(|it| format!(": {it}")).unwrap_or_default();
             let found = found.as_ref().map_or("missing".to_owned(), shown);
             unmet.push(format!("expected {}; it is {found}{why}", abridged(&text)));
         }
     }
-    judge_answer(world, &unmet)
+    judge_answer(world, &unmet).map_err(|it| it.with_kind(VerdictKind::of_unmet(is_refuted)))
 }
 
 /// Passes if the text of the last answer and `expected` are in the relation `holds`.

@@ -198,7 +198,7 @@ impl Claim {
     }
 
     /// The index of a compared value that no node has reported, and that may be misspelt.
-    fn never_reported(&self) -> Option<usize> {
+    pub(crate) fn never_reported(&self) -> Option<usize> {
         let Kind::Has(_, conditions) = &self.kind else {
             let is_counted = matches!(self.kind, Kind::Compares(Comparison::RisesBy(..)));
             return (is_counted && !self.reported.has(&self.readings[0])).then_some(0);
