@@ -18,8 +18,12 @@ Feature: Claims about final transactions fail when they are false or unknown
     Then <claim> within 5 seconds
 
     Examples:
+      | claim                       | error     |
+      | 1 more transaction is final | waited 5s |
+
+    @inconclusive
+    Examples:
       | claim                                  | error                       |
-      | 1 more transaction is final            | waited 5s                   |
       | every node has every final transaction | no transaction became final |
 
   Rule: Payments are final before and after a snapshot

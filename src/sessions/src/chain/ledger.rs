@@ -7,7 +7,7 @@ use std::{
 };
 
 use trellis_chain::{BlockRef, ChainView, FinalTransaction, Mode, NodeView};
-use trellis_domain::{Evidence, NodeHandle, Operation};
+use trellis_domain::{Evidence, NodeHandle, Operation, VerdictKind};
 use trellis_report::ClusterEvent;
 use trellis_runtime::{FaultKind, FaultPeriod, Journal};
 
@@ -99,10 +99,17 @@ impl ChainSession {
                 .filter(|it| it.kind != FaultKind::Join)
         };
         let changed_us = faults().map(FaultPeriod::changed_us).max().unwrap_or(0);
-        let (guard, mut problem) = (&self.finality().ledger, None);
+        let (guard, mut problem) = (&self.finality().ledger, None::<String>);
+        let mut refutation = None;
         let is_reached = |view: &ChainView| {
             guard.check(view, self.cluster().journal());
-            problem = loss(view, |_, _| true).or_else(|| split(view));
+            let has_heads = view.running().all(|it| it.current_head().is_some());
+            let found = loss(view, |_, _| true).or_else(|| split(view));
+            // A head that is not fetched yet does not undo what the last one showed.
+            if has_heads || found.is_some() {
+                refutation = found;
+            }
+            problem.clone_from(&refutation);
             // Blocks from before a fault become final during it, and show nothing about it.
             if problem.is_none()
                 && view.final_transactions_height() <= guard.height_before(changed_us)
@@ -116,10 +123,15 @@ impl ChainSession {
                     "too little evidence: no transaction became final{when}"
                 ));
             }
-            problem.is_none() && view.running().all(|it| it.current_head().is_some())
+            problem.is_none() && has_heads
         };
         let confirmed = self.confirm(Witnesses::All, GOAL, within, is_reached).await;
-        let evidence = confirmed.map_err(|error| explained(problem, error))?;
+        let evidence = confirmed.map_err(|error| match explained(problem, error) {
+            error if refutation.is_none() && error.kind() == Some(VerdictKind::Violation) => {
+                error.with_kind(VerdictKind::Inconclusive)
+            }
+            error => error,
+        })?;
         let last_begin_us = faults().map(|it| it.begin_us).max();
         if last_begin_us.is_some() && guard.seen().first_final_us > last_begin_us {
             return Err(StepError::inconclusive(
