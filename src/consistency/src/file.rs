@@ -90,6 +90,7 @@ impl From<TransactionLine> for Operation {
             key: SmolStr::default(),
             action: Action::Transaction { ops: line.ops },
             outcome: line.outcome,
+            mismatch: false,
             begin_us: line.begin_us,
             end_us: line.end_us,
         }
@@ -267,6 +268,10 @@ fn checked(operation: Operation, text: &str) -> Result<Operation, String> {
         && matches!(operation.action, Action::Send { offset: None, .. })
     {
         return Err("a send that is ok needs `offset`".to_owned());
+    }
+    let is_swap = matches!(operation.action, Action::Cas { .. });
+    if operation.mismatch && !(is_swap && operation.outcome == Outcome::Failed) {
+        return Err("only a `cas` that has failed can have `mismatch`".to_owned());
     }
     match operation.end_us {
         Some(end_us) if end_us < operation.begin_us => Err("it ends before it begins".to_owned()),

@@ -84,6 +84,7 @@ pub(crate) struct Entry {
     pub(crate) client: Option<u32>,
     pub(crate) kind: Kind,
     pub(crate) outcome: Outcome,
+    pub(crate) is_mismatch: bool,
     node: u32,
     value: u32,
     old: u32,
@@ -123,6 +124,7 @@ impl History {
             client: operation.client,
             kind,
             outcome: operation.outcome,
+            is_mismatch: operation.mismatch,
             node: small(node),
             old: register.number(old),
             value: register.number(operation.action.value()),
@@ -136,6 +138,15 @@ impl History {
     pub fn end(&mut self, ticket: Ticket, outcome: Outcome, read: Option<&str>, end_us: u64) {
         let value = read.map(Into::into);
         self.complete(ticket, outcome, Some(&Action::Read { value }), end_us);
+    }
+
+    /// Completes a swap that has found another value.
+    pub fn end_as_mismatch(&mut self, ticket: Ticket, end_us: u64) {
+        if let Slot::Register { key, entry } = ticket.0 {
+            let entry = &mut self.keys[key].entries[entry];
+            entry.is_mismatch = entry.kind == Kind::Cas;
+        }
+        self.complete(ticket, Outcome::Failed, None, end_us);
     }
 
     /// Completes any operation. `done` is its action with the results, if it has any.
@@ -274,6 +285,7 @@ impl History {
             key: key.clone(),
             action,
             outcome: entry.outcome,
+            mismatch: entry.is_mismatch,
             begin_us: entry.begin_us,
             end_us: Some(entry.end_us).filter(|end_us| *end_us != NEVER),
         }

@@ -154,6 +154,7 @@ impl<'a> Check<'a> {
             self.cycle();
         }
         self.compare(zones);
+        self.check_mismatches();
         let mut findings = std::mem::take(&mut self.findings);
         for (_, entries) in findings.values_mut() {
             let witnesses: Vec<usize> = entries.iter().filter_map(|it| self.witness(*it)).collect();
@@ -298,6 +299,26 @@ impl<'a> Check<'a> {
             if other.first_end.0 < one.last_begin.0 {
                 let moments = [one, other].map(|zone| [zone.first_end.1, zone.last_begin.1]);
                 self.found(Anomaly::StaleRead, moments.into_iter().flatten());
+            }
+        }
+    }
+
+    /// Finds a swap that missed its old value between two operations that saw it. No value comes back once it is replaced.
+    fn check_mismatches(&mut self) {
+        let entries = self.entries;
+        for (index, swap) in entries.iter().enumerate().filter(|(_, it)| it.is_mismatch) {
+            let version = self.versions[swap.old()];
+            let (first_read, last_read) = version.reads.unzip();
+            let replacement = version
+                .next
+                .and_then(|it| self.versions[it as usize].writer);
+            let indices = |all: [Option<u32>; 2]| all.into_iter().flatten().map(|it| it as usize);
+            let before = indices([version.writer, first_read])
+                .find(|it| entries[*it].latest_us() < swap.begin_us);
+            let after =
+                indices([last_read, replacement]).find(|it| swap.end_us < entries[*it].begin_us);
+            if before.is_some() && after.is_some() {
+                self.found(Anomaly::StaleRead, [before, Some(index), after]);
             }
         }
     }

@@ -26,6 +26,9 @@ pub struct Operation {
     pub action: Action,
     /// Its result.
     pub outcome: Outcome,
+    /// Whether it is a swap that has failed because the key had another value. A refused one shows nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub mismatch: bool,
     /// A time before it was sent.
     pub begin_us: u64,
     /// A time after its result arrived, or at which the client gave up; none while the client waits.
@@ -137,6 +140,7 @@ impl Operation {
             key: key.into(),
             action,
             outcome: Outcome::Unknown,
+            mismatch: false,
             begin_us,
             end_us: None,
         }
@@ -163,6 +167,7 @@ impl Operation {
         let client = self.client.map(|client| format!("client {client} on "));
         let outcome = match self.outcome {
             Outcome::Ok => "ok",
+            Outcome::Failed if self.mismatch => "found another value",
             Outcome::Failed => "failed",
             Outcome::Unknown => "unknown",
         };

@@ -4,7 +4,7 @@ use fastrand::Rng;
 
 use crate::{Action, Anomaly, History, Operation, Outcome};
 
-/// A history of one key, from parts such as `w a 1 2`: the operation, its values, its begin and its end. `?` after the operation makes it unknown, and `!` failed.
+/// A history of one key, from parts such as `w a 1 2`: the operation, its values, its begin and its end. `?` after the operation makes it unknown, `!` failed, and `~` a mismatch.
 pub(crate) fn history(text: &str) -> History {
     let mut history = History::default();
     for part in text.split(", ") {
@@ -27,10 +27,11 @@ pub(crate) fn history(text: &str) -> History {
         };
         let outcome = match &name[1..] {
             "?" => Outcome::Unknown,
-            "!" => Outcome::Failed,
+            "!" | "~" => Outcome::Failed,
             _ => Outcome::Ok,
         };
-        let operation = Operation::new("A", "k", action, begin.parse().unwrap());
+        let mut operation = Operation::new("A", "k", action, begin.parse().unwrap());
+        operation.mismatch = name.ends_with('~');
         history.push(&operation.ended(outcome, end.parse().unwrap()));
     }
     history
@@ -45,6 +46,11 @@ fn each_anomaly_is_named() {
         ("w a 1 2, w? b 3 4, r a 5 6, r b 7 8", None),
         ("w a 1 2, w? b 3 4, r b 5 6, r a 7 8", Some(StaleRead)),
         ("w a 1 2, r 3 4", Some(StaleRead)),
+        ("w a 1 2, c~ a b 3 4, r a 5 6", Some(StaleRead)),
+        ("w? a 1 2, r a 2 3, c~ a b 4 5, c a c 6 7", Some(StaleRead)),
+        ("w a 1 2, c! a b 3 4, r a 5 6", None),
+        ("w? a 1 2, c~ a b 3 4, r a 5 6", None),
+        ("w a 1 2, c~ a b 3 5, r a 5 6, w c 1 9", None),
         ("w a 1 2, w b 3 4, c a c 5 6", Some(StaleRead)),
         ("w a 1 2, c a b 3 4, r a 5 6", Some(StaleRead)),
         ("w a 1 2, c a b 3 6, c a c 4 5", Some(DoubleSwap)),

@@ -244,6 +244,7 @@ impl History {
             key: SmolStr::default(),
             action: Action::Transaction { ops: ops.collect() },
             outcome: call.outcome,
+            mismatch: false,
             begin_us: call.begin_us,
             end_us: Some(call.end_us).filter(|end_us| *end_us != NEVER),
         }

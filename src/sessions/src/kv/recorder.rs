@@ -187,7 +187,11 @@ impl Pending<'_> {
     ) -> Result<Option<Action>, KvError> {
         match &result {
             Ok(Some(done)) => self.end(Outcome::Ok, Some(done)),
-            Ok(None) => self.end(Outcome::Failed, None),
+            Ok(None) => {
+                let ticket = self.ticket.take().expect("only its end takes it");
+                let end_us = self.recorder.now_us();
+                self.recorder.history().end_as_mismatch(ticket, end_us);
+            }
             Err(_) => self.end(outcome(&result), None),
         }
         result
