@@ -69,21 +69,18 @@ impl History {
         begins().max().unwrap_or_default() - begins().min().unwrap_or_default()
     }
 
-    /// The first kind of evidence that it lacks; permanent gaps come first. A read and a write must also have begun at `since_us` or later, and succeeded, and each of the `healthy` nodes must have performed or refused an operation since then; for transactions and logs, it must have served a read.
+    /// The first kind of evidence that it lacks; permanent gaps come first. A read and a write must also have begun at `since_us` or later, and succeeded, and each of the `healthy` nodes must have performed or refused an operation since then.
     ///
     /// Operations on [unchecked keys](History::unchecked_keys) do not count.
     pub fn gap(&self, since_us: u64, healthy: &[&str]) -> Option<Gap> {
         let judged = self.judged();
         let of_nodes = || {
             let counts = self.counts_of(judged.since(since_us));
-            healthy.iter().find_map(|node| {
-                let counts = counts.get(node).copied().unwrap_or_default();
-                match self.kind() {
-                    ClientKind::Keys if counts.has_answer() => None,
-                    ClientKind::Keys => Some(Gap::SilentNode((*node).to_owned())),
-                    _ => (counts.reads == 0).then(|| Gap::UnreadNode((*node).to_owned())),
-                }
-            })
+            let silent = healthy
+                .iter()
+                .find(|node| !counts.get(**node).is_some_and(Counts::has_answer));
+            let silent = silent.map(|node| Gap::SilentNode((*node).to_owned()));
+            silent.or_else(|| self.gap_of_refusals(healthy))
         };
         let gap = judged.gap_of_faults();
         let gap = gap.or_else(|| judged.gap_of_successes(since_us));
@@ -134,6 +131,23 @@ impl History {
     pub fn stored_gap(&self) -> Option<Gap> {
         let unread = || self.unread().map(|key| Gap::NoFinalRead(key.to_owned()));
         self.gap_of_claim().or_else(unread)
+    }
+
+    /// A node that refuses may be a standby. But if several served all reads before the first fault, each must serve again after the last.
+    fn gap_of_refusals(&self, healthy: &[&str]) -> Option<Gap> {
+        let first_us = self.of_clients().map(|it| it.begin_us).min()?;
+        let fault = self.faults.iter().find(|it| it.begin_us > first_us)?;
+        let mut served = self.counts_of(
+            self.of_clients()
+                .filter(|it| it.is_read && it.end_us < fault.begin_us),
+        );
+        served.retain(|_, it| it.reads > 0 && it.failed == 0);
+        let later = self.counts_since(self.last_change_us());
+        let refuses = |node: &str| later.get(node).is_none_or(|it| it.successes() == 0);
+        let node = healthy
+            .iter()
+            .find(|node| served.contains_key(**node) && refuses(node))?;
+        (served.len() > 1).then(|| Gap::UnreadNode((*node).to_owned()))
     }
 
     fn gap_of_claim(&self) -> Option<Gap> {

@@ -36,6 +36,7 @@ pub use coverage::{Counts, Gap};
 pub use file::{FORMAT_VERSION, FormatError};
 pub use history::{ClientKind, History, OPERATIONS_MAX, Ticket};
 pub use logs::Offset;
+pub use lost::Losses;
 pub use operation::{Action, FaultSpan, ListAction, Operation, Outcome};
 pub use transactions::{Isolation, IsolationReport};
 pub use violation::{Anomaly, Violation};

@@ -14,7 +14,7 @@ use std::{
 use smol_str::SmolStr;
 
 pub use self::offset::Offset;
-use crate::{Action, Anomaly, Gap, History, Operation, Outcome, Violation};
+use crate::{Action, Anomaly, Gap, History, Operation, Outcome, Violation, lost::Account};
 
 /// The operations on one log.
 #[derive(Default)]
@@ -57,14 +57,21 @@ impl History {
         findings.map(|it| self.explain(it)).collect()
     }
 
-    /// For each final poll, the first message that was acknowledged before it, and that it lacks.
-    pub(crate) fn lost_messages(&self) -> Vec<Violation> {
-        let logs = self.by_log();
-        let lost = logs.values().flat_map(|log| {
-            let polls = log.final_polls.iter();
-            polls.filter_map(|poll| log.lost_from(poll))
-        });
-        lost.map(|it| self.explain(it)).collect()
+    pub(crate) fn accounts_of_logs(&self) -> Vec<Account<'_>> {
+        let mut accounts = Vec::new();
+        for log in self.by_log().values() {
+            for last in &log.final_polls {
+                let taken: BTreeSet<&Offset> = messages(last).map(|(offset, _)| offset).collect();
+                let mut account = Account::of(last);
+                for (send, is_found) in log.acknowledged_before(last) {
+                    account.add(is_found, || self.explain(Finding::lost(send, last)));
+                    account.is_overwritten |=
+                        !is_found && messages(send).any(|(offset, _)| taken.contains(offset));
+                }
+                accounts.push(account);
+            }
+        }
+        accounts
     }
 
     pub(crate) fn gap_of_logs(&self) -> Option<Gap> {
@@ -178,7 +185,11 @@ impl<'a> Log<'a> {
     /// Each final poll must have all messages that were acknowledged or polled before it.
     fn check_final_polls(&self, findings: &mut Findings<'a>) {
         for last in &self.final_polls {
-            if let Some(lost) = self.lost_from(last) {
+            if let Some((send, _)) = self
+                .acknowledged_before(last)
+                .find(|(_, is_found)| !is_found)
+            {
+                let lost = Finding::lost(send, last);
                 findings.0.entry(lost.anomaly).or_insert(lost);
             }
             let kept: BTreeSet<(&Offset, &str)> = messages(last).collect();
@@ -198,16 +209,17 @@ impl<'a> Log<'a> {
         }
     }
 
-    fn lost_from(&self, last: &'a Operation) -> Option<Finding<'a>> {
+    /// The sends that a final poll must have, each with whether it does.
+    fn acknowledged_before(
+        &self,
+        last: &'a Operation,
+    ) -> impl Iterator<Item = (&'a Operation, bool)> {
         let values: HashSet<&str> = messages(last).map(|(_, value)| value).collect();
-        self.successes.iter().find_map(|send| {
-            let value = send.action.value()?;
-            (is_acknowledged(send, last) && !values.contains(value)).then(|| Finding {
-                anomaly: Anomaly::LostWrite,
-                operations: vec![send, last],
-                detail: format!("the final poll lacks {value}"),
-            })
-        })
+        let due = self
+            .successes
+            .iter()
+            .filter(move |it| is_acknowledged(it, last));
+        due.filter_map(move |send| Some((*send, values.contains(send.action.value()?))))
     }
 
     /// Each poll must have all offsets of the final log from its start to its highest one.
@@ -233,6 +245,17 @@ impl<'a> Log<'a> {
                     detail,
                 );
             }
+        }
+    }
+}
+
+impl<'a> Finding<'a> {
+    fn lost(send: &'a Operation, last: &'a Operation) -> Self {
+        let value = send.action.value().unwrap_or_default();
+        Self {
+            anomaly: Anomaly::LostWrite,
+            operations: vec![send, last],
+            detail: format!("the final poll lacks {value}"),
         }
     }
 }

@@ -2,12 +2,19 @@
 //!
 //! Unlike linearizability, it allows stale reads before the end, and values that were written twice.
 
-use std::collections::HashSet;
+mod account;
 
+use std::{collections::HashSet, mem::discriminant};
+
+pub(crate) use self::account::Account;
+pub use self::account::Losses;
 use crate::{
     Action, Anomaly, History, ListAction, Operation, Outcome, Violation,
     history::{Entry, Register},
 };
+
+/// How many lost keys a report names.
+const KEYS_SHOWN: usize = 5;
 
 impl History {
     /// Each key with an acknowledged write, and the value of the last one, unless a delete followed it.
@@ -81,25 +88,66 @@ impl History {
 
     /// One violation for each final read that lacks a write, the earliest write first. It has that write and the read.
     pub fn lost_writes(&self) -> Vec<Violation> {
-        let lost = self.answered_final_reads().filter_map(|read| {
-            let (key, _, register) = self.keys.get_full(&read.key)?;
-            matches!(read.action, Action::Read { .. }).then_some(())?;
-            let write = register.last_acknowledged(read.begin_us)?;
-            let can_be_last = |it: &Entry| {
-                it.may_write()
-                    && it.latest_us() >= write.begin_us
-                    && register.text(it.value()).map(AsRef::as_ref) == read.action.value()
-            };
-            (!register.entries.iter().rev().any(can_be_last)).then(|| {
-                let operations = vec![self.operation(key, write), read.clone()];
-                self.violation(Anomaly::LostWrite, operations)
-            })
-        });
-        let mut lost: Vec<Violation> = lost.collect();
-        lost.extend(self.lost_appends());
-        lost.extend(self.lost_messages());
+        let accounts = self.accounts().into_iter();
+        let mut lost: Vec<Violation> = accounts.filter_map(|it| it.first).collect();
         lost.sort_by_key(|it| it.operations[0].begin_us);
         lost
+    }
+
+    /// The losses of the node that lacks the earliest write, if any does.
+    pub fn losses(&self) -> Option<Losses> {
+        let mut accounts = self.accounts();
+        let begin_us = |it: &Account<'_>| {
+            it.first
+                .as_ref()
+                .map_or(u64::MAX, |it| it.operations[0].begin_us)
+        };
+        accounts.sort_by_key(begin_us);
+        let read = accounts.first()?.read;
+        accounts.retain(|it| {
+            it.read.node == read.node && discriminant(&it.read.action) == discriminant(&read.action)
+        });
+        Some(Losses {
+            first: accounts[0].first.clone()?,
+            node: read.node.to_string(),
+            acknowledged: accounts.iter().map(|it| it.acknowledged).sum(),
+            lost: accounts.iter().map(|it| it.lost).sum(),
+            is_overwritten: accounts.iter().any(|it| it.is_overwritten),
+            keys: accounts
+                .iter()
+                .filter_map(Account::wrong_key)
+                .take(KEYS_SHOWN)
+                .collect(),
+        })
+    }
+
+    fn accounts(&self) -> Vec<Account<'_>> {
+        let of_keys = self
+            .answered_final_reads()
+            .filter_map(|read| self.account_of_key(read));
+        of_keys
+            .chain(self.accounts_of_lists())
+            .chain(self.accounts_of_logs())
+            .collect()
+    }
+
+    fn account_of_key<'a>(&self, read: &'a Operation) -> Option<Account<'a>> {
+        let (key, _, register) = self.keys.get_full(&read.key)?;
+        matches!(read.action, Action::Read { .. }).then_some(())?;
+        let write = register.last_acknowledged(read.begin_us)?;
+        let can_be_last = |it: &Entry| {
+            it.may_write()
+                && it.latest_us() >= write.begin_us
+                && register.text(it.value()).map(AsRef::as_ref) == read.action.value()
+        };
+        let mut account = Account::of(read);
+        account.add(register.entries.iter().rev().any(can_be_last), || {
+            self.violation(
+                Anomaly::LostWrite,
+                vec![self.operation(key, write), read.clone()],
+            )
+        });
+        Some(account)
     }
 }
 

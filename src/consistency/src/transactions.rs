@@ -25,8 +25,9 @@ use self::{
     reads::Orders,
 };
 use crate::{
-    Action, Anomaly, Counts, Gap, History, ListAction, Outcome, Violation,
+    Action, Anomaly, Counts, Gap, History, ListAction, Operation, Outcome, Violation,
     coverage::{COMMITS_MIN, CONFLICTS_MIN},
+    lost::Account,
 };
 
 /// The violations of an [`Isolation`]. Its [`Display`](fmt::Display) form has the first one, and sums up the others.
@@ -83,31 +84,42 @@ impl History {
         lists.map(|(key, _)| key.as_str())
     }
 
-    /// For each final read of a list, the first append that was acknowledged before it, and that it lacks.
-    pub(crate) fn lost_appends(&self) -> Vec<Violation> {
-        let mut lost = Vec::new();
-        for read in self.answered_final_reads() {
-            let Action::Transaction { ops } = &read.action else {
+    pub(crate) fn accounts_of_lists(&self) -> impl Iterator<Item = Account<'_>> {
+        self.answered_final_reads().flat_map(move |read| {
+            let ops = match &read.action {
+                Action::Transaction { ops } => &ops[..],
+                _ => &[],
+            };
+            ops.iter()
+                .filter_map(move |op| self.account_of_list(read, op))
+        })
+    }
+
+    fn account_of_list<'a>(&self, read: &'a Operation, op: &ListAction) -> Option<Account<'a>> {
+        let ListAction::Read { key, value: found } = op else {
+            return None;
+        };
+        let list = self.transactions.lists.get(key)?;
+        let mut account = Account::of(read);
+        let mut first_lost_us = u64::MAX;
+        for (value, append) in list.values.iter().zip(&list.appends) {
+            let Some(writer) = append.as_ref().map(|it| it.transaction as usize) else {
                 continue;
             };
-            lost.extend(ops.iter().filter_map(|op| {
-                let ListAction::Read { key, value: found } = op else {
-                    return None;
-                };
-                let list = self.transactions.lists.get(key)?;
-                let mut appends = list.values.iter().zip(&list.appends);
-                let (value, writer) = appends.find_map(|(value, append)| {
-                    let writer = append.as_ref()?.transaction as usize;
-                    let call = self.transactions.all[writer].call;
-                    let is_due = call.is_ok() && call.end_us <= read.begin_us;
-                    (is_due && !found.contains(value)).then_some((value, writer))
-                })?;
+            let call = self.transactions.all[writer].call;
+            if !call.is_ok() || call.end_us > read.begin_us {
+                continue;
+            }
+            let is_found = found.contains(value);
+            account.is_overwritten |= is_found && call.begin_us > first_lost_us;
+            account.add(is_found, || {
+                first_lost_us = call.end_us;
                 let operations = vec![self.transaction(writer), explain::only_key(read, key)];
                 let violation = self.violation(Anomaly::LostWrite, operations);
-                Some(violation.about(key, format!("the final read lacks {value}")))
-            }));
+                violation.about(key, format!("the final read lacks {value}"))
+            });
         }
-        lost
+        Some(account)
     }
 
     pub(crate) fn gap_of_transactions(&self, counts: Counts) -> Option<Gap> {

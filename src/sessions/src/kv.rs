@@ -7,6 +7,7 @@ mod finals;
 mod judge;
 mod lists;
 mod observer;
+mod patience;
 mod port;
 mod preflight;
 mod probe;

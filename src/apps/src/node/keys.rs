@@ -226,8 +226,7 @@ impl NodeClient {
             self.cluster.lookalikes().insert(entry(value));
         }
         // Another node cannot show this one's own copy.
-        let is_own_copy =
-            matches!(call, Call::Read { is_local: true, .. }) && keys.local_read.is_some();
+        let is_own_copy = matches!(call, Call::Read { is_local: true, .. });
         let follows = keys.follows_redirects && !is_own_copy;
         let received = self.send_key(request, &operands, follows).await?;
         let (content, problem) = match content(request, &received).await {
@@ -258,6 +257,11 @@ impl NodeClient {
                     ", or give the read `text = true`"
                 }
             ))),
+            (_, Some(Unfollowed::Node(node))) if keys.follows_redirects && is_own_copy => {
+                KeyError::Refused(text(&format!(
+                    "; it redirects to {node}, so give [client] a `local_read` of the node's own copy"
+                )))
+            }
             (_, Some(Unfollowed::Node(node))) if keys.follows_redirects => KeyError::Refused(text(
                 &format!("; its redirect to {node} cannot be followed"),
             )),

@@ -35,7 +35,7 @@ pub enum Gap {
     NoDependency(&'static str),
     /// Only so many transactions ran at the same time as one with which they conflict.
     FewConflicts(u64),
-    /// No read succeeded on this node in the end.
+    /// This node served reads beside others before the faults, and refuses them since.
     UnreadNode(String),
     /// No client polled a message that another one sent after the last fault.
     NoSharedMessage,
@@ -95,7 +95,7 @@ impl fmt::Display for Gap {
             ),
             Self::UnreadNode(node) => write!(
                 f,
-                "a read must succeed on {node} in the end; if only a leader serves clients, let the others forward to it"
+                "a read must succeed on {node} in the end, as it did before the faults"
             ),
             Self::NoSharedMessage => f.write_str(
                 "a client must poll a message that another one sent, also after the last fault",

@@ -67,6 +67,11 @@ impl Isolation {
     /// They can have run so, each after all that had committed before it began.
     pub const STRICTLY_SERIALIZABLE: Self = Self::of(Level::Serializable, Order::Time);
 
+    /// Whether a transaction must see all that had committed before it began, so that none may be lost.
+    pub fn is_in_real_time(self) -> bool {
+        self.order == Order::Time
+    }
+
     pub(super) const fn of(level: Level, order: Order) -> Self {
         Self { level, order }
     }

@@ -193,17 +193,29 @@ fn a_pass_needs_commits_that_depend_on_other_clients_and_final_reads() {
 }
 
 #[test]
-fn a_node_that_only_refuses_is_no_evidence() {
-    let round = |index| format!("1 0 1: x+{index}; 2 2 3: y=");
-    let mut history = history(&(0..10).map(round).collect::<Vec<_>>().join(";"));
-    let action = Action::Transaction {
-        ops: vec![ListAction::read("x")],
-    };
-    history.push(
-        &Operation::new("B", "", action, 5)
-            .by(Some(3))
-            .ended(Outcome::Failed, 6),
-    );
-    let gap = history.gap(0, &["A", "B"]);
-    assert_eq!(gap, Some(Gap::UnreadNode("B".to_owned())));
+fn a_node_may_refuse_unless_it_served_beside_another() {
+    for (before, after, expected) in [
+        (Outcome::Failed, Outcome::Failed, None),
+        (
+            Outcome::Failed,
+            Outcome::Unknown,
+            Some(Gap::SilentNode("B".to_owned())),
+        ),
+        (
+            Outcome::Ok,
+            Outcome::Failed,
+            Some(Gap::UnreadNode("B".to_owned())),
+        ),
+    ] {
+        let round = |index| format!("2 0 1: y=; 1 6 7: x+{index}; 2 8 9: y=");
+        let mut history = history(&(0..10).map(round).collect::<Vec<_>>().join(";"));
+        history.replace_faults(vec![crate::FaultSpan::new("a fault".to_owned(), 4, None)]);
+        for (outcome, at_us) in [(before, 1), (after, 8)] {
+            let ops = vec![ListAction::read("y")];
+            let read = Operation::new("B", "", Action::Transaction { ops }, at_us);
+            history.push(&read.by(Some(3)).ended(outcome, at_us + 1));
+        }
+        let gap = history.gap(5, &["A", "B"]);
+        assert_eq!(gap.filter(|it| !matches!(it, Gap::FewCommits(_))), expected);
+    }
 }

@@ -5,37 +5,30 @@
 use std::time::Duration;
 
 use trellis_clock::Instant;
-use trellis_consistency::{Action, ClientKind, ListAction, Operation, Outcome};
+use trellis_consistency::{Action, ClientKind, ListAction, Offset, Operation, Outcome};
 use trellis_domain::{Evidence, NodeHandle};
 
-use super::{KvError, KvSession, client::perform, work::send};
+use super::{
+    KvError, KvSession,
+    client::perform,
+    patience::{Patience, Purpose, Readers},
+    work::send,
+};
 use crate::{StepError, StepResult};
 
 /// The number of lists that one transaction reads.
 const LISTS_MAX: usize = 16;
-/// After the deadline, failed reads are still repeated until none has succeeded for this long.
-const STALLED_AFTER: Duration = Duration::from_secs(2);
-
-/// What the final reads are for.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Purpose {
-    /// The order of the writes, which the nodes without a fault can tell.
-    Order,
-    /// Lost writes. Each running node is read, and one that does not lead gets time for what it lacks.
-    Losses,
-}
+/// After so many empty polls in a row, a node has no further message.
+const EMPTY_POLLS_MAX: usize = 5;
 
 /// The last write to a list or a log.
-struct Marker {
-    key: String,
-    value: String,
+pub(super) struct Marker {
+    pub(super) key: String,
+    pub(super) value: String,
 }
 
-/// When failed operations are no longer repeated.
-struct Patience(Instant);
-
 impl KvSession {
-    /// Replaces the final reads of the lists or logs. It ends early at a node that lacks a write. The clients must have stopped.
+    /// Replaces the final reads of the lists or logs. It ends early at a node that lacks a write.
     ///
     /// # Errors
     /// A marker that is not acknowledged, or a node that cannot be read up to it, `within` the time.
@@ -61,35 +54,78 @@ impl KvSession {
     }
 
     async fn read_nodes(&self, purpose: Purpose, within: Duration) -> StepResult<Evidence> {
-        let (began, mut patience) = (Instant::now(), Patience(Instant::now() + within));
+        let began = Instant::now();
+        // Clients may still run, and their later writes may follow the markers.
+        let due_us = self.recorder.now_us();
         self.recorder.history().clear_final_reads_of_lists(None);
-        let (markers, writer) = self.write_markers(&mut patience).await?;
-        let (mut nodes, healthy) = (self.running(), self.healthy_nodes());
-        nodes.retain(|it| {
-            purpose == Purpose::Losses || healthy.contains(it.name()) || it.name() == writer.name()
-        });
-        nodes.sort_by_key(|it| it.name() != writer.name());
-        for node in &nodes {
-            loop {
-                let read = self.read_node(node, &markers, &mut patience).await;
-                read.map_err(|it| it.within(format!("cannot read from {node} in the end")))?;
-                if purpose == Purpose::Order || self.recorder.history().lost_writes().is_empty() {
+        let mut readers = Readers::default();
+        // The leader may change between the markers and the reads.
+        while readers.served.is_empty() {
+            if !readers.refused.is_empty() && began.elapsed() >= within {
+                return Err(StepError::inconclusive("all nodes refuse reads in the end"));
+            }
+            readers.refused.clear();
+            let (markers, writer) = self
+                .write_markers(&mut Patience::until(began + within))
+                .await?;
+            for node in self.nodes_to_read(purpose, &writer) {
+                let read =
+                    self.read_until_settled(&node, &markers, due_us, purpose, began + within);
+                match read.await {
+                    Ok(()) => readers.served.push(node.name().clone()),
+                    Err(error) if purpose.accepts(&error) => {
+                        readers.refused.push(node.name().clone());
+                    }
+                    Err(error) => {
+                        let context = format!("cannot read from {node} in the end");
+                        return Err(StepError::from(error).within(context));
+                    }
+                }
+                if purpose != Purpose::Order && self.recorder.history().losses().is_some() {
                     break;
                 }
-                let leads = self.latest().leader.as_ref() == Some(node.name());
-                if leads || began.elapsed() >= within {
-                    return self.evidence_of(&nodes, began);
-                }
-                self.await_leader().await;
             }
         }
-        self.evidence_of(&nodes, began)
+        readers.evidence(self.recorder.history().final_reads(), began)
     }
 
-    fn evidence_of(&self, nodes: &[NodeHandle], began: Instant) -> StepResult<Evidence> {
-        let reads = self.recorder.history().final_reads() as u64;
-        let names = nodes.iter().map(NodeHandle::name);
-        Ok(Evidence::new(names, reads, began.elapsed())?)
+    fn nodes_to_read(&self, purpose: Purpose, writer: &NodeHandle) -> Vec<NodeHandle> {
+        let healthy = self.healthy_nodes();
+        let mut nodes = self.running();
+        nodes.retain(|it| {
+            purpose != Purpose::Order || healthy.contains(it.name()) || it.name() == writer.name()
+        });
+        nodes.sort_by_key(|it| it.name() != writer.name());
+        nodes
+    }
+
+    /// Reads `node` again for as long as what it lacks may be merely late.
+    async fn read_until_settled(
+        &self,
+        node: &NodeHandle,
+        markers: &[Marker],
+        due_us: u64,
+        purpose: Purpose,
+        deadline: Instant,
+    ) -> Result<(), KvError> {
+        loop {
+            self.recorder
+                .history()
+                .clear_final_reads_of_lists(Some(node.name().as_str()));
+            self.read_node(node, markers, due_us, &mut Patience::new(purpose, deadline))
+                .await?;
+            let leads = self.latest().leader.as_ref() == Some(node.name());
+            let may_be_late = || {
+                self.recorder
+                    .history()
+                    .losses()
+                    .is_some_and(|it| !it.is_overwritten)
+            };
+            if purpose == Purpose::Order || leads || Instant::now() >= deadline || !may_be_late() {
+                return Ok(());
+            }
+            self.await_leader().await;
+        }
     }
 
     /// Writes a marker to each log, or to one new list. Also returns the node that took the last one.
@@ -113,7 +149,7 @@ impl KvSession {
             };
             if let Err(error) = self.record(&node, key, action).await {
                 let waited = self.wait_after(error, patience).await;
-                waited.map_err(|it| it.within("no write succeeded in the end"))?;
+                waited.map_err(|it| StepError::from(it).within("no write succeeded in the end"))?;
                 turn += 1;
                 continue;
             }
@@ -130,13 +166,21 @@ impl KvSession {
         &self,
         node: &NodeHandle,
         markers: &[Marker],
+        due_us: u64,
         patience: &mut Patience,
-    ) -> StepResult {
-        let (name, begin_us) = (node.name().as_str(), self.recorder.now_us());
+    ) -> Result<(), KvError> {
         let mut actions = Vec::new();
         if self.client_kind() == ClientKind::Logs {
             for marker in markers {
-                actions.push((&*marker.key, self.poll_up_to(node, marker, patience).await?));
+                let polled = self.poll_up_to(node, None, marker, patience).await?;
+                let messages = polled.into_iter().map(|(at, it)| (at, it.into())).collect();
+                actions.push((
+                    &*marker.key,
+                    Action::Poll {
+                        after: None,
+                        messages,
+                    },
+                ));
             }
         } else {
             let lists = self.read_lists(node, &markers[0], patience).await?;
@@ -144,11 +188,9 @@ impl KvSession {
         }
         let end_us = self.recorder.now_us();
         let reads = actions.into_iter().map(|(key, action)| {
-            Operation::new(name, key, action, begin_us).ended(Outcome::Ok, end_us)
+            Operation::new(node.name().as_str(), key, action, due_us).ended(Outcome::Ok, end_us)
         });
-        let mut history = self.recorder.history();
-        history.clear_final_reads_of_lists(Some(name));
-        history.add_final_reads(reads);
+        self.recorder.history().add_final_reads(reads);
         Ok(())
     }
 
@@ -158,7 +200,7 @@ impl KvSession {
         node: &NodeHandle,
         marker: &Marker,
         patience: &mut Patience,
-    ) -> StepResult<Vec<Action>> {
+    ) -> Result<Vec<Action>, KvError> {
         loop {
             let error = match self
                 .port()
@@ -166,6 +208,7 @@ impl KvSession {
                 .await
             {
                 Ok(lists) if lists.concat().contains(&marker.value) => break,
+                Ok(_) if self.is_due(node, patience) => break,
                 Ok(_) => marker.missing(),
                 Err(error) => error,
             };
@@ -191,16 +234,18 @@ impl KvSession {
         Ok(reads)
     }
 
-    /// Polls a log from its beginning to its marker, and returns that as one poll.
-    async fn poll_up_to(
+    /// Polls a log up to its marker. A poll may be empty although there are further messages.
+    pub(super) async fn poll_up_to(
         &self,
         node: &NodeHandle,
+        mut after: Option<Offset>,
         marker: &Marker,
         patience: &mut Patience,
-    ) -> StepResult<Action> {
+    ) -> Result<Vec<(Offset, String)>, KvError> {
         // A log with more messages than these has many that were never sent, and may never end.
         let messages_max = 10 * self.recorder.history().len();
-        let (mut messages, mut after) = (Vec::new(), None);
+        let mut messages = Vec::new();
+        let mut empty_polls = 0;
         loop {
             let polled = self
                 .port()
@@ -208,30 +253,34 @@ impl KvSession {
                 .await;
             let polled = match polled {
                 Ok(polled) if polled.last().map(|it| &it.0) > after.as_ref() => polled,
+                Ok(_) if empty_polls >= EMPTY_POLLS_MAX && self.is_due(node, patience) => {
+                    return Ok(messages);
+                }
                 other => {
+                    empty_polls += usize::from(other.is_ok());
                     let error = other.err().unwrap_or_else(|| marker.missing());
                     self.wait_after(error, patience).await?;
                     continue;
                 }
             };
             patience.progress();
+            empty_polls = 0;
             let has_marker = polled.iter().any(|it| it.1 == marker.value);
             after = polled.last().map(|it| it.0.clone());
-            messages.extend(polled.into_iter().map(|(at, it)| (at, it.into())));
+            messages.extend(polled);
             if has_marker || messages.len() > messages_max {
-                return Ok(Action::Poll {
-                    after: None,
-                    messages,
-                });
+                return Ok(messages);
             }
         }
     }
 
+    fn is_due(&self, node: &NodeHandle, patience: &Patience) -> bool {
+        patience.is_due(self.healthy_nodes().contains(node.name()))
+    }
+
     /// Waits before the next attempt, or returns `error` if there is none.
-    async fn wait_after(&self, error: KvError, patience: &Patience) -> StepResult {
-        if matches!(error, KvError::Client(_)) || Instant::now() >= patience.0 {
-            return Err(error.into());
-        }
+    async fn wait_after(&self, error: KvError, patience: &mut Patience) -> Result<(), KvError> {
+        patience.bear(error)?;
         self.await_leader().await;
         Ok(())
     }
@@ -241,11 +290,5 @@ impl Marker {
     fn missing(&self) -> KvError {
         let Self { key, value } = self;
         KvError::Other(format!("it does not show {value}, the last write to {key}"))
-    }
-}
-
-impl Patience {
-    fn progress(&mut self) {
-        self.0 = self.0.max(Instant::now() + STALLED_AFTER);
     }
 }

@@ -6,11 +6,14 @@ use trellis_clock::timeout;
 use trellis_consistency::{Anomaly, ClientKind, History, Violation};
 use trellis_domain::{Evidence, NodeName};
 
-use super::{KvSession, finals::Purpose, verify::Failure};
+use super::{KvSession, patience::Purpose, verify::Failure};
 use crate::{Needs, StepError, StepResult};
 
 /// Each search for gaps reads the whole history, so the next one waits until that has grown by one part in so many.
 const GROWTH_PARTS: u64 = 200;
+
+/// A violation, and its text in a failure.
+pub(super) type Reported = (Violation, String);
 
 impl KvSession {
     /// Lets the clients work until their history has enough evidence, stops them, and checks that it is linearizable.
@@ -26,7 +29,7 @@ impl KvSession {
         self.evidence()
     }
 
-    /// Stops the background writer. If there are clients, completes their history as [`KvSession::confirm_linearizable`] does. Then checks the same as [`KvSession::confirm_everywhere`], also of lists and logs.
+    /// Stops the background writer. If there are clients, completes their history as [`KvSession::confirm_linearizable`] does. Then checks the same as [`KvSession::confirm_everywhere`], without the nodes that refuse reads.
     ///
     /// # Errors
     /// As for these two.
@@ -37,17 +40,7 @@ impl KvSession {
             completed = completed.and(self.complete_history(within).await);
         }
         // A lost write is certain with any amount of evidence.
-        let confirmed = match self.client_kind() {
-            ClientKind::Keys => self.confirm_everywhere(within).await,
-            _ => match self.confirm_lists_everywhere(within).await {
-                Ok(of_lists) if !self.acknowledged().is_empty() => {
-                    let of_keys = self.confirm_everywhere(within).await;
-                    of_keys.map(|it| it.and(of_lists))
-                }
-                of_lists => of_lists,
-            },
-        };
-        match confirmed {
+        match self.confirm_all_writes(Purpose::Losses, within).await {
             Err(lost) if !self.recorder.history().lost_writes().is_empty() => Err(lost),
             confirmed => completed.and(confirmed),
         }
@@ -85,9 +78,9 @@ impl KvSession {
             }
             early.or_else(find)
         } else if anomaly == Anomaly::LostWrite {
-            match self.read_everywhere(within).await {
+            match self.read_everywhere(Purpose::Losses, within).await {
                 Ok(_) => None,
-                Err(Failure::Lost(_, violation)) => Some(*violation),
+                Err(Failure::Lost(losses)) => Some(losses.first),
                 Err(failure) => return completed.and(Err(self.report(failure))),
             }
         } else {
@@ -120,18 +113,19 @@ impl KvSession {
             Some(key) => self.recorder.history().violations_of_key(key),
             None => self.recorder.history().violations(),
         };
-        self.refuse(&violations)
+        self.refuse(violations.into_iter().map(with_text))
     }
 
     /// Records `violations`, and fails with them if there are any.
-    pub(super) fn refuse(&self, violations: &[Violation]) -> StepResult {
-        if violations.is_empty() {
+    pub(super) fn refuse(&self, violations: impl IntoIterator<Item = Reported>) -> StepResult {
+        let mut texts = Vec::new();
+        for (violation, text) in violations {
+            self.recorder.record(&violation);
+            texts.push(text);
+        }
+        if texts.is_empty() {
             return Ok(());
         }
-        for violation in violations {
-            self.recorder.record(violation);
-        }
-        let texts: Vec<String> = violations.iter().map(ToString::to_string).collect();
         Err(StepError::violation(texts.join("\n")))
     }
 
@@ -222,4 +216,9 @@ impl KvSession {
         }
         Ok(self.cluster().with_left_out(evidence))
     }
+}
+
+pub(super) fn with_text(violation: Violation) -> Reported {
+    let text = violation.to_string();
+    (violation, text)
 }

@@ -2,11 +2,19 @@
 
 use std::time::Duration;
 
+use trellis_clock::timeout;
 use trellis_consistency::{Anomaly, ClientKind, Isolation, Violation};
 use trellis_domain::Evidence;
 
-use super::{KvSession, finals::Purpose};
-use crate::{StepError, StepResult};
+use super::{
+    KvSession,
+    judge::{Reported, with_text},
+    patience::Purpose,
+};
+use crate::StepResult;
+
+/// The time for final reads that only count the losses behind a known violation.
+const COUNTED_WITHIN: Duration = Duration::from_secs(10);
 
 impl KvSession {
     /// Lets the clients work until their history has enough evidence, stops them, reads all lists, and checks that the transactions have `isolation`.
@@ -22,14 +30,16 @@ impl KvSession {
         self.recorder.history().claim_isolation(isolation);
         let check = || {
             let report = self.recorder.history().check_transactions(isolation);
-            let Some(first) = report.violations.first() else {
-                return Ok(());
-            };
-            self.recorder.record(first);
-            Err(StepError::violation(report.to_string()))
+            let first = report.violations.first().cloned();
+            Vec::from_iter(first.map(|it| (it, report.to_string())))
         };
-        let evidence = self.confirm_by(&check, Purpose::Order, within).await?;
+        let evidence = self
+            .confirm_by(&check, Purpose::Order, isolation.is_in_real_time(), within)
+            .await?;
         let history = self.recorder.history();
+        if let Some(losses) = history.losses() {
+            self.cluster().progress().note(&format!("note: {} of {} acknowledged appends are not on {}. This level allows that, and `no acknowledged write is lost` does not", losses.lost, losses.acknowledged, losses.node));
+        }
         if history
             .counts_since(0)
             .values()
@@ -62,11 +72,13 @@ impl KvSession {
     }
 
     /// Reads all lists or logs from each running node, and checks that they have each acknowledged write.
-    pub(super) async fn confirm_lists_everywhere(&self, within: Duration) -> StepResult<Evidence> {
-        let read = self.read_finally(Purpose::Losses, within).await;
-        let mut lost = self.recorder.history().lost_writes();
-        lost.truncate(1);
-        self.refuse(&lost)?;
+    pub(super) async fn confirm_lists_everywhere(
+        &self,
+        purpose: Purpose,
+        within: Duration,
+    ) -> StepResult<Evidence> {
+        let read = self.read_finally(purpose, within).await;
+        self.refuse(self.losses())?;
         Ok(self.cluster().with_left_out(read?))
     }
 
@@ -93,25 +105,58 @@ impl KvSession {
         self.require_kind(ClientKind::Logs)?;
         let check = || {
             let mut violations = self.violations();
-            violations.retain(|it| is_forbidden(it.anomaly));
-            self.refuse(&violations)
+            // The account of losses reports those.
+            violations.retain(|it| is_forbidden(it.anomaly) && it.anomaly != Anomaly::LostWrite);
+            violations.into_iter().map(with_text).collect()
         };
-        self.confirm_by(&check, Purpose::Losses, within).await
+        self.confirm_by(
+            &check,
+            Purpose::Losses,
+            is_forbidden(Anomaly::LostWrite),
+            within,
+        )
+        .await
     }
 
-    /// A violation is certain with any amount of evidence, so `check` comes before each other error.
+    /// A violation is certain with any amount of evidence, so it comes before each other error. Losses often cause the others, so they come first.
     async fn confirm_by(
         &self,
-        check: &(dyn Fn() -> StepResult + Sync),
+        check: &(dyn Fn() -> Vec<Reported> + Sync),
         purpose: Purpose,
+        forbids_losses: bool,
         within: Duration,
     ) -> StepResult<Evidence> {
-        check()?;
-        let completed = self.complete_history(within).await;
-        check()?;
+        let completed = if check().is_empty() {
+            self.complete_history(within).await
+        } else {
+            Ok(())
+        };
+        let known = check();
+        if !known.is_empty() {
+            self.stop_clients().await;
+            drop(
+                timeout(
+                    COUNTED_WITHIN,
+                    self.read_finally(Purpose::Order, COUNTED_WITHIN),
+                )
+                .await,
+            );
+            self.refuse(self.losses().into_iter().chain(known))?;
+        }
         completed?;
         let read = self.read_finally(purpose, within).await;
-        check()?;
-        read.and(self.evidence())
+        let found = check();
+        let losses = self
+            .losses()
+            .filter(|_| forbids_losses || !found.is_empty());
+        self.refuse(losses.into_iter().chain(found))?;
+        Ok(read?.left_out().fold(self.evidence()?, |all, (node, why)| {
+            all.leaving_out(node, why)
+        }))
+    }
+
+    fn losses(&self) -> Option<Reported> {
+        let losses = self.recorder.history().losses()?;
+        Some((losses.first.clone(), losses.to_string()))
     }
 }

@@ -106,11 +106,19 @@ impl KvSession {
         value: &str,
         problem: &Problem,
     ) -> StepResult {
-        let (unwritten, read, mut turn) = (self.next_key(), Read::Local, 0_usize);
+        let unwritten = self.next_key();
+        let mut turn = 0_usize;
+        let mut refusals = 0;
         loop {
             let mut nodes = self.running();
             nodes.retain(|it| self.port().request_group(it) == group);
             let node = &nodes[turn.checked_rem(nodes.len()).ok_or_else(no_node)?];
+            // Where all nodes redirect or refuse, no verdict will rest on their own copies.
+            let read = if refusals < nodes.len() {
+                Read::Local
+            } else {
+                Read::Linearizable
+            };
             let reads = async {
                 self.expect_read(node, key, read, Some(value), "after its write")
                     .await?;
@@ -120,6 +128,8 @@ impl KvSession {
             match reads.await {
                 Ok(()) => return Ok(()),
                 Err(error) => {
+                    let is_refusal = matches!(error, KvError::NotLeader { .. });
+                    refusals = if is_refusal { refusals + 1 } else { 0 };
                     problem.note(format!("a local read (`local_read`) on {node}"), error)?;
                 }
             }

@@ -7,27 +7,26 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use trellis_clock::Instant;
-use trellis_consistency::{Action, Operation, Outcome, Violation};
+use trellis_consistency::{Action, ClientKind, Losses, Operation, Outcome};
 use trellis_domain::{Evidence, NodeHandle};
 
-use super::{KvError, KvFeature, KvSession, Read, ReplicaView};
+use super::{
+    KvError, KvFeature, KvSession, Read, ReplicaView,
+    patience::{Patience, Purpose, Readers},
+};
 use crate::{Needs, StepError, StepResult};
 
 /// The number of concurrent reads.
 const CONCURRENT_READS_MAX: usize = 16;
-/// After the deadline, failed reads are still repeated until none has succeeded for this long. Otherwise one refusal would decide the last pass.
-const STALLED_AFTER: Duration = Duration::from_secs(2);
 /// Reading the leader may use up the time of a step, which is no fault of the replicas. They get this much of it back: enough for a poll.
 const RETURNED_MAX: Duration = Duration::from_secs(5);
-/// How many lost keys an error names.
-const LOST_SHOWN: usize = 5;
 
 /// Why the check did not pass.
 pub(super) enum Failure {
     /// A node did not answer a read; it may have lost the leadership.
-    Unread(StepError),
-    /// A node answered a read with another value. The first violation explains it.
-    Lost(StepError, Box<Violation>),
+    Unread(KvError),
+    /// A node answered a read with another value.
+    Lost(Box<Losses>),
     Other(StepError),
 }
 
@@ -49,24 +48,53 @@ impl KvSession {
     /// # Errors
     /// The lost writes; replicas that are not equal in time; or no acknowledged write at all.
     pub async fn verify_everywhere(&self, within: Duration) -> StepResult<usize> {
-        let read = self.read_everywhere(within).await;
+        let read = self.read_everywhere(Purpose::Copies, within).await;
         Ok(read.map_err(|failure| self.report(failure))?.0)
     }
 
-    /// Like [`KvSession::verify_everywhere`], for an assertion. The evidence is one read of each key from each running node.
+    /// Like [`KvSession::verify_everywhere`], for an assertion, and also of lists and logs. The evidence is one read of each key from each running node.
     ///
     /// # Errors
     /// As for [`KvSession::verify_everywhere`].
     pub async fn confirm_everywhere(&self, within: Duration) -> StepResult<Evidence> {
-        let read = self.read_everywhere(within).await;
+        self.confirm_all_writes(Purpose::Copies, within).await
+    }
+
+    pub(super) async fn confirm_all_writes(
+        &self,
+        purpose: Purpose,
+        within: Duration,
+    ) -> StepResult<Evidence> {
+        if self.client_kind() == ClientKind::Keys {
+            return self.confirm_keys(purpose, within).await;
+        }
+        let began = Instant::now();
+        let of_lists = self.confirm_lists_everywhere(purpose, within).await?;
+        if self.recorder.history().changed_keys().next().is_none() {
+            return Ok(of_lists);
+        }
+        let of_keys = self.confirm_keys(
+            purpose,
+            within.saturating_sub(began.elapsed()).max(RETURNED_MAX),
+        );
+        Ok(of_keys.await?.and(of_lists))
+    }
+
+    async fn confirm_keys(&self, purpose: Purpose, within: Duration) -> StepResult<Evidence> {
+        let read = self.read_everywhere(purpose, within).await;
         let (count, evidence) = read.map_err(|failure| self.report(failure))?;
-        let note = format!("{count} acknowledged writes are on every running node");
+        let which = evidence
+            .left_out()
+            .next()
+            .map_or("", |_| " that serves reads");
+        let note = format!("{count} acknowledged writes are on every running node{which}");
         self.cluster().journal().note(note);
         Ok(self.cluster().with_left_out(evidence))
     }
 
     pub(super) async fn read_everywhere(
         &self,
+        purpose: Purpose,
         within: Duration,
     ) -> Result<(usize, Evidence), Failure> {
         let began = Instant::now();
@@ -83,15 +111,21 @@ impl KvSession {
         self.wait_for(Needs::AnyNode, &goal, left, same).await?;
         // Otherwise only the reads themselves show whether a node has caught up.
         let has_caught_up = self.has(KvFeature::Leader) && self.has(KvFeature::Progress);
+        let mut read = Read::Local;
         loop {
             match self
-                .verify_running(Read::Local, &acknowledged, deadline)
+                .verify_running(read, purpose, &acknowledged, deadline)
                 .await
             {
-                Ok(nodes) => {
-                    self.require_values(&nodes, Read::Local).await?;
+                // Each node may redirect some keys to another.
+                Err(Failure::Unread(_)) if read == Read::Local => read = Read::Linearizable,
+                Ok(readers) => {
+                    self.require_values(&readers, read).await?;
                     let count = acknowledged.keys.len();
-                    return Ok((count, evidence(&nodes, count, began)?));
+                    return Ok((
+                        count,
+                        readers.evidence(count * readers.served.len(), began)?,
+                    ));
                 }
                 Err(error) if has_caught_up || Instant::now() >= deadline => return Err(error),
                 Err(_) => self.waiter().interruptible(self.await_leader()).await?,
@@ -114,34 +148,44 @@ impl KvSession {
     pub async fn confirm_at_leader(&self, within: Duration) -> StepResult<Evidence> {
         let began = Instant::now();
         let acknowledged = self.to_verify()?;
-        let nodes = if self.has(KvFeature::Leader) {
+        let readers = if self.has(KvFeature::Leader) {
             let leader = self.verify_leader(&acknowledged, within).await;
-            leader.map(|leader| vec![leader])
+            leader.map(|leader| Readers {
+                served: vec![leader.name().clone()],
+                refused: Vec::new(),
+            })
         } else {
-            self.verify_running(Read::Linearizable, &acknowledged, began + within)
-                .await
+            self.verify_running(
+                Read::Linearizable,
+                Purpose::Losses,
+                &acknowledged,
+                began + within,
+            )
+            .await
         };
-        let nodes = nodes.map_err(|failure| self.report(failure))?;
-        self.require_values(&nodes, Read::Linearizable).await?;
-        evidence(&nodes, acknowledged.keys.len(), began)
+        let readers = readers.map_err(|failure| self.report(failure))?;
+        self.require_values(&readers, Read::Linearizable).await?;
+        readers.evidence(acknowledged.keys.len() * readers.served.len(), began)
     }
 
     /// The error for `failure`. A lost write is recorded as an anomaly.
     pub(super) fn report(&self, failure: Failure) -> StepError {
         match failure {
-            Failure::Lost(error, violation) => {
-                self.recorder.record(&violation);
-                error
+            Failure::Lost(losses) => {
+                self.recorder.record(&losses.first);
+                StepError::violation(losses.to_string())
             }
-            Failure::Unread(error) | Failure::Other(error) => error,
+            Failure::Unread(error) => StepError::from(error).within("all nodes refuse reads"),
+            Failure::Other(error) => error,
         }
     }
 
-    /// If all keys were deleted, the final reads of `nodes` gave no value, and so do not show that they work.
-    async fn require_values(&self, nodes: &[NodeHandle], read: Read) -> StepResult {
+    /// If all keys were deleted, the final reads gave no value, and so do not show that they work.
+    async fn require_values(&self, readers: &Readers, read: Read) -> StepResult {
         if self.recorder.history().acknowledged().next().is_none() {
-            for node in nodes {
-                self.require_working_read(node, read).await?;
+            for node in &readers.served {
+                self.require_working_read(&self.cluster().node(node)?, read)
+                    .await?;
             }
         }
         Ok(())
@@ -159,31 +203,46 @@ impl KvSession {
         Ok(Acknowledged { keys, at_us })
     }
 
-    /// Returns the nodes that were read.
+    /// Fails with [`Failure::Unread`] only if all nodes refuse.
     async fn verify_running(
         &self,
         read: Read,
+        purpose: Purpose,
         acknowledged: &Acknowledged,
         deadline: Instant,
-    ) -> Result<Vec<NodeHandle>, Failure> {
-        let running = self.running();
-        if running.is_empty() {
-            return Err(StepError::inconclusive("no node is running").into());
-        }
+    ) -> Result<Readers, Failure> {
         self.recorder.history().clear_final_reads_of_keys();
-        for node in &running {
+        let mut readers = Readers::default();
+        let mut unread = StepError::inconclusive("no node is running").into();
+        for node in &self.running() {
             let is_gone = || !self.is_running(node);
             match self
-                .verify_node(node, read, acknowledged, deadline, &is_gone)
+                .verify_node(
+                    node,
+                    read,
+                    acknowledged,
+                    Patience::new(purpose, deadline),
+                    &is_gone,
+                )
                 .await
             {
-                Err(Failure::Unread(error)) => {
-                    return Err(error.within(format!("cannot read from {node}")).into());
+                Ok(()) => readers.served.push(node.name().clone()),
+                Err(Failure::Unread(error)) if purpose.accepts(&error) => {
+                    readers.refused.push(node.name().clone());
+                    unread = Failure::Unread(error);
                 }
-                result => result?,
+                Err(Failure::Unread(error)) => {
+                    return Err(StepError::from(error)
+                        .within(format!("cannot read from {node}"))
+                        .into());
+                }
+                Err(failure) => return Err(failure),
             }
         }
-        Ok(running)
+        if readers.served.is_empty() {
+            return Err(unread);
+        }
+        Ok(readers)
     }
 
     /// Returns the leader that was read.
@@ -205,12 +264,12 @@ impl KvSession {
                 &leader,
                 Read::Linearizable,
                 acknowledged,
-                deadline,
+                Patience::until(deadline),
                 &is_gone,
             );
             match verified.await {
                 Err(Failure::Unread(error)) if Instant::now() >= deadline => {
-                    return Err(Failure::Other(error.within(format!(
+                    return Err(Failure::Other(StepError::from(error).within(format!(
                         "waited {within:?} to read all keys from a leader; the last one was {leader}", within = readable::rounded(within)))));
                 }
                 Err(Failure::Unread(_)) => self.await_leader().await,
@@ -225,35 +284,17 @@ impl KvSession {
         node: &NodeHandle,
         read: Read,
         acknowledged: &Acknowledged,
-        deadline: Instant,
+        patience: Patience,
         is_gone: &(dyn Fn() -> bool + Sync),
     ) -> Result<(), Failure> {
-        let reads = self.read_keys(node, read, acknowledged, deadline, is_gone);
+        let reads = self.read_keys(node, read, acknowledged, patience, is_gone);
         let reads = self.waiter().interruptible(reads);
-        let reads = reads.await?.map_err(|it| Failure::Unread(it.into()))?;
+        let reads = reads.await?.map_err(Failure::Unread)?;
         let mut history = self.recorder.history();
         history.add_final_reads(reads);
-        let lost = history.lost_writes();
-        let Some(first) = lost.first() else {
-            return Ok(());
-        };
-        let line = |lost: &Violation| {
-            let [write, read] = [0, 1].map(|index| &lost.operations[index]);
-            let (found, value) = (read.action.value(), write.action.value());
-            let expected = value.map_or_else(
-                || "although it was deleted".to_owned(),
-                |value| format!("not {value:?}"),
-            );
-            format!("{} reads {}, {expected}", read.key, shown(found))
-        };
-        let lines: Vec<String> = lost.iter().take(LOST_SHOWN).map(line).collect();
-        let error = StepError::violation(format!(
-            "{} of {} acknowledged writes are not on {node}:\n  {}\n{first}",
-            lost.len(),
-            acknowledged.keys.len(),
-            lines.join("\n  ")
-        ));
-        Err(Failure::Lost(error, Box::new(first.clone())))
+        history
+            .losses()
+            .map_or(Ok(()), |it| Err(Failure::Lost(it.into())))
     }
 
     /// Reads every key from one node. A key whose read fails is read again after the others, unless the node `is_gone`.
@@ -262,11 +303,11 @@ impl KvSession {
         node: &NodeHandle,
         read: Read,
         acknowledged: &Acknowledged,
-        deadline: Instant,
+        mut patience: Patience,
         is_gone: &(dyn Fn() -> bool + Sync),
     ) -> Result<Vec<Operation>, KvError> {
         let (mut unread, mut reads) = (acknowledged.keys.clone(), Vec::new());
-        let mut give_up_at = deadline.max(Instant::now() + STALLED_AFTER);
+
         loop {
             let answers = stream::iter(std::mem::take(&mut unread)).map(|key| async move {
                 let value = self.port().get(node, &key, read).await;
@@ -276,7 +317,7 @@ impl KvSession {
             while let Some((key, value)) = answers.next().await {
                 match value {
                     Ok(value) => {
-                        give_up_at = deadline.max(Instant::now() + STALLED_AFTER);
+                        patience.progress();
                         let action = Action::Read {
                             value: value.map(Into::into),
                         };
@@ -284,8 +325,11 @@ impl KvSession {
                             Operation::new(node.name().as_str(), &key, action, acknowledged.at_us);
                         reads.push(read.ended(Outcome::Ok, self.recorder.now_us()));
                     }
-                    Err(error) if is_gone() || Instant::now() >= give_up_at => return Err(error),
-                    Err(_) => unread.push(key),
+                    Err(error) if is_gone() => return Err(error),
+                    Err(error) => {
+                        patience.bear(error)?;
+                        unread.push(key);
+                    }
                 }
             }
             if unread.is_empty() {
@@ -305,10 +349,4 @@ impl KvSession {
 /// A value, or its absence, in a message.
 pub(super) fn shown(value: Option<&str>) -> String {
     value.map_or_else(|| "nothing".to_owned(), |it| format!("{it:?}"))
-}
-
-/// The evidence of reading `keys` keys from each of `nodes`.
-fn evidence(nodes: &[NodeHandle], keys: usize, began: Instant) -> StepResult<Evidence> {
-    let (names, reads) = (nodes.iter().map(NodeHandle::name), keys * nodes.len());
-    Ok(Evidence::new(names, reads as u64, began.elapsed())?)
 }

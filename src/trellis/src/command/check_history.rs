@@ -50,8 +50,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         violations,
     } = judge(&history, arguments.isolation, &mut lines)?;
     let lost = history.lost_writes();
+    lines.extend(history.losses().map(|it| it.to_string()));
     lines.extend(violations.iter().cloned());
-    lines.extend(lost.first().map(ToString::to_string));
     lines.push(match history.final_reads() {
         0 => "not checked for lost writes: the history has no final reads".to_owned(),
         reads => format!(

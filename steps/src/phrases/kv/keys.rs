@@ -38,7 +38,7 @@ declare! {
         needs_kv(&[KvFeature::Keys, KvFeature::Deletes]).effects(absent_key),
     "key {string} reads {string} on {node}",
     "key {string} reads nothing on {node}" => effects(absent_key),
-    "every node has every acknowledged write within {duration}" => variant(),
+    "every node has every acknowledged write within {duration}" => variant().needs_kv(&[KvFeature::Clients]),
     "no acknowledged write is lost" => needs_kv(&[KvFeature::Clients]).counts_as(&[JUDGEMENT]),
     "a linearizable read of every acknowledged key gives its value" => variant(),
     "I keep writing" => counts_as(&[LOAD]),
@@ -149,14 +149,14 @@ async fn expect_read(
     Err(StepError::violation(format!("key {key:?} reads {text}")))
 }
 
-/// Reads every acknowledged key from the leader, linearizably. Then waits until every running node has the same keys and values at the same log entry, reads every acknowledged key from each of them, and compares. The time is for the reads from the leader and the wait together. Fails if no write was acknowledged, or a node is unreachable.
+/// Reads every acknowledged key from the leader, linearizably. Then waits until every running node has the same keys and values at the same log entry, reads every acknowledged key from each of them, and compares. The time is for the reads from the leader and the wait together. With transactions or logs, it checks each append or message. Fails if no write was acknowledged, or a node is unreachable, refuses or redirects.
 #[then(expr = "every node has every acknowledged write within {duration}")]
 async fn replicated(world: &mut TrellisWorld, within: Within) -> Verdict {
     require_reachable(world.cluster()?)?;
     world.passed(world.kv()?.confirm_everywhere(*within).await?)
 }
 
-/// Stops the background writer, if there is one, and the clients, like `the history is linearizable`. Then checks the same as `every node has every acknowledged write within {duration}`, with 30 seconds; after transactions or logs, also of each append or message. Unreachable nodes are left out: a write that all others have is not lost.
+/// Stops the background writer, if there is one, and the clients, like `the history is linearizable`. Then checks the same as `every node has every acknowledged write within {duration}`, with 30 seconds. Nodes that are unreachable or refuse reads are left out: a write that all others have is not lost.
 #[then(expr = "no acknowledged write is lost")]
 async fn nothing_lost(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_nothing_lost(REPLICATE_WITHIN).await?)

@@ -11,7 +11,8 @@ use trellis_consistency::{Action, ListAction};
 use super::Generator;
 use crate::kv::{KvSession, client::RETRY_AFTER};
 
-/// After so many attempted appends, a new key replaces the old one. That keeps reads short.
+/// After so many committed appends, a new key replaces the old one. That keeps reads short.
+/// If failed ones counted, no client would read a list from before an outage.
 const APPENDS_MAX: u32 = 32;
 /// The most parts of a transaction that appends.
 const PARTS_MAX: usize = 4;
@@ -22,7 +23,7 @@ const FAILURES_BEFORE_PAUSE: u32 = 5;
 /// The most read-only transactions between two attempts to append, on a node that refuses them all.
 const READS_BETWEEN_MAX: u32 = 32;
 
-/// The keys that transactions use now, each with the number of its attempted appends.
+/// The keys that transactions use now, each with the number of its committed appends.
 pub(in crate::kv) struct ActiveLists(Mutex<Vec<(String, u32)>>);
 
 pub(super) struct TransactionGenerator {
@@ -39,6 +40,15 @@ pub(super) struct TransactionGenerator {
 impl ActiveLists {
     pub(super) fn new(keys: impl Iterator<Item = String>) -> Self {
         Self(Mutex::new(keys.map(|key| (key, 0)).collect()))
+    }
+
+    fn count(&self, committed: &[ListAction]) {
+        let mut lists = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for op in committed.iter().filter(|it| it.appended().is_some()) {
+            if let Some((_, appends)) = lists.iter_mut().find(|(key, _)| key == op.key().as_str()) {
+                *appends += 1;
+            }
+        }
     }
 }
 
@@ -68,13 +78,13 @@ impl Generator for TransactionGenerator {
         } else {
             let parts = (0..random.usize(1..=PARTS_MAX)).map(|_| {
                 let (key, appends) = &mut lists[random.usize(..count)];
-                if *appends == APPENDS_MAX {
+                if *appends >= APPENDS_MAX {
                     (*key, *appends) = (self.session.next_key(), 0);
                 }
                 if random.bool() {
                     return ListAction::read(key);
                 }
-                *appends += 1;
+
                 ListAction::append(key, &self.session.clients.next_value())
             });
             parts.collect()
@@ -84,8 +94,9 @@ impl Generator for TransactionGenerator {
 
     fn answered(&mut self, done: Option<Action>) -> Duration {
         self.failures = 0;
-        if done.is_some_and(|it| !it.is_read()) {
+        if let Some(Action::Transaction { ops }) = done.filter(|it| !it.is_read()) {
             self.failed_appends = 0;
+            self.lists.count(&ops);
         }
         Duration::ZERO
     }
