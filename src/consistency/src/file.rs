@@ -57,6 +57,15 @@ struct TransactionLine {
 }
 
 impl Line {
+    fn text(&self) -> serde_json::Result<String> {
+        if !matches!(self, Self::Operation(it) if lacks_offset(it)) {
+            return serde_json::to_string(self);
+        }
+        let mut fields = serde_json::to_value(self)?;
+        fields["offset"] = (-1).into();
+        Ok(fields.to_string())
+    }
+
     fn of(operation: Operation, is_final: bool) -> Self {
         let Action::Transaction { ops } = operation.action else {
             let line = if is_final {
@@ -142,7 +151,7 @@ impl History {
         std::iter::once(header)
             .chain(self.faults.iter().cloned().map(Line::Fault))
             .chain(operations)
-            .map(|line| serde_json::to_string(&line).expect("all keys are strings"))
+            .map(|line| line.text().expect("all keys are strings"))
     }
 
     /// Reads the text form. Empty lines after the header are ignored.
@@ -255,19 +264,14 @@ fn announced(header: &str) -> Result<Header, String> {
 }
 
 fn checked(operation: Operation, text: &str) -> Result<Operation, String> {
-    let has_value = || {
-        text.parse()
-            .is_ok_and(|it: serde_json::Value| it.get("value").is_some())
-    };
+    let field = |name| text.parse::<serde_json::Value>().ok()?.get(name).cloned();
     let has_read_nothing =
         operation.outcome == Outcome::Ok && operation.action == Action::Read { value: None };
-    if has_read_nothing && !has_value() {
+    if has_read_nothing && field("value").is_none() {
         return Err("a read that is ok needs `value`; that of an absent key is null".to_owned());
     }
-    if operation.outcome == Outcome::Ok
-        && matches!(operation.action, Action::Send { offset: None, .. })
-    {
-        return Err("a send that is ok needs `offset`".to_owned());
+    if lacks_offset(&operation) && field("offset").is_none_or(|it| it.is_null()) {
+        return Err("a send that is ok needs `offset`; one that is not known is -1".to_owned());
     }
     let is_swap = matches!(operation.action, Action::Cas { .. });
     if operation.mismatch && !(is_swap && operation.outcome == Outcome::Failed) {
@@ -278,6 +282,11 @@ fn checked(operation: Operation, text: &str) -> Result<Operation, String> {
         None if operation.outcome == Outcome::Ok => Err("it is ok without `end_us`".to_owned()),
         _ => Ok(operation),
     }
+}
+
+fn lacks_offset(operation: &Operation) -> bool {
+    operation.outcome == Outcome::Ok
+        && matches!(operation.action, Action::Send { offset: None, .. })
 }
 
 #[cfg(test)]

@@ -67,8 +67,12 @@ pub enum Action {
     Send {
         /// The message, which no other one equals.
         value: SmolStr,
-        /// The result; none unless it is ok.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
+        /// The result; none unless it is ok, or if the acknowledgement had none.
+        #[serde(
+            default,
+            deserialize_with = "Offset::unless_negative",
+            skip_serializing_if = "Option::is_none"
+        )]
         offset: Option<Offset>,
     },
     /// Reads the next messages of the log.

@@ -18,6 +18,18 @@ pub struct Offset {
 }
 
 impl Offset {
+    /// Reads the offset of a send, for which a negative number means that it is not known.
+    pub(crate) fn unless_negative<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Option<Self>, D::Error> {
+        let value = Value::deserialize(deserializer)?;
+        let number = value.as_i64().or_else(|| value.as_str()?.parse().ok());
+        if number.is_some_and(i64::is_negative) {
+            return Ok(None);
+        }
+        Option::deserialize(value).map_err(D::Error::custom)
+    }
+
     /// Its numbers, of any size, in a form that compares as they do.
     fn parts(&self) -> impl Iterator<Item = (usize, &str)> {
         let parts = self.text.split(SEPARATORS);

@@ -165,7 +165,7 @@ pub(super) async fn perform(
             }
         }
         Action::Send { value, offset } => {
-            *offset = Some(port.send_message(node, key, value).await?);
+            *offset = port.send_to_log(node, key, value).await?;
         }
         Action::Poll { after, messages } => {
             let polled = port.poll_messages(node, key, after.as_ref()).await?;

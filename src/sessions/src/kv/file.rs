@@ -244,6 +244,16 @@ impl ReplicatedKv for FileKv {
         sent.map_err(Self::error)
     }
 
+    async fn send_to_log(
+        &self,
+        node: &NodeHandle,
+        log: &str,
+        value: &str,
+    ) -> Result<Option<Offset>, KvError> {
+        let sent = self.client(node).send_to_log(log, value).await;
+        sent.map_err(Self::error)
+    }
+
     async fn poll_messages(
         &self,
         node: &NodeHandle,

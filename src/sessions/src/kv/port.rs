@@ -232,6 +232,19 @@ pub trait ReplicatedKv: Send + Sync + 'static {
         Err(not_implemented("send_message"))
     }
 
+    /// Implement this instead of [`ReplicatedKv::send_message`] if an acknowledgement can lack its offset.
+    ///
+    /// # Errors
+    /// As for [`ReplicatedKv::put`].
+    async fn send_to_log(
+        &self,
+        node: &NodeHandle,
+        log: &str,
+        value: &str,
+    ) -> Result<Option<Offset>, KvError> {
+        self.send_message(node, log, value).await.map(Some)
+    }
+
     /// Some of the next messages of `log`: those after an offset, or from its beginning.
     async fn poll_messages(
         &self,

@@ -82,12 +82,16 @@ impl KvSession {
         problem: &Problem,
     ) -> StepResult<Option<(String, &'static str)>> {
         let mut turn = 0;
+        let mut earliest = None;
         loop {
             let (node, key) = (self.leader_or(turn).ok_or_else(no_node)?, self.next_key());
             let tried = match work {
                 Work::Keys(_) => self.try_operations(&node, &key).await.map(Some),
                 Work::Transactions(_) => self.try_transactions(&node, &key).await.map(|()| None),
-                Work::Logs(logs) => self.try_log(&node, logs.name(0)).await.map(|()| None),
+                Work::Logs(logs) => self
+                    .try_log(&node, logs.name(0), &mut earliest)
+                    .await
+                    .map(|()| None),
             };
             match tried {
                 Ok(value) => return Ok(value.map(|value| (key, value))),

@@ -33,9 +33,23 @@ impl NodeClient {
     /// The message was not acknowledged.
     #[doc(hidden)]
     pub async fn send_message(&self, log: &str, value: &str) -> Result<Offset, KeyError> {
+        let offset = self.send_to_log(log, value).await?;
+        offset.ok_or_else(|| KeyError::Other("a send gave no offset".to_owned()))
+    }
+
+    /// Sends `value` to `log`, and returns its offset. A negative number acknowledges it without one, as in Kafka.
+    ///
+    /// # Errors
+    /// The message was not acknowledged.
+    pub async fn send_to_log(&self, log: &str, value: &str) -> Result<Option<Offset>, KeyError> {
         let result = self.perform(Call::Send { log, value }).await?;
+        if scalar(&result).is_some_and(|it| it.parse().is_ok_and(i128::is_negative)) {
+            return Ok(None);
+        }
         let expected = r#"an offset, such as 17 or "17-3""#;
-        offset(&result).ok_or_else(|| self.unexpected("a send", &result, expected))
+        offset(&result)
+            .map(Some)
+            .ok_or_else(|| self.unexpected("a send", &result, expected))
     }
 
     /// The next messages of `log`.

@@ -1,9 +1,10 @@
 //! The preflight of transactions and of logs.
 
+use trellis_clock::Instant;
 use trellis_consistency::{Action, ListAction, Offset};
 use trellis_domain::NodeHandle;
 
-use crate::kv::{KvError, KvSession, work::send};
+use crate::kv::{KvError, KvSession, finals::Marker, patience::Patience, work::send};
 
 /// How often a read is repeated that lacks an earlier write. Not every correct system shows one at once.
 const READS_MAX: usize = 15;
@@ -51,46 +52,69 @@ impl KvSession {
         port.check_aborts(node).await
     }
 
-    /// Two sends, a poll between their offsets, and one from the beginning. The sends are part of the history, since `log` is one of the clients'.
-    pub(super) async fn try_log(&self, node: &NodeHandle, log: &str) -> Result<(), KvError> {
-        let mut sent = Vec::new();
-        for value in [(); 2].map(|()| self.clients.next_value()) {
-            if let Action::Send { offset, .. } = self.record(node, log, send(&value)).await? {
-                sent.extend(offset.map(|offset| (offset, value)));
-            }
-        }
-        let (first, second) = (&sent[0], &sent[1]);
-        if second.0 <= first.0 {
+    /// Two sends, a poll from the beginning, and one between their offsets.
+    ///
+    /// The sends stay in the history, so each attempt must find the `earliest` message that any has sent.
+    pub(super) async fn try_log(
+        &self,
+        node: &NodeHandle,
+        log: &str,
+        earliest: &mut Option<String>,
+    ) -> Result<(), KvError> {
+        let (first, first_offset) = self.send_new(node, log).await?;
+        let earliest = earliest.get_or_insert_with(|| first.clone());
+        let (second, second_offset) = self.send_new(node, log).await?;
+        if let Some((one, other)) = first_offset.as_ref().zip(second_offset.as_ref())
+            && other <= one
+        {
             return Err(KvError::Other(format!(
-                "two sends to {log} gave the offsets {} and {}, which do not rise",
-                first.0, second.0
+                "two sends to {log} gave the offsets {one} and {other}, which do not rise"
             )));
         }
-        let mut polled = Vec::new();
-        for _ in 0..READS_MAX {
-            polled = self.port().poll_messages(node, log, Some(&first.0)).await?;
-            if !polled.is_empty() {
-                break;
-            }
-            self.await_leader().await;
-        }
-        if !polled.contains(second) || polled.iter().any(|it| it.0 <= first.0) {
+        let marker = Marker {
+            key: log.to_owned(),
+            value: second.clone(),
+        };
+        let mut patience = Patience::until(Instant::now());
+        let all = self.poll_up_to(node, None, &marker, &mut patience).await?;
+        let find = |value: &str| {
+            let found = all.iter().find(|it| it.1 == value);
+            let wrong = || {
+                format!(
+                    "a poll of {log} from the beginning gave {}, without {value:?}; it must include offset 0",
+                    shown(&all)
+                )
+            };
+            found
+                .map(|it| it.0.clone())
+                .ok_or_else(|| KvError::Other(wrong()))
+        };
+        find(earliest)?;
+        let after = first_offset.map_or_else(|| find(&first), Ok)?;
+        let expected = (second_offset.map_or_else(|| find(&second), Ok)?, second);
+        let polled = self
+            .poll_up_to(node, Some(after.clone()), &marker, &mut patience)
+            .await?;
+        if !polled.contains(&expected) || polled.iter().any(|it| it.0 <= after) {
             return Err(KvError::Other(format!(
-                "a poll of {log} after the offset {} gave {}; expected {}",
-                first.0,
+                "a poll of {log} after the offset {after} gave {}; expected {}",
                 shown(&polled),
-                shown(&sent[1..])
-            )));
-        }
-        let polled = self.port().poll_messages(node, log, None).await?;
-        if polled.first().is_none_or(|it| it.0 > first.0) {
-            return Err(KvError::Other(format!(
-                "a poll of {log} from the beginning gave {}; expected {}",
-                shown(&polled),
-                shown(&sent)
+                shown(&[expected])
             )));
         }
         Ok(())
+    }
+
+    async fn send_new(
+        &self,
+        node: &NodeHandle,
+        log: &str,
+    ) -> Result<(String, Option<Offset>), KvError> {
+        let value = self.clients.next_value();
+        let Action::Send { offset, .. } = self.record(node, log, send(&value)).await? else {
+            unreachable!("a result has the kind of its action")
+        };
+        Ok((value, offset))
     }
 }
 
