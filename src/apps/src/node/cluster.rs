@@ -33,6 +33,8 @@ pub(crate) struct ClusterState {
     tls: OnceLock<Result<ClusterTls, String>>,
     /// The drivers that answer watches.
     pub(crate) drivers: Drivers,
+    /// Whether each console that was tried ends at an error, by its command.
+    strict_consoles: Mutex<BTreeMap<String, bool>>,
     /// The keys and values of the writes whose value looks like a refusal or like a missing key.
     lookalikes: Mutex<BTreeSet<(String, String)>>,
 }
@@ -56,8 +58,13 @@ impl ClusterState {
             setups: Mutex::default(),
             tls: OnceLock::new(),
             drivers: Drivers::default(),
+            strict_consoles: Mutex::default(),
             lookalikes: Mutex::default(),
         })
+    }
+
+    pub(crate) fn strict_consoles(&self) -> MutexGuard<'_, BTreeMap<String, bool>> {
+        lock(&self.strict_consoles)
     }
 
     /// Links the nodes of `inventory` to this state.

@@ -2,6 +2,7 @@
 //!
 //! A new driver first gets an operation that changes nothing. Its answer ends the start, which has a deadline of its own.
 
+mod errors;
 mod pool;
 mod process;
 
@@ -13,7 +14,7 @@ use trellis_clock::timeout;
 use self::process::Launch;
 pub(crate) use self::{
     pool::{Drivers, Lease},
-    process::{First, MARK, Reply},
+    process::{First, MARK, Printed, Reply},
 };
 use crate::{
     file::keys::{DriverCommand, KeyAccess},

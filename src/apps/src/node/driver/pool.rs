@@ -13,7 +13,7 @@ use serde_json::Value;
 use tokio::sync::{self, Notify, OwnedSemaphorePermit, Semaphore};
 use trellis_clock::{Instant, timeout, timeout_at};
 
-use super::process::{Driver, Launch, Reply};
+use super::process::{Driver, Launch, Printed, Reply};
 use crate::node::keys::KeyError;
 
 /// The number of drivers with one command. More than one, so that an operation that hangs does not block all others.
@@ -125,8 +125,8 @@ impl Lease {
         Ok(reply)
     }
 
-    /// What a console prints for `lines`, or its error output if it ends.
-    pub(crate) async fn say(&mut self, lines: &str) -> Result<String, String> {
+    /// What a console prints for `lines`. Fails if it ends.
+    pub(crate) async fn say(&mut self, lines: &str) -> Result<Printed, Printed> {
         self.driver.0.say(lines).await
     }
 

@@ -6,11 +6,11 @@ use serde::Deserialize;
 use serde_json::{Value, value::RawValue};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
-    process::{Child, ChildStderr, ChildStdin, ChildStdout, Command},
-    task::JoinHandle,
+    process::{Child, ChildStdin, ChildStdout, Command},
 };
 use trellis_clock::{Instant, timeout};
 
+use super::errors::ErrorOutput;
 use crate::{
     data::{
         escape,
@@ -20,10 +20,6 @@ use crate::{
     node::{keys::KeyError, tether::Tether},
 };
 
-/// How much of the error output of a driver is kept.
-const ERRORS_BYTES_MAX: usize = 1_000;
-/// How long the rest of it may take to arrive.
-const ERRORS_WITHIN: Duration = Duration::from_secs(1);
 const SHOWN_CHARS_MAX: usize = 200;
 /// What a console prints after each answer.
 pub(crate) const MARK: &str = "trellis_end_of_answer";
@@ -53,11 +49,17 @@ pub(super) struct Driver {
     _process: Child,
     input: ChildStdin,
     output: BufReader<ChildStdout>,
-    errors: JoinHandle<Vec<u8>>,
+    errors: ErrorOutput,
     began: Instant,
     /// The rest of the current operation, and the beginning of its answer. They outlast a cancelled wait.
     unsent: Vec<u8>,
     line: Vec<u8>,
+}
+
+/// What a console has printed for one statement.
+pub(crate) struct Printed {
+    pub(crate) output: String,
+    pub(crate) errors: String,
 }
 
 /// A line from a driver.
@@ -90,13 +92,14 @@ impl fmt::Display for First {
 
 impl Driver {
     pub(super) fn start(launch: &Launch<'_>) -> Result<Self, KeyError> {
-        let (mut process, tether) = spawn(launch)
-            .map_err(|error| KeyError::Driver(format!("{launch} cannot be started: {error}")))?;
+        let failed = |error| KeyError::Driver(format!("{launch} cannot be started: {error}"));
+        let (mut process, tether) = spawn(launch).map_err(failed)?;
         Ok(Self {
             name: launch.to_string(),
             input: process.stdin.take().expect("it is piped"),
             output: BufReader::new(process.stdout.take().expect("it is piped")),
-            errors: tokio::spawn(last_bytes(process.stderr.take().expect("it is piped"))),
+            errors: ErrorOutput::follow(process.stderr.take().expect("it is piped"))
+                .map_err(failed)?,
             tether: Some(tether),
             _process: process,
             began: Instant::now(),
@@ -119,7 +122,7 @@ impl Driver {
             return answered;
         }
         self.tether = None;
-        let errors = self.errors().await;
+        let errors = self.errors.take_rest().await;
         let slower = match first {
             First::Operation(_) => ", and a slower one needs `start_within`",
             First::Echo(_) => "",
@@ -136,9 +139,14 @@ impl Driver {
                 self.reply(operation, exchanged).await.map(drop)
             }
             // It ends if its node is down.
-            First::Echo(_) => self.until_mark().await.map(drop).map_err(|errors| {
-                KeyError::NoAnswer(format!("{launch} ended at its start:{errors}"))
-            }),
+            First::Echo(_) => {
+                self.until_mark()
+                    .await
+                    .map(drop)
+                    .map_err(|Printed { errors, .. }| {
+                        KeyError::NoAnswer(format!("{launch} ended at its start:{errors}"))
+                    })
+            }
         }
     }
 
@@ -148,14 +156,16 @@ impl Driver {
         self.reply(operation, exchanged).await
     }
 
-    /// Sends statements to a console, the last of which prints [`MARK`]. Returns the output before that, or the error output if it ends.
-    pub(super) async fn say(&mut self, lines: &str) -> Result<String, String> {
+    /// Sends statements to a console, the last of which prints [`MARK`]. Fails if it ends before that.
+    pub(super) async fn say(&mut self, lines: &str) -> Result<Printed, Printed> {
+        // What it wrote while it was idle is no answer.
+        self.errors.take();
         self.unsent = format!("{lines}\n").into();
         self.until_mark().await
     }
 
     /// Cancel-safe.
-    async fn until_mark(&mut self) -> Result<String, String> {
+    async fn until_mark(&mut self) -> Result<Printed, Printed> {
         while let Ok(1..) = self.exchange().await {
             let before = self.line.strip_suffix(b"\n").unwrap_or(&self.line);
             let last = before
@@ -164,10 +174,16 @@ impl Driver {
                 .map_or(0, |it| it + 1);
             if String::from_utf8_lossy(&self.line[last..]).contains(MARK) {
                 let output = mem::take(&mut self.line);
-                return Ok(String::from_utf8_lossy(&output[..last]).into_owned());
+                return Ok(Printed {
+                    output: String::from_utf8_lossy(&output[..last]).into_owned(),
+                    errors: self.errors.take(),
+                });
             }
         }
-        Err(self.errors().await)
+        Err(Printed {
+            errors: self.errors.take_rest().await,
+            output: String::from_utf8_lossy(&self.line).into_owned(),
+        })
     }
 
     /// Sends the current operation, and reads a line. Cancel-safe.
@@ -187,7 +203,7 @@ impl Driver {
         exchanged: io::Result<usize>,
     ) -> Result<Reply, KeyError> {
         if !matches!(exchanged, Ok(1..)) {
-            let errors = self.errors().await;
+            let errors = self.errors.take_rest().await;
             return Err(KeyError::Driver(format!(
                 "{} ended without an answer to {operation}; it must answer errors with `unknown`, and keep running{errors}",
                 self.name
@@ -203,21 +219,6 @@ impl Driver {
                 shortened(String::from_utf8_lossy(&line).trim_end(), SHOWN_CHARS_MAX)
             ))
         })
-    }
-
-    /// The end of the error output of a driver that has ended, on lines of its own.
-    async fn errors(&mut self) -> String {
-        let errors = timeout(ERRORS_WITHIN, &mut self.errors).await;
-        let errors = errors.ok().and_then(Result::ok).unwrap_or_default();
-        format!("\n{}", String::from_utf8_lossy(&errors))
-            .trim_end()
-            .to_owned()
-    }
-}
-
-impl Drop for Driver {
-    fn drop(&mut self) {
-        self.errors.abort();
     }
 }
 
@@ -236,12 +237,4 @@ fn spawn(launch: &Launch<'_>) -> io::Result<(Child, Tether)> {
         .spawn()?;
     let tether = Tether::new(&process)?;
     Ok((process, tether))
-}
-
-async fn last_bytes(mut pipe: ChildStderr) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    while matches!(pipe.read_buf(&mut bytes).await, Ok(1..)) {
-        bytes.drain(..bytes.len().saturating_sub(ERRORS_BYTES_MAX));
-    }
-    bytes
 }

@@ -17,7 +17,7 @@ use crate::{
     file::keys::{Console, KeyAccess, START_WITHIN, Signs},
     node::{
         client::NodeClient,
-        driver::{First, Lease, MARK},
+        driver::{First, Lease, MARK, Printed},
     },
 };
 
@@ -46,14 +46,26 @@ impl NodeClient {
         let Some((console, _)) = self.console(ClientKind::Transactions) else {
             return Ok(());
         };
-        let mut lease = self.lease_console(console, START_WITHIN).await?;
-        let lines = format!("{INVALID}\n{}", self.echo(console)?);
-        match lease.say(&lines).await {
-            Ok(_) => Err(KeyError::Driver(
-                "the console goes on after an error; it must end, as psql does with `-v ON_ERROR_STOP=1`".to_owned(),
-            )),
-            Err(_) => Ok(()),
+        let lease = self.lease_console(console, START_WITHIN).await?;
+        if self.ends_at_errors(console, lease).await? {
+            return Ok(());
         }
+        Err(KeyError::Driver("the console goes on after an error; it must end, as psql does with `-v ON_ERROR_STOP=1`".to_owned()))
+    }
+
+    /// Tries that on `lease`, unless it is known.
+    async fn ends_at_errors(&self, console: &Console, mut lease: Lease) -> Result<bool, KeyError> {
+        let command = console.command.text();
+        if let Some(ends) = self.cluster.strict_consoles().get(command) {
+            lease.release();
+            return Ok(*ends);
+        }
+        let lines = format!("{INVALID}\n{}", self.echo(console)?);
+        let ends = lease.say(&lines).await.is_err();
+        self.cluster
+            .strict_consoles()
+            .insert(command.to_owned(), ends);
+        Ok(ends)
     }
 
     pub(super) fn console(&self, kind: ClientKind) -> Option<(&Console, &Signs)> {
@@ -78,7 +90,7 @@ impl NodeClient {
         let Call::Transaction(ops) = call else {
             let is_send = matches!(call, Call::Send { .. });
             let statement = statement(if is_send { "send" } else { "poll" }, call.operands())?;
-            let answer = self.say(console, signs, &[statement]).await?.concat();
+            let answer = self.say(console, signs, call, &[statement]).await?.concat();
             let lines = answer.lines().map(str::trim).filter(|it| !it.is_empty());
             let message = |line: &str| {
                 json!(
@@ -101,7 +113,7 @@ impl NodeClient {
             });
         }
         statements.push(statement("commit", Variables::new())?);
-        let answers = self.say(console, signs, &statements).await?;
+        let answers = self.say(console, signs, call, &statements).await?;
         let list = |answer: &String| {
             let values = answer.split([',', '\n']).map(str::trim);
             values.filter(|it| !it.is_empty()).collect::<Value>()
@@ -114,6 +126,7 @@ impl NodeClient {
         &self,
         console: &Console,
         signs: &Signs,
+        call: Call<'_>,
         statements: &[String],
     ) -> Result<Vec<String>, KeyError> {
         let within = self.connection.clone().unwrap_or_default().answer_within();
@@ -122,16 +135,37 @@ impl NodeClient {
         let mut lease = lease.await?;
         let run = async {
             let mut answers = Vec::new();
+            let mut complaint = None;
             for statement in statements {
-                let answer = lease.say(&format!("{statement}\n{echo}")).await;
-                answers.push(answer.map_err(|errors| ended(statement, &errors, signs))?);
+                let printed =
+                    lease
+                        .say(&format!("{statement}\n{echo}"))
+                        .await
+                        .map_err(|printed| {
+                            let is_last = answers.len() + 1 == statements.len();
+                            let is_unknown =
+                                is_last && may_have_committed(call, statement, &echo, &printed);
+                            ended(statement, &printed.errors, signs, is_unknown)
+                        })?;
+                if !printed.errors.is_empty() {
+                    complaint = Some(format!("`{statement}`:{}", printed.errors));
+                }
+                answers.push(printed.output);
+            }
+            let Some(complaint) = complaint else {
+                lease.release();
+                return Ok(answers);
+            };
+            // Otherwise it was only a warning.
+            if !self.ends_at_errors(console, lease).await? {
+                return Err(KeyError::NoAnswer(format!(
+                    "the console went on after an error at {complaint}"
+                )));
             }
             Ok(answers)
         };
         let late = |_| KeyError::NoAnswer(format!("no answer within {within:?}"));
-        let answers = timeout(within, run).await.map_err(late)??;
-        lease.release();
-        Ok(answers)
+        timeout(within, run).await.map_err(late)?
     }
 
     async fn lease_console(&self, console: &Console, within: Duration) -> Result<Lease, KeyError> {
@@ -174,11 +208,25 @@ fn needs_no_quoting(text: &str) -> bool {
     words.all(|it| !it.is_empty() && it.bytes().all(|it| it.is_ascii_alphanumeric()))
 }
 
+/// Whether the error that ended a console at the last `statement` of `call` can have followed its commit.
+fn may_have_committed(call: Call<'_>, statement: &str, echo: &str, printed: &Printed) -> bool {
+    let is_single = !statement.trim().trim_end_matches(';').contains([';', '\n']);
+    // A server can refuse `select 'mark'`, but never sees `\echo` or `.print`.
+    let is_local_echo = echo.trim_start().starts_with(['\\', '.', '!']);
+    match call {
+        Call::Send { .. } => !is_single || !printed.output.trim().is_empty(),
+        Call::Transaction(ops) if ops.iter().any(|it| it.appended().is_some()) => {
+            !is_single || !is_local_echo
+        }
+        _ => false,
+    }
+}
+
 /// The error of a console that has ended at `statement`. Only a listed text shows that nothing was committed.
-fn ended(statement: &str, errors: &str, signs: &Signs) -> KeyError {
+fn ended(statement: &str, errors: &str, signs: &Signs, may_have_committed: bool) -> KeyError {
     let errors = errors.split_whitespace().collect::<Vec<_>>().join(" ");
     let text = format!("the console ended at `{statement}`: {errors}");
-    if signs.refused.iter().any(|sign| sign.is_in(&errors)) {
+    if !may_have_committed && signs.refused.iter().any(|sign| sign.is_in(&errors)) {
         KeyError::Refused(text)
     } else {
         KeyError::NoAnswer(text)
