@@ -213,7 +213,7 @@ impl FileApp {
         let answer = client
             .send(&request, &Variables::new(), ANSWER_WITHIN)
             .await?;
-        match value.find(&answer.value) {
+        match client.read_value(&request, value, &answer)? {
             Some(serde_json::Value::String(text)) => Ok(text),
             Some(other) => Ok(json_text(&other)),
             None => Err(format!("{} returned no {value}: {answer}", request.text()).into()),

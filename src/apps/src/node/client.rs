@@ -250,7 +250,7 @@ impl NodeClient {
             Rendered::Http(http) => Box::pin(self.fetch(request, http, connections)),
             Rendered::Driver(name) => {
                 let watched: BoxFuture<_> = Box::pin(self.watch_by_driver(name, within));
-                return watched.await;
+                return watched.await?.classified(request);
             }
             Rendered::Command(command, input) => {
                 Box::pin(command::run(command, input.clone(), &self.file.folder))
@@ -258,11 +258,7 @@ impl NodeClient {
         };
         let answer = timeout(within, answer).await;
         let received = answer.map_err(|_| RequestError::TimedOut(within))??;
-        if request.rpc.is_some() {
-            received.unwrap_rpc()
-        } else {
-            Ok(received)
-        }
+        received.classified(request)
     }
 
     pub(crate) fn variables(&self, more: &Variables) -> Variables {

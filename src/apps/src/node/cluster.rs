@@ -17,6 +17,7 @@ use crate::{
         variables::{self, Traits},
     },
     node::{driver::Drivers, tls::ClusterTls},
+    request::reader::ValueReader,
 };
 
 /// The state of one cluster. The handles of its nodes link to it.
@@ -33,6 +34,7 @@ pub(crate) struct ClusterState {
     tls: OnceLock<Result<ClusterTls, String>>,
     /// The drivers that answer watches.
     pub(crate) drivers: Drivers,
+    pub(crate) reader: ValueReader,
     /// Whether each console that was tried ends at an error, by its command.
     strict_consoles: Mutex<BTreeMap<String, bool>>,
     /// The keys and values of the writes whose value looks like a refusal or like a missing key.
@@ -58,6 +60,7 @@ impl ClusterState {
             setups: Mutex::default(),
             tls: OnceLock::new(),
             drivers: Drivers::default(),
+            reader: ValueReader::default(),
             strict_consoles: Mutex::default(),
             lookalikes: Mutex::default(),
         })

@@ -24,7 +24,7 @@ use crate::{
         client::{NodeClient, Unfollowed},
         driver::{Drivers, Reply},
     },
-    request::{Request, answer::Received},
+    request::{Request, answer::Received, rpc},
 };
 
 /// Longer than stores usually try to commit a write, so that their own error arrives.
@@ -221,14 +221,21 @@ impl NodeClient {
         let (request, operands) = (call.request(keys)?, call.operands());
         let entry = |value: &str| (call.key().to_owned(), value.to_owned());
         if let Call::Write { value, .. } | Call::Swap { value, .. } = call
-            && (keys.signs.occur_in(value) || matches!(value, "" | "null"))
+            && (keys.signs.occur_in(value) || rpc::is_error(value) || matches!(value, "" | "null"))
         {
             self.cluster.lookalikes().insert(entry(value));
         }
         // Another node cannot show this one's own copy.
         let is_own_copy = matches!(call, Call::Read { is_local: true, .. });
         let follows = keys.follows_redirects && !is_own_copy;
-        let received = self.send_key(request, &operands, follows).await?;
+        let mut received = self.send_key(request, &operands, follows).await?;
+        if matches!(received.answer.status, 0 | 200) && !received.answer.is_success {
+            // A stored value may look like an error.
+            received.answer.is_success = self
+                .cluster
+                .lookalikes()
+                .contains(&entry(received.body().trim_end()));
+        }
         let (content, problem) = match content(request, &received).await {
             Ok(content) => (content, String::new()),
             Err(problem) => (Content::Nothing, format!("; its filter failed: {problem}")),

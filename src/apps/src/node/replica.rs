@@ -12,6 +12,7 @@ use crate::{
     data::{json, template::Variables, text::as_text, value::ValueRef},
     file::{LEADER, kinds::leader_condition, replica::ReplicaField},
     node::client::NodeClient,
+    request::{Request, answer::Answer},
 };
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
@@ -53,21 +54,23 @@ impl NodeClient {
             .values()
             .chain(role.as_ref().map(|role| &role.value));
         let answers = self.answers(values.collect()).await?;
-        let find =
-            |value: &ValueRef| value.find(answers.get(&self.file.request_for(value).ok()?.key())?);
+        let find = |value: &ValueRef| {
+            let request = self.file.request_for(value)?;
+            self.read_value(&request, value, &answers[&request.key()])
+        };
         let mut state = ReplicaState {
             id: name.to_string(),
             ..ReplicaState::default()
         };
         if let Some(role) = &role {
-            let found = find(&role.value);
+            let found = find(&role.value)?;
             state.leads = role.holds(found.as_ref());
             state
                 .optional
                 .insert(role.value.to_string(), found.is_some());
         }
         for (field, value) in &self.file.replica {
-            let found = find(value).unwrap_or_default();
+            let found = find(value)?.unwrap_or_default();
             let invalid = |expected: &str| match &found {
                 Value::Null => format!("{value} is missing"),
                 found => format!("{value} is {}, not {expected}", json::shown(found)),
@@ -98,8 +101,24 @@ impl NodeClient {
         Ok(state)
     }
 
+    /// The `value` in the `answer` to `request`; `None` if it is missing.
+    pub(super) fn read_value(
+        &self,
+        request: &Request,
+        value: &ValueRef,
+        answer: &Answer,
+    ) -> Result<Option<Value>, String> {
+        let found = self.cluster.reader.read(&request.key(), value, answer);
+        found.map_err(|_| {
+            format!(
+                "{} returned {answer}",
+                self.rendered(request, &Variables::new())
+            )
+        })
+    }
+
     /// The answers that contain `values`, by the keys of their requests. Each request is sent once.
-    async fn answers(&self, values: Vec<&ValueRef>) -> Result<BTreeMap<String, Value>, String> {
+    async fn answers(&self, values: Vec<&ValueRef>) -> Result<BTreeMap<String, Answer>, String> {
         let mut requests = BTreeMap::new();
         for value in values {
             let request = self.file.request_for(value)?;
@@ -107,11 +126,7 @@ impl NodeClient {
         }
         let answers = requests.into_iter().map(|(key, request)| async move {
             match self.send(&request, &Variables::new(), ANSWER_WITHIN).await {
-                Ok(answer) if answer.is_success => Ok((key, answer.value)),
-                Ok(answer) => Err(format!(
-                    "{} returned {answer}",
-                    self.rendered(&request, &Variables::new())
-                )),
+                Ok(answer) => Ok((key, answer)),
                 Err(error) => Err(readable::in_one_line(&error)),
             }
         });

@@ -118,8 +118,18 @@ impl Received {
         }
     }
 
+    /// Decides whether it is a success, for every reader and before any filter.
+    pub(crate) fn classified(mut self, request: &Request) -> Result<Self, RequestError> {
+        if request.rpc.is_some() {
+            return self.unwrap_rpc();
+        }
+        let is_wanted = || request.filter.as_ref().is_some_and(|it| it.reads_errors());
+        self.answer.is_success &= !rpc::is_error(self.body()) || is_wanted();
+        Ok(self)
+    }
+
     /// The answer to a call of JSON-RPC: its `result`, or a failure with the code of its `error` as the status.
-    pub(crate) fn unwrap_rpc(mut self) -> Result<Self, RequestError> {
+    fn unwrap_rpc(mut self) -> Result<Self, RequestError> {
         match rpc::reply(self.body()) {
             Some(Reply::Result(result)) => {
                 self.answer.text = result.to_owned();
@@ -158,7 +168,10 @@ impl Received {
 
     /// Whether it is a success that `request` would accept, as far as that shows without building its value.
     pub(crate) fn is_plain_success(&self, request: &Request) -> bool {
-        let is_broken = || self.is_declared_json && is_broken_json(self.body());
+        let is_broken = || {
+            json::exceeds_limits(self.body())
+                || self.is_declared_json && is_broken_json(self.body())
+        };
         self.answer.is_success && self.problem.is_none() && request.filter.is_none() && !is_broken()
     }
 

@@ -244,14 +244,16 @@ impl Claim {
     }
 
     fn is_leader(&self, template: &str, name: &NodeName, node: &NodeAnswers) -> Option<bool> {
-        let found = node.read(&self.readings[0]).ok()?;
+        let found = self.reported.read(&self.readings[0], node).ok()?;
         let condition = leader_condition(name.as_str(), template)?;
         condition.test(found.as_ref()).ok()
     }
 
     /// The value that `node` has in `view`.
     pub fn value_of(&self, node: &NodeName, view: &ValuesView) -> Option<Value> {
-        view.nodes.get(node)?.read(&self.readings[0]).ok()?
+        self.reported
+            .read(&self.readings[0], view.nodes.get(node)?)
+            .ok()?
     }
 }
 

@@ -2,13 +2,12 @@
 
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 
-use serde_json::Value;
 use trellis_clock::Instant;
 use trellis_domain::NodeName;
 
 use crate::{
-    data::{json, metrics, template::Variables, text::shortened, value::ValueRef},
-    request::{Request, answer::Answer},
+    data::{json, template::Variables, text::shortened, value::ValueRef},
+    request::{Request, answer::Answer, reader::cannot_have},
 };
 
 /// How long a node may take to answer a poll, unless its file sets another limit.
@@ -54,10 +53,6 @@ pub(crate) struct LastResult {
     error: Option<String>,
 }
 
-/// The node gave no successful and readable answer, so its value is unknown.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct NoAnswer;
-
 /// A value that a claim reads from each node.
 #[derive(Debug, Clone)]
 pub struct Reading {
@@ -86,16 +81,10 @@ impl Reading {
         }
     }
 
-    /// Whether `answer` has neither fields nor metrics, and so says nothing about the one that it looks for.
     fn cannot_read(&self, answer: &Answer) -> bool {
-        match &self.value {
-            Some(ValueRef::Metric { .. }) => !metrics::has_any(&answer.text),
-            Some(ValueRef::Watched { pointer, .. }) => {
-                let has_fields = answer.value.is_object() || answer.value.is_array();
-                !has_fields && !matches!(pointer.as_str(), "" | "/")
-            }
-            None => false,
-        }
+        self.value
+            .as_ref()
+            .is_some_and(|it| cannot_have(answer, it))
     }
 }
 
@@ -137,18 +126,6 @@ impl NodeAnswers {
         let result = self.answers.get(&reading.key)?;
         let (answer, _) = result.answer.as_ref().filter(|_| result.error.is_none())?;
         Some(answer)
-    }
-
-    /// The value in the node's answer, if it has one.
-    ///
-    /// # Errors
-    /// No answer, an error status, or an answer without fields.
-    pub(crate) fn read(&self, reading: &Reading) -> Result<Option<Value>, NoAnswer> {
-        let answer = self
-            .answer(reading)
-            .filter(|answer| answer.is_success && !reading.cannot_read(answer))
-            .ok_or(NoAnswer)?;
-        Ok(reading.value.as_ref().and_then(|it| it.find(&answer.value)))
     }
 
     /// The value and its age, for messages.

@@ -9,13 +9,17 @@ use trellis_domain::NodeHandle;
 use super::FileApp;
 use crate::{
     data::template::Variables,
+    data::text::TextForm,
     file::{AppFile, replica::ReplicaField},
     node::{client::NodeClient, cluster::node_variable},
-    request::Request,
+    request::{Request, answer::Answer},
 };
 
 /// The pause before a request is repeated.
 const REPEAT_AFTER: Duration = Duration::from_millis(250);
+
+/// The time for `confirm` before its fault. It may wait for the effect.
+const FIRST_LOOK_WITHIN: Duration = Duration::from_secs(5);
 
 /// A change of the membership of one node, and what its attempts have shown.
 struct Change<'a> {
@@ -69,26 +73,38 @@ impl FileApp {
             .get(name)
             .zip(client.file.admin_request(request));
         let (fault, sent) = declared.ok_or("the file has no such request for this kind of node")?;
+        let is_injected = matches!(request, AdminRequest::Inject(_));
+        if is_injected
+            && let Some(confirm) = &fault.confirm
+            && is_vacuous(&client, confirm, fault.heal.is_some()).await
+        {
+            return Err(format!(
+                "its `confirm` holds before the fault, so it would show nothing; check `{}`",
+                confirm.text()
+            ));
+        }
         let deadline = Instant::now() + fault.within;
         client
             .send_confirmed(sent, &variables, fault.within)
             .await?;
-        let (AdminRequest::Inject(_), Some(confirm)) = (request, &fault.confirm) else {
+        let Some(confirm) = &fault.confirm else {
             return Ok(());
         };
-        while let Err(seen) = client
-            .send_confirmed(confirm, &variables, fault.within)
-            .await
-        {
+        loop {
+            let seen = match client.send(confirm, &variables, fault.within).await {
+                Ok(answer) if shows_fault(confirm, &answer) == Some(is_injected) => return Ok(()),
+                Ok(answer) => format!(" returned {answer}"),
+                Err(error) => format!(": {}", readable::in_one_line(&error)),
+            };
             if Instant::now() >= deadline {
+                let shown = client.rendered(confirm, &variables);
                 return Err(format!(
-                    "it had no effect within {:?}: {seen}",
+                    "it had no effect within {:?}: `{shown}` on {node}{seen}",
                     fault.within
                 ));
             }
             sleep(REPEAT_AFTER).await;
         }
-        Ok(())
     }
 
     /// Asks one of `others` after the other, since often only a leader accepts a change, and only while no other is in progress.
@@ -188,4 +204,30 @@ impl Change<'_> {
             _ => is_voter,
         })
     }
+}
+
+/// Whether `answer` shows the fault, if it tells. Without a filter, the status is all that it has to say.
+fn shows_fault(confirm: &Request, answer: &Answer) -> Option<bool> {
+    let tells = answer.is_success || answer.status == 404 || confirm.filter.is_none();
+    tells.then(|| confirm.confirms(answer))
+}
+
+/// Whether `confirm` holds without its fault.
+///
+/// After a fault that does not last, it may still hold from an earlier time. But it must not hold for an empty answer, as a misspelt filter does.
+async fn is_vacuous(client: &NodeClient, confirm: &Request, is_lasting: bool) -> bool {
+    let holds_for_nothing = match &confirm.filter {
+        Some(filter) => {
+            filter
+                .apply("{}", TextForm::String, FIRST_LOOK_WITHIN)
+                .await
+                == Ok(true.into())
+        }
+        None => false,
+    };
+    (is_lasting || holds_for_nothing)
+        && client
+            .send_confirmed(confirm, &Variables::new(), FIRST_LOOK_WITHIN)
+            .await
+            .is_ok()
 }

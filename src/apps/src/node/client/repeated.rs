@@ -6,12 +6,12 @@ use std::{
 };
 
 use node_http::Connections;
-use serde_json::Value;
+
 use trellis_clock::timeout;
 
 use super::{NodeClient, Rendered, RequestError};
 use crate::{
-    data::{json, template::Variables},
+    data::template::Variables,
     request::{
         Request,
         answer::{Answer, Received},
@@ -78,8 +78,7 @@ impl Unread<'_> {
     /// # Errors
     /// A success with broken JSON, or on which the filter does not begin `within` this time, fails, or gives `false`, `null` or nothing.
     pub async fn read(self, within: Duration) -> Result<Answer, RequestError> {
-        let mut received = self.received;
-        received.answer.is_success &= self.request.rpc.is_some() || !received.answer.is_rpc_error();
+        let received = self.received;
         if received.is_plain_success(self.request) {
             return Ok(received.answer);
         }
@@ -91,9 +90,7 @@ impl Unread<'_> {
             None => None,
         };
         let answer = Box::pin(received.read(self.request, within)).await?;
-        let value = &answer.value;
-        let is_false = matches!(value, Value::Null | Value::Bool(false)) || json::is_missing(value);
-        if answer.is_success && self.request.filter.is_some() && is_false {
+        if answer.is_success && !self.request.confirms(&answer) {
             return Err(RequestError::Filter {
                 request: self.request.text().to_owned(),
                 problem: format!("it gives false, null or nothing for the answer {answer}"),

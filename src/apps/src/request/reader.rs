@@ -1,0 +1,62 @@
+//! Reads values from answers. A value can be missing only from an answer that could have had it.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Mutex, PoisonError},
+};
+
+use serde_json::Value;
+
+use super::answer::Answer;
+use crate::data::{metrics, value::ValueRef};
+
+/// The node gave no successful and readable answer, so its value is unknown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct NoAnswer;
+
+/// Reads the answers of one cluster, and remembers which requests were answered with JSON.
+#[derive(Debug, Default)]
+pub(crate) struct ValueReader(Mutex<BTreeSet<String>>);
+
+impl ValueReader {
+    /// The `value` in an `answer` to the request with this `key`; `None` if it is missing.
+    pub(crate) fn read(
+        &self,
+        key: &str,
+        value: &ValueRef,
+        answer: &Answer,
+    ) -> Result<Option<Value>, NoAnswer> {
+        let found = value.find(&answer.value);
+        let names_error = matches!(value, ValueRef::Watched { pointer, .. } if pointer.split('/').nth(1) == Some("error"));
+        if names_error && found.is_some() && answer.is_rpc_error() {
+            return Ok(found);
+        }
+        if !answer.is_success || cannot_have(answer, value) {
+            return Err(NoAnswer);
+        }
+        let mut json = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if answer.text.trim_start().starts_with(['{', '[']) {
+            json.insert(key.to_owned());
+        } else if found.is_none() && json.contains(key) {
+            // Text such as `fatal: no disk` reads as a table.
+            return Err(NoAnswer);
+        }
+        Ok(found)
+    }
+}
+
+/// Whether `answer` has no metrics, no fields, or only an error, and so says nothing about `value`.
+pub(crate) fn cannot_have(answer: &Answer, value: &ValueRef) -> bool {
+    match (value, &answer.value) {
+        (ValueRef::Metric { .. }, _) => !metrics::has_any(&answer.text),
+        (_, Value::Object(fields)) => {
+            let has_error = fields
+                .get("error")
+                .is_some_and(|it| it.is_object() || it.as_str().is_some_and(|it| !it.is_empty()));
+            has_error && fields.len() == 1 && value.find(&answer.value).is_none()
+        }
+        (ValueRef::Watched { pointer, .. }, other) => {
+            !other.is_array() && !matches!(pointer.as_str(), "" | "/")
+        }
+    }
+}
