@@ -1,6 +1,6 @@
 //! Errors of the HTTP client, without the requested address.
 
-use std::{error::Error, fmt};
+use std::{error::Error, fmt, io, iter};
 
 /// A failed request. The address is left out, because it may contain a key; the caller names the node.
 #[derive(Debug)]
@@ -29,7 +29,13 @@ impl HttpError {
     /// Whether the node had closed a kept connection before the request arrived, or its keep-alive timeout may have met the request.
     #[doc(hidden)]
     pub fn is_idle_reset(&self) -> bool {
-        matches!(self.0, Cause::IdleReset(_))
+        match &self.0 {
+            // The client does not tell whether its connection was a kept one.
+            Cause::Client(error) if !error.is_connect() => {
+                iter::successors(error.source(), |it| (*it).source()).any(is_close)
+            }
+            cause => matches!(cause, Cause::IdleReset(_)),
+        }
     }
 
     fn inner(&self) -> &(dyn Error + 'static) {
@@ -58,4 +64,15 @@ impl Error for HttpError {
     fn source(&self) -> Option<&(dyn Error + 'static)> {
         self.inner().source()
     }
+}
+
+fn is_close(error: &(dyn Error + 'static)) -> bool {
+    use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+    error
+        .downcast_ref()
+        .is_some_and(hyper::Error::is_incomplete_message)
+        || matches!(
+            error.downcast_ref().map(io::Error::kind),
+            Some(BrokenPipe | ConnectionReset | UnexpectedEof)
+        )
 }

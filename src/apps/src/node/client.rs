@@ -1,6 +1,7 @@
 //! Sends HTTP requests to one node, and runs local commands against it.
 
 mod command;
+mod exchange;
 mod http;
 mod redirect;
 mod repeated;
@@ -20,6 +21,7 @@ use reqwest::Client;
 use trellis_clock::timeout;
 use trellis_domain::NodeHandle;
 
+use exchange::{Resend, Route};
 pub(super) use redirect::Unfollowed;
 pub use repeated::{RepeatedRequest, Unread};
 
@@ -153,7 +155,7 @@ impl NodeClient {
         within: Duration,
     ) -> Result<(Answer, bool), RequestError> {
         let (answer, was_redirected, _) = self
-            .send_keeping_headers(request, variables, within)
+            .send_and_read(request, variables, self.route(Resend::IfSafe), within)
             .await?;
         Ok((answer, was_redirected))
     }
@@ -169,8 +171,37 @@ impl NodeClient {
         variables: &Variables,
         within: Duration,
     ) -> Result<(Answer, bool, Headers), RequestError> {
+        self.send_once(request, variables, Resend::IfSafe, within)
+            .await
+    }
+
+    /// Sends the request of a step on a new connection, which no keep-alive timeout can meet.
+    async fn send_once(
+        &self,
+        request: &Request,
+        variables: &Variables,
+        resend: Resend,
+        within: Duration,
+    ) -> Result<(Answer, bool, Headers), RequestError> {
+        let route = Route {
+            connections: Some(&Connections::default()),
+            resend,
+        };
+        self.send_and_read(request, variables, route, within).await
+    }
+
+    async fn send_and_read(
+        &self,
+        request: &Request,
+        variables: &Variables,
+        route: Route<'_>,
+        within: Duration,
+    ) -> Result<(Answer, bool, Headers), RequestError> {
         let request = self.own(request)?;
-        let mut received = self.send_unfiltered(request, variables, within).await?;
+        let rendered = self.render(request, variables)?;
+        let mut received = self
+            .send_rendered(request, &rendered, route, within)
+            .await?;
         let (was_redirected, headers) = (
             received.was_redirected,
             std::mem::take(&mut received.headers),
@@ -190,9 +221,12 @@ impl NodeClient {
         within: Duration,
     ) -> Result<(), String> {
         let shown = format!("`{}` on {}", self.rendered(request, variables), self.node);
-        match self.send(request, variables, within).await {
-            Ok(answer) if request.confirms(&answer) => Ok(()),
-            Ok(answer) => Err(format!("{shown} returned {answer}")),
+        match self
+            .send_once(request, variables, Resend::Never, within)
+            .await
+        {
+            Ok((answer, ..)) if request.confirms(&answer) => Ok(()),
+            Ok((answer, ..)) => Err(format!("{shown} returned {answer}")),
             Err(error) => Err(format!("{shown}: {}", readable::in_one_line(&error))),
         }
     }
@@ -205,9 +239,16 @@ impl NodeClient {
         within: Duration,
     ) -> Result<Received, RequestError> {
         let rendered = self.render(request, variables)?;
-        let connections = self.connection.as_ref().map(|it| &*it.http);
-        self.send_rendered(request, &rendered, connections, within)
+        self.send_rendered(request, &rendered, self.route(Resend::Never), within)
             .await
+    }
+
+    fn route(&self, resend: Resend) -> Route<'_> {
+        let connections = self.connection.as_ref().map(|it| &*it.http);
+        Route {
+            connections,
+            resend,
+        }
     }
 
     fn render(&self, request: &Request, variables: &Variables) -> Result<Rendered, RequestError> {
@@ -241,13 +282,13 @@ impl NodeClient {
         &self,
         request: &Request,
         rendered: &Rendered,
-        connections: Option<&Connections>,
+        route: Route<'_>,
         within: Duration,
     ) -> Result<Received, RequestError> {
         let within = request.answer_within.unwrap_or(within);
         // Boxed, because the futures are large: callers would copy them, and the compiler would check them again for each.
         let answer: BoxFuture<_> = match rendered {
-            Rendered::Http(http) => Box::pin(self.fetch(request, http, connections)),
+            Rendered::Http(http) => Box::pin(self.exchange(request, http, route)),
             Rendered::Driver(name) => {
                 let watched: BoxFuture<_> = Box::pin(self.watch_by_driver(name, within));
                 return watched.await?.classified(request);

@@ -1,18 +1,16 @@
-//! Builds the HTTP requests of a node, and sends them.
+//! Builds the HTTP requests of a node.
 
-use futures::future::BoxFuture;
-use node_http::{Connections, SendError};
 use reqwest::{
     Method,
-    header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap},
+    header::{CONTENT_LENGTH, CONTENT_TYPE},
 };
 use trellis_domain::Credential;
 use url::Url;
 
-use super::{NodeClient, RequestError, redirect};
+use super::{NodeClient, RequestError};
 use crate::{
-    data::{self, escape::Escape, text::BYTES_MAX},
-    request::{HTTP, METRICS, Request, RequestKind, answer::Received},
+    data::{self, escape::Escape},
+    request::{HTTP, METRICS, Request, RequestKind},
 };
 
 impl NodeClient {
@@ -70,62 +68,6 @@ impl NodeClient {
         builder.build().map_err(failed)
     }
 
-    /// Sends `http`, the rendered form of `request`: on one of `connections` if its address allows that, else by the client.
-    pub(super) async fn fetch(
-        &self,
-        request: &Request,
-        http: &reqwest::Request,
-        connections: Option<&Connections>,
-    ) -> Result<Received, RequestError> {
-        let mut redirect = None;
-        if let Some(connections) = connections.filter(|_| !self.has_custom_http)
-            && let Some(address) = Connections::address_of(http.url())
-        {
-            let response = connections.send(address, http, BYTES_MAX).await;
-            let (head, body) = response.map_err(unanswered)?.into_parts();
-            redirect = node_http::followed_redirect(http.url(), head.status, &head.headers);
-            if redirect.is_none() || !request.follows_redirects {
-                let content_type = content_type(&head.headers);
-                let mut received = Received::of_response(head.status, content_type, &body, false);
-                received.location = redirect::location(http.url(), head.status, &head.headers);
-                received.headers = head.headers;
-                return Ok(received);
-            }
-        }
-        // Boxed, so that the other way does not pay for its size.
-        let fetched: BoxFuture<_> = Box::pin(self.fetch_by_client(request, http, redirect));
-        fetched.await
-    }
-
-    async fn fetch_by_client(
-        &self,
-        request: &Request,
-        http: &reqwest::Request,
-        redirect: Option<Url>,
-    ) -> Result<Received, RequestError> {
-        let mut copy = http.try_clone().expect("the body is a text");
-        if let Some(url) = redirect {
-            *copy.url_mut() = url;
-        }
-        let response = if request.follows_redirects {
-            self.http.execute(copy).await
-        } else {
-            node_http::without_redirects(self.http.execute(copy)).await
-        };
-        let response = response.map_err(failed)?;
-        let (status, was_redirected) = (response.status(), response.url() != http.url());
-        if let Some(rate_limit) = &self.rate_limit {
-            rate_limit.record(status, response.headers());
-        }
-        let headers = response.headers().clone();
-        let location = redirect::location(response.url(), status, &headers);
-        let body = node_http::body(response, BYTES_MAX).await?;
-        let mut received =
-            Received::of_response(status, content_type(&headers), &body, was_redirected);
-        (received.location, received.headers) = (location, headers);
-        Ok(received)
-    }
-
     /// An external node may be known by its port `http` alone.
     fn metrics_port(&self) -> &'static str {
         match self.node.endpoint(METRICS) {
@@ -153,18 +95,6 @@ impl NodeClient {
     }
 }
 
-fn content_type(headers: &HeaderMap) -> &str {
-    let value = headers.get(CONTENT_TYPE);
-    value.and_then(|it| it.to_str().ok()).unwrap_or_default()
-}
-
-fn failed(error: reqwest::Error) -> RequestError {
+pub(super) fn failed(error: reqwest::Error) -> RequestError {
     RequestError::Http(error.into())
-}
-
-fn unanswered(error: SendError) -> RequestError {
-    match error {
-        SendError::Http(error) => RequestError::Http(error),
-        SendError::Body(error) => RequestError::Body(error),
-    }
 }

@@ -9,14 +9,14 @@ use reqwest::{
 use trellis_domain::{HostPort, NodeHandle};
 use url::Url;
 
-use super::{NodeClient, Rendered, RequestError};
+use super::{NodeClient, Rendered, RequestError, Resend};
 use crate::{
     data::template::Variables,
     request::{Request, answer::Received},
 };
 
-/// The number of nodes to which one request is redirected. Two nodes may take each other for the leader.
-const REDIRECTS_MAX: usize = 5;
+/// The number of redirects of one request, within a node or between nodes. Two nodes may take each other for the leader.
+pub(super) const REDIRECTS_MAX: usize = 5;
 
 /// Where a redirect points that was not followed.
 pub(crate) enum Unfollowed {
@@ -54,9 +54,9 @@ impl NodeClient {
                 http.url_mut().set_path(location.path());
                 http.url_mut().set_query(location.query());
             }
-            let connections = self.connection.as_ref().map(|it| &*it.http);
+
             received = target
-                .send_rendered(request, &rendered, connections, within)
+                .send_rendered(request, &rendered, self.route(Resend::Never), within)
                 .await?;
         }
         Ok(received)

@@ -9,7 +9,7 @@ use node_http::Connections;
 
 use trellis_clock::timeout;
 
-use super::{NodeClient, Rendered, RequestError};
+use super::{NodeClient, Rendered, RequestError, Resend, Route};
 use crate::{
     data::template::Variables,
     request::{
@@ -61,14 +61,14 @@ impl RepeatedRequest {
             let rendered = client.render(request, &Variables::new())?;
             self.rendered.get_or_init(|| rendered)
         };
-        loop {
-            let sent = client.send_rendered(request, rendered, Some(&self.connections), within);
-            match sent.await {
-                // Each such error uses up a kept connection. Unlike in a history, a second copy does no harm.
-                Err(RequestError::Http(error)) if error.is_idle_reset() => {}
-                received => return received.map(|received| Unread { request, received }),
-            }
-        }
+        let route = Route {
+            connections: Some(&self.connections),
+            resend: Resend::AsLoad,
+        };
+        let received = client
+            .send_rendered(request, rendered, route, within)
+            .await?;
+        Ok(Unread { request, received })
     }
 }
 

@@ -1,0 +1,166 @@
+//! The exchange of an HTTP request with a node. It owns redirects, repeats and limits; a transport only moves one request and its response.
+
+use futures::future::BoxFuture;
+use node_http::{Connections, SendError};
+use reqwest::{
+    StatusCode,
+    header::{CONTENT_TYPE, HeaderMap},
+};
+use url::Url;
+
+use super::{
+    NodeClient, RequestError,
+    http::failed,
+    redirect::{self, REDIRECTS_MAX},
+};
+use crate::{
+    data::text::BYTES_MAX,
+    request::{Request, answer::Received},
+};
+
+/// How a request travels.
+#[derive(Clone, Copy)]
+pub(super) struct Route<'a> {
+    /// The faster transport, for the addresses that it can reach.
+    pub(super) connections: Option<&'a Connections>,
+    pub(super) resend: Resend,
+}
+
+/// Whether a request is sent again when the node has closed a kept connection just as it arrived.
+#[derive(Clone, Copy)]
+pub(super) enum Resend {
+    /// A second copy could be a second write or fault, whatever the method.
+    Never,
+    /// Once, if its method changes nothing.
+    IfSafe,
+    /// It is repeated anyway. Only kept connections can tell such a close from a node that sheds load.
+    AsLoad,
+}
+
+/// A response as a transport has read it.
+struct Response {
+    status: StatusCode,
+    headers: HeaderMap,
+    body: Vec<u8>,
+    /// Where it came from, if a client of the user has followed redirects.
+    moved_to: Option<Url>,
+}
+
+impl NodeClient {
+    /// Sends `http`, the rendered form of `request`.
+    pub(super) async fn exchange(
+        &self,
+        request: &Request,
+        http: &reqwest::Request,
+        route: Route<'_>,
+    ) -> Result<Received, RequestError> {
+        let mut redirected = None;
+        let mut redirects = 0;
+        loop {
+            let current: &reqwest::Request = redirected.as_deref().unwrap_or(http);
+            let Response {
+                status,
+                headers,
+                body,
+                moved_to,
+            } = self.deliver(request, current, route).await?;
+            if let Some(rate_limit) = &self.rate_limit {
+                rate_limit.record(status, &headers);
+            }
+            let url = moved_to.as_ref().unwrap_or(current.url());
+            if request.follows_redirects
+                && !self.has_custom_http
+                && redirects < REDIRECTS_MAX
+                && let Some(next) = node_http::followed_redirect(url, status, &headers)
+            {
+                *redirected.insert(Box::new(copy(http))).url_mut() = next;
+                redirects += 1;
+                continue;
+            }
+            let content_type = headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok());
+            let mut received = Received::of_response(
+                status,
+                content_type.unwrap_or_default(),
+                &body,
+                url != http.url(),
+            );
+            received.location = redirect::location(url, status, &headers);
+            received.headers = headers;
+            return Ok(received);
+        }
+    }
+
+    async fn deliver(
+        &self,
+        request: &Request,
+        http: &reqwest::Request,
+        route: Route<'_>,
+    ) -> Result<Response, RequestError> {
+        let kept = route
+            .connections
+            .filter(|_| !self.has_custom_http)
+            .zip(Connections::address_of(http.url()));
+        let mut is_first = true;
+        loop {
+            let sent = if let Some((connections, address)) = kept {
+                let sent = connections.send(address, http, BYTES_MAX).await;
+                sent.map_err(unanswered).map(|response| {
+                    let (head, body) = response.into_parts();
+                    Response {
+                        status: head.status,
+                        headers: head.headers,
+                        body,
+                        moved_to: None,
+                    }
+                })
+            } else {
+                // Boxed, so that the other way does not pay for its size.
+                let sent: BoxFuture<_> = Box::pin(self.by_client(request, http));
+                sent.await
+            };
+            let may_resend = match route.resend {
+                Resend::Never => false,
+                Resend::IfSafe => is_first && http.method().is_safe(),
+                // Each such error uses up a kept connection.
+                Resend::AsLoad => kept.is_some(),
+            };
+            match sent {
+                Err(RequestError::Http(error)) if may_resend && error.is_idle_reset() => {
+                    is_first = false
+                }
+                sent => return sent,
+            }
+        }
+    }
+
+    async fn by_client(
+        &self,
+        request: &Request,
+        http: &reqwest::Request,
+    ) -> Result<Response, RequestError> {
+        let sent = self.http.execute(copy(http));
+        let response = if self.has_custom_http && request.follows_redirects {
+            sent.await
+        } else {
+            node_http::without_redirects(sent).await
+        };
+        let response = response.map_err(failed)?;
+        Ok(Response {
+            status: response.status(),
+            headers: response.headers().clone(),
+            moved_to: (response.url() != http.url()).then(|| response.url().clone()),
+            body: node_http::body(response, BYTES_MAX).await?,
+        })
+    }
+}
+
+fn copy(http: &reqwest::Request) -> reqwest::Request {
+    http.try_clone().expect("the body is a text")
+}
+
+fn unanswered(error: SendError) -> RequestError {
+    match error {
+        SendError::Http(error) => RequestError::Http(error),
+        SendError::Body(error) => RequestError::Body(error),
+    }
+}
