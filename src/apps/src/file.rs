@@ -95,6 +95,7 @@ pub struct AppFile {
     pub(crate) ready: Vec<Ready>,
     pub(crate) answer_within: Option<Duration>,
     pub(crate) watch_every: Option<Duration>,
+    failover_within: Option<Duration>,
     /// In the order of the file.
     watch: Vec<(String, Request)>,
     requests: BTreeMap<String, Request>,
@@ -218,6 +219,11 @@ impl AppFile {
             name,
             ..empty.expect("an empty file is valid")
         }
+    }
+
+    /// The time of a failover, if the file declares it.
+    pub fn failover_within(&self) -> Option<Duration> {
+        self.failover_within
     }
 
     /// The variables of all templates: `values`, `secrets` and `app`.

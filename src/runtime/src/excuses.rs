@@ -1,27 +1,137 @@
-//! Excuses: the faults that explain why a node does not answer Trellis.
+//! Excuses: which fault explains which symptom, on which node, and for how long. No other code decides that.
 
-use std::collections::BTreeMap;
+#[cfg(test)]
+mod tests;
+
+use std::{collections::BTreeMap, ops::RangeInclusive, time::Duration};
 
 use trellis_domain::NodeName;
 
-use crate::{Cluster, FaultKind, FaultPeriod};
+use crate::{Cluster, FaultKind, FaultPeriod, TimelineView};
+
+/// How long the other nodes may need to work without the victims of a fault, unless the application declares it.
+const FAILOVER: Duration = Duration::from_secs(15);
+/// The same for noticing that they are back.
+const RECOVERY: Duration = Duration::from_secs(1);
+
+/// What a correct node may show during a fault. A wrong answer is never among these.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Symptom {
+    /// It does not answer polls.
+    Silence,
+    /// It fails requests of clients.
+    Failure,
+    /// It ends, panics or logs an alarm.
+    Crash,
+}
+
+/// What a fault excuses on its victims, and the name of its row in the manual.
+fn row(kind: FaultKind) -> (&'static [Symptom], &'static str) {
+    use Symptom::{Crash, Failure, Silence};
+    match kind {
+        FaultKind::Downtime => (&[Silence, Failure], "a stop, kill or power loss"),
+        FaultKind::Pause => (&[Silence, Failure], "a pause"),
+        FaultKind::Join => (&[Silence, Failure], "the first start of a node that joins"),
+        FaultKind::Removal => (&[Silence, Failure], "a removal from the voters"),
+        FaultKind::Declared => (&[Silence, Failure], "a declared fault"),
+        FaultKind::FullDisk => (&[Silence, Failure], "a full disk"),
+        FaultKind::StalledDisk => (&[Silence, Failure], "syncs of a second or more"),
+        FaultKind::FailingDisk => (&[Silence, Failure, Crash], "failing syncs"),
+        // Trellis reaches the nodes on other paths.
+        FaultKind::Cut => (&[Failure], "an isolation, partition or cut"),
+        FaultKind::SlowDisk => (&[], "syncs of less than a second"),
+        FaultKind::Impairment => (&[], "a delay, loss or rate limit"),
+        FaultKind::WrongClock => (&[], "a wrong clock"),
+    }
+}
+
+/// The excuses that follow from a timeline.
+#[derive(Clone, Copy)]
+pub struct Excuses<'a>(pub &'a TimelineView);
+
+impl<'a> Excuses<'a> {
+    /// The open fault for which `node` may show `symptom` until it ends.
+    pub fn of(self, node: &NodeName, symptom: Symptom) -> Option<&'a FaultPeriod> {
+        self.0.open().find(|it| it.excuses(node, symptom))
+    }
+
+    /// The members that have no such fault.
+    pub fn lacking(self, symptom: Symptom) -> impl Iterator<Item = &'a NodeName> {
+        let names = self.0.members().map(|it| &it.name);
+        names.filter(move |node| self.of(node, symptom).is_none())
+    }
+
+    /// Whether open faults leave more than half of the members able to serve.
+    pub fn leave_majority(self) -> bool {
+        self.left_majority_at(u64::MAX)
+    }
+
+    /// How long a cluster may need to serve again after a change.
+    pub fn failover(self) -> Duration {
+        self.0.failover.unwrap_or(FAILOVER)
+    }
+
+    /// The begin of the first fault that explains the failure of a request which was under way during `span_us`. Without a `node`, any could have served it.
+    pub fn explain(self, node: Option<&NodeName>, span_us: RangeInclusive<u64>) -> Option<u64> {
+        let since_us = *span_us.start();
+        let before = |length: Duration| {
+            since_us.saturating_sub(u64::try_from(length.as_micros()).unwrap_or(u64::MAX))
+        };
+        let recovering_us = before(self.0.failover.unwrap_or(RECOVERY));
+        let mut faults = self.0.during(recovering_us, *span_us.end());
+        let fault = faults.find(|fault| {
+            row(fault.kind).0.contains(&Symptom::Failure)
+                && (fault.begin_us >= before(self.failover())
+                    || fault.end_us.is_some_and(|end_us| end_us <= since_us)
+                    || node.is_some_and(|node| fault.excuses(node, Symptom::Failure))
+                    || !self.left_majority_at(since_us))
+        });
+        fault.map(|it| it.begin_us)
+    }
+
+    fn left_majority_at(self, at_us: u64) -> bool {
+        let faults: Vec<&FaultPeriod> = self.0.during(at_us, at_us).collect();
+        let is_removed = |node| {
+            faults
+                .iter()
+                .any(|it| it.kind == FaultKind::Removal && it.nodes.contains(node))
+        };
+        let members = self
+            .0
+            .members()
+            .filter(|it| it.joined_us <= at_us && !is_removed(&it.name));
+        let (victims, others): (Vec<_>, Vec<_>) = members.partition(|member| {
+            faults
+                .iter()
+                .any(|it| it.excuses(&member.name, Symptom::Failure))
+        });
+        others.len() > victims.len()
+    }
+}
+
+impl FaultPeriod {
+    fn excuses(&self, node: &NodeName, symptom: Symptom) -> bool {
+        let is_victim =
+            self.victims.contains(node) || self.is_of_dependency && symptom != Symptom::Crash;
+        is_victim && row(self.kind).0.contains(&symptom)
+    }
+}
 
 impl Cluster {
-    /// The nodes that may be silent now, each with the open fault that explains it: one of its own process or disk, or of a dependency.
-    ///
-    /// A fault of links explains nothing, since Trellis reaches the nodes on other paths. Nor does a wrong clock.
+    /// The nodes that may be silent now, each with the open fault that explains it.
     #[doc(hidden)]
     pub fn excuses(&self) -> BTreeMap<NodeName, String> {
-        let (timeline, nodes) = (self.timeline().view(), self.inventory().snapshot());
-        let explains_silence =
-            |fault: &&FaultPeriod| !fault.kind.is_of_links() && fault.kind != FaultKind::WrongClock;
-        let mut excuses = BTreeMap::new();
-        for fault in timeline.open().filter(explains_silence) {
-            for node in nodes.nodes().filter(|node| fault.affects(node.name())) {
-                let excuse = excuses.entry(node.name().clone());
-                excuse.or_insert_with(|| fault.to_string());
-            }
-        }
-        excuses
+        let view = self.timeline().view();
+        let nodes = self.inventory().snapshot();
+        let excused = nodes.nodes().filter_map(|node| {
+            let fault = Excuses(&view).of(node.name(), Symptom::Silence)?;
+            Some((node.name().clone(), fault.to_string()))
+        });
+        excused.collect()
+    }
+
+    /// Declares for how long all nodes may fail requests after a fault has begun, and after it has ended.
+    pub fn allow_failover(&self, within: Duration) {
+        self.timeline().set_failover(within);
     }
 }

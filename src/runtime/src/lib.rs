@@ -37,3 +37,9 @@ pub use tasks::{TaskFailure, Tasks, panic_message};
 #[doc(hidden)]
 pub use timeline::{FaultKind, FaultPeriod, Member, Timeline, TimelineView};
 pub use trellis_bootstrap::SharedInventory;
+
+/// For the other crates of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::excuses::{Excuses, Symptom};
+}

@@ -32,12 +32,8 @@ impl Cluster {
     /// Does what earlier faults require before a start. Returns whether the node needs new files and a new command.
     pub(crate) async fn prepare_start(&self, permit: &Permit) -> Result<bool, OperationError> {
         let (name, node) = (permit.name(), permit.node());
-        let is_disk_failing = self
-            .timeline()
-            .view()
-            .open_on(FaultKind::FailingDisk, name)
-            .is_some();
-        self.expect_crashes(node, is_disk_failing || self.may_refuse(name))
+
+        self.expect_crashes(node, self.may_crash(name) || self.may_refuse(name))
             .await;
         let Some(fleet) = self.inner.fleet.as_ref().filter(|_| node.is_managed()) else {
             return Ok(false);
@@ -61,6 +57,7 @@ impl Cluster {
         let how = match ready {
             Ok(node) => {
                 self.timeline().set(FaultKind::Removal, name, false);
+                self.end_excuse_of_damage(&node).await;
                 return Ok(node);
             }
             Err(error) if !self.may_refuse(name) => return Err(failed(error)),

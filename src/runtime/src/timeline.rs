@@ -2,9 +2,10 @@
 //!
 //! Operations write it before they return. Histories, workloads and invariants read it, and keep no copy.
 
+mod cuts;
 mod view;
 
-use std::{sync::Arc, time::Instant};
+use std::{sync::Arc, time::Duration, time::Instant};
 
 use tokio::sync::watch;
 use trellis_bootstrap::SharedInventory;
@@ -72,6 +73,10 @@ impl Timeline {
             is_dependency: true,
             ..self.clone()
         }
+    }
+
+    pub(crate) fn set_failover(&self, within: Duration) {
+        self.change(|view, _| view.failover = Some(within));
     }
 
     /// Enters the states of the nodes.

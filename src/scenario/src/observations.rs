@@ -53,6 +53,13 @@ impl Observations {
     /// Starts to observe `parts` of `cluster`, and the monitoring that `settings` ask for.
     pub fn start(cluster: &Cluster, parts: Observable, settings: &RunSettings) -> Self {
         let without_file = || FileApp::without_file(cluster.app().name().clone());
+        if let Some(within) = parts
+            .file
+            .as_ref()
+            .and_then(|it| it.file().failover_within())
+        {
+            cluster.allow_failover(within);
+        }
         // Hooks run in this order, so that invariants get the last look at a node.
         let chain = parts.chain.map(|(deployment, options)| {
             ChainSession::new(deployment, cluster.clone(), options, parts.wallets)

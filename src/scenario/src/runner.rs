@@ -13,6 +13,7 @@ use thiserror::Error;
 use tokio::task::JoinSet;
 use trellis_clock::{Instant, sleep, timeout};
 use trellis_domain::{ReadinessPolicy, VerdictKind};
+use trellis_runtime::__private::Excuses;
 use trellis_sessions::__private::{error_of_panic, not_ready};
 
 use crate::{
@@ -221,8 +222,13 @@ impl Load {
                 failures.extend(ended.err());
             }
         };
-        if timeout(STOP_WITHIN, stopped).await.is_err() {
-            let text = format!("it did not stop within {STOP_WITHIN:?}");
+        let within = STOP_WITHIN.max(
+            Excuses(&context.cluster.timeline().view())
+                .failover()
+                .saturating_mul(2),
+        );
+        if timeout(within, stopped).await.is_err() {
+            let text = format!("it did not stop within {within:?}");
             let late = workloads.running.iter();
             failures.extend(late.map(|name| Failure::new(name, StepError::inconclusive(&*text))));
         }

@@ -102,6 +102,8 @@ pub mod runtime {
     #[doc(hidden)]
     pub use trellis_runtime::*;
     pub use trellis_runtime::{Cluster, Journal, OperationError, SharedInventory, Tasks};
+    #[allow(hidden_glob_reexports)]
+    mod __private {}
 }
 
 /// Scenarios in Rust: a topology, workloads and expectations.

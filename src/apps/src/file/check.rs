@@ -167,6 +167,7 @@ impl<'a> Checker<'a> {
             ready: self.ready(raw)?,
             answer_within: within,
             watch_every: self.watch_every(raw)?,
+            failover_within: raw.failover_within,
             watch: self.requests(&raw.watch, within)?,
             requests: self.requests(&raw.requests, within)?.into_iter().collect(),
             roles: roles.map(|(name, it)| (name.clone(), plain(it))).collect(),

@@ -70,6 +70,10 @@ pub(super) struct RawFile {
     #[serde(deserialize_with = "deserialize_duration")]
     #[schemars(with = "Option<String>")]
     pub(super) watch_every: Option<Duration>,
+    /// For how long all nodes may fail requests after a fault has begun or ended, such as "45s".
+    #[serde(deserialize_with = "deserialize_duration")]
+    #[schemars(with = "Option<String>")]
+    pub(super) failover_within: Option<Duration>,
     /// The files of applications of which one node starts first.
     pub(super) needs: BTreeMap<String, Text>,
     /// Names for requests.
@@ -317,6 +321,7 @@ impl RawFile {
         replace!(init, setup, stop, ready, answer_within, requests, watch);
         replace!(roles, replica, client, identity, after, watch_every);
         replace!(faults, membership, binding, chain, needs, tls, kinds);
+        replace!(failover_within);
         let has_alarms = |list| keys.get("alarms").is_some_and(|it| it.get(list).is_some());
         if has_alarms("fail") {
             merged.alarms.fail.clone_from(&kind.alarms.fail);

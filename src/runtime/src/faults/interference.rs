@@ -13,7 +13,13 @@ use crate::{Cluster, Fault, FaultKind, OperationError};
 /// How long a running node may take to make a call that a fault changes.
 const TOUCHED_WITHIN: Duration = Duration::from_secs(10);
 const CONFIRM_EVERY: Duration = Duration::from_millis(50);
-const DISK_FAULTS: &[FaultKind] = &[FaultKind::SlowDisk, FaultKind::FailingDisk];
+/// With syncs of this length, the queue of a correct node can outlast the time limits of its clients.
+const STALLED_SYNC_MIN: Duration = Duration::from_secs(1);
+const DISK_FAULTS: &[FaultKind] = &[
+    FaultKind::SlowDisk,
+    FaultKind::StalledDisk,
+    FaultKind::FailingDisk,
+];
 const CLOCK_FAULTS: &[FaultKind] = &[FaultKind::WrongClock];
 
 /// A slow disk, a failing disk, or a wrong clock. It replaces an earlier fault of the same disk or clock.
@@ -31,7 +37,12 @@ pub struct DiskFailure(CallFault);
 impl CallFault {
     /// Each sync of the data of `node` takes `delay`.
     pub fn slow_disk(node: NodeName, delay: Duration) -> Self {
-        let (kind, how) = (FaultKind::SlowDisk, Interference::SlowSyncs(delay));
+        let kind = if delay < STALLED_SYNC_MIN {
+            FaultKind::SlowDisk
+        } else {
+            FaultKind::StalledDisk
+        };
+        let how = Interference::SlowSyncs(delay);
         Self { node, kind, how }
     }
 
@@ -74,12 +85,11 @@ impl Fault for CallFault {
             // It may silence the node as a pause does, so observers take their last look.
             cluster.announce(Operation::Pause, &self.node).await;
         }
-        if self.kind == FaultKind::FailingDisk {
-            cluster
-                .expect_crashes(&cluster.node(&self.node)?, true)
-                .await;
-        }
+        let node = cluster.node(&self.node)?;
         cluster.timeline().set(self.kind, &self.node, true);
+        if cluster.may_crash(&self.node) {
+            cluster.expect_crashes(&node, true).await;
+        }
         let changed = cluster.interfere(self.kind, &self.node, self.how).await;
         let ended = if changed.is_ok() {
             earlier

@@ -1,9 +1,11 @@
 //! The content of a timeline, and what follows from it.
 
-use std::fmt;
+use std::{fmt, time::Duration};
 
 use trellis_domain::{NodeName, NodeState};
 use trellis_network::NetworkFault;
+
+use super::cuts::cut_off;
 
 /// The members and faults of a cluster so far. Times are microseconds since the attempt began.
 #[derive(Debug, Clone, Default)]
@@ -13,6 +15,8 @@ pub struct TimelineView {
     /// The indices of the faults that have not ended.
     open: Vec<usize>,
     version: u64,
+    /// The time of a failover, if the application declares it.
+    pub(crate) failover: Option<Duration>,
 }
 
 /// A node that has been ready. It stays a member while it is down.
@@ -53,6 +57,8 @@ pub enum FaultKind {
     FailingDisk,
     /// The wall clock of the node is wrong.
     WrongClock,
+    /// The syncs of the node are so slow that its requests may time out.
+    StalledDisk,
 }
 
 /// A fault and its time.
@@ -68,6 +74,8 @@ pub struct FaultPeriod {
     pub begin_us: u64,
     /// A time after it ended; none while it is open.
     pub end_us: Option<u64>,
+    /// The nodes that it may keep from working.
+    pub(crate) victims: Vec<NodeName>,
     name: String,
     /// Its operation has begun, and the state of the node does not show it yet.
     is_announced: bool,
@@ -213,7 +221,7 @@ impl TimelineView {
         }
     }
 
-    pub(super) fn open_links(&mut self, faults: &[NetworkFault], at_us: u64) {
+    pub(crate) fn open_links(&mut self, faults: &[NetworkFault], at_us: u64) {
         for fault in faults {
             let name = fault.to_string();
             let kind = match fault.impairment() {
@@ -222,7 +230,9 @@ impl TimelineView {
             };
             if !self.open().any(|it| it.name == name) {
                 let nodes = fault.nodes().into_iter().cloned().collect();
+                let index = self.faults.len();
                 self.push(kind, name, nodes, false, at_us);
+                self.faults[index].victims = cut_off(fault, &self.members);
             }
         }
     }
@@ -260,6 +270,7 @@ impl TimelineView {
         self.open.push(self.faults.len());
         self.faults.push(FaultPeriod {
             kind,
+            victims: nodes.clone(),
             nodes,
             is_of_dependency,
             begin_us,
@@ -316,7 +327,7 @@ impl fmt::Display for FaultKind {
             Self::Join => "first start",
             Self::Removal => "removal",
             Self::Declared => "declared fault",
-            Self::SlowDisk => "slow disk",
+            Self::SlowDisk | Self::StalledDisk => "slow disk",
             Self::FailingDisk => "failing disk",
             Self::WrongClock => "wrong clock",
         })

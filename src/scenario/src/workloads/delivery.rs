@@ -11,13 +11,11 @@ use futures::future::join_all;
 use tokio::time::Instant;
 use trellis_clock::{sleep, timeout_at};
 use trellis_domain::NodeName;
-use trellis_runtime::Timeline;
+use trellis_runtime::{__private::Excuses, Timeline};
 
 use crate::{Context, Latencies, StepError, StepResult, latency::micros, share::Share};
 use ledger::Ledger;
 
-/// How long a cluster may need to work again: while a fault stays open on another node, and after its workload has stopped.
-const FAILOVER: Duration = Duration::from_secs(15);
 /// The pause between two attempts in the end.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
@@ -36,6 +34,7 @@ pub(super) struct Recovery {
     pub(super) from_us: u64,
     /// Whether each healthy node needs one after a fault.
     pub(super) is_of_each_node: bool,
+    /// The time for them, if that is longer than a failover.
     pub(super) within: Duration,
 }
 
@@ -45,7 +44,7 @@ impl Recovery {
         Self {
             from_us,
             is_of_each_node: false,
-            within: FAILOVER,
+            within: Duration::ZERO,
         }
     }
 }
@@ -63,7 +62,9 @@ impl Delivery {
     /// Adds a success of something that began, or was due, at `since`. `node` is none where the workload does not choose it.
     pub(super) fn succeed(&self, node: Option<&NodeName>, amount: u64, since: Instant) {
         let since_us = self.timeline.time_us(since);
-        self.ledger().succeed(node, amount, since_us);
+        let mut ledger = self.ledger();
+        ledger.succeed(node, amount, since_us);
+        ledger.note_wait(since.elapsed());
     }
 
     /// Adds a failure in the same way.
@@ -143,6 +144,10 @@ impl Delivery {
         recovery: Recovery,
         attempt: impl Fn(Option<NodeName>) -> F,
     ) -> StepResult {
+        let within = recovery
+            .within
+            .max(Excuses(&self.timeline.view()).failover());
+        let recovery = Recovery { within, ..recovery };
         let deadline = trellis_clock::Instant::now() + recovery.within;
         let mut last_error = None;
         loop {

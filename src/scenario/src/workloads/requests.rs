@@ -135,7 +135,7 @@ impl Requests {
                 Mode::Workload => "expect a latency with a `percent` below 50",
             };
             error.with_text(format!(
-                "{error}\n  if the system needs longer, let it run longer; if some nodes never answer by design, {remedy}"
+                "{error}\n  if the system needs longer, set `failover_within`; if some nodes never answer by design, {remedy}"
             ))
         })
     }

@@ -15,6 +15,10 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_clock::{Instant, timeout};
 use trellis_consistency::ClientKind;
 use trellis_domain::{Evidence, NodeName};
+use trellis_runtime::{
+    __private::{Excuses, Symptom},
+    FaultKind,
+};
 use trellis_settings::Limit;
 
 use super::{KvError, KvSession, client::Client, work::Work};
@@ -356,11 +360,19 @@ impl KvSession {
         }
     }
 
-    /// The members with clients that no fault affects.
+    /// The members with clients that have no excuse to fail them.
     pub(super) fn healthy_nodes(&self) -> Vec<NodeName> {
         let (mut nodes, view) = (self.members(), self.cluster().timeline().view());
-        nodes.retain(|node| view.healthy().any(|it| it == node));
+        nodes.retain(|node| Excuses(&view).of(node, Symptom::Failure).is_none());
         nodes
+    }
+
+    /// Whether the faults leave a majority of all members, and of those that hold keys.
+    pub(super) fn has_majority(&self) -> bool {
+        let view = self.cluster().timeline().view();
+        let mut voters = self.members();
+        voters.retain(|it| view.open_on(FaultKind::Removal, it).is_none());
+        Excuses(&view).leave_majority() && 2 * self.healthy_nodes().len() > voters.len()
     }
 
     /// The number of successes, and the last error of each node.

@@ -4,12 +4,13 @@ use std::{future::pending, time::Duration};
 
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
+use trellis_runtime::__private::Excuses;
 
 use super::KvSession;
 use crate::StepResult;
 
-/// How long a cluster without faults may take to acknowledge one more write.
-const RECOVERED_WITHIN: Duration = Duration::from_secs(30);
+/// The time for one more write after a failover. An earlier one may still hang on the old leader.
+const WRITE_WITHIN: Duration = Duration::from_secs(15);
 
 /// How many writes were acknowledged and how many failed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -48,20 +49,22 @@ impl Writer {
 }
 
 impl KvSession {
-    /// Waits for an acknowledged write that the background writer begins from now on. Needs none without a writer, while a fault is open, which may have taken the quorum, or after [`KvSession::allow_lasting_failure`].
+    /// Waits for an acknowledged write that the background writer begins from now on. Needs none without a writer, while faults leave no majority, or after [`KvSession::allow_lasting_failure`].
     ///
     /// # Errors
     /// No acknowledged write in time; or an interruption.
     #[doc(hidden)]
     pub async fn confirm_writer_works(&self) -> StepResult {
-        let is_excused =
-            self.may_keep_failing() || self.cluster().timeline().view().open().next().is_some();
+        let is_excused = self.may_keep_failing() || !self.has_majority();
         let Some(acknowledged) = self.later_writes(1).filter(|_| !is_excused) else {
             return Ok(());
         };
         let goal = "a write of the background writer to succeed in the end";
-        self.complete_within(goal, RECOVERED_WITHIN, acknowledged)
-            .await
+        let within = Excuses(&self.cluster().timeline().view())
+            .failover()
+            .saturating_add(WRITE_WITHIN);
+        let confirmed = self.complete_within(goal, within, acknowledged).await;
+        confirmed.map_err(|error| error.with_text(format!("{error}\n  if the system needs longer, set `failover_within`; if it has no failover, write `requests may keep failing`")))
     }
 
     /// Ends when `count` writes that the background writer begins from now on are acknowledged. `None` without a writer.

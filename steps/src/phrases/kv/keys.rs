@@ -168,7 +168,7 @@ async fn linearizable(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_at_leader(READ_WITHIN).await?)
 }
 
-/// Starts a background writer, which writes new keys, one after the other, until a step stops it or the scenario ends. Failed writes do not fail the scenario, but if no fault is open in the end, one more must be acknowledged within 30 seconds, unless `requests may keep failing`. Fails if there is a writer already.
+/// Starts a background writer, which writes new keys, one after the other, until a step stops it or the scenario ends. Failed writes do not fail the scenario, but if faults leave a majority in the end, one more must be acknowledged within 30 seconds, or `failover_within` and 15 more, unless `requests may keep failing`. Fails if there is a writer already.
 #[when(expr = "I keep writing")]
 fn keep_writing(world: &mut TrellisWorld) -> StepResult {
     world.kv()?.start_writing()

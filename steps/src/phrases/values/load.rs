@@ -112,7 +112,7 @@ pub(crate) fn checked_rate(rate: Count) -> Result<u32, String> {
     rate.ok_or_else(|| "expected at least 1 request a second".to_owned())
 }
 
-/// Sends the request to all running nodes in turn until the scenario ends, whether or not earlier ones were answered. The step itself waits for the first success, for 10 seconds at most. The scenario fails in the end if more than half of the requests failed or could not be sent, unless `the slowest of` states a lower share, or if Trellis could not keep the rate. Failures on any node do not count during a stop, pause, start, cut or full disk, also of a node of `needs`; one that never ends excuses the other nodes for 15 seconds only, and a delay, loss or rate limit excuses none. In the end a request must succeed within 15 seconds; after a fault, one on each healthy node. For example `I keep sending GET /health 20 times a second`.
+/// Sends the request to all running nodes in turn until the scenario ends, whether or not earlier ones were answered. The step itself waits for the first success, for 10 seconds at most. The scenario fails in the end if more than half of the requests failed or could not be sent, unless `the slowest of` states a lower share, or if Trellis could not keep the rate. Failures that [a fault excuses](../explanation/excuses.md) do not count. In the end a request must succeed within one failover; after a fault, one on each healthy node. For example `I keep sending GET /health 20 times a second`.
 #[when(expr = "I keep sending {request} {count} times a second")]
 async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Count) -> StepResult {
     let load = current_load(world)?;
@@ -142,7 +142,7 @@ async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Coun
     load.report(answered)
 }
 
-/// Declares that the cluster may not recover, as after the loss of its quorum. The requests of `I keep sending` and `I keep writing` need no success in the end, and a fault that never ends excuses the failures of all nodes.
+/// Declares that the cluster may not recover, as after the loss of its quorum. The requests of `I keep sending` and `I keep writing` need no success in the end, and a fault excuses the failures of all nodes for as long as it lasts.
 #[when(expr = "requests may keep failing")]
 fn may_keep_failing(world: &mut TrellisWorld) -> StepResult {
     if let Some(kv) = world.observations()?.kv() {

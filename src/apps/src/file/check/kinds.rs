@@ -20,8 +20,16 @@ use crate::{
 };
 
 /// The keys that concern the whole cluster.
-const NOT_IN_KINDS: [&str; 8] = [
-    "binding", "chain", "extends", "kinds", "needs", "phrases", "tls", "version",
+const NOT_IN_KINDS: [&str; 9] = [
+    "binding",
+    "chain",
+    "extends",
+    "failover_within",
+    "kinds",
+    "needs",
+    "phrases",
+    "tls",
+    "version",
 ];
 /// Words that phrases use in the place of a kind or a role.
 const RESERVED: [&str; 2] = ["former", "isolated"];

@@ -1,15 +1,18 @@
-//! The outcomes of a workload with their nodes and times, and the rules by which faults explain them.
+//! The outcomes of a workload with their nodes and times.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use trellis_domain::NodeName;
-use trellis_runtime::{FaultKind, FaultPeriod, TimelineView};
+use trellis_runtime::{
+    __private::{Excuses, Symptom},
+    FaultKind, FaultPeriod, TimelineView,
+};
 
-use super::{FAILOVER, Recovery};
+use super::Recovery;
 use crate::latency::micros;
 
-/// How long a fault explains failures after its end; the other nodes may still have to notice that.
-const RECOVERY: Duration = Duration::from_secs(1);
+/// A request may always wait for this long without being overdue.
+const OVERDUE_MIN: Duration = Duration::from_secs(2);
 /// For how long all requests must have failed to be an outage, and no shedding of load.
 const TOTAL_OUTAGE: Duration = Duration::from_secs(2);
 /// The precision of the times of failures. It also covers the time in which an exit is detected.
@@ -23,6 +26,8 @@ pub(super) struct Ledger {
     success_us: Option<u64>,
     successes_us: BTreeMap<NodeName, u64>,
     last_failure_us: u64,
+    /// The time of the slowest success.
+    longest_wait: Duration,
     /// By the bucket of their begin, and their node.
     failures: BTreeMap<(u64, Option<NodeName>), Failures>,
 }
@@ -66,6 +71,15 @@ impl Ledger {
         failures.until_us = failures.until_us.max(until_us);
     }
 
+    pub(super) fn note_wait(&mut self, wait: Duration) {
+        self.longest_wait = self.longest_wait.max(wait);
+    }
+
+    /// The time after which a request hangs, judging by the successes.
+    pub(super) fn overdue_after(&self) -> Duration {
+        OVERDUE_MIN.max(self.longest_wait * 2)
+    }
+
     pub(super) fn succeeded(&self) -> u64 {
         self.succeeded
     }
@@ -103,32 +117,29 @@ impl Ledger {
             }
         }
         let faulty = self.successes_us.iter();
-        let faulty = faulty.filter(|(node, _)| view.open().any(|it| it.affects(node)));
+        let faulty = faulty.filter(|(node, _)| Excuses(view).of(node, Symptom::Failure).is_some());
         let mut outages = faulty.map(|(node, at_us)| (Some(node), outage(Some(node), *at_us)));
-        outages.find(|(_, length)| *length >= FAILOVER)
+        outages.find(|(_, length)| *length >= Excuses(view).failover())
     }
 
-    /// Nodes depend on each other, so a fault explains failures of all of them until shortly after its end.
-    /// One that has not ended does so only for the nodes that it affects; the others must work again after a failover.
     fn unexplained_failures(
         &self,
         view: &TimelineView,
         may_keep_failing: bool,
     ) -> impl Iterator<Item = (&(u64, Option<NodeName>), &Failures)> {
-        let is_out = able(view).next().is_none();
-        let explains = move |fault: &FaultPeriod, node: Option<&NodeName>, since_us: u64| {
-            // A slow or lossy link should still carry the load.
-            fault.kind != FaultKind::Impairment
-                && (fault.end_us.is_some()
-                    || may_keep_failing
-                    || node.map_or(is_out, |node| fault.affects(node))
-                    || since_us <= fault.begin_us + micros(FAILOVER))
-        };
         let failures = self.failures.iter();
         failures.filter(move |((since_us, node), failures)| {
-            let from_us = since_us.saturating_sub(micros(RECOVERY));
-            let mut faults = view.during(from_us, failures.until_us + BUCKET_US);
-            !faults.any(|fault| explains(fault, node.as_ref(), *since_us))
+            let span_us = *since_us..=failures.until_us + BUCKET_US;
+            let is_declared = may_keep_failing
+                && view
+                    .during(*since_us, *since_us)
+                    .any(|it| it.kind != FaultKind::Impairment);
+            // A request that hung before a fault began is not its victim.
+            let overdue_us = since_us + micros(self.overdue_after());
+            !is_declared
+                && Excuses(view)
+                    .explain(node.as_ref(), span_us)
+                    .is_none_or(|begin_us| begin_us > overdue_us)
         })
     }
 
@@ -144,22 +155,20 @@ impl Ledger {
         let fault = self.last_fault(view);
         let from_us = fault.map_or(0, FaultPeriod::changed_us);
         let from_us = Some(from_us.max(recovery.from_us));
-        let is_cut = |node| (view.open()).any(|it| it.kind == FaultKind::Cut && it.affects(node));
-        let mut healthy: Vec<&NodeName> = able(view).filter(|node| !is_cut(*node)).collect();
+        let mut healthy: Vec<&NodeName> = Excuses(view).lacking(Symptom::Failure).collect();
         if recovery.is_of_each_node && fault.is_some() && !healthy.is_empty() {
             healthy.retain(|node| self.successes_us.get(*node).copied() < from_us);
             return healthy.into_iter().cloned().map(Some).collect();
         }
-        // A partition names all nodes, and one of its sides should work.
+        // Where all nodes are cut off, one side may still work.
         let is_missing = able(view).next().is_some() && self.success_us < from_us;
         is_missing.then_some(None).into_iter().collect()
     }
 }
 
-/// The members whose process, disk and dependencies have no fault.
+/// The members that must still answer.
 fn able(view: &TimelineView) -> impl Iterator<Item = &NodeName> {
-    let names = view.members().map(|it| &it.name);
-    names.filter(|node| !(view.open()).any(|it| !it.kind.is_of_links() && it.affects(node)))
+    Excuses(view).lacking(Symptom::Silence)
 }
 
 #[cfg(test)]
@@ -195,6 +204,8 @@ mod tests {
         for (kind, nodes, end_s, failed, (since_s, until_s), is_explained) in [
             (Downtime, &["A"][..], Some(50), Some("B"), (9, 9), false),
             (Downtime, &["A"], Some(50), Some("B"), (9, 10), true),
+            (Downtime, &["A"], Some(50), Some("B"), (7, 10), false),
+            (Downtime, &["A"], Some(50), Some("B"), (26, 26), false),
             (Downtime, &["A"], Some(50), Some("B"), (51, 60), true),
             (Downtime, &["A"], Some(50), Some("A"), (52, 52), false),
             (Downtime, &["A"], None, Some("B"), (25, 25), true),

@@ -1,0 +1,133 @@
+//! The table in the manual, and the times and nodes for which a fault explains failures.
+
+use std::{env, fmt::Write as _, fs};
+
+use trellis_domain::NodeState;
+use trellis_network::NetworkFault;
+
+use super::*;
+use FaultKind::{
+    Cut, Declared, Downtime, FailingDisk, FullDisk, Impairment, Join, Pause, Removal, SlowDisk,
+    StalledDisk, WrongClock,
+};
+
+const SECOND: u64 = 1_000_000;
+
+fn name(name: &str) -> NodeName {
+    name.parse().unwrap()
+}
+
+/// The nodes A, B and C, and the dependency DB.
+fn cluster() -> TimelineView {
+    let mut view = TimelineView::default();
+    for node in ["A", "B", "C", "DB"] {
+        view.enter_state(&name(node), &NodeState::Running, node == "DB", 0);
+    }
+    view
+}
+
+/// The seconds at which the failures of `node` begin or cease to be explained.
+fn changes(view: &TimelineView, node: &str) -> Vec<u64> {
+    let is_explained = |second| {
+        Excuses(view)
+            .explain(Some(&name(node)), second * SECOND..=second * SECOND)
+            .is_some()
+    };
+    (1..100)
+        .filter(|it| is_explained(it - 1) != is_explained(*it))
+        .collect()
+}
+
+#[test]
+fn a_minority_excuses_the_others_for_one_failover() {
+    for (kind, nodes, failover_s, node, expected) in [
+        (Downtime, "A", None, "A", &[10, 52][..]),
+        (Pause, "A", None, "B", &[10, 26, 50, 52]),
+        (Pause, "A", Some(30), "B", &[10, 41, 50, 81]),
+        (Downtime, "A C", None, "B", &[10, 52]),
+        (Removal, "A C", None, "B", &[10, 26, 50, 52]),
+        (Downtime, "DB", None, "B", &[10, 52]),
+        (WrongClock, "A", None, "A", &[]),
+    ] {
+        let mut view = cluster();
+        view.failover = failover_s.map(Duration::from_secs);
+        for node in nodes.split(' ') {
+            for (is_open, second) in [(true, 10), (false, 50)] {
+                view.set(kind, &name(node), node == "DB", is_open, second * SECOND);
+            }
+        }
+        assert_eq!(
+            changes(&view, node),
+            expected,
+            "{kind} of {nodes} on {node}"
+        );
+    }
+}
+
+#[test]
+fn a_cut_spares_a_majority_that_stays_connected() {
+    let partition = |text: &str| {
+        NetworkFault::Partition(
+            text.split('|')
+                .map(|it| it.split(' ').map(name).collect())
+                .collect(),
+        )
+    };
+    for (fault, expected) in [
+        (NetworkFault::Isolate(name("A")), "BC"),
+        (NetworkFault::Isolate(name("DB")), ""),
+        (partition("A|B C DB"), "BC"),
+        (partition("A DB|B C"), ""),
+        (partition("A|B|C DB"), ""),
+        (
+            NetworkFault::Cut {
+                from: name("A"),
+                to: name("B"),
+            },
+            "C",
+        ),
+    ] {
+        let mut view = cluster();
+        view.open_links(std::slice::from_ref(&fault), SECOND);
+        let spared: String = Excuses(&view)
+            .lacking(Symptom::Failure)
+            .map(NodeName::as_str)
+            .collect();
+        assert_eq!(spared, expected, "{fault}");
+    }
+}
+
+#[test]
+fn the_manual_has_the_table() {
+    let head = "| fault | silence | failed requests | a crash |\n";
+    let mut table = format!("{head}| --- | --- | --- | --- |");
+    for kind in [
+        Downtime,
+        Pause,
+        Join,
+        Removal,
+        Declared,
+        FullDisk,
+        StalledDisk,
+        FailingDisk,
+        Cut,
+        SlowDisk,
+        Impairment,
+        WrongClock,
+    ] {
+        let (symptoms, title) = row(kind);
+        let cells = [Symptom::Silence, Symptom::Failure, Symptom::Crash]
+            .map(|it| if symptoms.contains(&it) { "yes" } else { "no" });
+        write!(table, "\n| {title} | {} |", cells.join(" | ")).unwrap();
+    }
+    let path = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../docs/src/explanation/excuses.md"
+    );
+    let page = fs::read_to_string(path).unwrap();
+    let found = page.split("\n\n").find(|it| it.starts_with(head)).unwrap();
+    if env::var_os("UPDATE_EXPECT").is_some() {
+        return fs::write(path, page.replace(found, &table)).unwrap();
+    }
+    assert_eq!(found, table, "UPDATE_EXPECT=1 renews it");
+}
