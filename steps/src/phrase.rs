@@ -28,7 +28,7 @@ pub(crate) use expressions::{Decompiler, compile, required_words};
 pub use external::ExternalRow;
 pub(crate) use external::{external_nodes, external_rows};
 pub(crate) use index::{Index, meaning};
-pub(crate) use own_effect::{ChainEffect, KindEffect, OwnEffect, SnapshotEffect};
+pub(crate) use own_effect::{Absence, ChainEffect, KindEffect, OwnEffect, SnapshotEffect};
 pub use parameters::{Count, NodeRef, ParameterType, Within};
 pub(crate) use parameters::{Percent, invisible_in, parameter, unescape};
 pub use reads::Reads;

@@ -54,7 +54,7 @@ pub use ports::Port;
 pub(crate) use roles::{FOUND_WITHIN, LEADER, NONE_ISOLATED};
 pub(crate) use scenario::{ScenarioKey, ScenarioRef, retain_scenarios};
 pub(crate) use serial::{SERIAL, SerialLock};
-pub(crate) use suite::{PlannedSecret, ScenarioPlan, Suite, attach_spec};
+pub(crate) use suite::{PlannedSecret, ScenarioPlan, StepKey, Suite, attach_spec};
 pub use verdict::{Passed, Verdict};
 
 /// One scenario's state: the node inventory and the observation handles of its cluster.

@@ -29,6 +29,7 @@
 //!
 //! Not here: ports and sessions (`trellis-sessions`), phrases (`trellis-steps`), and anything that names an application or a backend.
 
+mod checkpoint;
 mod clients;
 mod command_file;
 mod deployment;
@@ -60,7 +61,7 @@ pub use faults::{
 pub use file::ScenarioFile;
 pub use latency::{Latencies, Latency, RequestSummary};
 pub use monitoring::{Monitoring, PrometheusServer, Query};
-pub use observations::{Observable, Observations};
+pub use observations::{Observable, Observations, Upcoming};
 pub use publishing::Publishing;
 pub use runner::{Failure, Load, Report, Runner, ScenarioFailed};
 pub use scenario::{InvalidScenario, Scenario, ScenarioBuilder};

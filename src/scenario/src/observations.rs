@@ -3,13 +3,14 @@
 use std::{path::PathBuf, sync::Arc};
 
 use trellis_apps::FileApp;
-use trellis_runtime::Cluster;
-use trellis_sessions::__private::fail_in_background;
+use trellis_runtime::{__private::Excuses, Cluster};
+use trellis_sessions::__private::{fail_in_background, settle};
 use trellis_settings::RunSettings;
 
 use crate::{
     Context, Monitoring, NodeValues, ScenarioApp,
     chain::{ChainDeployment, ChainOptions, ChainSession, WalletRegistry},
+    checkpoint::Checkpoints,
     kv::{KvSession, ReplicatedKv},
 };
 
@@ -47,6 +48,19 @@ pub struct Observations {
     kv: Option<KvSession>,
     chain: Option<ChainSession>,
     monitoring: Monitoring,
+    checkpoints: Checkpoints,
+}
+
+/// What follows a [checkpoint](Observations::checkpoint).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Upcoming {
+    /// Anything that acts on the system, such as a request, or a fault that is healed later.
+    Action,
+    /// A fault that is never healed.
+    LastingFault,
+    /// All nodes go down for good.
+    Shutdown,
 }
 
 impl Observations {
@@ -69,6 +83,7 @@ impl Observations {
             kv: parts.kv.map(|port| KvSession::new(port, cluster.clone())),
             chain,
             monitoring: Monitoring::start(cluster, settings),
+            checkpoints: Checkpoints::default(),
         }
     }
 
@@ -104,7 +119,30 @@ impl Observations {
         let context = Context::new(cluster, self.kv.clone(), self.chain.clone(), seed);
         let mut context = context.with_values(self.values.clone());
         context.monitoring = self.monitoring.clone();
+        context.checkpoints = self.checkpoints.clone();
         context
+    }
+
+    /// Settles the background work, so that what is `upcoming` hides nothing. The owners of that work report its failures.
+    pub async fn checkpoint(&self, upcoming: Upcoming) {
+        let settles = match upcoming {
+            Upcoming::Action => false,
+            // Nodes may be taken down one after the other.
+            Upcoming::LastingFault => {
+                Excuses(&self.values.cluster().timeline().view()).leave_majority()
+            }
+            Upcoming::Shutdown => true,
+        };
+        if settles {
+            self.checkpoints
+                .hold(async {
+                    if let Some(kv) = &self.kv {
+                        settle(kv).await;
+                    }
+                })
+                .await;
+        }
+        self.values.check_invariants().await;
     }
 
     /// Takes the last look while the nodes still run: stops the clients, writes their history to `history`, and checks the background writer and the final blocks of a scenario that `has_passed` so far.
@@ -114,6 +152,9 @@ impl Observations {
         if let Some(kv) = &self.kv {
             if has_passed && let Err(error) = kv.confirm_writer_works().await {
                 fail_in_background(kv.cluster().journal(), &error);
+            }
+            if has_passed {
+                kv.stop_writing().await;
             }
             kv.save_history(history).await;
         }

@@ -36,6 +36,12 @@ struct Invariants {
 }
 
 impl Invariants {
+    async fn check(&self) {
+        let guards = self.guards().clone();
+        let checks = guards.iter().map(|(_, guard)| guard.prove(Duration::ZERO));
+        let _ = timeout(LAST_CHECK_WITHIN, join_all(checks)).await;
+    }
+
     fn guards(&self) -> MutexGuard<'_, Vec<(String, Guard)>> {
         self.guards.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -49,9 +55,7 @@ impl OperationHook for Invariants {
             operation,
             Operation::Stop | Operation::Kill | Operation::Pause
         ) {
-            let guards = self.guards().clone();
-            let checks = guards.iter().map(|(_, guard)| guard.prove(Duration::ZERO));
-            let _ = timeout(LAST_CHECK_WITHIN, join_all(checks)).await;
+            self.check().await;
         }
         Box::new(())
     }
@@ -92,6 +96,10 @@ impl NodeValues {
         let guard = self.watcher().guard_with(claim, silence_max);
         self.invariants.guards().push((name, guard.clone()));
         guard
+    }
+
+    pub(crate) async fn check_invariants(&self) {
+        self.invariants.check().await;
     }
 
     /// Removes the first invariant called `name`. It is checked until its last guard is dropped.

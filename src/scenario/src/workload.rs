@@ -19,6 +19,7 @@ use trellis_settings::{Limit, RunSettings};
 use crate::{
     Latencies, Monitoring, NodeClients, NodeValues, StepError, StepResult,
     chain::{ChainFeature, ChainOptions, ChainSession},
+    checkpoint::Checkpoints,
     faults::arbiter::Arbiter,
     kv::KvSession,
     values::parse_claim,
@@ -203,6 +204,7 @@ pub struct Context {
     pub(crate) interrupt: CancellationToken,
     pub(crate) monitoring: Monitoring,
     pub(crate) arbiter: Arbiter,
+    pub(crate) checkpoints: Checkpoints,
     values: OnceLock<NodeValues>,
     clients: OnceLock<NodeClients>,
     latencies: Latencies,
@@ -225,6 +227,7 @@ impl Context {
             chain,
             seed,
             arbiter: Arbiter::default(),
+            checkpoints: Checkpoints::default(),
             values: OnceLock::new(),
             clients: OnceLock::new(),
             latencies: Latencies::default(),

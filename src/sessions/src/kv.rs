@@ -1,5 +1,6 @@
 //! Replicated key-value applications: the port, the observed replicas, clients, and the checks of their history.
 
+pub(crate) mod checkpoint;
 mod client;
 mod clients;
 mod file;
@@ -10,7 +11,7 @@ mod observer;
 mod patience;
 mod port;
 mod preflight;
-mod probe;
+pub(crate) mod probe;
 mod recorder;
 mod session;
 mod single;

@@ -1,6 +1,7 @@
 //! Plans: simulates the steps of a scenario to find its requirements and refused operations.
 
 mod chains;
+mod checkpoints;
 mod companions;
 mod described;
 mod expansions;
@@ -97,6 +98,7 @@ struct Planner<'a> {
     configured: Vec<(NodeName, Step)>,
     /// Whether a step has isolated a node.
     has_isolated: bool,
+    open_faults: Vec<checkpoints::OpenFault>,
     /// The damage after which no step has started its node yet. A role has no name.
     unread_damage: Vec<(Option<NodeName>, Step)>,
     /// Whether a step has named a kind.
@@ -141,6 +143,7 @@ pub(crate) fn plan(
         down: BTreeSet::new(),
         configured: Vec::new(),
         has_isolated: false,
+        open_faults: Vec::new(),
         unread_damage: Vec::new(),
         uses_kinds: false,
         kinds: HashMap::new(),
@@ -170,6 +173,7 @@ pub(crate) fn plan(
     let defined: Vec<_> = defined.iter().map(|(it, step)| (*it, &**step)).collect();
     planner.check_companions(&defined);
     planner.check_damage_is_read();
+    planner.plan_checkpoints();
     planner.check_overrides(&mut lookup.samples);
     planner.check_chain_options(&mut lookup.refusals);
     planner.check_snapshots(&mut lookup.snapshots);
@@ -198,6 +202,12 @@ impl Planner<'_> {
         self.check_subjects(definition, step);
         let values = &values;
         self.check_kinds(definition, values, step);
+        let arguments = StepArguments { step, values };
+        let effects = definition.effects_of(&arguments);
+        let effects = effects.and_then(|all| Ok((all, definition.own_effect_of(&arguments)?)));
+        if let Ok((effects, own_effect)) = &effects {
+            self.follow_faults(effects, own_effect.as_ref(), step);
+        }
         if self.is_about_dependency(definition, values) {
             return Some(definition);
         }
@@ -206,9 +216,7 @@ impl Planner<'_> {
             self.unread_damage.clear();
             self.snapshots.follow(SnapshotEffect::Unknown, step);
         }
-        let arguments = StepArguments { step, values };
-        let effects = definition.effects_of(&arguments);
-        match effects.and_then(|all| Ok((all, definition.own_effect_of(&arguments)?))) {
+        match effects {
             Ok((effects, own_effect)) => {
                 for effect in effects {
                     self.snapshots.follow_cluster(&effect);
@@ -229,6 +237,7 @@ impl Planner<'_> {
 
     fn own_effect(&mut self, effect: OwnEffect, step: &Step) {
         match effect {
+            OwnEffect::Ends(_) | OwnEffect::ReadsAbsence(_) => {}
             OwnEffect::Isolates => self.has_isolated = true,
             OwnEffect::Partitions => self.check_partition(step),
             OwnEffect::Injects(name) => self.check_declared(&name, false, step),

@@ -1,6 +1,6 @@
 //! The effects that only shipped phrases have. The public [`Effect`](crate::Effect) is exhaustive, so it cannot grow.
 
-use trellis_domain::{KindName, NodeName};
+use trellis_domain::{KindName, NodeName, Operation};
 use trellis_scenario::FaultKind;
 use trellis_sessions::chain::ChainOptions;
 
@@ -16,6 +16,10 @@ pub(crate) enum OwnEffect {
     Injects(String),
     /// Heals it.
     Heals(String),
+    /// Ends faults that this operation has caused.
+    Ends(Operation),
+    /// Claims that keys are missing.
+    ReadsAbsence(Absence),
     /// Injects random faults of these kinds.
     InjectsRandom(Vec<FaultKind>),
     /// Replaces the last answer.
@@ -27,6 +31,13 @@ pub(crate) enum OwnEffect {
     Kind(KindEffect),
     Snapshot(SnapshotEffect),
     Chain(ChainEffect),
+}
+
+/// The keys that a claim expects to be missing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Absence {
+    OfDeletedKeys,
+    OfNamedKey,
 }
 
 /// What a step does with the kinds of nodes.

@@ -51,6 +51,8 @@ pub(crate) struct StepsSoFar {
     pub(crate) isolated: Option<NodeName>,
     /// Where the logs ended when the last `When` step began.
     pub(crate) last_action: LogMarks,
+    /// The same for the previous step, if it was one that acts.
+    pub(crate) previous_action: Option<LogMarks>,
     /// The time of the last `nodes may be silent for`.
     pub(crate) silence_max: Option<Duration>,
 }

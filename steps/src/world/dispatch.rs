@@ -8,8 +8,9 @@ use trellis_clock::Instant;
 use trellis_domain::VerdictKind;
 use trellis_report::ClusterEvent;
 use trellis_runtime::Journal;
+use trellis_scenario::Upcoming;
 use trellis_sessions::{
-    __private::{background_failure, error_of_panic},
+    __private::{background_failure, error_of_panic, spread_probe},
     StepError, StepResult,
 };
 
@@ -18,7 +19,7 @@ use super::{
     definitions::{Definition, Definitions, Found},
     stated_time,
 };
-use crate::phrase::parsed_steps;
+use crate::phrase::{Absence, parsed_steps};
 
 /// Shorter stalls in one step would only fill the journal.
 const NOTED_STALL_MIN: Duration = Duration::from_secs(2);
@@ -105,6 +106,12 @@ impl TrellisWorld {
     /// Calls the function of `step`.
     pub(crate) async fn run_defined(&mut self, step: &Step) -> StepResult {
         let (definition, arguments) = definition_of(step)?;
+        // Before a step that only lets time pass, there is nothing to settle.
+        let acts = !definition.is_assertion && !definition.expression.ends_with(" for {duration}");
+        if acts {
+            self.checkpoint(step).await?;
+        }
+        let marks = (acts && step.ty == StepType::When).then(|| self.log_marks());
         let begun = Instant::now();
         self.attempt.steps.role_wait.send_replace(Duration::ZERO);
         // Cucumber turns the error of a step into a panic.
@@ -117,7 +124,27 @@ impl TrellisWorld {
             }
             error => error,
         });
+        self.attempt.steps.previous_action = marks;
         stated_time::judged(definition, &arguments, begun, ran)?;
         Box::pin(self.confirm_restored()).await
+    }
+
+    /// Settles the background work before `step` acts on the system.
+    async fn checkpoint(&self, step: &Step) -> StepResult {
+        let Ok(observations) = self.observations() else {
+            return Ok(());
+        };
+        let key = (self.attempt.steps.begun, step.value.clone());
+        let plan = &self.attempt.plan;
+        let settled = Box::pin(async {
+            if let Some((kv, absence)) = observations.kv().zip(plan.probes.get(&key)) {
+                spread_probe(kv, *absence == Absence::OfDeletedKeys).await;
+            }
+            let upcoming = plan.lasting_faults.get(&key).copied();
+            observations
+                .checkpoint(upcoming.unwrap_or(Upcoming::Action))
+                .await;
+        });
+        self.interruptible(settled).await
     }
 }

@@ -15,10 +15,12 @@ use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{DescribedCluster, FaultSupport, PlannedOperation};
 use trellis_domain::{AppName, AttachSpec, Credential, NodeName};
 use trellis_runtime::Run;
+use trellis_scenario::Upcoming;
 use trellis_sessions::{Program, StepError};
 use trellis_settings::Settings;
 
 use super::{app::SuiteApp, apps::SuiteApps, scenario::ScenarioKey, serial::SerialLock};
+use crate::phrase::Absence;
 
 /// The requirements of a scenario, found by the check before the run.
 #[derive(Debug, Clone, Default)]
@@ -41,7 +43,14 @@ pub(crate) struct ScenarioPlan {
     pub(crate) secrets: Vec<PlannedSecret>,
     /// The steps with a phrase of its application file, by their numbers from 1.
     pub(crate) expansions: BTreeMap<u64, Arc<super::Expansion>>,
+    /// The steps with a fault that no later one heals.
+    pub(crate) lasting_faults: BTreeMap<StepKey, Upcoming>,
+    /// The steps with a fault that is open during a claim about missing keys.
+    pub(crate) probes: BTreeMap<StepKey, Absence>,
 }
+
+/// The number of a step of the feature, and its text or that of a step within it.
+pub(crate) type StepKey = (u64, String);
 
 /// A value of an answer that a step records as a secret.
 #[derive(Debug, Clone)]

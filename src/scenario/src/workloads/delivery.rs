@@ -13,7 +13,10 @@ use trellis_clock::{sleep, timeout_at};
 use trellis_domain::NodeName;
 use trellis_runtime::{__private::Excuses, Timeline};
 
-use crate::{Context, Latencies, StepError, StepResult, latency::micros, share::Share};
+use crate::{
+    Context, Latencies, StepError, StepResult, checkpoint::Checkpoint, latency::micros,
+    share::Share,
+};
 use ledger::Ledger;
 
 /// The pause between two attempts in the end.
@@ -25,6 +28,16 @@ pub(super) struct Delivery {
     timeline: Timeline,
     latencies: Latencies,
     ledger: Mutex<Ledger>,
+}
+
+/// The successes that a workload has waited for in vain.
+#[derive(Debug)]
+struct Outage {
+    /// `None` stands for any node.
+    nodes: Vec<Option<NodeName>>,
+    /// A later success ends it.
+    from_us: u64,
+    error: StepError,
 }
 
 /// The successes that a workload needs in the end. They must always have begun after the last fault began or ended.
@@ -119,15 +132,44 @@ impl Delivery {
         let confirmed = async {
             drop(context.arbiter.all().await);
             self.refuse_hidden_outage(recovery)?;
-            self.await_successes(recovery, attempt).await
+            self.await_successes(recovery, attempt)
+                .await
+                .map_err(|it| it.error)
         };
         let confirmed = context.interrupt.run_until_cancelled(confirmed).await;
         confirmed.unwrap_or(Ok(()))
     }
 
+    /// Asks for the same successes at a checkpoint. Those that stay away count in the end, if their nodes cannot be asked then.
+    pub(super) async fn settle<F: Future<Output = StepResult>>(
+        &self,
+        checkpoint: Checkpoint,
+        recovery: Recovery,
+        attempt: impl Fn(Option<NodeName>) -> F,
+    ) {
+        self.ledger().suspend(self.timeline.now_us());
+        if !self.latencies.may_keep_failing()
+            && let Err(outage) = self.await_successes(recovery, attempt).await
+        {
+            self.ledger().outages.push(outage);
+        }
+        checkpoint.leave().await;
+        self.ledger().resume(self.timeline.now_us());
+    }
+
+    pub(super) fn overdue_after(&self) -> Duration {
+        self.ledger().overdue_after()
+    }
+
     /// A node with an open fault is not tried in the end, so what it did before that fault decides.
     fn refuse_hidden_outage(&self, recovery: Recovery) -> StepResult {
         let (view, ledger) = (self.timeline.view(), self.ledger());
+        if let Some(outage) = ledger.unsettled(&view, recovery) {
+            return Err(outage
+                .error
+                .clone()
+                .within("before a fault that has not ended"));
+        }
         let (nodes, length) = match ledger.hidden_outage(&view) {
             Some((None, length)) => ("any node", length),
             Some((Some(node), length)) if recovery.is_of_each_node => (node.as_str(), length),
@@ -143,7 +185,7 @@ impl Delivery {
         &self,
         recovery: Recovery,
         attempt: impl Fn(Option<NodeName>) -> F,
-    ) -> StepResult {
+    ) -> Result<(), Outage> {
         let within = recovery
             .within
             .max(Excuses(&self.timeline.view()).failover());
@@ -157,7 +199,15 @@ impl Delivery {
             }
             let begun = Instant::now();
             if trellis_clock::Instant::now() >= deadline {
-                return Err(self.describe(&missing, recovery, last_error));
+                let error = self.describe(&missing, recovery, last_error);
+                let from_us = self
+                    .ledger()
+                    .needed_from_us(&self.timeline.view(), recovery);
+                return Err(Outage {
+                    nodes: missing,
+                    from_us,
+                    error,
+                });
             }
             let mut attempts = Vec::new();
             for node in &missing {

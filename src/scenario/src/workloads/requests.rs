@@ -107,8 +107,26 @@ impl Requests {
             stop: context.stop.clone(),
             first_success: self.answered.clone(),
         }));
+        let recovery = |end_us: u64| {
+            // The last request of each node was due in the last round.
+            let round_us = micros(Duration::from_secs(find_targets().len() as u64) / rate) + 1;
+            Recovery {
+                // A lower share says that some nodes refuse by design.
+                is_of_each_node: context.latencies().required() >= Share::HALF,
+                ..Recovery::since(end_us.saturating_sub(round_us))
+            }
+        };
+        let attempt = |node| probe_any(find_targets(), node, context.latencies().answer_within());
+        let mut checkpoints = context.checkpoints.subscribe();
         let stopped = async {
-            context.stop.cancelled().await;
+            while let Some(checkpoint) = context.stop.run_until_cancelled(checkpoints.recv()).await
+            {
+                if let Ok(checkpoint) = checkpoint {
+                    let now_us = context.cluster.timeline().now_us();
+                    let settled = Box::pin(delivery.settle(checkpoint, recovery(now_us), attempt));
+                    context.stop.run_until_cancelled(settled).await;
+                }
+            }
             context.cluster.timeline().now_us()
         };
         let (judged, stopped_us) = tokio::select! {
@@ -119,16 +137,9 @@ impl Requests {
         if let Some(note) = note {
             context.cluster.journal().note(format!("{self}: {note}"));
         }
-        // The last request of each node was due in the last round.
-        let round_us = micros(Duration::from_secs(find_targets().len() as u64) / rate) + 1;
-        let recovery = Recovery {
-            // A lower share says that some nodes refuse by design.
-            is_of_each_node: context.latencies().required() >= Share::HALF,
-            ..Recovery::since(stopped_us.saturating_sub(round_us))
-        };
-        let within = context.latencies().answer_within();
-        let attempt = |node| probe_any(find_targets(), node, within);
-        let confirmed = delivery.confirm(context, recovery, attempt).await;
+        let confirmed = delivery
+            .confirm(context, recovery(stopped_us), attempt)
+            .await;
         confirmed.map_err(|error| {
             let remedy = match mode {
                 Mode::Background => "write `requests may keep failing`",

@@ -113,7 +113,7 @@ impl Sender {
             sender.send_due(end);
             sender.wait(Some(sender.schedule.next_due())).await?;
         }
-        while !sender.in_flight.is_empty() && !sender.can_end() {
+        while !sender.in_flight.is_empty() && !sender.can_end(end) {
             sender.wait(None).await?;
         }
         sender.judge()
@@ -211,11 +211,12 @@ impl Sender {
         }
     }
 
-    /// Whether the requests in flight need not be awaited.
-    fn can_end(&self) -> bool {
+    /// Whether the requests in flight need not be awaited. Only overdue ones are dropped, since a node may log a client that hangs up.
+    fn can_end(&self, stopped: Instant) -> bool {
         let required = self.job.latencies.required();
         let waiting = self.in_flight.len() as u64;
         self.job.mode == Mode::Background
+            && stopped.elapsed() >= self.job.delivery.overdue_after()
             && self.answered > 0
             && self.job.delivery.is_certain(required, waiting)
     }

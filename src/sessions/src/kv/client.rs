@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use tokio_util::sync::CancellationToken;
 use trellis_clock::sleep;
 use trellis_consistency::{Action, ListAction, OPERATIONS_MAX};
 use trellis_domain::{NodeHandle, NodeName, NodeState};
@@ -23,6 +24,7 @@ pub(super) struct Client {
     /// Whether it outwaits pauses of its node. Some writes are lost only if their client is still there for the late acknowledgement.
     pub(super) is_patient: bool,
     pub(super) work: Work,
+    pub(super) stop: CancellationToken,
 }
 
 impl Client {
@@ -34,8 +36,8 @@ impl Client {
         }
     }
 
-    /// Works until it is dropped. Returns why it cannot go on.
-    pub(super) async fn run(&self) -> StepError {
+    /// Works until it is stopped, or cannot go on.
+    pub(super) async fn run(&self) -> StepResult {
         let own = self.session.port().for_client();
         let port = own.as_deref().unwrap_or(self.session.port());
         let mut generator = self.work.generator(&self.session, self.number);
@@ -43,14 +45,22 @@ impl Client {
             && node.state.is_running()
         {
             // The first operation tries again, and reports the error.
-            drop(port.connect(&node, self.work.kind()).await);
+            drop(self.connect(port, &node).await);
         }
         self.session.clients.connected.send_modify(|it| *it += 1);
-        loop {
-            if let Err(error) = self.operate(port, &mut *generator).await {
-                return error.within(self.name());
-            }
+        while !self.stop.is_cancelled() {
+            let operated = self.operate(port, &mut *generator).await;
+            operated.map_err(|error| error.within(self.name()))?;
         }
+        Ok(())
+    }
+
+    async fn connect(&self, port: &dyn ReplicatedKv, node: &NodeHandle) -> Result<(), KvError> {
+        let connected = port.connect(node, self.work.kind());
+        self.stop
+            .run_until_cancelled(connected)
+            .await
+            .unwrap_or(Ok(()))
     }
 
     async fn operate(&self, port: &dyn ReplicatedKv, generator: &mut dyn Generator) -> StepResult {
@@ -62,10 +72,13 @@ impl Client {
         }
         let node = self.session.cluster().node(&self.node)?;
         if !node.state.is_down()
-            && let Err(error) = port.connect(&node, self.work.kind()).await
+            && let Err(error) = self.connect(port, &node).await
         {
             self.note(error)?;
             sleep(RETRY_AFTER).await;
+            return Ok(());
+        }
+        if self.stop.is_cancelled() {
             return Ok(());
         }
         // A start takes time, in which the node may have changed.
@@ -124,7 +137,10 @@ impl Client {
         };
         while self.is_patient && is_paused(&nodes.borrow()) {
             // The cluster, which owns the inventory, outlives its clients.
-            drop(nodes.wait_for(|nodes| !is_paused(nodes)).await);
+            let resumed = nodes.wait_for(|nodes| !is_paused(nodes));
+            if self.stop.run_until_cancelled(resumed).await.is_none() {
+                break;
+            }
             sleep(limit).await;
         }
         limit

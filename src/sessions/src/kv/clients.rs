@@ -265,9 +265,10 @@ impl KvSession {
                         node: node.clone(),
                         is_patient: turn == 0 || number.is_none(),
                         work: layout.work.clone(),
+                        stop: stop.clone(),
                     };
                     let name = client.name();
-                    let work = tracker.track_future(work(client, stop.clone()));
+                    let work = tracker.track_future(work(client));
                     self.cluster().tasks().spawn(name, work);
                 }
                 served = index + 1;
@@ -287,7 +288,7 @@ impl KvSession {
         replicas.map(|it| it.name().clone()).collect()
     }
 
-    /// Stops the clients at once, if any run. The outcome of their current operations is unknown.
+    /// Stops the clients, if any run. Each finishes its operation within its time limit, since a node may log a client that hangs up.
     pub async fn stop_clients(&self) {
         let running = self.clients.state().running.take();
         if let Some((stop, tracker)) = running {
@@ -388,7 +389,7 @@ impl KvSession {
     }
 
     /// Returns the token that a client cancels if it cannot go on.
-    fn require_running(&self) -> StepResult<CancellationToken> {
+    pub(super) fn require_running(&self) -> StepResult<CancellationToken> {
         match &*self.clients.state() {
             State { layout: None, .. } => Err(no_clients()),
             State { running: None, .. } => Err(StepError::mistake(
@@ -403,12 +404,13 @@ impl KvSession {
 }
 
 /// Runs `client` until the stop. If it cannot go on, it fails the scenario and stops the others.
-async fn work(client: Client, stop: CancellationToken) {
-    if let Some(error) = stop.run_until_cancelled(client.run()).await {
-        let journal = client.session.cluster().journal();
-        fail_in_background(journal, &error);
+async fn work(client: Client) {
+    if let Err(error) = client.run().await
+        && !client.stop.is_cancelled()
+    {
+        fail_in_background(client.session.cluster().journal(), &error);
         // One report is enough.
-        stop.cancel();
+        client.stop.cancel();
     }
 }
 

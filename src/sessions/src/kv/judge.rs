@@ -178,7 +178,7 @@ impl KvSession {
         );
         self.cluster().journal().note(note);
         waited?;
-        let Some(gap) = gap() else {
+        let Some(gap) = gap().or_else(|| self.unsettled_gap()) else {
             return Ok(());
         };
         let (counts, progress) = (counts.join("\n  "), self.progress());

@@ -41,32 +41,52 @@ impl WorkingReads {
     }
 }
 
+/// Gives the nodes the probe key before a fault keeps it from them, for a later claim that a key is missing.
+///
+/// With `if_all_deleted`, that claim is about all written keys, and needs no probe while one of them has a value.
+pub async fn spread_probe(kv: &KvSession, if_all_deleted: bool) {
+    let is_needed = {
+        let history = kv.recorder.history();
+        !if_all_deleted
+            || history.acknowledged().next().is_none() && history.changed_keys().next().is_some()
+    };
+    if !is_needed || !kv.may_probe() {
+        return;
+    }
+    let healthy = kv.healthy_nodes();
+    let mut nodes = kv.running();
+    nodes.retain(|it| healthy.contains(it.name()));
+    let key = kv.own_name(PROBE_KEY.to_owned());
+    for node in &nodes {
+        // The claim reports a node that cannot read it.
+        if kv.port().get(node, &key, Read::Local).await == Ok(None) {
+            drop(kv.probe(node, Read::Local).await);
+        }
+    }
+}
+
 impl KvSession {
     /// Fails unless `read` has given a value on `node`, earlier or for a key that is written now.
-    ///
-    /// A fault may keep that key from the node. Then any node with the same requests will do.
     pub(super) async fn require_working_read(&self, node: &NodeHandle, read: Read) -> StepResult {
-        let mut readers = vec![node.clone()];
-        if self.cluster().timeline().view().open().next().is_some() {
-            let (nodes, port) = (self.cluster().inventory().snapshot(), self.port());
-            let is_alike = |it: &&NodeHandle| {
-                it.name() != node.name() && port.request_group(it) == port.request_group(node)
-            };
-            readers.extend(nodes.nodes().filter(is_alike).cloned());
-        }
-        if (readers.iter()).any(|it| self.working_reads.contains(it, read)) {
+        if self.working_reads.contains(node, read) {
             return Ok(());
         }
         let context = format!(
             "no read has given a value on {node}, so a missing key shows nothing; read a key that exists first"
         );
-        let probed = self.probe(&readers, read).await;
-        probed.map_err(|error| error.within(context))
+        let probed = self.probe(node, read).await;
+        probed.map_err(|error| error.within(context))?;
+        self.working_reads.insert(node, read);
+        Ok(())
     }
 
-    /// Writes a key and reads it, until one of the `readers` has it.
-    async fn probe(&self, readers: &[NodeHandle], read: Read) -> StepResult {
-        if self.has_borrowed_nodes() && self.recorder.history().changed_keys().next().is_none() {
+    fn may_probe(&self) -> bool {
+        !self.has_borrowed_nodes() || self.recorder.history().changed_keys().next().is_some()
+    }
+
+    /// Writes a key and reads it, until `node` has it.
+    async fn probe(&self, node: &NodeHandle, read: Read) -> StepResult {
+        if !self.may_probe() {
             let text = "Trellis writes no key of its own to borrowed nodes";
             return Err(StepError::inconclusive(text));
         }
@@ -74,20 +94,23 @@ impl KvSession {
         let (key, last) = (self.own_name(PROBE_KEY.to_owned()), Mutex::new(None));
         let last = || last.lock().unwrap_or_else(PoisonError::into_inner);
         let tries = timeout(READ_WITHIN, async {
+            // It may have got the key before a fault, during which a write would hang.
+            if let Ok(Some(_)) = self.port().get(node, &key, read).await {
+                return;
+            }
             for turn in 0.. {
                 let written = match self.leader_or(turn) {
                     Some(node) => self.port().put(&node, &key, PROBE_VALUE).await.err(),
                     None => None,
                 };
-                for node in readers.iter().filter(|it| it.state.is_running()) {
-                    let problem = match (self.port().get(node, &key, read).await, &written) {
-                        (Ok(Some(_)), _) => return self.working_reads.insert(node, read),
-                        (Ok(None), None) => format!("{key} reads nothing on {node}"),
-                        (Ok(None), Some(error)) => format!("its write failed: {error}"),
-                        (Err(error), _) => format!("{node}: {error}"),
-                    };
-                    *last() = Some(problem);
-                }
+
+                let problem = match (self.port().get(node, &key, read).await, &written) {
+                    (Ok(Some(_)), _) => return,
+                    (Ok(None), None) => format!("{key} reads nothing on {node}"),
+                    (Ok(None), Some(error)) => format!("its write failed: {error}"),
+                    (Err(error), _) => format!("{node}: {error}"),
+                };
+                *last() = Some(problem);
                 self.await_leader().await;
             }
         });

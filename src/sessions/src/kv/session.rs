@@ -19,6 +19,7 @@ use trellis_runtime::Cluster;
 
 use super::{
     KvError, KvFeature, Read, ReplicaObserver, ReplicaView, ReplicatedKv,
+    checkpoint::Unsettled,
     clients::Clients,
     probe::WorkingReads,
     recorder::Recorder,
@@ -43,6 +44,7 @@ pub struct KvSession {
     pub(super) recorder: Recorder,
     pub(super) clients: Arc<Clients>,
     pub(super) working_reads: Arc<WorkingReads>,
+    pub(super) unsettled: Arc<Unsettled>,
 }
 
 #[derive(Default)]
@@ -67,6 +69,7 @@ impl KvSession {
             recorder: Recorder::start(&cluster, &replicas),
             clients: Arc::default(),
             working_reads: Arc::default(),
+            unsettled: Arc::default(),
             replicas: Opaque::new(replicas),
             had_leader,
             port,

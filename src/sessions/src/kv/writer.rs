@@ -2,7 +2,7 @@
 
 use std::{future::pending, time::Duration};
 
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use trellis_runtime::__private::Excuses;
 
@@ -55,10 +55,12 @@ impl KvSession {
     /// No acknowledged write in time; or an interruption.
     #[doc(hidden)]
     pub async fn confirm_writer_works(&self) -> StepResult {
-        let is_excused = self.may_keep_failing() || !self.has_majority();
-        let Some(acknowledged) = self.later_writes(1).filter(|_| !is_excused) else {
+        let Some(acknowledged) = self.later_writes(1).filter(|_| !self.may_keep_failing()) else {
             return Ok(());
         };
+        if !self.has_majority() {
+            return self.confirm_writer_worked();
+        }
         let goal = "a write of the background writer to succeed in the end";
         let within = Excuses(&self.cluster().timeline().view())
             .failover()
@@ -72,11 +74,22 @@ impl KvSession {
     pub fn later_writes(&self, count: u64) -> Option<impl Future<Output = ()> + use<>> {
         let mut counts = self.write_counts()?;
         let before = *counts.borrow();
+        let session = self.clone();
         let acknowledged = async move {
-            // The write that is under way may have been performed before the last step.
-            let first = *counts.wait_for(|it| *it != before).await.ok()?;
-            let reached = counts.wait_for(|it| it.acknowledged - first.acknowledged >= count);
-            reached.await.ok().map(drop)
+            // The write that is under way may have been performed before the last step. It does not count, so another begins beside it.
+            let mut beside = session.write_beside();
+            let mut first = None;
+            let mut extra = 0;
+            while extra + first.map_or(0, |first| counts.borrow().acknowledged - first) < count {
+                tokio::select! {
+                    biased;
+                    Some(()) = beside.recv() => extra = 1,
+                    changed = counts.changed() => changed.ok()?,
+                }
+                let now = *counts.borrow();
+                first = first.or((now != before).then_some(now.acknowledged));
+            }
+            Some(())
         };
         Some(async {
             // A writer that has ended never reaches the count.
@@ -86,11 +99,27 @@ impl KvSession {
         })
     }
 
+    /// Writes one new key in the background, and tells if that is acknowledged.
+    fn write_beside(&self) -> mpsc::Receiver<()> {
+        let (sender, acknowledged) = mpsc::channel(1);
+        let session = self.clone();
+        self.cluster().tasks().spawn("one more write", async move {
+            if session.write_new_key().await {
+                let _ = sender.try_send(());
+            }
+        });
+        acknowledged
+    }
+
+    async fn write_new_key(&self) -> bool {
+        let key = self.next_key();
+        self.put(&key, &format!("value of {key}")).await.is_ok()
+    }
+
     /// Writes new keys, one after the other, until `stop` is cancelled; the current write is finished. After a failure it waits for a leader.
     pub async fn write_until(&self, stop: &CancellationToken, counts: &watch::Sender<WriteCounts>) {
         while !stop.is_cancelled() {
-            let key = self.next_key();
-            if self.put(&key, &format!("value of {key}")).await.is_ok() {
+            if self.write_new_key().await {
                 counts.send_modify(|counts| counts.acknowledged += 1);
                 continue;
             }

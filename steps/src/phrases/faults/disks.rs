@@ -6,7 +6,7 @@ use trellis_runtime::{Fault as _, FullDisk};
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
-    phrase::{Companion, Count, NodeRef, Position, Topic, declare},
+    phrase::{Companion, Count, NodeRef, OwnEffect, Position, Topic, declare},
     world::TrellisWorld,
 };
 
@@ -23,6 +23,7 @@ declare! {
     "I fill the disk of {node}" => counts_as(&[FILL]).effects(|step| step.does(Operation::LimitDisk, 0)),
     "I make room on the disk of {node}" =>
         companions(&[(Position::Earlier, FILL)])
+        .also(|_| Ok(OwnEffect::Ends(Operation::LimitDisk)))
         .effects(|step| step.does(Operation::LimitDisk, 0)),
 }
 

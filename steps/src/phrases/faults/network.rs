@@ -76,8 +76,10 @@ declare! {
     "the links of {node} carry at most {rate}" =>
         counts_as(&[FAULT])
         .effects(|step| step.get::<Rate>(1).and(disturbs(step))),
-    "I heal the link from {node} to {node}" => companions(&[(Position::Earlier, CUT)]).effects(|step| Ok([disturbs(step)?, step.does(Operation::DisturbNetwork, 1)?].concat())),
-    "I heal the network" => companions(&[(Position::Earlier, FAULT)]),
+    "I heal the link from {node} to {node}" => companions(&[(Position::Earlier, CUT)])
+        .also(|_| Ok(OwnEffect::Ends(Operation::DisturbNetwork))).effects(|step| Ok([disturbs(step)?, step.does(Operation::DisturbNetwork, 1)?].concat())),
+    "I heal the network" => companions(&[(Position::Earlier, FAULT)])
+        .also(|_| Ok(OwnEffect::Ends(Operation::DisturbNetwork))),
 }
 
 fn disturbs(step: &StepArguments) -> Result<Vec<Effect>, String> {

@@ -8,7 +8,7 @@ use trellis_runtime::{CallFault, Fault as _};
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
-    phrase::{Companion, Effect, NodeRef, Position, Topic, Within, declare},
+    phrase::{Companion, Effect, NodeRef, OwnEffect, Position, Topic, Within, declare},
     world::{TrellisWorld, member_nodes},
 };
 
@@ -27,7 +27,8 @@ declare! {
         delay(step.get(1)?).and(step.does(Operation::DisturbSyncs, 0))
     }),
     "the disk of {node} fails to sync" => counts_as(&[SYNC_FAULT]),
-    "I repair the disk of {node}" => companions(&[(Position::Earlier, SYNC_FAULT)]),
+    "I repair the disk of {node}" => companions(&[(Position::Earlier, SYNC_FAULT)])
+        .also(|_| Ok(OwnEffect::Ends(Operation::DisturbSyncs))),
 }
 
 fn delay(delay: Within) -> Result<Duration, String> {

@@ -13,7 +13,10 @@ use trellis_sessions::{
 
 use super::histories::JUDGEMENT;
 use crate::{
-    phrase::{Count, Effect, NodeRef, StepArguments, Topic, Within, declare},
+    phrase::{
+        Absence, Count, Effect, NodeRef, OwnEffect, OwnEffectFn, StepArguments, Topic, Within,
+        declare,
+    },
     phrases::{
         cluster::require_reachable,
         values::{filled, load::LOAD, recalls, visible},
@@ -29,6 +32,8 @@ const REPLICATE_WITHIN: Duration = Duration::from_secs(30);
 const READ_WITHIN: Duration = Duration::from_secs(15);
 const REFUSED_VALUE: &str = "must not be acknowledged";
 
+const READS_ALL: OwnEffectFn = |_| Ok(OwnEffect::ReadsAbsence(Absence::OfDeletedKeys));
+
 declare! {
     Topic::KeyValue.phrase().needs_kv(&[KvFeature::Keys]);
     "I write {count} key(s)",
@@ -37,10 +42,10 @@ declare! {
     "I delete key {string} on {node}" =>
         needs_kv(&[KvFeature::Keys, KvFeature::Deletes]).effects(absent_key),
     "key {string} reads {string} on {node}",
-    "key {string} reads nothing on {node}" => effects(absent_key),
-    "every node has every acknowledged write within {duration}" => variant().needs_kv(&[KvFeature::Clients]),
-    "no acknowledged write is lost" => needs_kv(&[KvFeature::Clients]).counts_as(&[JUDGEMENT]),
-    "a linearizable read of every acknowledged key gives its value" => variant(),
+    "key {string} reads nothing on {node}" => effects(absent_key).also(|_| Ok(OwnEffect::ReadsAbsence(Absence::OfNamedKey))),
+    "every node has every acknowledged write within {duration}" => variant().needs_kv(&[KvFeature::Clients]).also(READS_ALL),
+    "no acknowledged write is lost" => needs_kv(&[KvFeature::Clients]).counts_as(&[JUDGEMENT]).also(READS_ALL),
+    "a linearizable read of every acknowledged key gives its value" => variant().also(READS_ALL),
     "I keep writing" => counts_as(&[LOAD]),
     "I stop writing",
     "{count} more write(s) is/are acknowledged within {duration}",
@@ -121,7 +126,7 @@ async fn key_reads(
     expect_read(world, &key, Some(&expected), &node).await
 }
 
-/// The same for a key that was deleted, or never written. Unless an earlier step has read a value from that node, it also writes and reads the key `trellis-probe`, to show that reads work. During a fault, any node with the same `[client]` table can show that. On borrowed nodes to which no step has written, it fails instead.
+/// The same for a key that was deleted, or never written. Unless an earlier step has read a value from that node, it also writes and reads the key `trellis-probe`, to show that reads work. If a fault is open by then, that key is written before the fault. On borrowed nodes to which no step has written, it fails instead.
 #[then(expr = "key {string} reads nothing on {node}")]
 async fn key_is_absent(world: &mut TrellisWorld, key: String, node: NodeRef) -> Verdict {
     expect_read(world, &key, None, &node).await

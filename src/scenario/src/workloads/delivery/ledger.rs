@@ -1,6 +1,6 @@
 //! The outcomes of a workload with their nodes and times.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use trellis_domain::NodeName;
 use trellis_runtime::{
@@ -8,7 +8,7 @@ use trellis_runtime::{
     FaultKind, FaultPeriod, TimelineView,
 };
 
-use super::Recovery;
+use super::{Outage, Recovery};
 use crate::latency::micros;
 
 /// A request may always wait for this long without being overdue.
@@ -28,6 +28,10 @@ pub(super) struct Ledger {
     last_failure_us: u64,
     /// The time of the slowest success.
     longest_wait: Duration,
+    /// The times of checkpoints. What is due then counts for no share, since the scenario did not ask for that time.
+    suspensions_us: Vec<Range<u64>>,
+    /// What they have waited for in vain.
+    pub(super) outages: Vec<Outage>,
     /// By the bucket of their begin, and their node.
     failures: BTreeMap<(u64, Option<NodeName>), Failures>,
 }
@@ -47,7 +51,9 @@ impl Ledger {
     }
 
     pub(super) fn succeed(&mut self, node: Option<&NodeName>, amount: u64, since_us: u64) {
-        self.succeeded += amount;
+        if !self.is_suspended(since_us) {
+            self.succeeded += amount;
+        }
         self.success_us = self.success_us.max(Some(since_us));
         let Some(node) = node else { return };
         if let Some(latest_us) = self.successes_us.get_mut(node) {
@@ -65,10 +71,27 @@ impl Ledger {
         until_us: u64,
     ) {
         self.last_failure_us = self.last_failure_us.max(until_us);
+        if self.is_suspended(since_us) {
+            return;
+        }
         let key = (since_us - since_us % BUCKET_US, node.cloned());
         let failures = self.failures.entry(key).or_default();
         failures.amount += amount;
         failures.until_us = failures.until_us.max(until_us);
+    }
+
+    pub(super) fn suspend(&mut self, now_us: u64) {
+        self.suspensions_us.push(now_us..u64::MAX);
+    }
+
+    pub(super) fn resume(&mut self, now_us: u64) {
+        if let Some(last) = self.suspensions_us.last_mut() {
+            last.end = now_us;
+        }
+    }
+
+    fn is_suspended(&self, at_us: u64) -> bool {
+        self.suspensions_us.iter().any(|it| it.contains(&at_us))
     }
 
     pub(super) fn note_wait(&mut self, wait: Duration) {
@@ -94,7 +117,26 @@ impl Ledger {
         failures.map(|(_, failures)| failures.amount).sum()
     }
 
+    /// An outage at a checkpoint that no success has ended, of nodes that cannot be tried in the end.
+    pub(super) fn unsettled(&self, view: &TimelineView, recovery: Recovery) -> Option<&Outage> {
+        self.outages.iter().find(|outage| {
+            outage.nodes.iter().any(|node| {
+                let (is_gone, success_us) = match node.as_ref().filter(|_| recovery.is_of_each_node)
+                {
+                    Some(node) => (
+                        Excuses(view).of(node, Symptom::Failure).is_some(),
+                        self.successes_us.get(node).copied(),
+                    ),
+                    None => (able(view).next().is_none(), self.success_us),
+                };
+                is_gone && success_us < Some(outage.from_us)
+            })
+        })
+    }
+
     /// A node that cannot be tried in the end, and had failed for long before its fault began; with the length of that outage. `None` stands for all nodes.
+    ///
+    /// This is for faults without a checkpoint, such as those that Rust code causes.
     pub(super) fn hidden_outage(
         &self,
         view: &TimelineView,
@@ -150,11 +192,16 @@ impl Ledger {
         faults.max_by_key(|it| it.changed_us())
     }
 
+    pub(super) fn needed_from_us(&self, view: &TimelineView, recovery: Recovery) -> u64 {
+        self.last_fault(view)
+            .map_or(0, FaultPeriod::changed_us)
+            .max(recovery.from_us)
+    }
+
     /// The nodes that lack a success in the end; `None` stands for any node.
     pub(super) fn missing(&self, view: &TimelineView, recovery: Recovery) -> Vec<Option<NodeName>> {
         let fault = self.last_fault(view);
-        let from_us = fault.map_or(0, FaultPeriod::changed_us);
-        let from_us = Some(from_us.max(recovery.from_us));
+        let from_us = Some(self.needed_from_us(view, recovery));
         let mut healthy: Vec<&NodeName> = Excuses(view).lacking(Symptom::Failure).collect();
         if recovery.is_of_each_node && fault.is_some() && !healthy.is_empty() {
             healthy.retain(|node| self.successes_us.get(*node).copied() < from_us);

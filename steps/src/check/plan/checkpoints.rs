@@ -1,0 +1,105 @@
+//! Plans the checkpoints: finds the faults that no later step heals, and those during which a key must be missing.
+
+use cucumber::gherkin::Step;
+use trellis_domain::{NodeName, Operation};
+use trellis_scenario::Upcoming;
+
+use super::Planner;
+use crate::{
+    phrase::{Effect, OwnEffect},
+    world::StepKey,
+};
+
+/// A fault that no step has healed so far.
+pub(super) struct OpenFault {
+    step: StepKey,
+    operation: Operation,
+    /// `None` for a role, or for all nodes.
+    node: Option<NodeName>,
+    upcoming: Upcoming,
+}
+
+impl Planner<'_> {
+    pub(super) fn follow_faults(
+        &mut self,
+        effects: &[Effect],
+        own: Option<&OwnEffect>,
+        step: &Step,
+    ) {
+        let named = effects.iter().find_map(|it| match it {
+            Effect::Does(_, node) => node.name(),
+            _ => None,
+        });
+        match own {
+            // It heals all of its own.
+            Some(OwnEffect::InjectsRandom(_)) => {}
+            Some(OwnEffect::Heals(_)) => self.heal(&[Operation::InjectDeclared], named),
+            Some(OwnEffect::Ends(Operation::DisturbNetwork)) => {
+                self.heal(&[Operation::DisturbNetwork], None);
+            }
+            Some(OwnEffect::Ends(operation)) => self.heal(&[*operation], named),
+            Some(OwnEffect::ReadsAbsence(absence)) => {
+                for fault in &self.open_faults {
+                    let planned = self
+                        .plan
+                        .probes
+                        .entry(fault.step.clone())
+                        .or_insert(*absence);
+                    *planned = (*absence).max(*planned);
+                }
+            }
+            _ => {
+                for effect in effects {
+                    self.follow_fault(effect, step);
+                }
+            }
+        }
+    }
+
+    /// Called when a cluster ends.
+    pub(super) fn plan_checkpoints(&mut self) {
+        let lasting = self.open_faults.drain(..).map(|it| (it.step, it.upcoming));
+        self.plan.lasting_faults.extend(lasting);
+    }
+
+    fn follow_fault(&mut self, effect: &Effect, step: &Step) {
+        use Operation::{
+            CutPower, DisturbNetwork, DisturbSyncs, InjectDeclared, Kill, LimitDisk, PatchConfig,
+            Pause, Restart, Resume, Start, Stop,
+        };
+        let (operation, node, upcoming) = match effect {
+            Effect::Founds(_) | Effect::Capacity(_) | Effect::Describes(_) => {
+                return self.plan_checkpoints();
+            }
+            Effect::Starts(name) => (Start, Some(name), Upcoming::Action),
+            Effect::Does(operation, node) => (*operation, node.name(), Upcoming::LastingFault),
+            Effect::DoesToAll(DisturbNetwork) => (DisturbNetwork, None, Upcoming::LastingFault),
+            Effect::DoesToAll(operation) => (*operation, None, Upcoming::Shutdown),
+            _ => return,
+        };
+        match operation {
+            Start | Restart | PatchConfig => self.heal(&[Stop, Kill, CutPower, Pause], node),
+            Resume => self.heal(&[Pause], node),
+            Stop | Kill | CutPower | Pause | DisturbNetwork | DisturbSyncs | LimitDisk
+            | InjectDeclared => self.open_faults.push(OpenFault {
+                step: (self.step_number, step.value.clone()),
+                operation,
+                node: node.cloned(),
+                upcoming,
+            }),
+            _ => {}
+        }
+    }
+
+    /// In doubt a fault counts as healed, since a checkpoint would change its timing.
+    fn heal(&mut self, operations: &[Operation], node: Option<&NodeName>) {
+        self.open_faults.retain(|it| {
+            !operations.contains(&it.operation)
+                || it
+                    .node
+                    .as_ref()
+                    .zip(node)
+                    .is_some_and(|(one, other)| one != other)
+        });
+    }
+}
