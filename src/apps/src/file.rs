@@ -3,6 +3,7 @@
 pub(crate) mod administration;
 pub(crate) mod chain;
 mod check;
+mod inheritance;
 pub(crate) mod keys;
 pub(crate) mod kinds;
 mod lookup;

@@ -307,34 +307,6 @@ impl RawChain {
 }
 
 impl RawFile {
-    /// This file with the `keys` of a `kind`, or of a file that extends it, in place of its own.
-    pub(super) fn overridden(&self, kind: &Self, keys: &Table) -> Self {
-        let mut merged = self.clone();
-        macro_rules! replace {
-            ($($field:ident),+) => {
-                $(if keys.contains_key(stringify!($field)) {
-                    merged.$field.clone_from(&kind.$field);
-                })+
-            };
-        }
-        replace!(program, image, install, args, ports, files, nodes, secrets);
-        replace!(init, setup, stop, ready, answer_within, requests, watch);
-        replace!(roles, replica, client, identity, after, watch_every);
-        replace!(faults, membership, binding, chain, needs, tls, kinds);
-        replace!(failover_within);
-        let has_alarms = |list| keys.get("alarms").is_some_and(|it| it.get(list).is_some());
-        if has_alarms("fail") {
-            merged.alarms.fail.clone_from(&kind.alarms.fail);
-        }
-        if has_alarms("allow") {
-            merged.alarms.allow.clone_from(&kind.alarms.allow);
-        }
-        merged.phrases.extend(kind.phrases.clone());
-        merged.values.extend(kind.values.clone());
-        merged.env.extend(kind.env.clone());
-        merged
-    }
-
     /// The names of the outputs of `init`.
     pub(super) fn outputs(&self) -> impl Iterator<Item = &String> {
         self.init.iter().filter_map(|init| match init.get_ref() {

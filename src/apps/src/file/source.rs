@@ -8,7 +8,7 @@ use std::{
 use toml::Table;
 use trellis_settings::{TomlError, parse_versioned_toml, read_text};
 
-use super::{raw::RawFile, written};
+use super::{inheritance::Heir, raw::RawFile};
 
 /// A file with the fields that it inherits.
 pub(super) struct Source {
@@ -85,9 +85,10 @@ impl Source {
         self.text.push_str(text);
         self.parts.push((file.to_owned(), begin..self.text.len()));
         let base = parsed(file, &(" ".repeat(begin) + text))?;
-        self.raw = base.overridden(&self.raw, &self.written);
+
         let mut fields: Table = text.parse().unwrap_or_default();
-        written::replace_fields(&mut fields, std::mem::take(&mut self.written));
+        Heir::File.merge(&mut fields, self.written.clone());
+        self.raw = base.overridden(&self.raw, &self.written, &fields);
         self.written = fields;
         Ok(())
     }

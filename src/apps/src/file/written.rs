@@ -6,6 +6,8 @@ use regex::Regex;
 use toml::{Table, Value};
 use trellis_domain::KindName;
 
+use super::inheritance::Heir;
+
 /// The fields that decide how a node runs and how it is asked.
 #[derive(Clone, Default)]
 pub(super) struct Written(Table);
@@ -16,7 +18,7 @@ impl Written {
         let mut fields = file.clone();
         let kinds = fields.remove("kinds");
         let own = kind.and_then(|kind| kinds.as_ref()?.get(kind.as_str())?.as_table());
-        replace_fields(&mut fields, own.cloned().unwrap_or_default());
+        Heir::Kind.merge(&mut fields, own.cloned().unwrap_or_default());
         fields.remove("after");
         fields.remove("install");
         Self(fields)
@@ -43,17 +45,6 @@ impl Written {
                 member.is_none_or(|member| member.as_str() == name)
             })
         })
-    }
-}
-
-/// Puts the `own` fields of a kind, or of a file that extends another, in place of the inherited `fields`.
-pub(super) fn replace_fields(fields: &mut Table, own: Table) {
-    for (key, value) in own {
-        let is_merged = ["values", "env", "phrases", "alarms"].contains(&key.as_str());
-        match (fields.get_mut(&key), value) {
-            (Some(Value::Table(all)), Value::Table(own)) if is_merged => all.extend(own),
-            (_, value) => _ = fields.insert(key, value),
-        }
     }
 }
 

@@ -11,6 +11,7 @@ use crate::{
     data::text::conceal_keys,
     file::{
         AppFile,
+        inheritance::Heir,
         phrases::WrittenPhrase,
         raw::{RawFile, Spanned},
         sample::{Neighbours, Outline},
@@ -122,7 +123,9 @@ impl Checker<'_> {
                 let help = format!("move it from [kinds.{name}] to the top of the file");
                 return Err(self.at(kind.span(), message).with_help(help));
             }
-            let file = raw.overridden(kind.get_ref(), &keys);
+            let mut fields = written.clone();
+            Heir::Kind.merge(&mut fields, keys.clone());
+            let file = raw.overridden(kind.get_ref(), &keys, &fields);
             merged.insert(self.word(name, kind.span())?, file);
         }
         Ok(merged)
