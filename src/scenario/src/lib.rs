@@ -43,6 +43,8 @@ mod publishing;
 mod runner;
 mod scenario;
 mod share;
+#[cfg(test)]
+mod simulation;
 mod topology;
 mod values;
 mod workload;

@@ -35,7 +35,7 @@ use crate::{
     },
     file::{AppFile, Content, placement::Folder, variables},
     node::{
-        client::NodeClient,
+        client::{NodeClient, Transport},
         cluster::{ClusterState, needed_variable, node_variable},
     },
 };
@@ -49,6 +49,7 @@ pub struct FileApp {
     file: Opaque<Arc<AppFile>>,
     http: Opaque<Client>,
     has_custom_http: bool,
+    transport: Option<Transport>,
     /// The folder with the logs of the nodes, once there is a cluster.
     logs: Option<PathBuf>,
     /// The access to the ports of managed nodes.
@@ -81,6 +82,7 @@ impl FileApp {
             file,
             http: Opaque::new(node_http::client()),
             has_custom_http: false,
+            transport: None,
             logs: None,
             access: PortAccess::Proxy,
             values: Variables::new(),
@@ -150,6 +152,7 @@ impl FileApp {
         let cluster = cluster.unwrap_or_else(|| Arc::clone(&self.cluster));
         let mut client = NodeClient::new(&self.file, cluster, &self.http, node);
         client.has_custom_http = self.has_custom_http;
+        client.transport.clone_from(&self.transport);
         client
     }
 
@@ -218,6 +221,14 @@ impl FileApp {
             Some(other) => Ok(json_text(&other)),
             None => Err(format!("{} returned no {value}: {answer}", request.text()).into()),
         }
+    }
+}
+
+/// `app` with all its HTTP requests sent through `transport`.
+pub fn with_transport(app: FileApp, transport: Transport) -> FileApp {
+    FileApp {
+        transport: Some(transport),
+        ..app
     }
 }
 

@@ -21,6 +21,7 @@ use reqwest::Client;
 use trellis_clock::timeout;
 use trellis_domain::NodeHandle;
 
+pub use exchange::Transport;
 use exchange::{Resend, Route};
 pub(super) use redirect::Unfollowed;
 pub use repeated::{RepeatedRequest, Unread};
@@ -62,6 +63,7 @@ pub struct NodeClient {
     http: Opaque<Client>,
     /// Whether the user has given `http`, whose settings must then apply to each request.
     pub(crate) has_custom_http: bool,
+    pub(super) transport: Option<Transport>,
     pub(crate) connection: Option<KeyConnection>,
     /// Notes the pauses that the node asks for.
     pub(crate) rate_limit: Option<Arc<RateLimit>>,
@@ -84,6 +86,7 @@ impl NodeClient {
             file: Opaque::new(Arc::clone(file.of_kind(node.kind.as_ref()))),
             cluster,
             has_custom_http: false,
+            transport: None,
             connection: None,
             rate_limit: None,
         }

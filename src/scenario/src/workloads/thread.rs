@@ -23,6 +23,10 @@ struct Lease(Handle);
 pub(super) async fn run<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> StepResult<T> {
+    // The clock of another thread would not pause with that of the simulation.
+    if cfg!(test) {
+        return Ok(work.await);
+    }
     let lease = Lease::take()?;
     Ok(AbortOnDropHandle::new(lease.0.spawn(work)).await?)
 }

@@ -1,5 +1,7 @@
 //! The exchange of an HTTP request with a node. It owns redirects, repeats and limits; a transport only moves one request and its response.
 
+use std::sync::Arc;
+
 use futures::future::BoxFuture;
 use node_http::{Connections, SendError};
 use reqwest::{
@@ -36,6 +38,15 @@ pub(super) enum Resend {
     /// It is repeated anyway. Only kept connections can tell such a close from a node that sheds load.
     AsLoad,
 }
+
+/// Replaces both transports, for nodes that exist only in memory.
+pub type Transport = Arc<
+    dyn Fn(
+            &reqwest::Request,
+        ) -> BoxFuture<'static, Result<(StatusCode, HeaderMap, Vec<u8>), RequestError>>
+        + Send
+        + Sync,
+>;
 
 /// A response as a transport has read it.
 struct Response {
@@ -102,7 +113,15 @@ impl NodeClient {
             .zip(Connections::address_of(http.url()));
         let mut is_first = true;
         loop {
-            let sent = if let Some((connections, address)) = kept {
+            let sent = if let Some(transport) = &self.transport {
+                let sent = transport(http).await;
+                sent.map(|(status, headers, body)| Response {
+                    status,
+                    headers,
+                    body,
+                    moved_to: None,
+                })
+            } else if let Some((connections, address)) = kept {
                 let sent = connections.send(address, http, BYTES_MAX).await;
                 sent.map_err(unanswered).map(|response| {
                     let (head, body) = response.into_parts();
@@ -126,7 +145,7 @@ impl NodeClient {
             };
             match sent {
                 Err(RequestError::Http(error)) if may_resend && error.is_idle_reset() => {
-                    is_first = false
+                    is_first = false;
                 }
                 sent => return sent,
             }

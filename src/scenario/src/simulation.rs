@@ -1,0 +1,91 @@
+//! The real cluster, timeline, clients, watcher, load and claims against seeded worlds, in paused time.
+//!
+//! `world` draws a world from its seed, `nodes` answers for it and keeps the ground truth, `backend` runs those nodes, and `script` does what a feature would.
+//! `TRELLIS_TEST_WORLDS` sets the number of worlds, and `TRELLIS_TEST_WORLD` repeats one.
+
+mod backend;
+mod nodes;
+mod script;
+mod world;
+
+use std::{collections::BTreeMap, env};
+
+use tokio::runtime::Builder;
+use trellis_domain::VerdictKind;
+
+use self::{
+    nodes::{Nodes, Truth},
+    world::{Bug, World},
+};
+use crate::StepResult;
+
+const WORLDS: u64 = 320;
+
+fn run(world: &World) -> (Nodes, StepResult) {
+    let runtime = Builder::new_current_thread()
+        .enable_time()
+        .start_paused(true)
+        .build()
+        .unwrap();
+    runtime.block_on(async {
+        let nodes = Nodes::new(world.clone());
+        let verdict = Box::pin(script::play(world, &nodes)).await;
+        (nodes, verdict)
+    })
+}
+
+fn is_right(world: &World, truth: Truth, verdict: &StepResult) -> bool {
+    let Err(error) = verdict else {
+        return truth != Truth::False;
+    };
+    match error.kind() {
+        Some(VerdictKind::Violation) => truth != Truth::True,
+        Some(VerdictKind::Environment) => world.has_long_stall(),
+        // Only these bugs keep the evidence from Trellis.
+        Some(VerdictKind::Inconclusive) => {
+            truth != Truth::True
+                && matches!(
+                    world.bug,
+                    Some(Bug::HiddenLeader | Bug::RefusesAfterRestart)
+                )
+        }
+        _ => false,
+    }
+}
+
+#[test]
+fn each_world_gets_its_verdict() {
+    let number = |name| env::var(name).ok().map(|it| it.parse::<u64>().unwrap());
+    let first = number("TRELLIS_TEST_WORLD");
+    let count = number("TRELLIS_TEST_WORLDS").unwrap_or(first.map_or(WORLDS, |_| 1));
+    let first = first.or(number("TRELLIS_TEST_SEED")).unwrap_or(0);
+    let mut seen = BTreeMap::<_, u64>::new();
+    let mut wrong = Vec::new();
+    for seed in first..first + count {
+        let world = World::of(seed);
+        let (nodes, verdict) = run(&world);
+        let truth = nodes.truth();
+        if !is_right(&world, truth, &verdict) {
+            println!(
+                "TRELLIS_TEST_WORLD={seed}: the claim is {truth:?}, and the verdict {verdict:?}\n{world:?}"
+            );
+            wrong.push(seed);
+        }
+        *seen.entry((world.subject, truth)).or_default() += 1;
+    }
+    println!("{seen:?}");
+    assert!(wrong.is_empty(), "wrong verdicts in the worlds {wrong:?}");
+}
+
+#[test]
+fn a_seed_replays_the_same_requests() {
+    for world in (0..10).map(World::of) {
+        let [one, other] = [(); 2].map(|()| run(&world).0.requests());
+        assert_eq!(
+            one.iter().zip(&other).find(|(one, other)| one != other),
+            None,
+            "{world:?}"
+        );
+        assert_eq!(one.len(), other.len());
+    }
+}

@@ -1,0 +1,158 @@
+//! A world: what is claimed, the habits of its nodes, its faults and stalls, and at most one bug.
+
+use std::time::Duration;
+
+use fastrand::Rng;
+
+/// The failover that a slow system declares.
+pub(super) const DECLARED_FAILOVER: Duration = Duration::from_secs(30);
+
+#[derive(Debug, Clone)]
+pub(super) struct World {
+    pub(super) seed: u64,
+    pub(super) subject: Subject,
+    pub(super) bug: Option<Bug>,
+    pub(super) nodes: usize,
+    pub(super) followers: Followers,
+    /// The share of the operations that are refused, and of those that fail although they take effect.
+    pub(super) rough_percent: u8,
+    pub(super) start_takes: Duration,
+    pub(super) failover_takes: Duration,
+    pub(super) faults: Vec<Fault>,
+    /// When the harness stalls after the last fault, and for how long. The nodes go on meanwhile.
+    pub(super) stall: Option<(Duration, Duration)>,
+    /// A node that is killed for good in the end.
+    pub(super) last_kill: Option<usize>,
+    pub(super) stops_all: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Subject {
+    Load,
+    Writer,
+    Keys,
+    Copies,
+    Transactions,
+    Logs,
+    OneLeader,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Bug {
+    /// All data is gone once all nodes were down.
+    Volatile,
+    /// No node takes over from the leader.
+    NoFailover,
+    BrokenAfterRestart,
+    RefusesAfterRestart,
+    /// Some messages that are acknowledged without an offset are dropped.
+    DropsMessages,
+    /// Followers keep no copy.
+    NoReplication,
+    /// For some seconds, a second node leads.
+    SecondLeader,
+    /// That one answers with an error of JSON-RPC meanwhile.
+    HiddenLeader,
+}
+
+/// What the followers do with an operation of a client.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Followers {
+    Forward,
+    Refuse,
+    Redirect,
+}
+
+/// A kill or a pause that is healed.
+#[derive(Debug, Clone)]
+pub(super) struct Fault {
+    pub(super) is_kill: bool,
+    pub(super) nodes: Vec<usize>,
+    pub(super) lasts: Duration,
+    pub(super) rest: Duration,
+}
+
+impl World {
+    pub(super) fn of(seed: u64) -> Self {
+        use Subject::{Copies, Keys, Load, Logs, OneLeader, Transactions, Writer};
+        let random = &mut Rng::with_seed(seed);
+        let subject = pick(
+            random,
+            &[
+                Load,
+                Load,
+                Writer,
+                Keys,
+                Copies,
+                Transactions,
+                Logs,
+                OneLeader,
+            ],
+        );
+        let bugs: &[Bug] = match subject {
+            Load => &[Bug::NoFailover, Bug::BrokenAfterRestart],
+            Writer => &[Bug::NoFailover],
+            Keys => &[Bug::Volatile, Bug::RefusesAfterRestart],
+            Copies => &[Bug::Volatile, Bug::NoReplication],
+            Transactions => &[Bug::Volatile],
+            Logs => &[Bug::Volatile, Bug::DropsMessages],
+            OneLeader => &[Bug::SecondLeader, Bug::HiddenLeader],
+        };
+        let nodes = pick(random, &[1, 3, 3]);
+        // Clients make many operations a second.
+        let longest_s = if matches!(subject, Keys | Transactions | Logs) {
+            8
+        } else {
+            50
+        };
+        Self {
+            seed,
+            subject,
+            nodes,
+            bug: random.bool().then(|| pick(random, bugs)),
+            followers: pick(
+                random,
+                &[Followers::Forward, Followers::Refuse, Followers::Redirect],
+            ),
+            rough_percent: pick(random, &[0, 0, 5]),
+            start_takes: up_to(random, 2),
+            failover_takes: Duration::from_secs(pick(random, &[1, 2, 4, 8, longest_s / 2])),
+            faults: (0..pick(random, &[0, 1, 1, 2]))
+                .map(|_| Fault::draw(random, nodes, longest_s))
+                .collect(),
+            stall: pick(random, &[None, None, Some(150), Some(20_000)])
+                .map(|ms| (up_to(random, 2), Duration::from_millis(ms))),
+            last_kill: (nodes > 1 && random.u8(..3) == 0).then(|| random.usize(..nodes)),
+            stops_all: random.bool(),
+        }
+    }
+
+    pub(super) fn has_long_stall(&self) -> bool {
+        self.stall.is_some_and(|(_, length)| length.as_secs() > 0)
+    }
+
+    pub(super) fn declares_failover(&self) -> bool {
+        self.failover_takes.as_secs() > 8
+    }
+}
+
+impl Fault {
+    fn draw(random: &mut Rng, nodes: usize, longest_s: u64) -> Self {
+        let first = random.usize(..nodes);
+        let count = pick(random, &[1, 1, 1, 2, 3, 3]).min(nodes);
+        Self {
+            is_kill: random.u8(..3) > 0,
+            nodes: (first..first + count).map(|it| it % nodes).collect(),
+            lasts: up_to(random, longest_s),
+            rest: up_to(random, 3),
+        }
+    }
+}
+
+fn pick<T: Copy>(random: &mut Rng, all: &[T]) -> T {
+    all[random.usize(..all.len())]
+}
+
+fn up_to(random: &mut Rng, seconds: u64) -> Duration {
+    Duration::from_millis(random.u64(..seconds * 1_000))
+}
