@@ -301,6 +301,14 @@ fn the_redirect_of_a_local_read_is_not_followed() {
         When I write 1 key
         Then every node has every acknowledged write within 3 seconds";
     check(&file, steps, 1, &["cannot read from NODE_2"]);
+    let without = file.replace("local_read", "# local_read");
+    check(
+        &without,
+        steps,
+        1,
+        &["it redirects to NODE_1", "`local_read`"],
+    );
+    check(&without, JUDGED, 0, &["1 passed"]);
 }
 
 #[test]

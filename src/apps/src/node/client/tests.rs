@@ -1,5 +1,7 @@
 //! Requests to a real server, and real commands.
 
+mod bad_answers;
+
 use std::{net::SocketAddr, path::Path};
 
 use axum::{
@@ -35,6 +37,10 @@ async fn node(ports: impl IntoIterator<Item = (&str, Router)>) -> NodeClient {
 }
 
 fn node_at(addresses: &[(&str, SocketAddr)]) -> NodeClient {
+    node_of(FILE, addresses)
+}
+
+fn node_of(file: &str, addresses: &[(&str, SocketAddr)]) -> NodeClient {
     let listed_in = "test".to_owned();
     let mut sighting = NodeSighting::new("A".parse().unwrap(), Origin::External { listed_in });
     for (port, address) in addresses {
@@ -45,7 +51,7 @@ fn node_at(addresses: &[(&str, SocketAddr)]) -> NodeClient {
     }
     let mut inventory = NodeInventory::default();
     inventory.merge([sighting]).unwrap();
-    let app = FileApp::new(AppFile::parse(Path::new("app.toml"), FILE).unwrap());
+    let app = FileApp::new(AppFile::parse(Path::new("app.toml"), file).unwrap());
     app.client(inventory.nodes().next().unwrap())
 }
 

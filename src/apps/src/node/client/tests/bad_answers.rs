@@ -1,0 +1,154 @@
+//! One table of bad answers, against every reader and both transports.
+
+use trellis_bootstrap::{PortAccess, Probe};
+use trellis_consistency::ListAction;
+
+use super::*;
+
+const READERS: &str = r#"
+image = "i"
+ports.http = 80
+ready = ["GET /"]
+watch.status = "GET /"
+roles.leader = "status/role = leader"
+client.write = "POST /{{ key }}/{{ value }}"
+client.read = "GET /{{ key }}"
+client.cas = "POST /{{ key }}/{{ old }}/{{ value }} | .role == \"leader\""
+client.transaction = { request = "POST / | [.list]", body = "{{ ops | tojson }}" }
+client.log = { send = "POST /{{ log }}/{{ value }} | .offset // -1", poll = "GET /{{ log }}/{{ after }} | .messages" }
+"#;
+
+async fn serving(router: Router) -> NodeClient {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let node = node_of(READERS, &[("http", listener.local_addr().unwrap())]);
+    tokio::spawn(async move { axum::serve(listener, router).await });
+    node
+}
+
+/// The readers that take the answer of `node` for a value or a success.
+async fn accepting(node: &NodeClient) -> String {
+    let request = Request::parse("GET /").unwrap();
+    let filtered = Request::parse("GET / | .role != \"leader\"").unwrap();
+    let none = Variables::new();
+    let ready = node.file.ready[0]
+        .probe(node, &none, None, PortAccess::Local)
+        .await;
+    let results = [
+        ("ready", matches!(ready, Ok(Probe::Ready))),
+        (
+            "poll",
+            send(node, &request).await.is_ok_and(|it| it.is_success),
+        ),
+        (
+            "step",
+            node.send_keeping_headers(&request, &none, WITHIN)
+                .await
+                .is_ok_and(|it| it.0.is_success),
+        ),
+        (
+            "load",
+            repeat(node, request).await.is_ok_and(|it| it.is_success),
+        ),
+        ("write", node.write_key("k", "v").await.is_ok()),
+        ("read", node.read_key("k", false).await.is_ok()),
+        ("role", node.replica_state().await.is_ok()),
+        (
+            "fault",
+            node.send_confirmed(&filtered, &none, WITHIN).await.is_ok(),
+        ),
+        ("swap", node.swap_key("k", "u", "v").await.is_ok()),
+        (
+            "transaction",
+            node.transact(&[ListAction::read("k")]).await.is_ok(),
+        ),
+        ("send", node.send_to_log("l", "v").await.is_ok()),
+        ("messages", node.poll_messages("l", None).await.is_ok()),
+    ];
+    let names: Vec<&str> = results.iter().filter(|it| it.1).map(|it| it.0).collect();
+    names.join(" ")
+}
+
+fn redirecting(times: usize) -> Router {
+    Router::new().fallback(async move |uri: Uri| {
+        let done: usize = uri.query().map_or(0, |it| it.parse().unwrap());
+        let status = if done < times {
+            StatusCode::TEMPORARY_REDIRECT
+        } else {
+            StatusCode::OK
+        };
+        (status, [(LOCATION, format!("/?{}", done + 1))], "{}")
+    })
+}
+
+#[tokio::test]
+async fn no_reader_takes_an_error_for_a_value() {
+    let json = |status, body: &str| answering(status, "application/json", body);
+    let all = "ready poll step load write read role fault swap transaction send messages";
+    for (case, router, expected) in [
+        ("a good answer", json(200, "{}"), all),
+        ("five redirects", redirecting(5), all),
+        ("six redirects", redirecting(6), ""),
+        ("an error status", json(500, "{}"), ""),
+        (
+            "JSON-RPC 2",
+            json(200, r#"{"jsonrpc":"2.0","error":{"code":1}}"#),
+            "",
+        ),
+        (
+            "JSON-RPC 1",
+            json(200, r#"{"id":1,"result":null,"error":{}}"#),
+            "",
+        ),
+        // A stored value may be any text, and some readers ask only for the status.
+        ("cut JSON", json(200, r#"{"role":"lea"#), "write read"),
+        (
+            "deep JSON",
+            json(200, &("[".repeat(200) + &"]".repeat(200))),
+            "write read",
+        ),
+        (
+            "a page",
+            answering(200, "text/html", "<html>Later</html>"),
+            "ready poll step load write read",
+        ),
+    ] {
+        let node = serving(router).await;
+        for node in [node.clone(), node.through(&KeyConnection::default())] {
+            assert_eq!(Box::pin(accepting(&node)).await, expected, "{case}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_reader_that_names_the_error_gets_it() {
+    let node = serving(answering(
+        200,
+        "application/json",
+        r#"{"jsonrpc":"2.0","error":{"code":7}}"#,
+    ))
+    .await;
+    for (request, value, expected) in [
+        ("GET /", "s/error/code", Some(7)),
+        ("GET / | .error", "s/code", Some(7)),
+        ("GET / | {code: (.errors // 0)}", "s/code", None),
+    ] {
+        let request = Request::parse(request).unwrap();
+        let answer = send(&node, &request).await.unwrap();
+        let found = node.read_value(&request, &value.parse().unwrap(), &answer);
+        assert_eq!(found.ok(), expected.map(|it| Some(json!(it))), "{value}");
+    }
+}
+
+#[tokio::test]
+async fn only_a_safe_request_is_repeated_after_a_close() {
+    for (method, is_answered) in [("GET", true), ("POST", false)] {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let node = node_at(&[("http", listener.local_addr().unwrap())]);
+        tokio::spawn(async move {
+            listener.accept().await?.0.peek(&mut [0]).await?;
+            axum::serve(listener, echo()).await
+        });
+        let answer = send(&node, &Request::parse(&format!("{method} /")).unwrap()).await;
+        assert_eq!(answer.is_ok(), is_answered, "{method}");
+    }
+}
