@@ -92,6 +92,10 @@ impl Clients {
         (self.values.fetch_add(1, Ordering::Relaxed) + 1).to_string()
     }
 
+    pub(super) fn values_used(&self) -> u64 {
+        self.values.load(Ordering::Relaxed)
+    }
+
     /// Counts an answer.
     pub(super) fn count(&self, is_success: bool) {
         if is_success {

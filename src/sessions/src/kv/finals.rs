@@ -55,8 +55,7 @@ impl KvSession {
 
     async fn read_nodes(&self, purpose: Purpose, within: Duration) -> StepResult<Evidence> {
         let began = Instant::now();
-        // Clients may still run, and their later writes may follow the markers.
-        let due_us = self.recorder.now_us();
+        let began_us = self.recorder.now_us();
         self.recorder.history().clear_final_reads_of_lists(None);
         let mut readers = Readers::default();
         // The leader may change between the markers and the reads.
@@ -68,6 +67,12 @@ impl KvSession {
             let (markers, writer) = self
                 .write_markers(&mut Patience::until(began + within))
                 .await?;
+            // The writes of running clients may follow the markers.
+            let due_us = if self.require_running().is_ok() {
+                began_us
+            } else {
+                self.recorder.now_us()
+            };
             for node in self.nodes_to_read(purpose, &writer) {
                 let read =
                     self.read_until_settled(&node, &markers, due_us, purpose, began + within);
@@ -202,17 +207,16 @@ impl KvSession {
         patience: &mut Patience,
     ) -> Result<Vec<Action>, KvError> {
         loop {
-            let error = match self
+            match self
                 .port()
                 .transact(node, &[ListAction::read(&marker.key)])
                 .await
             {
                 Ok(lists) if lists.concat().contains(&marker.value) => break,
-                Ok(_) if self.is_due(node, patience) => break,
-                Ok(_) => marker.missing(),
-                Err(error) => error,
-            };
-            self.wait_after(error, patience).await?;
+                Ok(_) if self.gives_up_on(marker, node, patience).await? => break,
+                Ok(_) => {}
+                Err(error) => self.wait_after(error, patience).await?,
+            }
         }
         let all: Vec<_> = self
             .recorder
@@ -246,6 +250,8 @@ impl KvSession {
         let messages_max = 10 * self.recorder.history().len();
         let mut messages = Vec::new();
         let mut empty_polls = 0;
+        let first_later = self.clients.values_used() + 1;
+        let later_values = || first_later..=self.clients.values_used();
         loop {
             let polled = self
                 .port()
@@ -253,19 +259,30 @@ impl KvSession {
                 .await;
             let polled = match polled {
                 Ok(polled) if polled.last().map(|it| &it.0) > after.as_ref() => polled,
-                Ok(_) if empty_polls >= EMPTY_POLLS_MAX && self.is_due(node, patience) => {
-                    return Ok(messages);
+                Ok(_) => {
+                    empty_polls += 1;
+                    if self.gives_up_on(marker, node, patience).await?
+                        && empty_polls >= EMPTY_POLLS_MAX
+                    {
+                        return Ok(messages);
+                    }
+                    continue;
                 }
-                other => {
-                    empty_polls += usize::from(other.is_ok());
-                    let error = other.err().unwrap_or_else(|| marker.missing());
+                Err(error) => {
                     self.wait_after(error, patience).await?;
                     continue;
                 }
             };
             patience.progress();
             empty_polls = 0;
-            let has_marker = polled.iter().any(|it| it.1 == marker.value);
+            // Values are rising numbers, so any later message of a running client will do.
+            let has_marker = polled.iter().any(|it| {
+                it.1 == marker.value
+                    || it
+                        .1
+                        .parse::<u64>()
+                        .is_ok_and(|it| later_values().contains(&it))
+            });
             after = polled.last().map(|it| it.0.clone());
             messages.extend(polled);
             if has_marker || messages.len() > messages_max {
@@ -274,8 +291,20 @@ impl KvSession {
         }
     }
 
-    fn is_due(&self, node: &NodeHandle, patience: &Patience) -> bool {
-        patience.is_due(self.healthy_nodes().contains(node.name()))
+    /// Waits after an answer that lacks `marker`. Returns whether `node` is now judged without it, since the marker may be lost too.
+    async fn gives_up_on(
+        &self,
+        marker: &Marker,
+        node: &NodeHandle,
+        patience: &mut Patience,
+    ) -> Result<bool, KvError> {
+        let is_due = patience.is_due(self.healthy_nodes().contains(node.name()));
+        match is_due {
+            Some(_) => patience.progress(),
+            None => patience.bear(marker.missing())?,
+        }
+        self.await_leader().await;
+        Ok(is_due == Some(true))
     }
 
     /// Waits before the next attempt, or returns `error` if there is none.

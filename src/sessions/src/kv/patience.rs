@@ -73,11 +73,9 @@ impl Patience {
         };
     }
 
-    /// Whether a node has had its time to catch up, and is judged by what it has.
-    pub(super) fn is_due(&self, is_healthy: bool) -> bool {
-        self.purpose
-            .is_some_and(|it| is_healthy || it == Purpose::Copies)
-            && Instant::now() >= self.deadline
+    /// Whether the time to catch up is over for a node that answers. `None` if it is not judged by what it has by then.
+    pub(super) fn is_due(&self, is_healthy: bool) -> Option<bool> {
+        (self.purpose? == Purpose::Copies || is_healthy).then(|| Instant::now() >= self.deadline)
     }
 
     /// Returns `error` if there is no further attempt.

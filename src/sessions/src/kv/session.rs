@@ -205,7 +205,10 @@ impl KvSession {
         work: impl Future<Output = ()>,
     ) -> StepResult {
         // An error from before this wait does not decide its kind.
-self.state().last_error.take_if(|it| it.kind() == Some(VerdictKind::Mistake)); let seen = || {
+        self.state()
+            .last_error
+            .take_if(|it| it.kind() == Some(VerdictKind::Mistake));
+        let seen = || {
             let error = self.state().last_error.clone();
             let error = error.map(|text| format!("; the last failed write: {text}"));
             format!("{}{}", self.latest(), error.unwrap_or_default())
