@@ -127,6 +127,24 @@ Feature: Twins of the phrases about values, requests, commands, logs and load
         | no node has state/role = leader      | all nodes hang |
         | state/height never falls on any node | NODE_2 hangs   |
 
+    Scenario Outline: A last stop hides no breach
+      Given from now on, <claim>
+      When <fault>
+      And I stop all nodes
+
+      @false
+      Examples:
+        | claim                                | fault                                 |
+        | no node has state/role = leader      | I send GET /set/role/leader to NODE_2 |
+        | state/height never falls on any node | I send GET /set/height/4 to NODE_2    |
+
+      @silent
+      Examples:
+        | claim                                | fault          |
+        | no node has state/role = leader      | NODE_2 hangs   |
+        | no node has state/role = leader      | all nodes hang |
+        | state/height never falls on any node | NODE_2 hangs   |
+
   @false
   Rule: The last answer
 

@@ -239,11 +239,9 @@ impl Watcher {
                 Err(_) => break,
             };
             let is_confirmed = feed.confirms(&mut proof, &timelines, now);
-// Only now, since the last answer may have refuted an earlier suggestion.
-let seen = proof.suggested().unwrap_or(now);
-if is_confirmed
-                && let Ok(evidence) = timelines.evidence(now)
-            {
+            // Only now, since the last answer may have refuted an earlier suggestion.
+            let seen = proof.suggested().unwrap_or(now);
+            if is_confirmed && let Ok(evidence) = timelines.evidence(now) {
                 if let Err(stalled) = Deadline::new(begun, within).check_at(seen) {
                     return Err(Unmet::of(
                         (VerdictKind::Environment, stalled.to_string()),

@@ -133,16 +133,23 @@ impl Observations {
             }
             Upcoming::Shutdown => true,
         };
-        if settles {
-            self.checkpoints
-                .hold(async {
-                    if let Some(kv) = &self.kv {
-                        settle(kv).await;
-                    }
-                })
-                .await;
+        if !settles {
+            return self.values.check_invariants(false).await;
         }
-        self.values.check_invariants().await;
+        let others = async {
+            if let Some(kv) = &self.kv {
+                settle(kv).await;
+            }
+            if let Some(chain) = self
+                .chain
+                .as_ref()
+                .filter(|_| upcoming == Upcoming::Shutdown)
+            {
+                Box::pin(chain.finish_finality()).await;
+            }
+            self.values.check_invariants(true).await;
+        };
+        self.checkpoints.hold(others).await;
     }
 
     /// Takes the last look while the nodes still run: stops the clients, writes their history to `history`, and checks the background writer and the final blocks of a scenario that `has_passed` so far.

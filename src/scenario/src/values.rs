@@ -36,10 +36,10 @@ struct Invariants {
 }
 
 impl Invariants {
-    async fn check(&self) {
+    async fn check(&self, within: Duration) {
         let guards = self.guards().clone();
         let checks = guards.iter().map(|(_, guard)| guard.prove(Duration::ZERO));
-        let _ = timeout(LAST_CHECK_WITHIN, join_all(checks)).await;
+        let _ = timeout(within, join_all(checks)).await;
     }
 
     fn guards(&self) -> MutexGuard<'_, Vec<(String, Guard)>> {
@@ -55,7 +55,7 @@ impl OperationHook for Invariants {
             operation,
             Operation::Stop | Operation::Kill | Operation::Pause
         ) {
-            self.check().await;
+            self.check(LAST_CHECK_WITHIN).await;
         }
         Box::new(())
     }
@@ -98,8 +98,14 @@ impl NodeValues {
         guard
     }
 
-    pub(crate) async fn check_invariants(&self) {
-        self.invariants.check().await;
+    /// If this `is_last`, it waits for a silent node for as long as the invariants allow.
+    pub(crate) async fn check_invariants(&self, is_last: bool) {
+        let within = if is_last {
+            Duration::MAX
+        } else {
+            LAST_CHECK_WITHIN
+        };
+        self.invariants.check(within).await;
     }
 
     /// Removes the first invariant called `name`. It is checked until its last guard is dropped.

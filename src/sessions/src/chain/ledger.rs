@@ -171,10 +171,19 @@ impl ChainSession {
             intact.contains(&*node.name) && others.any(|it| *it == node.name || can_get_from(it))
         };
         let mut to_go = blocks_to_go(&last.snapshot, is_due);
+        let mut problem = loss(&last.snapshot, is_due);
         loop {
-            let (before, mut problem) = (to_go, None);
+            let before = to_go;
             let is_reached = |view: &ChainView| {
-                (problem, to_go) = (loss(view, is_due), blocks_to_go(view, is_due));
+                let found = loss(view, is_due);
+                // A head that is not fetched yet does not undo what the last one showed.
+                if found.is_some()
+                    || view
+                        .running()
+                        .all(|it| it.current_head().is_some() || it.failing.is_some())
+                {
+                    (problem, to_go) = (found, blocks_to_go(view, is_due));
+                }
                 problem.is_none()
             };
             let waited = self

@@ -46,7 +46,11 @@ fn the_screen_and_the_reports_have_the_kind_of_a_failure() {
             "When I run \"echo 7\" on NODE_1\nThen the answer has / = seven",
             "inconclusive",
         ),
-        ("Then the nodes agree on /nam within 2 seconds", "inconclusive"), (STOPS_TWICE, "mistake"),
+        (
+            "Then the nodes agree on /nam within 2 seconds",
+            "inconclusive",
+        ),
+        (STOPS_TWICE, "mistake"),
     ] {
         let trellis = project();
         trellis.write_scenario(&format!("Given a cluster of 2 nodes\n{steps}"));

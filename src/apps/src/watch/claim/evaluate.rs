@@ -200,7 +200,8 @@ impl Claim {
     /// The index of a compared value that no node has reported, and that may be misspelt.
     pub(crate) fn never_reported(&self) -> Option<usize> {
         let Kind::Has(_, conditions) = &self.kind else {
-            let is_compared = matches!(self.kind, Kind::Compares(_)); return (is_compared && !self.reported.has(&self.readings[0])).then_some(0);
+            let is_compared = matches!(self.kind, Kind::Compares(_));
+            return (is_compared && !self.reported.has(&self.readings[0])).then_some(0);
         };
         let mut pairs = conditions.iter().zip(&self.readings);
         pairs.position(|(condition, reading)| condition.compares() && !self.reported.has(reading))
