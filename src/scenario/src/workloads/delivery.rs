@@ -9,7 +9,8 @@ use std::{
 
 use futures::future::join_all;
 use tokio::time::Instant;
-use trellis_clock::{sleep, timeout_at};
+use tokio_util::task::{TaskTracker, task_tracker::TaskTrackerToken};
+use trellis_clock::{sleep, timeout, timeout_at};
 use trellis_domain::NodeName;
 use trellis_runtime::{__private::Excuses, Timeline};
 
@@ -28,6 +29,8 @@ pub(super) struct Delivery {
     timeline: Timeline,
     latencies: Latencies,
     ledger: Mutex<Ledger>,
+    /// Has a token for each request since the last checkpoint that has not ended.
+    waiting: Mutex<TaskTracker>,
 }
 
 /// The successes that a workload has waited for in vain.
@@ -68,6 +71,7 @@ impl Delivery {
         Self {
             ledger: Mutex::new(Ledger::new(timeline.now_us())),
             latencies: context.latencies().clone(),
+            waiting: Mutex::default(),
             timeline,
         }
     }
@@ -148,13 +152,24 @@ impl Delivery {
         attempt: impl Fn(Option<NodeName>) -> F,
     ) {
         self.ledger().suspend(self.timeline.now_us());
+        let waiting = std::mem::take(&mut *self.waiting());
+        waiting.close();
         if !self.latencies.may_keep_failing()
             && let Err(outage) = self.await_successes(recovery, attempt).await
         {
             self.ledger().outages.push(outage);
         }
+        // The fault would excuse these, so they are awaited if the result depends on them.
+        while !self.is_certain(self.latencies.required(), waiting.len() as u64) {
+            let _ = timeout(RETRY_AFTER, waiting.wait()).await;
+        }
         checkpoint.leave().await;
         self.ledger().resume(self.timeline.now_us());
+    }
+
+    /// To be held by a request until it has ended.
+    pub(super) fn token(&self) -> TaskTrackerToken {
+        self.waiting().token()
     }
 
     pub(super) fn overdue_after(&self) -> Duration {
@@ -188,7 +203,8 @@ impl Delivery {
     ) -> Result<(), Outage> {
         let within = recovery
             .within
-            .max(Excuses(&self.timeline.view()).failover());
+            .max(Excuses(&self.timeline.view()).failover())
+            .max(self.overdue_after());
         let recovery = Recovery { within, ..recovery };
         let deadline = trellis_clock::Instant::now() + recovery.within;
         let mut last_error = None;
@@ -245,7 +261,7 @@ impl Delivery {
         let seen = last_error.map_or_else(|| "no answer".to_owned(), |it| it.to_string());
         StepError::violation(format!(
             "it did not succeed{nodes} in the end: tried for {:?} more{}\n  last seen: {seen}",
-            recovery.within,
+            readable::rounded(recovery.within),
             fault.unwrap_or_default()
         ))
     }
@@ -258,6 +274,10 @@ impl Delivery {
             ledger.succeeded(),
             ledger.unexplained(&view, may_keep_failing),
         )
+    }
+
+    fn waiting(&self) -> MutexGuard<'_, TaskTracker> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn ledger(&self) -> MutexGuard<'_, Ledger> {

@@ -7,7 +7,10 @@ use tokio::{
     task::{JoinSet, yield_now},
     time::{Instant, sleep_until},
 };
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tokio_util::{
+    sync::CancellationToken,
+    task::{TaskTracker, task_tracker::TaskTrackerToken},
+};
 use trellis_apps::{RepeatedRequest, RequestError};
 use trellis_domain::{NodeName, VerdictKind};
 
@@ -165,8 +168,12 @@ impl Sender {
             self.turn = (self.turn + 1) % targets.len();
             let (node, request) = &targets[self.turn];
             let entry = self.job.latencies.enter(*node, self.schedule.take(1));
-            self.in_flight
-                .spawn(send(Arc::clone(request), entry, self.unread.clone()));
+            self.in_flight.spawn(send(
+                Arc::clone(request),
+                entry,
+                self.unread.clone(),
+                self.job.delivery.token(),
+            ));
         }
     }
 
@@ -297,6 +304,7 @@ async fn send(
     request: Arc<RepeatedRequest>,
     mut entry: Entry,
     unread: TaskTracker,
+    _waiting: TaskTrackerToken,
 ) -> Result<Answered, Failed> {
     let (due, within) = (entry.due(), entry.answer_within());
     entry.note_departure();

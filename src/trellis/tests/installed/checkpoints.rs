@@ -27,7 +27,11 @@ fn check(file: &str, steps: &[&str], error: &str) {
 
 #[test]
 fn a_last_stop_leaves_red_load_red() {
-    for stop in ["I shut down", "I kill NODE_2"] {
+    for stop in [
+        "I shut down",
+        "I kill NODE_2",
+        "I shut down\nAnd I start NODE_1",
+    ] {
         let steps = [
             "I keep sending work 2 times a second",
             "I stop NODE_2",
@@ -37,6 +41,19 @@ fn a_last_stop_leaves_red_load_red() {
         ];
         check(APP, &steps, "did not succeed on NODE_2");
     }
+}
+
+#[test]
+fn a_last_stop_does_not_excuse_the_requests_that_wait() {
+    let file =
+        "requests.work = \"run sh -c 'mkdir $0/first || sleep 60' {{ app.dir }} {{ node.name }}\"";
+    let steps = [
+        "I keep sending work 4 times a second",
+        "requests may keep failing",
+        "the cluster runs for 1 second",
+        "I stop all nodes",
+    ];
+    check(file, &steps, "were answered with a success");
 }
 
 #[test]

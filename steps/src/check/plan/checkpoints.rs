@@ -14,7 +14,7 @@ use crate::{
 pub(super) struct OpenFault {
     step: StepKey,
     operation: Operation,
-    /// `None` for a role, or for all nodes.
+    /// `None` for a role, or for the whole network.
     node: Option<NodeName>,
     upcoming: Upcoming,
 }
@@ -81,12 +81,20 @@ impl Planner<'_> {
             Start | Restart | PatchConfig => self.heal(&[Stop, Kill, CutPower, Pause], node),
             Resume => self.heal(&[Pause], node),
             Stop | Kill | CutPower | Pause | DisturbNetwork | DisturbSyncs | LimitDisk
-            | InjectDeclared => self.open_faults.push(OpenFault {
-                step: (self.step_number, step.value.clone()),
-                operation,
-                node: node.cloned(),
-                upcoming,
-            }),
+            | InjectDeclared => {
+                // Later steps may start only some of all nodes.
+                let nodes = match upcoming {
+                    Upcoming::Shutdown => self.managed.iter().map(Some).collect(),
+                    _ => vec![node],
+                };
+                self.open_faults
+                    .extend(nodes.into_iter().map(|node| OpenFault {
+                        step: (self.step_number, step.value.clone()),
+                        operation,
+                        node: node.cloned(),
+                        upcoming,
+                    }));
+            }
             _ => {}
         }
     }
