@@ -46,5 +46,5 @@ pub use watch::{Excuse, Guard, Proof, SILENCE_MAX, Unmet, Watcher};
 #[doc(hidden)]
 pub mod __private {
     pub use crate::data::json::written_number;
-    pub use crate::node::{application::with_transport, client::Transport};
+    pub use crate::node::{application::with_transport, client::Transport, keys::staying_on_node};
 }

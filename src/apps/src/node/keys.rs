@@ -37,6 +37,15 @@ const PROBE_KEY: &str = "trellis-probe";
 const PROBE_LOG: &str = "log-1";
 const SHOWN_CHARS_MAX: usize = 200;
 
+tokio::task_local! {
+    static STAYS_ON_NODE: bool;
+}
+
+/// Awaits `operations`. If it `stays`, they ask for a node's own copy, and so follow no redirect to another node.
+pub async fn staying_on_node<T>(stays: bool, operations: impl Future<Output = T>) -> T {
+    STAYS_ON_NODE.scope(stays, operations).await
+}
+
 /// What one user of `[client]` keeps between its operations. Clones share it.
 #[derive(Clone, Default)]
 pub struct KeyConnection {
@@ -226,7 +235,8 @@ impl NodeClient {
             self.cluster.lookalikes().insert(entry(value));
         }
         // Another node cannot show this one's own copy.
-        let is_own_copy = matches!(call, Call::Read { is_local: true, .. });
+        let is_own_copy = matches!(call, Call::Read { is_local: true, .. })
+            || STAYS_ON_NODE.try_with(|it| *it) == Ok(true);
         let follows = keys.follows_redirects && !is_own_copy;
         let mut received = self.send_key(request, &operands, follows).await?;
         if matches!(received.answer.status, 0 | 200) && !received.answer.is_success {
@@ -266,7 +276,7 @@ impl NodeClient {
             ))),
             (_, Some(Unfollowed::Node(node))) if keys.follows_redirects && is_own_copy => {
                 KeyError::Refused(text(&format!(
-                    "; it redirects to {node}, so give [client] a `local_read` of the node's own copy"
+                    "; it redirects to {node}, which cannot show this node's own copy; for keys, give [client] a `local_read`"
                 )))
             }
             (_, Some(Unfollowed::Node(node))) if keys.follows_redirects => KeyError::Refused(text(

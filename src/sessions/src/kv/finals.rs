@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use trellis_apps::__private::staying_on_node;
 use trellis_clock::Instant;
 use trellis_consistency::{Action, ClientKind, ListAction, Offset, Operation, Outcome};
 use trellis_domain::{Evidence, NodeHandle};
@@ -76,7 +77,7 @@ impl KvSession {
             for node in self.nodes_to_read(purpose, &writer) {
                 let read =
                     self.read_until_settled(&node, &markers, due_us, purpose, began + within);
-                match read.await {
+                match staying_on_node(purpose == Purpose::Copies, read).await {
                     Ok(()) => readers.served.push(node.name().clone()),
                     Err(error) if purpose.accepts(&error) => {
                         readers.refused.push(node.name().clone());
@@ -94,13 +95,24 @@ impl KvSession {
         readers.evidence(self.recorder.history().final_reads(), began)
     }
 
-    fn nodes_to_read(&self, purpose: Purpose, writer: &NodeHandle) -> Vec<NodeHandle> {
+    /// The running nodes that must have the writes. A fault may keep them from its victims, which loses none.
+    pub(super) fn nodes_for(&self, purpose: Purpose) -> Vec<NodeHandle> {
         let healthy = self.healthy_nodes();
+        let leader = self.latest().leader;
         let mut nodes = self.running();
+        if purpose != Purpose::Copies && !healthy.is_empty() {
+            nodes.retain(|it| healthy.contains(it.name()) || leader.as_ref() == Some(it.name()));
+        }
+        nodes
+    }
+
+    fn nodes_to_read(&self, purpose: Purpose, writer: &NodeHandle) -> Vec<NodeHandle> {
+        let mut nodes = self.nodes_for(purpose);
+        let healthy = self.healthy_nodes();
         nodes.retain(|it| {
-            purpose != Purpose::Order || healthy.contains(it.name()) || it.name() == writer.name()
+            it.name() != writer.name() && (purpose != Purpose::Order || healthy.contains(it.name()))
         });
-        nodes.sort_by_key(|it| it.name() != writer.name());
+        nodes.insert(0, writer.clone());
         nodes
     }
 

@@ -5,6 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use trellis_clock::timeout;
 use trellis_consistency::{Anomaly, ClientKind, History, Violation};
 use trellis_domain::{Evidence, NodeName};
+use trellis_runtime::__private::{Excuses, Symptom};
 
 use super::{KvSession, patience::Purpose, verify::Failure};
 use crate::{Needs, StepError, StepResult};
@@ -41,7 +42,9 @@ impl KvSession {
         }
         // A lost write is certain with any amount of evidence.
         match self.confirm_all_writes(Purpose::Losses, within).await {
-            Err(lost) if !self.recorder.history().lost_writes().is_empty() => Err(lost),
+            Err(lost) if !self.recorder.history().lost_writes().is_empty() => {
+                self.require_connected_writer().and(Err(lost))
+            }
             confirmed => completed.and(confirmed),
         }
     }
@@ -114,6 +117,30 @@ impl KvSession {
             None => self.recorder.history().violations(),
         };
         self.refuse(violations.into_iter().map(with_text))
+    }
+
+    /// Fails if the earliest missing write may be safe on the node that acknowledged it, behind a cut.
+    pub(super) fn require_connected_writer(&self) -> StepResult {
+        let Some(losses) = self.recorder.history().losses() else {
+            return Ok(());
+        };
+        let writer: NodeName = losses.first.operations[0].node.parse()?;
+        let view = self.cluster().timeline().view();
+        let cut = Excuses(&view)
+            .of(&writer, Symptom::Failure)
+            .filter(|it| it.kind.is_of_links());
+        match cut {
+            Some(cut)
+                if writer.as_str() != losses.node
+                    && self.cluster().node(&writer)?.state.is_running() =>
+            {
+                Err(StepError::inconclusive(format!(
+                    "{} lacks writes that {writer} may still have; heal the {cut} before this claim",
+                    losses.node
+                )))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Records `violations`, and fails with them if there are any.

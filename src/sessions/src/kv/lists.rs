@@ -146,6 +146,9 @@ impl KvSession {
         completed?;
         let read = self.read_finally(purpose, within).await;
         let found = check();
+        if found.is_empty() && forbids_losses && purpose == Purpose::Losses {
+            self.require_connected_writer()?;
+        }
         let losses = self
             .losses()
             .filter(|_| forbids_losses || !found.is_empty());

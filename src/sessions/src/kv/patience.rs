@@ -18,7 +18,7 @@ const REFUSALS_MIN: u32 = 8;
 pub(super) enum Purpose {
     /// The order of the writes, which the nodes without a fault can tell.
     Order,
-    /// Lost writes. Each running node that serves reads must have them all.
+    /// Lost writes. Each node that serves reads and has no fault must have them all.
     Losses,
     /// The copy of each running node, so none may refuse.
     Copies,

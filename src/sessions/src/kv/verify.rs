@@ -83,11 +83,11 @@ impl KvSession {
     async fn confirm_keys(&self, purpose: Purpose, within: Duration) -> StepResult<Evidence> {
         let read = self.read_everywhere(purpose, within).await;
         let (count, evidence) = read.map_err(|failure| self.report(failure))?;
-        let which = evidence
-            .left_out()
-            .next()
-            .map_or("", |_| " that serves reads");
-        let note = format!("{count} acknowledged writes are on every running node{which}");
+        let nodes = match evidence.sources().count() {
+            all if all == self.running().len() => "every running node".to_owned(),
+            some => format!("{some} of the running nodes"),
+        };
+        let note = format!("{count} acknowledged writes are on {nodes}");
         self.cluster().journal().note(note);
         Ok(self.cluster().with_left_out(evidence))
     }
@@ -103,9 +103,14 @@ impl KvSession {
         if self.has(KvFeature::Leader) {
             self.verify_leader(&acknowledged, within).await?;
         }
-        let nodes = self.running().len();
-        let goal = format!("all {nodes} running nodes to have the same keys");
-        let same = |view: &ReplicaView| view.members.len() == nodes && view.is_replicated();
+        let nodes = self.nodes_for(purpose);
+        let goal = format!("all {} running nodes to have the same keys", nodes.len());
+        let same = |view: &ReplicaView| {
+            let mut view = view.clone();
+            view.members
+                .retain(|name, _| nodes.iter().any(|it| it.name() == name));
+            view.members.len() == nodes.len() && view.is_replicated()
+        };
         let left = deadline.saturating_duration_since(Instant::now());
         let left = left.max(began.elapsed().min(RETURNED_MAX));
         self.wait_for(Needs::AnyNode, &goal, left, same).await?;
@@ -214,7 +219,7 @@ impl KvSession {
         self.recorder.history().clear_final_reads_of_keys();
         let mut readers = Readers::default();
         let mut unread = StepError::inconclusive("no node is running").into();
-        for node in &self.running() {
+        for node in &self.nodes_for(purpose) {
             let is_gone = || !self.is_running(node);
             match self
                 .verify_node(

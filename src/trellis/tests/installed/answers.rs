@@ -199,8 +199,17 @@ fn an_isolated_replica_that_has_the_delete_has_lost_nothing() {
         And NODE_2 has keys = 0 within 30 seconds
         And I isolate NODE_2
         Then no acknowledged write is lost
-        And key 'k' reads nothing on NODE_2";
+        And key 'k' reads nothing on NODE_2
+        When I write 'v' to key 'later' on NODE_1
+        Then no acknowledged write is lost";
     assert_steps(&with_file(&file), steps, 0, &["1 passed"]);
+    let behind_cut = steps.replace("isolate NODE_2", "isolate NODE_1");
+    assert_steps(
+        &with_file(&file),
+        &behind_cut,
+        1,
+        &["NODE_1 may still have", "kind: inconclusive"],
+    );
 }
 
 #[test]

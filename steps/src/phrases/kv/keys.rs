@@ -161,7 +161,7 @@ async fn replicated(world: &mut TrellisWorld, within: Within) -> Verdict {
     world.passed(world.kv()?.confirm_everywhere(*within).await?)
 }
 
-/// Stops the background writer, if there is one, and the clients, like `the history is linearizable`. Then checks the same as `every node has every acknowledged write within {duration}`, with 30 seconds. Nodes that are unreachable or refuse reads are left out: a write that all others have is not lost.
+/// Stops the background writer, if there is one, and the clients, like `the history is linearizable`. Then checks the same as `every node has every acknowledged write within {duration}`, with 30 seconds. Nodes that are unreachable, refuse reads, or are victims of an open fault are left out: a write that all others have is not lost.
 #[then(expr = "no acknowledged write is lost")]
 async fn nothing_lost(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_nothing_lost(REPLICATE_WITHIN).await?)
