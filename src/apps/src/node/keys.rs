@@ -230,7 +230,9 @@ impl NodeClient {
         let (request, operands) = (call.request(keys)?, call.operands());
         let entry = |value: &str| (call.key().to_owned(), value.to_owned());
         if let Call::Write { value, .. } | Call::Swap { value, .. } = call
-            && (keys.signs.occur_in(value) || rpc::is_error(value) || matches!(value, "" | "null"))
+            && (keys.signs.occur_in(value)
+                || rpc::is_any_error(value)
+                || matches!(value, "" | "null"))
         {
             self.cluster.lookalikes().insert(entry(value));
         }
@@ -239,12 +241,14 @@ impl NodeClient {
             || STAYS_ON_NODE.try_with(|it| *it) == Ok(true);
         let follows = keys.follows_redirects && !is_own_copy;
         let mut received = self.send_key(request, &operands, follows).await?;
+        // A stored value may look like an error, and so may a missing key.
         if matches!(received.answer.status, 0 | 200) && !received.answer.is_success {
-            // A stored value may look like an error.
-            received.answer.is_success = self
-                .cluster
-                .lookalikes()
-                .contains(&entry(received.body().trim_end()));
+            let body = received.body().trim_end();
+            let is_stored = self.cluster.lookalikes().contains(&entry(body));
+            received.answer.is_success = is_stored
+                || request.filter.is_some()
+                    && matches!(call, Call::Read { .. } | Call::Poll { .. })
+                    && says_absent(body);
         }
         let (content, problem) = match content(request, &received).await {
             Ok(content) => (content, String::new()),
@@ -313,6 +317,14 @@ impl NodeClient {
         };
         sent.map_err(|error| KeyError::NoAnswer(readable::in_one_line(&error)))
     }
+}
+
+fn says_absent(error: &str) -> bool {
+    let error = error.to_lowercase().replace([' ', '_'], "");
+    !error.contains("method")
+        && ["notfound", "nosuch", "notexist"]
+            .iter()
+            .any(|it| error.contains(it))
 }
 
 /// The first operation of a new driver, which changes nothing.

@@ -124,7 +124,7 @@ impl Received {
             return self.unwrap_rpc();
         }
         let is_wanted = || request.filter.as_ref().is_some_and(|it| it.reads_errors());
-        self.answer.is_success &= !rpc::is_error(self.body()) || is_wanted();
+        self.answer.is_success &= !rpc::is_any_error(self.body()) || is_wanted();
         Ok(self)
     }
 

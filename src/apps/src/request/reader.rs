@@ -7,7 +7,7 @@ use std::{
 
 use serde_json::Value;
 
-use super::answer::Answer;
+use super::{answer::Answer, rpc};
 use crate::data::{metrics, value::ValueRef};
 
 /// The node gave no successful and readable answer, so its value is unknown.
@@ -27,8 +27,8 @@ impl ValueReader {
         answer: &Answer,
     ) -> Result<Option<Value>, NoAnswer> {
         let found = value.find(&answer.value);
-        let names_error = matches!(value, ValueRef::Watched { pointer, .. } if pointer.split('/').nth(1) == Some("error"));
-        if names_error && found.is_some() && answer.is_rpc_error() {
+        let names_error = matches!(value, ValueRef::Watched { pointer, .. } if pointer.split('/').any(|it| it == "error"));
+        if names_error && found.is_some() && rpc::is_any_error(&answer.text) {
             return Ok(found);
         }
         if !answer.is_success || cannot_have(answer, value) {
@@ -45,18 +45,13 @@ impl ValueReader {
     }
 }
 
-/// Whether `answer` has no metrics, no fields, or only an error, and so says nothing about `value`.
+/// Whether `answer` has no metrics or no fields, and so says nothing about `value`.
 pub(crate) fn cannot_have(answer: &Answer, value: &ValueRef) -> bool {
-    match (value, &answer.value) {
-        (ValueRef::Metric { .. }, _) => !metrics::has_any(&answer.text),
-        (_, Value::Object(fields)) => {
-            let has_error = fields
-                .get("error")
-                .is_some_and(|it| it.is_object() || it.as_str().is_some_and(|it| !it.is_empty()));
-            has_error && fields.len() == 1 && value.find(&answer.value).is_none()
-        }
-        (ValueRef::Watched { pointer, .. }, other) => {
-            !other.is_array() && !matches!(pointer.as_str(), "" | "/")
+    match value {
+        ValueRef::Metric { .. } => !metrics::has_any(&answer.text),
+        ValueRef::Watched { pointer, .. } => {
+            let has_fields = answer.value.is_object() || answer.value.is_array();
+            !has_fields && !matches!(pointer.as_str(), "" | "/")
         }
     }
 }

@@ -101,18 +101,47 @@ pub(crate) fn reply(text: &str) -> Option<Reply<'_>> {
     Some(Reply::Error(code.unwrap_or(UNKNOWN_CODE)))
 }
 
-/// Whether `text`, which need not be JSON-RPC, is an error of its version 1 or 2.
+/// Whether `text`, which need not be JSON-RPC, is an error of its version 1 or 2, or a batch with one.
 pub(crate) fn is_error(text: &str) -> bool {
     // Load sends thousands of requests a second, and most answers are not parsed.
     if !text.contains("\"error\"") {
         return false;
     }
-    let keys: BTreeMap<String, &RawValue> = serde_json::from_str(text).unwrap_or_default();
-    let has = |key| keys.contains_key(key);
-    let has_error = keys
-        .get("error")
-        .is_some_and(|it| it.get().starts_with('{'));
-    has_error && (has("jsonrpc") || (has("result") && has("id")))
+    if text.trim_start().starts_with('[') {
+        let batch: Vec<Fields<'_>> = serde_json::from_str(text).unwrap_or_default();
+        return batch
+            .iter()
+            .any(|it| it.contains_key("jsonrpc") && has_error(it));
+    }
+    has_error(&serde_json::from_str(text).unwrap_or_default())
+}
+
+/// Whether `text` is such an error, or a table with nothing but an error message.
+pub(crate) fn is_any_error(text: &str) -> bool {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Lone {
+        error: Value,
+    }
+    let is_lone = |Lone { error }| {
+        error
+            .as_str()
+            .or(error["message"].as_str())
+            .is_some_and(|it| !it.is_empty())
+    };
+    text.contains("\"error\"")
+        && (is_error(text)
+            || text.trim_start().starts_with('{') && serde_json::from_str(text).is_ok_and(is_lone))
+}
+
+type Fields<'a> = BTreeMap<String, &'a RawValue>;
+
+fn has_error(fields: &Fields<'_>) -> bool {
+    let has = |key| fields.contains_key(key);
+    let error = fields.get("error").map_or("", |it| it.get());
+    let is_message = error.starts_with('"') && error != "\"\"";
+    has("jsonrpc") && is_message
+        || error.starts_with('{') && (has("jsonrpc") || has("result") && has("id"))
 }
 
 fn even_null<'de, D: Deserializer<'de>>(value: D) -> Result<Option<&'de RawValue>, D::Error> {

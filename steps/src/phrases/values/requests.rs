@@ -142,9 +142,8 @@ async fn send_request(
     } else {
         ""
     };
-    // A later step may want to read an error of JSON-RPC, which comes with the status 200.
-    let has_good_status =
-        answer.is_success || answer.is_rpc_error() && matches!(answer.status, 0 | 200..300);
+    // A later step may want to read an error that comes with the status 200.
+    let has_good_status = answer.is_success || matches!(answer.status, 0 | 200..300);
     let is_expected = status.map_or(has_good_status, |status| answer.status == status);
     // The next step may record a secret of the answer, so the note does not have it.
     let note = format!("{name} answered {text}{redirect} with {}", answer.status);

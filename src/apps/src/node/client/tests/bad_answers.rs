@@ -99,6 +99,12 @@ async fn no_reader_takes_an_error_for_a_value() {
             json(200, r#"{"id":1,"result":null,"error":{}}"#),
             "",
         ),
+        (
+            "a batch",
+            json(200, r#"[{"jsonrpc":"2.0","error":"no"}]"#),
+            "",
+        ),
+        ("only an error", json(200, r#"{"error":"no"}"#), ""),
         // A stored value may be any text, and some readers ask only for the status.
         ("cut JSON", json(200, r#"{"role":"lea"#), "write read"),
         (
