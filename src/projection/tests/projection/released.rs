@@ -17,6 +17,7 @@ use projection::{
     storage::{StorageError, ViewStore},
     types::{ViewKey, ViewTable},
 };
+use rustix::fs::{FlockOperation, fcntl_lock};
 use serde_json::{Value, json};
 use signet_libmdbx::{DatabaseFlags, Environment, WriteFlags};
 use tempfile::{TempDir, tempdir};
@@ -118,12 +119,24 @@ fn leftovers_without_data_are_not_a_store_of_format_1() {
     fs::write(folder.path().join("mdbx.dat"), "").unwrap();
     fs::create_dir(folder.path().join("shard-0")).unwrap();
     for _ in 0..2 {
+        await_closed(folder.path());
         let _open = ViewStore::open(folder.path(), BYTES_MAX).unwrap();
         let second = ViewStore::open(folder.path(), BYTES_MAX).err();
         assert!(
             matches!(second, Some(StorageError::Locked(_))),
             "{second:?}"
         );
+    }
+}
+
+/// A child that another test is starting has copies of the descriptors of a closed store, and with them its locks.
+/// MDBX waits for these by itself, unless the child also has those of a refused attempt.
+fn await_closed(folder: &Path) {
+    for name in ["mdbx.dat", "mdbx.lck"] {
+        if let Ok(file) = fs::File::options().write(true).open(folder.join(name)) {
+            // No child inherits a lock of this kind.
+            fcntl_lock(&file, FlockOperation::LockExclusive).unwrap();
+        }
     }
 }
 
