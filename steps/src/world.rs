@@ -303,14 +303,17 @@ impl TrellisWorld {
         seen: impl Fn() -> String + Sync,
         work: impl Future<Output = T>,
     ) -> StepResult<T> {
-        let waiter = match self.cluster().ok() {
+        self.waiter().watched(needs, goal, within, seen, work).await
+    }
+
+    pub(crate) fn waiter(&self) -> Waiter {
+        match self.cluster().ok() {
             Some(cluster) => Waiter::of(cluster),
             None => Waiter::new(
                 Arc::clone(&self.attempt.progress),
                 self.suite.cancel.clone(),
             ),
-        };
-        waiter.watched(needs, goal, within, seen, work).await
+        }
     }
 
     /// Awaits `work` unless the run is being stopped.

@@ -9,6 +9,7 @@
 //! It pauses with tokio's time, and `tokio::time::advance` is then a stall.
 
 mod deadline;
+mod epoch;
 mod instant;
 mod stalls;
 #[cfg(test)]
@@ -16,6 +17,7 @@ mod tests;
 mod timers;
 
 pub use deadline::{Deadline, Stalled, check_polling};
+pub use epoch::Epoch;
 pub use instant::Instant;
 pub use stalls::start_heartbeat;
 pub use timers::{Elapsed, sleep, sleep_until, timeout, timeout_at};

@@ -59,7 +59,11 @@ pub fn start_heartbeat() {
 
 /// Calls `reader` with the stalls up to now.
 pub(crate) fn read<T>(reader: impl FnOnce(&Stalls) -> T) -> T {
-    let id = Handle::try_current().ok().map(|it| it.id());
+    read_of(Handle::try_current().ok().map(|it| it.id()), reader)
+}
+
+/// The same for the runtime with this `id`.
+pub(crate) fn read_of<T>(id: Option<runtime::Id>, reader: impl FnOnce(&Stalls) -> T) -> T {
     let mut clocks = clocks();
     let Some((_, stalls)) = clocks.iter_mut().find(|(known, _)| Some(*known) == id) else {
         return reader(&Stalls::none());

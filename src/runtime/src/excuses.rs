@@ -74,8 +74,14 @@ impl<'a> Excuses<'a> {
     /// The begin of the first fault that explains the failure of a request which was under way during `span_us`. Without a `node`, any could have served it.
     pub fn explain(self, node: Option<&NodeName>, span_us: RangeInclusive<u64>) -> Option<u64> {
         let since_us = *span_us.start();
-        let before = |length: Duration| {
-            since_us.saturating_sub(u64::try_from(length.as_micros()).unwrap_or(u64::MAX))
+        let since = Duration::from_micros(since_us);
+        let before = |length| {
+            // The nodes may have stalled with the harness, which delays their failover.
+            let from = self
+                .0
+                .epoch
+                .map_or(since.saturating_sub(length), |it| it.before(since, length));
+            u64::try_from(from.as_micros()).unwrap_or(u64::MAX)
         };
         let recovering_us = before(self.0.failover.unwrap_or(RECOVERY));
         let mut faults = self.0.during(recovering_us, *span_us.end());

@@ -9,6 +9,7 @@ use std::{sync::Arc, time::Duration, time::Instant};
 
 use tokio::sync::watch;
 use trellis_bootstrap::SharedInventory;
+use trellis_clock::Epoch;
 use trellis_domain::{NodeName, Operation};
 use trellis_network::NetworkFault;
 use trellis_report::Fact;
@@ -37,9 +38,11 @@ pub(crate) struct Injection<'a> {
 impl Timeline {
     /// An empty timeline with the clock of `journal`.
     pub fn new(journal: &Journal) -> Self {
+        let mut view = TimelineView::default();
+        view.epoch = Some(Epoch::at(journal.began()));
         Self {
             journal: journal.clone(),
-            view: watch::Sender::default(),
+            view: watch::Sender::new(Arc::new(view)),
             is_dependency: false,
         }
     }

@@ -56,10 +56,26 @@ impl Waiter {
         work: impl Future<Output = T>,
     ) -> StepResult<T> {
         let deadline = Deadline::after(within);
+        let done = self.supervised(needs, goal, within, seen, work).await?;
+        judged(deadline, goal).map(|()| done)
+    }
+
+    /// Like [`Waiter::watched`], where `within` is a limit and no part of a claim. A stall only makes it longer.
+    ///
+    /// # Errors
+    /// An interruption, or a node that it `needs` and that is down.
+    pub async fn supervised<T>(
+        &self,
+        needs: Needs,
+        goal: &str,
+        within: Duration,
+        seen: impl Fn() -> String + Sync,
+        work: impl Future<Output = T>,
+    ) -> StepResult<T> {
         let failure = pin!(self.supervise(needs, goal, within, &seen));
         // `work` is polled first, since the goal may have been reached before a node went down.
         match select(pin!(work), failure).await {
-            Either::Left((done, _)) => judged(deadline, goal).map(|()| done),
+            Either::Left((done, _)) => Ok(done),
             Either::Right((error, _)) => Err(error),
         }
     }

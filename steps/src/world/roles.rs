@@ -150,7 +150,8 @@ impl TrellisWorld {
         let (goal, readings) = (claim.to_string(), claim.readings().to_vec());
         let seen = || values.watcher().describe(&readings);
         let wait = values.watcher().wait_until(&mut claim, FOUND_WITHIN);
-        let view = self.watched(Needs::AnyNode, &goal, FOUND_WITHIN, seen, wait);
+        let waiter = self.waiter();
+        let view = waiter.supervised(Needs::AnyNode, &goal, FOUND_WITHIN, seen, wait);
         let view = view.await??;
         Ok(claim.leader_in(&view).expect("a node has the role"))
     }

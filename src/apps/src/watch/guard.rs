@@ -8,6 +8,7 @@ use trellis_domain::{Evidence, VerdictKind};
 
 use super::{
     Following, Unmet, host::Task, invariant::Invariant, sampler::Sampler, timeline::Timelines,
+    timeline::UNMENTIONED_GAP_MAX,
 };
 use crate::watch::claim::Claim;
 
@@ -97,7 +98,13 @@ impl Guard {
         // Only now, so that a breach after the stall is still found.
         let polled = check_polling(self.0.begun, self.0.silence_max);
         polled.map_err(|it| self.stalled(it, "no breach".to_owned()))?;
-        Ok(evidence)
+        Ok(evidence.map(|evidence| match self.0.begun.stalled() {
+            stalled if stalled > UNMENTIONED_GAP_MAX => evidence.leaving_out(
+                "all nodes",
+                format!("Trellis stalled for {:.1} s", stalled.as_secs_f64()),
+            ),
+            _ => evidence,
+        }))
     }
 
     fn stalled(&self, stalled: Stalled, seen: String) -> Unmet {

@@ -12,7 +12,7 @@ use crate::watch::{
 };
 
 /// The longest gap that the evidence does not mention.
-const UNMENTIONED_GAP_MAX: Duration = Duration::from_secs(1);
+pub(super) const UNMENTIONED_GAP_MAX: Duration = Duration::from_secs(1);
 /// The reason of a gap that nothing explains.
 const UNANSWERED: &str = "no usable answer";
 

@@ -131,3 +131,14 @@ fn the_manual_has_the_table() {
     }
     assert_eq!(found, table, "UPDATE_EXPECT=1 renews it");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stall_does_not_use_up_the_time_of_a_failover() {
+    trellis_clock::start_heartbeat();
+    let mut view = cluster();
+    view.epoch = Some(trellis_clock::Epoch::at(tokio::time::Instant::now()));
+    view.set(Pause, &name("A"), false, true, 10 * SECOND);
+    tokio::time::sleep(Duration::from_secs(12)).await;
+    tokio::time::advance(Duration::from_millis(20_500)).await;
+    assert_eq!(changes(&view, "B"), [10, 46]);
+}

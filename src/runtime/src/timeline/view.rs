@@ -2,6 +2,7 @@
 
 use std::{fmt, time::Duration};
 
+use trellis_clock::Epoch;
 use trellis_domain::{NodeName, NodeState};
 use trellis_network::NetworkFault;
 
@@ -17,6 +18,8 @@ pub struct TimelineView {
     version: u64,
     /// The time of a failover, if the application declares it.
     pub(crate) failover: Option<Duration>,
+    /// The instant of its time zero, if it belongs to a cluster.
+    pub(crate) epoch: Option<Epoch>,
 }
 
 /// A node that has been ready. It stays a member while it is down.

@@ -193,7 +193,7 @@ impl KvSession {
             let (goal, seen) = ("enough operations of the clients", || self.progress());
             let closed = self
                 .waiter()
-                .watched(Needs::AnyNode, goal, within, seen, closed);
+                .supervised(Needs::AnyNode, goal, within, seen, closed);
             waited = closed.await.map(drop);
         }
         self.stop_clients().await;

@@ -46,7 +46,7 @@ impl KvSession {
             Ok(())
         });
         let (waiter, seen) = (self.waiter(), || problem.last());
-        let passed = waiter.watched(Needs::AnyNode, GOAL, PASSED_WITHIN, &seen, tries);
+        let passed = waiter.supervised(Needs::AnyNode, GOAL, PASSED_WITHIN, &seen, tries);
         passed.await?.unwrap_or_else(|_| {
             Err(StepError::mistake(format!(
                 "waited {PASSED_WITHIN:?} for {GOAL}; last seen: {}",

@@ -116,7 +116,7 @@ impl KvSession {
         });
         let seen = || last().clone().unwrap_or_else(|| "no answer".to_owned());
         let waiter = self.waiter();
-        let probed = waiter.watched(Needs::AnyNode, GOAL, READ_WITHIN, &seen, tries);
+        let probed = waiter.supervised(Needs::AnyNode, GOAL, READ_WITHIN, &seen, tries);
         probed.await?.map_err(|_| {
             let seen = seen();
             StepError::inconclusive(format!(

@@ -310,7 +310,8 @@ async fn build_on(
     let goal = format!("coins of {}", wallet.wallet.name);
     let seen = || chain.describe_wallet(wallet);
     world
-        .watched(Needs::AnyNode, &goal, PAID_WITHIN, seen, build)
+        .waiter()
+        .supervised(Needs::AnyNode, &goal, PAID_WITHIN, seen, build)
         .await?
 }
 

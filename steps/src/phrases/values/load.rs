@@ -132,7 +132,8 @@ async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Coun
             .unwrap_or_else(|| "no answer".to_owned())
     };
     let answered = timeout(ANSWERED_WITHIN, requests.answered());
-    let answered = world.watched(Needs::AnyNode, &goal, ANSWERED_WITHIN, seen, answered);
+    let waiter = world.waiter();
+    let answered = waiter.supervised(Needs::AnyNode, &goal, ANSWERED_WITHIN, seen, answered);
     let answered = answered.await?.map_err(|_| {
         let seen = seen();
         StepError::violation(format!(
