@@ -90,4 +90,5 @@ Feature: A node that crashes fails its scenario
           Then 1 node is running
       """
     Then the exit code is 1
+    And it prints "kind: environment"
     And it prints "is full; free space on it, or choose another folder with --out"

@@ -62,7 +62,7 @@ pub struct Unmet {
     seen: String,
 }
 
-/// Why an invariant has failed.
+/// Why an invariant or a request has failed.
 type Problem = (VerdictKind, String);
 
 impl Unmet {
@@ -89,9 +89,10 @@ impl Unmet {
     fn with(kind: VerdictKind, problem: String, timelines: &Timelines<'_>) -> Self {
         let kind = match kind {
             // Its name may be misspelt.
-            VerdictKind::Violation if timelines.claim().never_reported().is_some() => {
+            VerdictKind::Violation if timelines.claim().fails_by_unreported(&timelines.view()) => {
                 VerdictKind::Inconclusive
             }
+            VerdictKind::Inconclusive => timelines.view().kind_of_errors(),
             kind => kind,
         };
         Self {

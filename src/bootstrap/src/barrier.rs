@@ -199,7 +199,10 @@ impl ReadinessBarrier<'_> {
             let (stage, seen) = match timeout(within, self.app.probe(node)).await {
                 Ok(Ok(Probe::Ready)) => (Stage::Ready, "ready".to_owned()),
                 Ok(Ok(Probe::NotYet(seen))) => (Stage::Answered, seen),
-                Ok(Err(error)) => (Stage::Silent, in_one_line(&*error)),
+                Ok(Err(error)) => match error.downcast() {
+                    Ok(hopeless) => return Err(*hopeless),
+                    Err(error) => (Stage::Silent, in_one_line(&*error)),
+                },
                 Err(_) => (
                     Stage::Silent,
                     format!("no answer to a probe within {within:?}"),

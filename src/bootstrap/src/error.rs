@@ -226,6 +226,15 @@ pub enum BootstrapError {
     /// A stall of the harness leaves it unknown whether the nodes were ready in time.
     #[error("the nodes are ready, but perhaps too late")]
     Stalled(#[from] Stalled),
+    /// A readiness probe that can never succeed.
+    #[error("cannot probe {node}")]
+    #[non_exhaustive]
+    Probe {
+        /// The node.
+        node: NodeName,
+        /// The cause.
+        source: DynError,
+    },
 }
 
 impl BootstrapError {
@@ -257,6 +266,7 @@ impl BootstrapError {
             | Self::Merge(_)
             | Self::Unknown(_)
             | Self::Preflight(_)
+            | Self::Probe { .. }
             | Self::Kind { .. } => VerdictKind::Mistake,
             Self::Attach { .. }
             | Self::NothingFound { .. }
@@ -275,6 +285,11 @@ impl BootstrapError {
             kind: kind.clone(),
             source: source.into(),
         }
+    }
+
+    /// The error of a probe that can never succeed. It ends the wait for `node` at once.
+    pub fn probe(node: NodeName, source: DynError) -> Self {
+        Self::Probe { node, source }
     }
 
     /// The error of the dependency `name` of `app`.

@@ -75,12 +75,24 @@ pub enum ProviderError {
     /// A network for faults that cannot be set up.
     #[error(transparent)]
     Network(#[from] NetworkError),
+    /// A fault that has nothing to act on.
+    #[error("cannot {operation} {node}: {detail}")]
+    #[non_exhaustive]
+    NoEffect {
+        /// The operation.
+        operation: Operation,
+        /// The node.
+        node: NodeName,
+        /// What is missing, and what to try.
+        detail: String,
+    },
 }
 
 impl ProviderError {
     /// The kind of the failure of a scenario that it ends.
     pub fn verdict_kind(&self) -> VerdictKind {
         match self {
+            Self::NoEffect { .. } => VerdictKind::Inconclusive,
             Self::PathEscape { .. } | Self::UnknownCopy { .. } | Self::Unsupported { .. } => {
                 VerdictKind::Mistake
             }
@@ -89,6 +101,15 @@ impl ProviderError {
             | Self::Backend { .. }
             | Self::LeftBehind { .. }
             | Self::Network(_) => VerdictKind::Environment,
+        }
+    }
+
+    /// The error of an `operation` that has nothing to act on.
+    pub fn no_effect(operation: Operation, node: NodeName, detail: String) -> Self {
+        Self::NoEffect {
+            operation,
+            node,
+            detail,
         }
     }
 

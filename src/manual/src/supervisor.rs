@@ -15,7 +15,9 @@ use trellis_bootstrap::{
     Application, AttachProvider, BootstrapError, Deployer, FaultSupport, Progress, RunLedger,
     in_one_line,
 };
-use trellis_domain::{ClusterName, NodeKinds, NodeName, Ownership, RunId, ScenarioSpec};
+use trellis_domain::{
+    ClusterName, NodeKinds, NodeName, Ownership, RunId, ScenarioSpec, VerdictKind,
+};
 use trellis_report::inventory_table;
 use trellis_runtime::{
     Cluster, ClusterPlan, Dependency, Journal, OwnedCluster, Run, RunRequest, SingleScenario,
@@ -195,15 +197,25 @@ async fn supervise(
     supervisor: &Supervisor,
 ) -> Result<Option<Released>, UpError> {
     let record = SingleScenario::begin(run, request.name.as_str(), &request.spec_file, 1);
-    let finish = |failures: &[String], interrupted| {
-        if let Err(error) = record.finish(failures, interrupted) {
+    let finish = |failures: Vec<(VerdictKind, String)>, interrupted| {
+        let (kinds, failures): (Vec<_>, Vec<_>) = failures.into_iter().unzip();
+        if let Some(kind) = VerdictKind::of_all(kinds.into_iter().map(Some)) {
+            record.failed(kind);
+        }
+        if let Err(error) = record.finish(&failures, interrupted) {
             request.progress.note(&in_one_line(&error));
         }
     };
     let on_ready = options.on_ready.take();
     let booted = boot(request, options, folder, run, record.journal()).await;
-    let Some(owned) = booted.inspect_err(|error| finish(&[in_one_line(error)], false))? else {
-        finish(&[], true);
+    let kind = |error: &UpError| match error {
+        UpError::Bootstrap { source, .. } => source.verdict_kind(),
+        _ => VerdictKind::Environment,
+    };
+    let Some(owned) =
+        booted.inspect_err(|error| finish(vec![(kind(error), in_one_line(error))], false))?
+    else {
+        finish(Vec::new(), true);
         return Ok(None);
     };
     if let Some(on_ready) = on_ready {
@@ -218,14 +230,17 @@ async fn supervise(
         .note(&format!("run folder: {}", run.folder().path().display()));
     let released = keep(request, &owned, supervisor).await;
     owned.halt().await;
-    let incidents = owned.cluster().journal().incidents();
-    let mut failures: Vec<String> = incidents.iter().map(ToString::to_string).collect();
+    let incidents = owned.cluster().journal().failures();
+    let mut failures: Vec<_> = incidents
+        .iter()
+        .map(|(kind, it)| (*kind, it.to_string()))
+        .collect();
     for problem in owned.release().await {
         // The ledger still lists the remaining resources.
         request.progress.note(&problem);
-        failures.push(problem);
+        failures.push((VerdictKind::Environment, problem));
     }
-    finish(&failures, false);
+    finish(failures, false);
     Ok(Some(released))
 }
 

@@ -105,6 +105,7 @@ impl Cluster {
         let logs = logs.with_kinds(app.provisioning());
         let tasks = Tasks::child_of(&request.cancel);
         if !spec.sources.managed().is_empty() {
+            journal.set_output(request.cluster.logs.clone());
             tasks.spawn("logs", logs.clone().follow(journal.clone()));
         }
         let bootstrapped = match bootstrap_with_data(request, data).await {

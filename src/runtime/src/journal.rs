@@ -5,6 +5,7 @@ mod incidents;
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, VecDeque},
     fmt,
+    path::PathBuf,
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
@@ -60,6 +61,8 @@ struct State {
     /// The last incarnation of each node that may end by itself.
     may_end: BTreeMap<NodeName, u32>,
     allows_refusals: bool,
+    /// A folder on the disk that the nodes write to.
+    output: Option<PathBuf>,
     logs: BTreeMap<NodeName, LogDigest>,
 }
 

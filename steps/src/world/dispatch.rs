@@ -122,6 +122,9 @@ impl TrellisWorld {
             error if error.kind().is_none() && definition.is_shipped() => {
                 error.with_kind(VerdictKind::Environment)
             }
+            error if error.kind() == Some(VerdictKind::Violation) => {
+                error.with_kind(self.attempt.journal.blame(VerdictKind::Violation))
+            }
             error => error,
         });
         self.attempt.steps.previous_action = marks;

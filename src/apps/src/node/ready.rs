@@ -3,7 +3,7 @@
 use std::{fs, io, net::SocketAddr, path::Path, time::Duration};
 
 use tokio::{io::AsyncReadExt as _, net::TcpStream};
-use trellis_bootstrap::{DynError, PortAccess, Probe, log_file};
+use trellis_bootstrap::{BootstrapError, DynError, PortAccess, Probe, log_file};
 use trellis_clock::timeout;
 use trellis_domain::Endpoint;
 use trellis_network::connect_past_relay;
@@ -37,7 +37,12 @@ impl Ready {
         let endpoint = |port: &str| node.required_endpoint(port);
         let (is_ready, seen) = match self {
             Self::Answers(request, condition) => {
-                let answer = client.send(request, variables, ANSWER_WITHIN).await;
+                let answer = match client.send(request, variables, ANSWER_WITHIN).await {
+                    Err(error) if node.is_managed() && error.is_not_installed() => {
+                        return Err(BootstrapError::probe(node.name().clone(), error.into()).into());
+                    }
+                    answer => answer,
+                };
                 // The relay only reports a reset.
                 if answer.is_err()
                     && let Some(port) = request.port()

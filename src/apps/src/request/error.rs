@@ -109,6 +109,11 @@ impl RequestError {
         }
     }
 
+    /// Whether its program is not in `PATH`. One with a folder may still be created by a node.
+    pub(crate) fn is_not_installed(&self) -> bool {
+        matches!(self, Self::Program { program, source } if !program.contains('/') && source.kind() == std::io::ErrorKind::NotFound)
+    }
+
     /// Whether this machine has lacked a resource, so that the error says nothing about the node.
     #[doc(hidden)]
     pub fn is_local(&self) -> bool {

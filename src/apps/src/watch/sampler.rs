@@ -228,7 +228,7 @@ async fn poll(shared: Weak<Shared>, client: NodeClient, reading: Reading, ask_no
             key: Arc::clone(&reading.key),
             asked,
             answered: Instant::now(),
-            answer: answer.map_err(|error| readable::in_one_line(&error)),
+            answer: answer.map_err(|error| (error.verdict_kind(), readable::in_one_line(&error))),
         });
         let every = client.file.watch_every.unwrap_or(POLL_EVERY);
         let rest = every.saturating_sub(asked.elapsed());

@@ -3,8 +3,9 @@
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 
 use trellis_clock::Instant;
-use trellis_domain::NodeName;
+use trellis_domain::{NodeName, VerdictKind};
 
+use super::Problem;
 use crate::{
     data::{json, template::Variables, text::shortened, value::ValueRef},
     request::{Request, answer::Answer, reader::cannot_have},
@@ -39,7 +40,7 @@ pub(crate) struct Sample {
     pub(crate) key: Arc<str>,
     pub(crate) asked: Instant,
     pub(crate) answered: Instant,
-    pub(crate) answer: Result<Arc<Answer>, String>,
+    pub(crate) answer: Result<Arc<Answer>, Problem>,
 }
 
 /// The latest result of one request to one node.
@@ -50,7 +51,7 @@ pub(crate) struct LastResult {
     /// The last answer and its time, possibly from an earlier request.
     answer: Option<(Arc<Answer>, Instant)>,
     /// The error of the latest request.
-    error: Option<String>,
+    error: Option<Problem>,
 }
 
 /// A value that a claim reads from each node.
@@ -155,17 +156,24 @@ impl NodeAnswers {
                 at.elapsed().as_secs_f64(),
             )
         });
-        match (&result.error, before) {
+        match (result.error.as_ref().map(|(_, text)| text), before) {
             (None, Some((value, age))) => format!("{label} is {value} ({age:.1} s ago)"),
             (Some(error), Some((value, age))) => {
                 format!("{error}; {label} was {value} {age:.1} s ago")
             }
-            (error, None) => error.clone().unwrap_or_else(|| "no answer".to_owned()),
+            (error, None) => error.cloned().unwrap_or_else(|| "no answer".to_owned()),
         }
     }
 }
 
 impl ValuesView {
+    /// The kind of a failure that comes from its missing answers.
+    pub(crate) fn kind_of_errors(&self) -> VerdictKind {
+        let results = self.nodes.values().flat_map(|it| it.answers.values());
+        let kinds = results.filter_map(|it| Some(it.error.as_ref()?.0));
+        VerdictKind::of_all(kinds.map(Some)).unwrap_or(VerdictKind::Inconclusive)
+    }
+
     /// The values of `readings`, one line for each node.
     pub fn describe(&self, readings: &[Reading]) -> String {
         if self.nodes.is_empty() {

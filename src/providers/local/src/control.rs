@@ -26,7 +26,7 @@ use crate::{
     copies::Copies,
     damage,
     deployer::{BACKEND, unusable},
-    files::{At as _, copy_public},
+    files::{At as _, FileError, copy_public},
     folder::{self, ClusterFolder},
     label::Label,
     members::Transition,
@@ -405,7 +405,15 @@ impl NodeControl for LocalControl {
         seed: u64,
     ) -> Result<String, ProviderError> {
         let damage = damage.clone();
-        let apply = move |node: &Node| damage::apply(&node.data(), &damage, seed);
+        let name = permit.name().clone();
+        let apply = move |node: &Node| {
+            damage::apply(&node.data(), &damage, seed).map_err(|error| {
+                if error.is::<FileError>() {
+                    return error;
+                }
+                ProviderError::no_effect(Operation::DamageData, name, error.to_string()).into()
+            })
+        };
         let action = NodeAction::Operate(permit.operation());
         self.change_data(action, permit.name(), apply).await
     }

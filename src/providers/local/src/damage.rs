@@ -26,6 +26,8 @@ struct DataFile {
 }
 
 /// Applies `damage` to the folder `data`, and returns what it changed. Blocks.
+///
+/// Any error but a [`FileError`] means that there is nothing to damage.
 pub(crate) fn apply(data: &Path, damage: &Damage, seed: u64) -> Result<String, DynError> {
     let files = own_files(data)?;
     match damage {

@@ -1,6 +1,8 @@
 //! Incidents: the events that fail a scenario, unless a step expects them or a fault excuses them.
 
-use trellis_bootstrap::{ExitReport, in_one_line};
+use std::path::PathBuf;
+
+use trellis_bootstrap::{ExitReport, in_one_line, is_disk_full};
 use trellis_domain::{NodeHandle, NodeName, VerdictKind};
 use trellis_report::ClusterEvent;
 
@@ -42,7 +44,23 @@ impl Journal {
         self.add(event, kind, false)
     }
 
+    pub(crate) fn set_output(&self, folder: PathBuf) {
+        self.0
+            .state
+            .send_modify(|state| state.output = Some(folder));
+    }
+
+    /// The kind of a failure that is seen now, and `seems` to have this one. No node can work while the disk of the run is full.
+    pub fn blame(&self, seems: VerdictKind) -> VerdictKind {
+        let output = self.0.state.borrow().output.clone();
+        if seems == VerdictKind::Violation && output.is_some_and(|it| is_disk_full(&it)) {
+            return VerdictKind::Environment;
+        }
+        seems
+    }
+
     fn add(&self, event: ClusterEvent, kind: VerdictKind, is_excused: bool) -> bool {
+        let kind = self.blame(kind);
         self.0.state.send_if_modified(|state| {
             let mut known = state.incidents.iter();
             let is_new = !known.any(|incident| incident.event == event);

@@ -50,6 +50,22 @@ fn the_screen_and_the_reports_have_the_kind_of_a_failure() {
             "Then the nodes agree on /nam within 2 seconds",
             "inconclusive",
         ),
+        (
+            "Then NODE_1 has all of these within 3 seconds:\n| /nam = a |\n| /name = b |",
+            "violation",
+        ),
+        (
+            "When I stop NODE_1\nAnd I run 'false' on NODE_1",
+            "inconclusive",
+        ),
+        (
+            "When I stop NODE_1\nAnd I wipe the data of NODE_1\nAnd I start NODE_1",
+            "inconclusive",
+        ),
+        (
+            "Then 'no-such-program' succeeds on NODE_1 within 1 second",
+            "mistake",
+        ),
         (STOPS_TWICE, "mistake"),
     ] {
         let trellis = project();
@@ -103,4 +119,11 @@ fn explore_does_not_take_a_mistake_for_a_bug() {
         .call(&explore)
         .assert(2, &["cannot go on after seed 1", "kind: mistake"]);
     assert!(!trellis.path("features/a-shrunk.feature").exists());
+}
+
+#[test]
+fn a_probe_without_its_program_is_a_mistake() {
+    let trellis = with_file(&SLEEPER.replace("log up", "run no-such-program"));
+    trellis.write_scenario("Given a cluster of 1 node");
+    assert_kind(&trellis, &[], "mistake");
 }

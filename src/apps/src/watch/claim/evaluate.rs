@@ -197,6 +197,30 @@ impl Claim {
         nodes.evaluate(tally)
     }
 
+    /// Whether it is false in `view` only if the values that no node has reported are really missing.
+    pub(crate) fn fails_by_unreported(&self, view: &ValuesView) -> bool {
+        if self.never_reported().is_none() {
+            return false;
+        }
+        let Kind::Has(_, conditions) = &self.kind else {
+            return true;
+        };
+        let finding = |node| {
+            all(conditions
+                .iter()
+                .zip(&self.readings)
+                .map(|(condition, reading)| {
+                    if self.reported.has(reading) {
+                        self.test(condition, reading, node)
+                    } else {
+                        Finding::Silent
+                    }
+                }))
+        };
+        let findings: Vec<_> = view.nodes.values().map(finding).collect();
+        self.judge(&findings.iter().collect::<Vec<_>>()) != Truth::False
+    }
+
     /// The index of a compared value that no node has reported, and that may be misspelt.
     pub(crate) fn never_reported(&self) -> Option<usize> {
         let Kind::Has(_, conditions) = &self.kind else {

@@ -30,7 +30,12 @@ pub(crate) fn sample(node: usize, incarnation: u32, x: Option<&Value>) -> Sample
         key: reading().key,
         asked: Instant::now(),
         answered: Instant::now(),
-        answer: answer.ok_or_else(|| "connection refused".to_owned()),
+        answer: answer.ok_or_else(|| {
+            (
+                trellis_domain::VerdictKind::Inconclusive,
+                "connection refused".to_owned(),
+            )
+        }),
     }
 }
 
