@@ -79,6 +79,8 @@ impl Fleet {
         let Some(app) = self.provisioning().filter(|it| it.declares(request, node)) else {
             return Ok(());
         };
+        // The application learns the index and the folders of a node with its files.
+        self.configure(node).await?;
         let nodes = inventory.snapshot();
         change_membership(&**app, request, nodes.node(node)?, &nodes, opt_ins).await
     }

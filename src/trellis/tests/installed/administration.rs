@@ -33,6 +33,7 @@ watch = { voters = 'run ls {{ app.dir }}/voters | split("\n") | map(select(. != 
 replica = { voters = "voters" }
 
 [membership]
+announce = "run test {{ member.index }} -gt 0"
 add = "run sh -c '[ $0 = NODE_2 ] && touch $1' {{ node.name }} {{ app.dir }}/voters/{{ member.id }}"
 remove = "run sh -c '[ $0 = NODE_2 ] && rm $1; exit 1' {{ node.name }} {{ app.dir }}/voters/{{ member.id }}"
 within = "3s"
