@@ -48,7 +48,8 @@ impl KvSession {
         let (waiter, seen) = (self.waiter(), || problem.last());
         let passed = waiter.supervised(Needs::AnyNode, GOAL, PASSED_WITHIN, &seen, tries);
         passed.await?.unwrap_or_else(|_| {
-            Err(StepError::mistake(format!(
+            // A broken node looks the same as a wrong request.
+            Err(StepError::inconclusive(format!(
                 "waited {PASSED_WITHIN:?} for {GOAL}; last seen: {}",
                 seen()
             )))

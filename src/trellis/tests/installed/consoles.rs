@@ -13,9 +13,10 @@ while read -r verb _ operand; do
     case $verb.$habit.$sends in
         echo.quota.4) fail busy ;;
         send.lenient.4) fail busy; echo "$offset" ;;
-        send.lies.4) echo "$operand" >>log; fail busy ;;
-        send.warns.4) echo "$operand" >>log; fail 'connection lost' ;;
+        send.lies.4) echo "$operand" >>log; fail "$(printf 'busy\nHINT: wait')" ;;
+        send.warns.4) echo "$operand" >>log; echo busy >&2; fail 'connection lost' ;;
         send.drops.4) echo -1 ;;
+        send.forgets.1) echo -1 ;;
         send.blind.*) echo "$operand" >>log; echo -1 ;;
         send.*) offset=$(wc -l <log); echo "$operand" >>log; echo "$offset" ;;
         poll.*) awk -v after="$operand" 'NR - 1 > after { print NR - 1 "|" $0 }' log ;;
@@ -58,15 +59,17 @@ fn an_error_belongs_to_its_own_statement() {
 #[test]
 fn an_acknowledgement_counts_without_an_offset() {
     check(&CLIENT.replace("HABIT", "blind"), 0, "1 passed");
-    check(
-        &CLIENT.replace("HABIT", "drops"),
-        1,
-        "acknowledged messages are not on NODE_1",
-    );
+    for habit in ["drops", "forgets"] {
+        check(
+            &CLIENT.replace("HABIT", habit),
+            1,
+            "acknowledged messages are not on NODE_1",
+        );
+    }
 }
 
 #[test]
-fn a_poll_that_skips_offset_zero_is_a_mistake() {
+fn a_poll_that_skips_offset_zero_fails_the_preflight() {
     check(
         &CLIENT.replace("-1 if", "0 if"),
         1,

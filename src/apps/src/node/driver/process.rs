@@ -123,6 +123,11 @@ impl Driver {
         }
         self.tether = None;
         let errors = self.errors.take_rest().await;
+        if errors.lines().any(|it| it.trim() == MARK) {
+            return Err(KeyError::Driver(format!(
+                "{launch} answers {first} in its error output; expected the standard output"
+            )));
+        }
         let slower = match first {
             First::Operation(_) => ", and a slower one needs `start_within`",
             First::Echo(_) => "",

@@ -23,6 +23,17 @@ use crate::{
 
 /// No language has this statement.
 const INVALID: &str = "trellis checks that an error ends this console;";
+/// The lines with which SQL consoles continue a message.
+const DETAILS: [&str; 8] = [
+    "CONTEXT",
+    "DETAIL",
+    "HINT",
+    "LINE",
+    "LOCATION",
+    "QUERY",
+    "SQLSTATE",
+    "STATEMENT",
+];
 
 impl NodeClient {
     /// Waits until its connection has a console for clients of this kind that has started, if the file has one. Cancel-safe.
@@ -143,9 +154,12 @@ impl NodeClient {
                         .await
                         .map_err(|printed| {
                             let is_last = answers.len() + 1 == statements.len();
-                            let is_unknown =
-                                is_last && may_have_committed(call, statement, &echo, &printed);
-                            ended(statement, &printed.errors, signs, is_unknown)
+                            let refusal = if is_last {
+                                possible_refusal(call, statement, &echo, &printed)
+                            } else {
+                                &printed.errors
+                            };
+                            ended(statement, &printed.errors, signs, refusal)
                         })?;
                 if !printed.errors.is_empty() {
                     complaint = Some(format!("`{statement}`:{}", printed.errors));
@@ -208,25 +222,45 @@ fn needs_no_quoting(text: &str) -> bool {
     words.all(|it| !it.is_empty() && it.bytes().all(|it| it.is_ascii_alphanumeric()))
 }
 
-/// Whether the error that ended a console at the last `statement` of `call` can have followed its commit.
-fn may_have_committed(call: Call<'_>, statement: &str, echo: &str, printed: &Printed) -> bool {
+/// The error output that can show a refusal, when a console has ended at the last `statement` of `call`. Nothing, if the error can have followed the commit.
+fn possible_refusal<'a>(
+    call: Call<'_>,
+    statement: &str,
+    echo: &str,
+    printed: &'a Printed,
+) -> &'a str {
     let is_single = !statement.trim().trim_end_matches(';').contains([';', '\n']);
-    // A server can refuse `select 'mark'`, but never sees `\echo` or `.print`.
-    let is_local_echo = echo.trim_start().starts_with(['\\', '.', '!']);
-    match call {
-        Call::Send { .. } => !is_single || !printed.output.trim().is_empty(),
+    let is_its_error = match call {
+        Call::Send { .. } => printed.output.trim().is_empty(),
+        // A server can refuse `select 'mark'`, but never sees `\echo` or `.print`.
         Call::Transaction(ops) if ops.iter().any(|it| it.appended().is_some()) => {
-            !is_single || !is_local_echo
+            echo.trim_start().starts_with(['\\', '.', '!'])
         }
-        _ => false,
+        _ => return &printed.errors,
+    };
+    if is_single && is_its_error {
+        last_message(&printed.errors)
+    } else {
+        ""
     }
 }
 
+/// The message that has ended a console, with its details. Earlier ones were warnings.
+fn last_message(errors: &str) -> &str {
+    let mut rests = errors.rmatch_indices('\n').map(|(at, _)| &errors[at + 1..]);
+    rests
+        .find(|rest| {
+            !rest.starts_with(char::is_whitespace) && !DETAILS.iter().any(|it| rest.starts_with(it))
+        })
+        .unwrap_or(errors)
+}
+
 /// The error of a console that has ended at `statement`. Only a listed text shows that nothing was committed.
-fn ended(statement: &str, errors: &str, signs: &Signs, may_have_committed: bool) -> KeyError {
-    let errors = errors.split_whitespace().collect::<Vec<_>>().join(" ");
+fn ended(statement: &str, errors: &str, signs: &Signs, refusal: &str) -> KeyError {
+    let [errors, refusal] =
+        [errors, refusal].map(|it| it.split_whitespace().collect::<Vec<_>>().join(" "));
     let text = format!("the console ended at `{statement}`: {errors}");
-    if !may_have_committed && signs.refused.iter().any(|sign| sign.is_in(&errors)) {
+    if signs.refused.iter().any(|sign| sign.is_in(&refusal)) {
         KeyError::Refused(text)
     } else {
         KeyError::NoAnswer(text)

@@ -81,7 +81,7 @@ impl KvSession {
             let found = all.iter().find(|it| it.1 == value);
             let wrong = || {
                 format!(
-                    "a poll of {log} from the beginning gave {}, without {value:?}; it must include offset 0",
+                    "a poll of {log} from the beginning gave {}, without {value:?}; it must include offset 0, and if it does, that message is lost",
                     shown(&all)
                 )
             };
@@ -89,7 +89,10 @@ impl KvSession {
                 .map(|it| it.0.clone())
                 .ok_or_else(|| KvError::Other(wrong()))
         };
-        find(earliest)?;
+        // If the poll has offset 0, a missing message is lost, which the checker reports.
+        if all.first().is_none_or(|it| it.0 != Offset::from(0)) {
+            find(earliest)?;
+        }
         let after = first_offset.map_or_else(|| find(&first), Ok)?;
         let expected = (second_offset.map_or_else(|| find(&second), Ok)?, second);
         let polled = self
