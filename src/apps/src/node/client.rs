@@ -301,8 +301,18 @@ impl NodeClient {
             }
         };
         let answer = timeout(within, answer).await;
-        let received = answer.map_err(|_| RequestError::TimedOut(within))??;
-        received.classified(request)
+        let mut received = answer
+            .map_err(|_| RequestError::TimedOut(within))??
+            .classified(request)?;
+        // Polls and steps may wait for a page.
+        if received.answer.is_success && !matches!(route.resend, Resend::IfSafe) {
+            received.answer.is_success = !self.cluster.error_pages.includes(
+                self.node.kind.as_ref(),
+                request.text(),
+                received.body(),
+            );
+        }
+        Ok(received)
     }
 
     pub(crate) fn variables(&self, more: &Variables) -> Variables {

@@ -17,7 +17,7 @@ use crate::{
         variables::{self, Traits},
     },
     node::{driver::Drivers, tls::ClusterTls},
-    request::reader::ValueReader,
+    request::{pages::ErrorPages, reader::ValueReader},
 };
 
 /// The state of one cluster. The handles of its nodes link to it.
@@ -35,6 +35,7 @@ pub(crate) struct ClusterState {
     /// The drivers that answer watches.
     pub(crate) drivers: Drivers,
     pub(crate) reader: ValueReader,
+    pub(crate) error_pages: ErrorPages,
     /// Whether each console that was tried ends at an error, by its command.
     strict_consoles: Mutex<BTreeMap<String, bool>>,
     /// The keys and values of the writes whose value looks like a refusal or like a missing key.
@@ -61,6 +62,7 @@ impl ClusterState {
             tls: OnceLock::new(),
             drivers: Drivers::default(),
             reader: ValueReader::default(),
+            error_pages: ErrorPages::default(),
             strict_consoles: Mutex::default(),
             lookalikes: Mutex::default(),
         })

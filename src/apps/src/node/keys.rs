@@ -36,6 +36,16 @@ const PROBE_KEY: &str = "trellis-probe";
 /// The same for a driver that has only logs. It is the first log of the clients, since others may not exist.
 const PROBE_LOG: &str = "log-1";
 const SHOWN_CHARS_MAX: usize = 200;
+/// How errors call a missing key, without blanks.
+const ABSENCES: [&str; 7] = [
+    "notfound",
+    "nosuch",
+    "notexist",
+    "nokey",
+    "unknownkey",
+    "missingkey",
+    "keymissing",
+];
 
 tokio::task_local! {
     static STAYS_ON_NODE: bool;
@@ -231,7 +241,7 @@ impl NodeClient {
         let entry = |value: &str| (call.key().to_owned(), value.to_owned());
         if let Call::Write { value, .. } | Call::Swap { value, .. } = call
             && (keys.signs.occur_in(value)
-                || rpc::is_any_error(value)
+                || value.trim_start().starts_with(['{', '[', '<'])
                 || matches!(value, "" | "null"))
         {
             self.cluster.lookalikes().insert(entry(value));
@@ -241,13 +251,17 @@ impl NodeClient {
             || STAYS_ON_NODE.try_with(|it| *it) == Ok(true);
         let follows = keys.follows_redirects && !is_own_copy;
         let mut received = self.send_key(request, &operands, follows).await?;
+        received.answer.is_success &= !received.is_broken();
         // A stored value may look like an error, and so may a missing key.
         if matches!(received.answer.status, 0 | 200) && !received.answer.is_success {
             let body = received.body().trim_end();
-            let is_stored = self.cluster.lookalikes().contains(&entry(body));
+            let is_stored = [body, received.body()]
+                .iter()
+                .any(|it| self.cluster.lookalikes().contains(&entry(it)));
             received.answer.is_success = is_stored
                 || request.filter.is_some()
                     && matches!(call, Call::Read { .. } | Call::Poll { .. })
+                    && rpc::is_any_error(body)
                     && says_absent(body);
         }
         let (content, problem) = match content(request, &received).await {
@@ -319,12 +333,19 @@ impl NodeClient {
     }
 }
 
+/// Whether `error` says that a key is missing, and not a part of the system.
 fn says_absent(error: &str) -> bool {
     let error = error.to_lowercase().replace([' ', '_'], "");
-    !error.contains("method")
-        && ["notfound", "nosuch", "notexist"]
-            .iter()
-            .any(|it| error.contains(it))
+    let is_about = |subject: &str| {
+        ABSENCES.iter().any(|it| {
+            error.contains(&format!("{subject}{it}")) || error.contains(&format!("{it}{subject}"))
+        })
+    };
+    let is_of_system = error.contains("method")
+        || ["leader", "peer", "quorum", "replica", "session", "shard"]
+            .into_iter()
+            .any(is_about);
+    is_about("") && !is_of_system
 }
 
 /// The first operation of a new driver, which changes nothing.

@@ -168,11 +168,14 @@ impl Received {
 
     /// Whether it is a success that `request` would accept, as far as that shows without building its value.
     pub(crate) fn is_plain_success(&self, request: &Request) -> bool {
-        let is_broken = || {
-            json::exceeds_limits(self.body())
-                || self.is_declared_json && is_broken_json(self.body())
-        };
-        self.answer.is_success && self.problem.is_none() && request.filter.is_none() && !is_broken()
+        self.answer.is_success && request.filter.is_none() && !self.is_broken()
+    }
+
+    /// Whether it is JSON that is damaged, cut off, or beyond the limits.
+    pub(crate) fn is_broken(&self) -> bool {
+        self.problem.is_some()
+            || json::exceeds_limits(self.body())
+            || self.is_declared_json && is_broken_json(self.body())
     }
 
     /// Parses or filters the text. An error status is an answer even if that fails.

@@ -4,7 +4,7 @@ use std::{fs, net::TcpListener};
 
 use test_support::trellis_command::TrellisCommand;
 
-use super::{SLEEPER, with_file};
+use super::{SLEEPER, assert_steps, with_file};
 
 /// Nothing listens on it.
 const PORT: &str = "ports.http = 80\nenv.LISTEN = '{{ node.http.listen }}'\n";
@@ -126,4 +126,19 @@ fn a_probe_without_its_program_is_a_mistake() {
     let trellis = with_file(&SLEEPER.replace("log up", "run no-such-program"));
     trellis.write_scenario("Given a cluster of 1 node");
     assert_kind(&trellis, &[], "mistake");
+}
+
+#[test]
+fn an_error_with_a_good_status_must_be_read() {
+    let trellis = with_file(&format!(
+        "{SLEEPER}requests.ask = {{ request = 'run cat', body = '{{\"error\": \"no\"}}' }}"
+    ));
+    let steps = "Given a cluster of 1 node\nWhen I send ask to NODE_1";
+    assert_steps(&trellis, steps, 1, &["no step read it"]);
+    assert_steps(
+        &trellis,
+        &format!("{steps}\nThen the answer has /error = no"),
+        0,
+        &["1 passed"],
+    );
 }

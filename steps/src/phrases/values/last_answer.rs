@@ -72,12 +72,19 @@ pub(super) fn last_answer(world: &TrellisWorld) -> StepResult<&(NodeName, Answer
     last.ok_or_else(|| StepError::mistake(missing))
 }
 
-/// If the last answer, which is `seen`, is an error of JSON-RPC with a successful status, a later step must read it.
-pub(super) fn require_reading_of_rpc_error(world: &mut TrellisWorld, seen: &str) {
+/// If the last answer, which is `seen`, is an error with a successful status, a later step must read it.
+pub(super) fn require_reading_of_error(world: &mut TrellisWorld, seen: &str) {
     let last = world.extension_mut::<LastAnswer>();
-    if (last.answer.as_ref()).is_some_and(|(_, answer)| answer.is_rpc_error()) {
-        last.failure = Some(format!(
-            "{seen}\nit is an error of JSON-RPC, and no step read it; send the call as `rpc METHOD`, or check the error with `the answer has`"
-        ));
-    }
+    let problem = match &last.answer {
+        Some((_, answer)) if answer.is_rpc_error() => {
+            "an error of JSON-RPC, and no step read it; send the call as `rpc METHOD`"
+        }
+        Some((_, answer)) if !answer.is_success => {
+            "an error, and no step read it; add `expecting` with its status"
+        }
+        _ => return,
+    };
+    last.failure = Some(format!(
+        "{seen}\nit is {problem}, or check the error with `the answer has`"
+    ));
 }

@@ -20,9 +20,7 @@ use super::{
         visible,
     },
     exchanges::{expect_secret, keep_exchange, secret_is_concealed},
-    last_answer::{
-        keep_answer, keep_headers, last_answer, last_header, require_reading_of_rpc_error,
-    },
+    last_answer::{keep_answer, keep_headers, last_answer, last_header, require_reading_of_error},
     parameters::{ConditionText, NodesRef, RequestText, ValueText},
 };
 use crate::{
@@ -153,7 +151,7 @@ async fn send_request(
     keep_headers(world, headers);
     if is_expected {
         if status.is_none() {
-            require_reading_of_rpc_error(world, &seen);
+            require_reading_of_error(world, &seen);
         }
         return Ok(());
     }

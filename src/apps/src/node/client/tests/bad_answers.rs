@@ -105,15 +105,14 @@ async fn no_reader_takes_an_error_for_a_value() {
             "",
         ),
         ("only an error", json(200, r#"{"error":"no"}"#), ""),
-        // A stored value may be any text, and some readers ask only for the status.
-        ("cut JSON", json(200, r#"{"role":"lea"#), "write read"),
+        ("cut JSON", json(200, r#"{"role":"lea"#), ""),
         (
             "deep JSON",
             json(200, &("[".repeat(200) + &"]".repeat(200))),
-            "write read",
+            "",
         ),
         (
-            "a page",
+            "only pages",
             answering(200, "text/html", "<html>Later</html>"),
             "ready poll step load write read",
         ),
@@ -156,5 +155,38 @@ async fn only_a_safe_request_is_repeated_after_a_close() {
         });
         let answer = send(&node, &Request::parse(&format!("{method} /")).unwrap()).await;
         assert_eq!(answer.is_ok(), is_answered, "{method}");
+    }
+}
+
+#[tokio::test]
+async fn a_page_is_an_error_where_other_answers_are_known() {
+    let good = serving(answering(200, "application/json", "{}")).await;
+    let page = "<!DOCTYPE html>Later";
+    let mut bad = serving(answering(200, "text/html", page)).await;
+    bad.cluster = Arc::clone(&good.cluster);
+    Box::pin(accepting(&good)).await;
+    assert_eq!(Box::pin(accepting(&bad)).await, "ready poll step");
+    good.write_key("k", page).await.unwrap();
+    assert_eq!(bad.read_key("k", false).await.unwrap().unwrap(), page);
+}
+
+#[tokio::test]
+async fn a_missing_leader_is_no_empty_log() {
+    for (error, is_empty) in [
+        ("no such log", true),
+        ("unknown key", true),
+        ("leader not found", false),
+    ] {
+        let node = serving(answering(
+            200,
+            "application/json",
+            json!({ "error": error }).to_string(),
+        ))
+        .await;
+        assert_eq!(
+            node.poll_messages("l", None).await.is_ok(),
+            is_empty,
+            "{error}"
+        );
     }
 }
