@@ -1,6 +1,7 @@
 //! jq filters, which transform answers. They run in a worker process.
 
 mod interpreter;
+mod keys;
 mod selection;
 
 use std::{sync::Arc, time::Duration};
@@ -31,6 +32,7 @@ pub(crate) struct Filter {
     is_plain_jq: bool,
     /// The same filter, if it only selects values.
     pub(crate) selection: Option<Selection>,
+    pub(crate) keys: keys::Keys,
     workers: Arc<Semaphore>,
     /// The queue of the answers to load, so that their wait for a worker is not part of the time of the filter.
     pub(crate) turns: Semaphore,
@@ -48,12 +50,17 @@ impl Filter {
             ));
         }
         let selection = Selection::parse(code);
+        let mut keys = keys::Keys::default();
         if selection.is_none() {
-            let compiled = worker::on_large_stack(|| interpreter::compile(code, "").map(drop));
-            compiled.map_err(|problem| format!("cannot check the jq filter: {problem}"))??;
+            let compiled = worker::on_large_stack(|| {
+                interpreter::compile(code, "").map(|_| keys::Keys::of(code))
+            });
+            keys =
+                compiled.map_err(|problem| format!("cannot check the jq filter: {problem}"))??;
         }
         Ok(Self {
             selection,
+            keys,
             code: code.to_owned(),
             is_plain_jq: false,
             workers: Arc::new(Semaphore::new(WORKERS_MAX)),
@@ -67,6 +74,7 @@ impl Filter {
             code: self.code.clone(),
             is_plain_jq: true,
             selection: Selection::parse(&self.code),
+            keys: self.keys.clone(),
             workers: Arc::clone(&self.workers),
             turns: Semaphore::new(WORKERS_MAX),
         }

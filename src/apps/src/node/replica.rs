@@ -12,6 +12,7 @@ use crate::{
     data::{json, template::Variables, text::as_text, value::ValueRef},
     file::{LEADER, kinds::leader_condition, replica::ReplicaField},
     node::client::NodeClient,
+    request::reader::suspect_key,
     request::{Request, answer::Answer},
 };
 
@@ -65,9 +66,11 @@ impl NodeClient {
         if let Some(role) = &role {
             let found = find(&role.value)?;
             state.leads = role.holds(found.as_ref());
-            state
-                .optional
-                .insert(role.value.to_string(), found.is_some());
+            let request = self.file.request_for(&role.value)?;
+            let is_suspect =
+                || suspect_key(&request, &role.value, &answers[&request.key()]).is_some();
+            let is_reported = found.is_some() && (state.leads || !is_suspect());
+            state.optional.insert(role.value.to_string(), is_reported);
         }
         for (field, value) in &self.file.replica {
             let found = find(value)?.unwrap_or_default();

@@ -7,7 +7,7 @@ use std::{
 
 use serde_json::Value;
 
-use super::{answer::Answer, rpc};
+use super::{Request, answer::Answer, rpc};
 use crate::data::{metrics, value::ValueRef};
 
 /// The node gave no successful and readable answer, so its value is unknown.
@@ -54,4 +54,20 @@ pub(crate) fn cannot_have(answer: &Answer, value: &ValueRef) -> bool {
             !has_fields && !matches!(pointer.as_str(), "" | "/")
         }
     }
+}
+
+/// A key of the filter of `request` that may be misspelt, so that `answer` does not really report `value`.
+pub(crate) fn suspect_key<'a>(
+    request: &'a Request,
+    value: &ValueRef,
+    answer: &Answer,
+) -> Option<&'a str> {
+    let ValueRef::Watched { pointer, .. } = value else {
+        return None;
+    };
+    // The answer fits the filter of only one kind.
+    let suspects = request
+        .forms()
+        .map(|it| it.filter.as_ref()?.keys.suspect(&answer.text, pointer));
+    suspects.min().flatten()
 }

@@ -160,10 +160,9 @@ impl<'c> Timelines<'c> {
         };
         Some(match reason {
             Reason::NoNode => "no node to ask is running".to_owned(),
-            Reason::NeverReported(index) => format!(
-                "no node has ever reported {}, so check its spelling",
-                self.claim.readings()[index].label
-            ),
+            Reason::NeverReported(index) => {
+                self.claim.reported.doubt(&self.claim.readings()[index])
+            }
             Reason::UnknownNodes => self.incomparable(|_| true).unwrap_or_else(|| {
                 let is_silent = |node: &Timeline| node.usable().is_none();
                 match &*self.names(is_silent) {

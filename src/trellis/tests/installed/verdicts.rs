@@ -142,3 +142,18 @@ fn an_error_with_a_good_status_must_be_read() {
         &["1 passed"],
     );
 }
+
+#[test]
+fn a_filter_does_not_hide_a_misspelt_key() {
+    let trellis = with_file(&format!(
+        "{SLEEPER}watch.s = 'run echo lag=9 | {{late: (.delay > 5), lag}}'"
+    ));
+    let steps =
+        "Given a cluster of 1 node\nThen NODE_1 has s/lag = 9\nAnd no node has s/late = true";
+    assert_steps(
+        &trellis,
+        steps,
+        1,
+        &["✔ Then NODE_1", "ever reported `.delay`"],
+    );
+}
