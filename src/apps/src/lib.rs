@@ -46,5 +46,7 @@ pub use watch::{Excuse, Guard, Proof, SILENCE_MAX, Unmet, Watcher};
 #[doc(hidden)]
 pub mod __private {
     pub use crate::data::json::written_number;
-    pub use crate::node::{application::with_transport, client::Transport, keys::staying_on_node};
+    pub use crate::node::{
+        application::with_transport, client::Transport, keys::answerers::with_answerers,
+    };
 }

@@ -52,9 +52,14 @@ impl History {
         self.counts_of(self.of_clients().filter(|it| it.begin_us >= begin_us))
     }
 
-    /// The operations of clients on each node, without those on [unchecked keys](History::unchecked_keys).
+    /// The same by the node that has answered them.
+    pub fn answers_since(&self, begin_us: u64) -> BTreeMap<&str, Counts> {
+        self.answers_of(self.of_clients().filter(|it| it.begin_us >= begin_us))
+    }
+
+    /// The operations of clients that each node has answered, without those on [unchecked keys](History::unchecked_keys).
     pub fn judged_counts(&self) -> BTreeMap<&str, Counts> {
-        self.counts_of(self.judged().since(0))
+        self.answers_of(self.judged().since(0))
     }
 
     /// The number of operations, without those on [unchecked keys](History::unchecked_keys).
@@ -172,6 +177,13 @@ impl History {
             history: self,
             registers: registers.collect(),
         }
+    }
+
+    fn answers_of(&self, calls: impl Iterator<Item = Call>) -> BTreeMap<&str, Counts> {
+        self.counts_of(calls.map(|it| Call {
+            node: it.answerer,
+            ..it
+        }))
     }
 
     fn counts_of(&self, calls: impl Iterator<Item = Call>) -> BTreeMap<&str, Counts> {

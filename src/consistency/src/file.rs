@@ -49,6 +49,8 @@ struct TransactionLine {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     client: Option<u32>,
     node: SmolStr,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    answered_by: Option<SmolStr>,
     ops: Vec<ListAction>,
     outcome: Outcome,
     begin_us: u64,
@@ -83,6 +85,7 @@ impl Line {
         line(TransactionLine {
             client: operation.client,
             node: operation.node,
+            answered_by: operation.answered_by,
             ops,
             outcome: operation.outcome,
             begin_us: operation.begin_us,
@@ -96,6 +99,7 @@ impl From<TransactionLine> for Operation {
         Self {
             client: line.client,
             node: line.node,
+            answered_by: line.answered_by,
             key: SmolStr::default(),
             action: Action::Transaction { ops: line.ops },
             outcome: line.outcome,
@@ -411,6 +415,27 @@ mod tests {
         ] {
             let error = History::from_lines(text.lines()).unwrap_err().to_string();
             assert!(error.contains(expected), "{expected}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_redirect_is_stored_for_each_kind_of_operation() {
+        for action in [
+            Action::Delete,
+            Action::Transaction {
+                ops: vec![ListAction::read("k")],
+            },
+            Action::Poll {
+                after: None,
+                messages: Vec::new(),
+            },
+        ] {
+            let mut history = History::default();
+            let ticket = history.push(&Operation::new("A", "k", action, 0).by(Some(1)));
+            history.redirect(&ticket, "B");
+            let stored = History::from_lines(history.lines()).unwrap();
+            assert!(stored.counts_since(0).into_keys().eq(["A"]));
+            assert!(stored.answers_since(0).into_keys().eq(["B"]));
         }
     }
 }

@@ -66,6 +66,8 @@ pub(crate) struct Call {
     pub(crate) outcome: Outcome,
     pub(crate) is_read: bool,
     pub(crate) node: u32,
+    /// The same, unless it was redirected.
+    pub(crate) answerer: u32,
 }
 
 /// The operations on one key.
@@ -86,6 +88,7 @@ pub(crate) struct Entry {
     pub(crate) outcome: Outcome,
     pub(crate) is_mismatch: bool,
     node: u32,
+    answerer: u32,
     value: u32,
     old: u32,
 }
@@ -101,13 +104,19 @@ impl History {
     /// Adds an operation. Add it before it is sent, so that one that hangs is counted.
     pub fn push(&mut self, operation: &Operation) -> Ticket {
         let (node, _) = self.nodes.insert_full(operation.node.clone());
+        let answerer = operation
+            .answered_by
+            .clone()
+            .map_or(node, |it| self.nodes.insert_full(it).0);
         self.len += 1;
         let (kind, old) = match &operation.action {
             Action::Write { .. } | Action::Delete => (Kind::Write, None),
             Action::Read { .. } => (Kind::Read, None),
             Action::Cas { old, .. } => (Kind::Cas, Some(old.as_str())),
             Action::Transaction { ops } => {
-                let index = self.transactions.push(Call::of(operation, node), ops);
+                let index = self
+                    .transactions
+                    .push(Call::of(operation, node, answerer), ops);
                 return Ticket(Slot::Transaction(index));
             }
             Action::Send { .. } | Action::Poll { .. } => {
@@ -126,12 +135,23 @@ impl History {
             outcome: operation.outcome,
             is_mismatch: operation.mismatch,
             node: small(node),
+            answerer: small(answerer),
             old: register.number(old),
             value: register.number(operation.action.value()),
         };
         register.entries.push(entry);
         let entry = register.entries.len() - 1;
         Ticket(Slot::Register { key, entry })
+    }
+
+    /// Enters that `node` has answered an operation that was sent to another one.
+    pub fn redirect(&mut self, ticket: &Ticket, node: &str) {
+        let answerer = small(self.nodes.insert_full(node.into()).0);
+        match ticket.0 {
+            Slot::Register { key, entry } => self.keys[key].entries[entry].answerer = answerer,
+            Slot::Transaction(index) => self.transactions.all[index].call.answerer = answerer,
+            Slot::Log(index) => self.of_logs[index].answered_by = Some(node.into()),
+        }
     }
 
     /// Completes an operation on a key. `read` is the result of a read.
@@ -257,11 +277,19 @@ impl History {
     /// The transactions, and the operations on logs.
     pub(crate) fn other_calls(&self) -> impl Iterator<Item = Call> {
         let of_logs = self.of_logs.iter().map(|it| {
-            let node = self.nodes.get_index_of(&it.node);
-            Call::of(it, node.expect("`push` has added it"))
+            let index = |node| {
+                self.nodes
+                    .get_index_of(node)
+                    .expect("it was added with the operation")
+            };
+            Call::of(it, index(it.node.as_str()), index(it.answerer()))
         });
         let transactions = self.transactions.all.iter();
         transactions.map(|it| it.call).chain(of_logs)
+    }
+
+    pub(crate) fn answered_by(&self, call: Call) -> Option<SmolStr> {
+        (call.answerer != call.node).then(|| self.nodes[call.answerer as usize].clone())
     }
 
     pub(crate) fn operation(&self, key: usize, entry: &Entry) -> Operation {
@@ -282,6 +310,7 @@ impl History {
         Operation {
             client: entry.client,
             node: self.nodes[entry.node()].clone(),
+            answered_by: self.answered_by(entry.call()),
             key: key.clone(),
             action,
             outcome: entry.outcome,
@@ -293,7 +322,7 @@ impl History {
 }
 
 impl Call {
-    fn of(operation: &Operation, node: usize) -> Self {
+    fn of(operation: &Operation, node: usize, answerer: usize) -> Self {
         Self {
             begin_us: operation.begin_us,
             end_us: operation.end_us.unwrap_or(NEVER),
@@ -301,6 +330,7 @@ impl Call {
             outcome: operation.outcome,
             is_read: operation.action.is_read(),
             node: small(node),
+            answerer: small(answerer),
         }
     }
 
@@ -328,6 +358,7 @@ impl Entry {
             outcome: self.outcome,
             is_read: self.is_read(),
             node: self.node,
+            answerer: self.answerer,
         }
     }
 

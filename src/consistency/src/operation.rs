@@ -19,6 +19,9 @@ pub struct Operation {
     pub client: Option<u32>,
     /// The node that got it.
     pub node: SmolStr,
+    /// The node that answered in its place, after a redirect.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub answered_by: Option<SmolStr>,
     /// The key, or the log; empty for a transaction.
     pub key: SmolStr,
     /// What it does to the key.
@@ -141,6 +144,7 @@ impl Operation {
         Self {
             client: None,
             node: node.into(),
+            answered_by: None,
             key: key.into(),
             action,
             outcome: Outcome::Unknown,
@@ -166,6 +170,11 @@ impl Operation {
         }
     }
 
+    /// The node from which its result came.
+    pub fn answerer(&self) -> &str {
+        self.answered_by.as_ref().unwrap_or(&self.node)
+    }
+
     /// Its client, node, action and outcome, without its key and times.
     pub fn summary(&self) -> String {
         let client = self.client.map(|client| format!("client {client} on "));
@@ -177,7 +186,14 @@ impl Operation {
         };
         let (client, node) = (client.unwrap_or_default(), &self.node);
         let action = self.action.summary(self.outcome == Outcome::Ok);
-        format!("{client}{node}: {action}, {outcome}")
+        let by = self
+            .answered_by
+            .as_ref()
+            .map(|it| format!(", answered by {it}"));
+        format!(
+            "{client}{node}: {action}, {outcome}{}",
+            by.unwrap_or_default()
+        )
     }
 
     /// Its key, or the first one of its transaction.

@@ -51,6 +51,19 @@ impl Evidence {
         })
     }
 
+    /// The number of answers that each source has given over `duration`. One without any is no source.
+    ///
+    /// # Errors
+    /// No answer.
+    pub fn of_answers(
+        answers: impl IntoIterator<Item = (impl fmt::Display, u64)>,
+        duration: Duration,
+    ) -> Result<Self, NoEvidence> {
+        let (sources, counts): (Vec<_>, Vec<_>) =
+            answers.into_iter().filter(|(_, count)| *count > 0).unzip();
+        Self::new(sources, counts.iter().sum(), duration)
+    }
+
     /// One observation of one source.
     pub fn of(source: impl fmt::Display) -> Self {
         Self {

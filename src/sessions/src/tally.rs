@@ -34,9 +34,8 @@ impl Tally {
         let counted =
             |(node, answered): &(&str, bool)| *answered && self.answers.contains_key(*node);
         let (sources, silent): (Vec<_>, Vec<_>) = asked.partition(counted);
-        let sources = sources.iter().map(|(node, _)| *node);
-        let samples = sources.clone().map(|node| self.answers[node]).sum();
-        let evidence = Evidence::new(sources, samples, self.began.elapsed())?;
+        let answers = sources.iter().map(|(node, _)| (node, self.answers[*node]));
+        let evidence = Evidence::of_answers(answers, self.began.elapsed())?;
         let silent = silent.iter();
         Ok(silent.fold(evidence, |it, (node, _)| it.leaving_out(node, "no answer")))
     }

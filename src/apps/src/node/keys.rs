@@ -1,5 +1,6 @@
 //! Operations on keys, lists and logs, by the `[client]` table of an application file.
 
+pub(crate) mod answerers;
 mod call;
 mod classify;
 mod console;
@@ -46,15 +47,6 @@ const ABSENCES: [&str; 7] = [
     "missingkey",
     "keymissing",
 ];
-
-tokio::task_local! {
-    static STAYS_ON_NODE: bool;
-}
-
-/// Awaits `operations`. If it `stays`, they ask for a node's own copy, and so follow no redirect to another node.
-pub async fn staying_on_node<T>(stays: bool, operations: impl Future<Output = T>) -> T {
-    STAYS_ON_NODE.scope(stays, operations).await
-}
 
 /// What one user of `[client]` keeps between its operations. Clones share it.
 #[derive(Clone, Default)]
@@ -247,8 +239,7 @@ impl NodeClient {
             self.cluster.lookalikes().insert(entry(value));
         }
         // Another node cannot show this one's own copy.
-        let is_own_copy = matches!(call, Call::Read { is_local: true, .. })
-            || STAYS_ON_NODE.try_with(|it| *it) == Ok(true);
+        let is_own_copy = matches!(call, Call::Read { is_local: true, .. });
         let follows = keys.follows_redirects && !is_own_copy;
         let mut received = self.send_key(request, &operands, follows).await?;
         received.answer.is_success &= !received.is_broken();
@@ -324,7 +315,7 @@ impl NodeClient {
         let connection = self.connection.as_ref();
         let within = connection.map_or(ANSWER_WITHIN, KeyConnection::answer_within);
         let sent = match self.send_unfiltered(request, operands, within).await {
-            Ok(received) if follows_redirects && received.location.is_some() => {
+            Ok(received) if follows_redirects => {
                 Box::pin(self.follow_redirects(request, operands, within, received)).await
             }
             sent => sent,

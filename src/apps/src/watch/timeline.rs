@@ -217,9 +217,8 @@ impl<'c> Timelines<'c> {
         now: Instant,
         omission: impl Fn(&Timeline) -> Option<String>,
     ) -> Result<Evidence, NoEvidence> {
-        let sources = self.nodes.iter().filter(|(_, node)| node.samples > 0);
-        let samples = self.nodes.values().map(|node| node.samples).sum();
-        let mut evidence = Evidence::new(sources.map(|(name, _)| name), samples, now - self.begun)?;
+        let answers = self.nodes.iter().map(|(name, node)| (name, node.samples));
+        let mut evidence = Evidence::of_answers(answers, now - self.begun)?;
         for (name, node) in &self.nodes {
             if let Some(reason) = omission(node) {
                 evidence = evidence.leaving_out(name, reason);

@@ -241,6 +241,7 @@ impl History {
         Operation {
             client: call.client,
             node: self.nodes[call.node as usize].clone(),
+            answered_by: self.answered_by(call),
             key: SmolStr::default(),
             action: Action::Transaction { ops: ops.collect() },
             outcome: call.outcome,

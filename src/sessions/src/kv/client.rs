@@ -91,7 +91,7 @@ impl Client {
             Err(KvError::Unreachable(format!("it is {}", node.state)))
         } else {
             tokio::select! {
-                result = perform(port, &node, &key, &action) => pending.performed(result),
+                result = pending.answer(&node, perform(port, &node, &key, &action)) => pending.performed(result),
                 waited = self.give_up() => {
                     drop(pending);
                     Err(KvError::Unreachable(format!("no answer within {:?}", readable::rounded(waited))))

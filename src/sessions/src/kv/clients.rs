@@ -331,19 +331,21 @@ impl KvSession {
     pub async fn confirm_operations(&self, count: u64, within: Duration) -> StepResult<Evidence> {
         self.require_running()?;
         let (began, since_us) = (Instant::now(), self.recorder.now_us());
-        let by_node = || {
+        let evidence = || {
             let history = self.recorder.history();
-            let counts = history.counts_since(since_us).into_iter();
-            let counts = counts.map(|(node, it)| (node.to_owned(), it.successes()));
-            counts.filter(|(_, it)| *it > 0).collect::<Vec<_>>()
+            let answers = history.answers_since(since_us).into_iter();
+            Evidence::of_answers(
+                answers.map(|(node, it)| (node, it.successes())),
+                began.elapsed(),
+            )
         };
         let wait = async {
             loop {
                 let before = self.clients.successes();
-                let (nodes, counts): (Vec<_>, Vec<u64>) = by_node().into_iter().unzip();
-                let done: u64 = counts.iter().sum();
+                let evidence = evidence();
+                let done = evidence.as_ref().map_or(0, Evidence::samples);
                 if done >= count {
-                    return Evidence::new(nodes, done, began.elapsed());
+                    return evidence;
                 }
                 let target = before.saturating_add(count - done);
                 self.clients.reach(target).await;

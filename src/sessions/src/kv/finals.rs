@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use trellis_apps::__private::staying_on_node;
+use trellis_apps::__private::with_answerers;
 use trellis_clock::Instant;
 use trellis_consistency::{Action, ClientKind, ListAction, Offset, Operation, Outcome};
 use trellis_domain::{Evidence, NodeHandle};
@@ -50,7 +50,10 @@ impl KvSession {
         action: Action,
     ) -> Result<Action, KvError> {
         let pending = self.recorder.begin(None, node, key, action.clone());
-        let done = pending.performed(perform(self.port(), node, key, &action).await)?;
+        let result = pending
+            .answer(node, perform(self.port(), node, key, &action))
+            .await;
+        let done = pending.performed(result)?;
         Ok(done.unwrap_or(action))
     }
 
@@ -77,8 +80,17 @@ impl KvSession {
             for node in self.nodes_to_read(purpose, &writer) {
                 let read =
                     self.read_until_settled(&node, &markers, due_us, purpose, began + within);
-                match staying_on_node(purpose == Purpose::Copies, read).await {
-                    Ok(()) => readers.served.push(node.name().clone()),
+                let (read, answerers) = with_answerers(node.name(), read).await;
+                match read {
+                    Ok(())
+                        if purpose == Purpose::Copies
+                            && answerers.iter().any(|it| it != node.name()) =>
+                    {
+                        return Err(StepError::inconclusive(format!(
+                            "cannot read from {node} in the end: it redirects, and no other node can show its own copy"
+                        )));
+                    }
+                    Ok(()) => readers.add(node.name(), answerers),
                     Err(error) if purpose.accepts(&error) => {
                         readers.refused.push(node.name().clone());
                     }

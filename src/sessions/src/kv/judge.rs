@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use trellis_clock::timeout;
-use trellis_consistency::{Anomaly, ClientKind, History, Violation};
+use trellis_consistency::{Anomaly, ClientKind, History, Operation, Violation};
 use trellis_domain::{Evidence, NodeName};
 use trellis_runtime::__private::{Excuses, Symptom};
 
@@ -101,7 +101,7 @@ impl KvSession {
         self.recorder.record(&violation);
         let text = readable::text(&violation.to_string()).into_owned();
         self.cluster().progress().note(&text);
-        let nodes = violation.operations.iter().map(|it| &it.node);
+        let nodes = violation.operations.iter().map(Operation::answerer);
         let lasted = violation.at_us() - violation.operations[0].begin_us;
         let count = violation.operations.len() as u64;
         Ok(Evidence::new(nodes, count, Duration::from_micros(lasted))?)
@@ -124,7 +124,7 @@ impl KvSession {
         let Some(losses) = self.recorder.history().losses() else {
             return Ok(());
         };
-        let writer: NodeName = losses.first.operations[0].node.parse()?;
+        let writer: NodeName = losses.first.operations[0].answerer().parse()?;
         let view = self.cluster().timeline().view();
         let cut = Excuses(&view)
             .of(&writer, Symptom::Failure)
@@ -223,17 +223,23 @@ impl KvSession {
     /// The successful operations of the clients that were judged.
     pub(super) fn evidence(&self) -> StepResult<Evidence> {
         let history: &History = &self.recorder.history();
-        let (served, silent): (Vec<_>, Vec<_>) = history
+        let answers = history
             .judged_counts()
             .into_iter()
-            .partition(|(_, counts)| counts.successes() > 0);
-        let mut evidence = Evidence::new(
-            served.iter().map(|(node, _)| node),
-            served.iter().map(|(_, counts)| counts.successes()).sum(),
+            .map(|(node, it)| (node, it.successes()));
+        let mut evidence = Evidence::of_answers(
+            answers,
             Duration::from_micros(history.clients_duration_us()),
         )?;
-        for (node, _) in silent {
-            evidence = evidence.leaving_out(node, "no operation succeeded");
+        for (node, asked) in history.counts_since(0) {
+            if evidence.sources().all(|it| it != node) {
+                let reason = if asked.successes() > 0 {
+                    "it redirected"
+                } else {
+                    "no operation succeeded"
+                };
+                evidence = evidence.leaving_out(node, reason);
+            }
         }
         for key in history.unchecked_keys() {
             evidence = evidence.leaving_out(

@@ -1,6 +1,6 @@
 //! What final reads are for, and for how long they are repeated.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName};
@@ -37,7 +37,9 @@ pub(super) struct Patience {
 /// The nodes that were asked for their final reads.
 #[derive(Default)]
 pub(super) struct Readers {
+    /// Those that gave results, and those from which the results came.
     pub(super) served: Vec<NodeName>,
+    answerers: BTreeSet<NodeName>,
     pub(super) refused: Vec<NodeName>,
 }
 
@@ -94,8 +96,20 @@ impl Patience {
 }
 
 impl Readers {
+    pub(super) fn add(&mut self, asked: &NodeName, answerers: impl IntoIterator<Item = NodeName>) {
+        self.served.push(asked.clone());
+        self.answerers.extend(answerers);
+    }
+
     pub(super) fn evidence(&self, reads: usize, began: Instant) -> StepResult<Evidence> {
-        let evidence = Evidence::new(&self.served, reads as u64, began.elapsed())?;
+        let mut evidence = Evidence::new(&self.answerers, reads as u64, began.elapsed())?;
+        for node in self
+            .served
+            .iter()
+            .filter(|it| !self.answerers.contains(*it))
+        {
+            evidence = evidence.leaving_out(node, "it redirected");
+        }
         let refused = self.refused.iter();
         Ok(refused.fold(evidence, |all, node| {
             all.leaving_out(node, "it refused, and was not read")

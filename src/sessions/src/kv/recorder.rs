@@ -11,6 +11,7 @@ use std::{
     },
 };
 
+use trellis_apps::__private::with_answerers;
 use trellis_consistency::{Action, FaultSpan, History, Operation, Outcome, Ticket, Violation};
 use trellis_domain::NodeHandle;
 use trellis_observation::ObservationHandle;
@@ -165,6 +166,23 @@ impl Recorder {
 }
 
 impl Pending<'_> {
+    /// Awaits the operation, which is sent to `node`, and enters who has answered it.
+    pub(super) async fn answer<T>(
+        &self,
+        node: &NodeHandle,
+        operation: impl Future<Output = T>,
+    ) -> T {
+        let (result, answerers) = with_answerers(node.name(), operation).await;
+        if let Some((ticket, other)) = self
+            .ticket
+            .as_ref()
+            .zip(answerers.iter().find(|it| *it != node.name()))
+        {
+            self.recorder.history().redirect(ticket, other.as_str());
+        }
+        result
+    }
+
     pub(super) fn written(mut self, result: Result<(), KvError>) -> Result<(), KvError> {
         self.end(outcome(&result), None);
         result

@@ -11,6 +11,7 @@ use std::{
 
 use opaque::Opaque;
 use tokio::sync::watch;
+use trellis_apps::__private::with_answerers;
 use trellis_clock::{Instant, timeout};
 use trellis_consistency::Action;
 use trellis_domain::{Evidence, NoEvidence, NodeHandle, NodeName, VerdictKind};
@@ -245,16 +246,11 @@ impl KvSession {
     ) -> StepResult<Evidence> {
         let (began, before) = (Instant::now(), self.state().acknowledgements.clone());
         self.complete_within(goal, within, work).await?;
-        let mut new = self.state().acknowledgements.clone();
-        new.retain(|node, count| {
-            *count -= before.get(node).unwrap_or(&0);
-            *count > 0
-        });
-        Ok(Evidence::new(
-            new.keys(),
-            new.values().sum(),
-            began.elapsed(),
-        )?)
+        let now = self.state().acknowledgements.clone();
+        let new = now
+            .iter()
+            .map(|(node, count)| (node, count - before.get(node).unwrap_or(&0)));
+        Ok(Evidence::of_answers(new, began.elapsed())?)
     }
 
     /// How many writes were acknowledged, repeated keys included.
@@ -331,7 +327,8 @@ impl KvSession {
         let pending = self
             .recorder
             .begin(None, node, key, Action::Read { value: None });
-        pending.read(self.port.get(node, key, read).await)
+        let result = pending.answer(node, self.port.get(node, key, read)).await;
+        pending.read(result)
     }
 
     /// Writes a key until a node acknowledges it. The caller sets the deadline.
@@ -413,8 +410,9 @@ impl KvSession {
         key: &str,
         value: &str,
     ) -> Result<NodeName, KvError> {
-        let result = self.put_on(&node, key, value).await;
-        let result = result.map(|()| node.name().clone());
+        let (result, mut answerers) =
+            with_answerers(node.name(), self.put_on(&node, key, value)).await;
+        let result = result.map(|()| answerers.pop_last().expect("there is always one"));
         // The node's answer is newer than the last view.
         let Err(KvError::NotLeader {
             leader: Some(leader),

@@ -17,7 +17,10 @@ impl KvSession {
             value: value.into(),
         };
         let pending = self.recorder.begin(None, node, key, action);
-        pending.written(self.port().put(node, key, value).await)
+        let result = pending
+            .answer(node, self.port().put(node, key, value))
+            .await;
+        pending.written(result)
     }
 
     /// Deletes a key once through `node`, as an operation of the history.
@@ -27,7 +30,10 @@ impl KvSession {
     #[doc(hidden)]
     pub async fn delete_on(&self, node: &NodeHandle, key: &str) -> Result<(), KvError> {
         let pending = self.recorder.begin(None, node, key, Action::Delete);
-        pending.written(self.port().delete_key(node, key).await)
+        let result = pending
+            .answer(node, self.port().delete_key(node, key))
+            .await;
+        pending.written(result)
     }
 
     /// Reads a key from `node`, linearizably. A missing key counts only with evidence that this read works.

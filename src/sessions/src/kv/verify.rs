@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
+use trellis_apps::__private::with_answerers;
 use trellis_clock::Instant;
 use trellis_consistency::{Action, ClientKind, Losses, Operation, Outcome};
 use trellis_domain::{Evidence, NodeHandle};
@@ -155,9 +156,10 @@ impl KvSession {
         let acknowledged = self.to_verify()?;
         let readers = if self.has(KvFeature::Leader) {
             let leader = self.verify_leader(&acknowledged, within).await;
-            leader.map(|leader| Readers {
-                served: vec![leader.name().clone()],
-                refused: Vec::new(),
+            leader.map(|leader| {
+                let mut readers = Readers::default();
+                readers.add(leader.name(), [leader.name().clone()]);
+                readers
             })
         } else {
             self.verify_running(
@@ -221,17 +223,16 @@ impl KvSession {
         let mut unread = StepError::inconclusive("no node is running").into();
         for node in &self.nodes_for(purpose) {
             let is_gone = || !self.is_running(node);
-            match self
-                .verify_node(
-                    node,
-                    read,
-                    acknowledged,
-                    Patience::new(purpose, deadline),
-                    &is_gone,
-                )
-                .await
-            {
-                Ok(()) => readers.served.push(node.name().clone()),
+            let verified = self.verify_node(
+                node,
+                read,
+                acknowledged,
+                Patience::new(purpose, deadline),
+                &is_gone,
+            );
+            let (verified, answerers) = with_answerers(node.name(), Box::pin(verified)).await;
+            match verified {
+                Ok(()) => readers.add(node.name(), answerers),
                 Err(Failure::Unread(error)) if purpose.accepts(&error) => {
                     readers.refused.push(node.name().clone());
                     unread = Failure::Unread(error);

@@ -293,6 +293,28 @@ fn a_redirect_to_a_node_is_followed_or_counts_as_a_refusal() {
 }
 
 #[test]
+fn the_evidence_names_the_node_that_answered() {
+    let Some(trellis) = with_store(&requests("redirects", FOLLOWS)) else {
+        return;
+    };
+    trellis.write_scenario(
+        "Given a cluster of 2 nodes
+        And 4 clients keep reading and writing 1 key
+        When I write 'v' to key 'k'
+        Then key 'k' reads 'v' on NODE_2
+        And the history is linearizable",
+    );
+    trellis.call(&["test", "-v"]).assert(
+        0,
+        &[
+            "1 sample of NODE_1",
+            "samples of NODE_1 over",
+            "NODE_2 (it redirected)",
+        ],
+    );
+}
+
+#[test]
 fn a_redirect_out_of_the_cluster_is_not_followed() {
     let outside = TcpListener::bind("127.0.0.1:0").unwrap();
     outside.set_nonblocking(true).unwrap();

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use cucumber::{then, when};
 use futures::future::join_all;
+use trellis_apps::__private::with_answerers;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeHandle};
 use trellis_sessions::{
@@ -142,11 +143,15 @@ async fn expect_read(
     let node = world.cluster()?.node(&name)?;
     let (key, expected) = (filled(world, key), expected.map(|it| filled(world, it)));
     let expected = expected.as_deref();
-    let found = world
-        .interruptible(world.kv()?.read_on(&node, &key))
-        .await??;
+    let read = with_answerers(&name, Box::pin(world.kv()?.read_on(&node, &key)));
+    let (found, answerers) = world.interruptible(read).await?;
+    let found = found?;
     let text = match (found.as_deref(), expected) {
-        (found, _) if found == expected => return world.passed(Evidence::of(name)),
+        (found, _) if found == expected => {
+            return world.passed(Evidence::of(
+                answerers.get(&name).or(answerers.first()).unwrap_or(&name),
+            ));
+        }
         (Some(found), Some(expected)) => format!("{found:?} on {name}, not {expected:?}"),
         (Some(found), None) => format!("{found:?} on {name}"),
         (None, _) => format!("nothing on {name}, not {:?}", expected.unwrap_or_default()),

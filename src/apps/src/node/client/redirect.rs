@@ -12,6 +12,7 @@ use url::Url;
 use super::{NodeClient, Rendered, RequestError, Resend};
 use crate::{
     data::template::Variables,
+    node::keys::answerers,
     request::{Request, answer::Received},
 };
 
@@ -34,6 +35,7 @@ impl NodeClient {
         within: Duration,
         mut received: Received,
     ) -> Result<Received, RequestError> {
+        let mut answerer = self.node.name().clone();
         for _ in 0..REDIRECTS_MAX {
             let (Some(Unfollowed::Node(node)), Some(location)) =
                 (self.unfollowed(request, &received), &received.location)
@@ -44,6 +46,7 @@ impl NodeClient {
             if node.state.is_down() {
                 break;
             }
+            answerer.clone_from(node.name());
             // The location has an address for peers, which this machine may not reach. Credentials are the target's own.
             let target = Self {
                 node: *node,
@@ -59,6 +62,7 @@ impl NodeClient {
                 .send_rendered(request, &rendered, self.route(Resend::Never), within)
                 .await?;
         }
+        answerers::note(&answerer);
         Ok(received)
     }
 
