@@ -130,12 +130,22 @@ impl History {
         self.claim = Some(Claim { since_us, healthy });
     }
 
+    /// Stores whether a claim has asked `node` in vain, which its operations may not show.
+    pub fn set_silent(&mut self, node: &str, is_silent: bool) {
+        if is_silent {
+            self.silent.insert(node.to_owned());
+        } else {
+            self.silent.remove(node);
+        }
+    }
+
     /// The gap for the [stored claim](History::set_claim).
     ///
     /// Without one, each node that was asked after the last change of the faults must have answered, unless an open fault names it. Each list and log also needs a final read.
     pub fn stored_gap(&self) -> Option<Gap> {
         let unread = || self.unread().map(|key| Gap::NoFinalRead(key.to_owned()));
-        self.gap_of_claim().or_else(unread)
+        let silent = || self.silent.first().cloned().map(Gap::SilentNode);
+        self.gap_of_claim().or_else(unread).or_else(silent)
     }
 
     /// A node that refuses may be a standby. But if several served all reads before the first fault, each must serve again after the last.

@@ -2,7 +2,7 @@
 
 use std::{
     borrow::Cow,
-    collections::{HashMap, HashSet},
+    collections::{BTreeSet, HashMap, HashSet},
 };
 
 use serde::{Deserialize, Serialize};
@@ -37,6 +37,8 @@ struct Header {
     lines: usize,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     claim: Option<Claim>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    silent: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     isolation: Option<Isolation>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -143,6 +145,7 @@ impl History {
             },
             lines: self.faults.len() + self.len() + self.final_reads.len(),
             claim: self.claim.clone(),
+            silent: self.silent.clone(),
             isolation: self.isolation,
             forbids_doubles: self.forbids_doubles,
         });
@@ -169,6 +172,7 @@ impl History {
             .map_err(|problem| FormatError { line: 1, problem })?;
         let (mut history, mut line, mut found) = (Self::default(), 1, 0);
         (history.claim, history.isolation) = (header.claim, header.isolation);
+        history.silent = header.silent;
         history.forbids_doubles = header.forbids_doubles;
         let (expected, mut sent) = (header.lines, HashSet::new());
         for text in lines {

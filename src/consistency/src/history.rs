@@ -1,5 +1,7 @@
 //! The history: all operations, those on keys and lists in a compact form.
 
+use std::collections::BTreeSet;
+
 use indexmap::{IndexMap, IndexSet};
 use smol_str::SmolStr;
 
@@ -27,6 +29,8 @@ pub struct History {
     pub(crate) final_reads: Vec<Operation>,
     /// What the last claim about it required.
     pub(crate) claim: Option<Claim>,
+    /// The nodes that were asked in vain, at a checkpoint or for their final reads.
+    pub(crate) silent: BTreeSet<String>,
     /// The isolation that was last claimed of its transactions.
     pub(crate) isolation: Option<Isolation>,
     /// Whether it was claimed that no message is doubled.

@@ -59,6 +59,7 @@ impl KvSession {
         let healthy = self.healthy_nodes();
         let state = self.unsettled.state();
         let node = state.silent.iter().find(|it| !healthy.contains(it))?;
+        self.recorder.history().set_silent(node.as_str(), true);
         Some(Gap::SilentNode(node.to_string()))
     }
 

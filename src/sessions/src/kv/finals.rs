@@ -95,6 +95,9 @@ impl KvSession {
                         readers.refused.push(node.name().clone());
                     }
                     Err(error) => {
+                        self.recorder
+                            .history()
+                            .set_silent(node.name().as_str(), true);
                         let context = format!("cannot read from {node} in the end");
                         return Err(StepError::from(error).within(context));
                     }

@@ -222,6 +222,9 @@ impl KvSession {
         let mut readers = Readers::default();
         let mut unread = StepError::inconclusive("no node is running").into();
         for node in &self.nodes_for(purpose) {
+            self.recorder
+                .history()
+                .set_silent(node.name().as_str(), false);
             let is_gone = || !self.is_running(node);
             let verified = self.verify_node(
                 node,
@@ -238,6 +241,9 @@ impl KvSession {
                     unread = Failure::Unread(error);
                 }
                 Err(Failure::Unread(error)) => {
+                    self.recorder
+                        .history()
+                        .set_silent(node.name().as_str(), true);
                     return Err(StepError::from(error)
                         .within(format!("cannot read from {node}"))
                         .into());
@@ -275,6 +281,9 @@ impl KvSession {
             );
             match verified.await {
                 Err(Failure::Unread(error)) if Instant::now() >= deadline => {
+                    self.recorder
+                        .history()
+                        .set_silent(leader.name().as_str(), true);
                     return Err(Failure::Other(StepError::from(error).within(format!(
                         "waited {within:?} to read all keys from a leader; the last one was {leader}", within = readable::rounded(within)))));
                 }
