@@ -144,8 +144,25 @@ impl Delivery {
         confirmed.unwrap_or(Ok(()))
     }
 
+    /// Takes part in each checkpoint until the workloads are stopped. `recovery` gets its time.
+    pub(super) async fn attend<F: Future<Output = StepResult>>(
+        &self,
+        context: &Context,
+        recovery: impl Fn(u64) -> Recovery,
+        attempt: impl Fn(Option<NodeName>) -> F,
+    ) {
+        let mut checkpoints = context.checkpoints.subscribe();
+        while let Some(checkpoint) = context.stop.run_until_cancelled(checkpoints.recv()).await {
+            if let Ok(checkpoint) = checkpoint {
+                let settled =
+                    Box::pin(self.settle(checkpoint, recovery(self.timeline.now_us()), &attempt));
+                context.stop.run_until_cancelled(settled).await;
+            }
+        }
+    }
+
     /// Asks for the same successes at a checkpoint. Those that stay away count in the end, if their nodes cannot be asked then.
-    pub(super) async fn settle<F: Future<Output = StepResult>>(
+    async fn settle<F: Future<Output = StepResult>>(
         &self,
         checkpoint: Checkpoint,
         recovery: Recovery,

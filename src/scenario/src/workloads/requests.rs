@@ -117,16 +117,8 @@ impl Requests {
             }
         };
         let attempt = |node| probe_any(find_targets(), node, context.latencies().answer_within());
-        let mut checkpoints = context.checkpoints.subscribe();
         let stopped = async {
-            while let Some(checkpoint) = context.stop.run_until_cancelled(checkpoints.recv()).await
-            {
-                if let Ok(checkpoint) = checkpoint {
-                    let now_us = context.cluster.timeline().now_us();
-                    let settled = Box::pin(delivery.settle(checkpoint, recovery(now_us), attempt));
-                    context.stop.run_until_cancelled(settled).await;
-                }
-            }
+            delivery.attend(context, recovery, attempt).await;
             context.cluster.timeline().now_us()
         };
         let (judged, stopped_us) = tokio::select! {

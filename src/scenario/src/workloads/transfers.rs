@@ -193,21 +193,36 @@ impl Transfers {
         payers: usize,
     ) -> StepResult {
         let delivery = Delivery::begin(context);
+        let chain = context.chain()?;
+        let turn = AtomicUsize::new(0);
+        // Unless a payment was accepted after the last fault, the wallets try in turn until one is.
+        let pay = |_| {
+            let from = turn.fetch_add(1, Ordering::Relaxed) % payers;
+            let output = [(
+                wallets[(from + 1) % wallets.len()].owner.clone(),
+                self.value,
+            )];
+            async move { chain.pay(&wallets[from], &output, TURN).await }
+        };
+        let recovery = Recovery {
+            within: PAID_WITHIN,
+            ..Recovery::since(0)
+        };
+        let paid = Box::pin(self.pay_until_stopped(context, wallets, payers, &delivery));
+        let (paid, ()) = tokio::join!(paid, delivery.attend(context, |_| recovery, pay));
         let Payments {
             accepted,
             failed,
             unsent,
             last_error,
-        } = self
-            .pay_until_stopped(context, wallets, payers, &delivery)
-            .await?;
+        } = paid?;
         let counts = format!("{accepted} accepted, {failed} failed, {unsent} not sent");
         context.cluster.journal().note(format!("{self}: {counts}"));
         let problem = match accepted {
             0 if failed == 0 => "no transfer was sent: there was no new block".to_owned(),
             0 => "no transfer was accepted".to_owned(),
             _ if delivery.is_met(Share::HALF) => {
-                return pay_after_faults(context, wallets, payers, self.value, &delivery).await;
+                return delivery.confirm(context, recovery, pay).await;
             }
             _ => format!(
                 "more than half of the transfers failed or were not sent, and no fault explains it ({counts}); lower the rate, or add wallets"
@@ -231,27 +246,6 @@ async fn resubmit_after_faults(context: &Context) -> StepResult {
         }
     }
     Ok(())
-}
-
-/// Unless a payment was accepted after the last fault, the wallets try in turn until one is.
-async fn pay_after_faults(
-    context: &Context,
-    wallets: &[WalletView],
-    payers: usize,
-    value: u64,
-    delivery: &Delivery,
-) -> StepResult {
-    let (chain, turn) = (context.chain()?, AtomicUsize::new(0));
-    let pay = |_| {
-        let from = turn.fetch_add(1, Ordering::Relaxed) % payers;
-        let output = [(wallets[(from + 1) % wallets.len()].owner.clone(), value)];
-        async move { chain.pay(&wallets[from], &output, TURN).await }
-    };
-    let recovery = Recovery {
-        within: PAID_WITHIN,
-        ..Recovery::since(0)
-    };
-    delivery.confirm(context, recovery, pay).await
 }
 
 #[derive(Default)]
