@@ -49,4 +49,5 @@ pub mod __private {
     pub use crate::node::{
         application::with_transport, client::Transport, keys::answerers::with_answerers,
     };
+    pub use crate::watch::marks::Marks;
 }

@@ -10,6 +10,7 @@ mod guard;
 mod host;
 mod invariant;
 pub(crate) mod logs;
+pub(crate) mod marks;
 mod members;
 pub(crate) mod quantifier;
 mod sampler;

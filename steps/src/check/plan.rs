@@ -40,6 +40,7 @@ use super::{
 use crate::{
     phrase::{Effect, NodeRef, OwnEffect, SnapshotEffect, StepArguments},
     phrases::cluster::already_in_cluster,
+    world::StepKey,
     world::{Definition, Definitions, Found, PlannedSecret, ScenarioPlan, ScenarioRef},
 };
 
@@ -99,6 +100,8 @@ struct Planner<'a> {
     /// Whether a step has isolated a node.
     has_isolated: bool,
     open_faults: Vec<checkpoints::OpenFault>,
+    /// The last request or command, unless a later step has acted or waited.
+    last_request: Option<StepKey>,
     /// The damage after which no step has started its node yet. A role has no name.
     unread_damage: Vec<(Option<NodeName>, Step)>,
     /// Whether a step has named a kind.
@@ -144,6 +147,7 @@ pub(crate) fn plan(
         configured: Vec::new(),
         has_isolated: false,
         open_faults: Vec::new(),
+        last_request: None,
         unread_damage: Vec::new(),
         uses_kinds: false,
         kinds: HashMap::new(),
@@ -207,6 +211,7 @@ impl Planner<'_> {
         let effects = effects.and_then(|all| Ok((all, definition.own_effect_of(&arguments)?)));
         if let Ok((effects, own_effect)) = &effects {
             self.follow_faults(effects, own_effect.as_ref(), step);
+            self.follow_requests(definition, own_effect.as_ref(), step);
         }
         if self.is_about_dependency(definition, values) {
             return Some(definition);
@@ -237,7 +242,7 @@ impl Planner<'_> {
 
     fn own_effect(&mut self, effect: OwnEffect, step: &Step) {
         match effect {
-            OwnEffect::Ends(_) | OwnEffect::ReadsAbsence(_) => {}
+            OwnEffect::Ends(_) | OwnEffect::ReadsAbsence(_) | OwnEffect::Rises(_) => {}
             OwnEffect::Isolates => self.has_isolated = true,
             OwnEffect::Partitions => self.check_partition(step),
             OwnEffect::Injects(name) => self.check_declared(&name, false, step),

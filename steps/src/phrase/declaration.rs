@@ -50,6 +50,7 @@ pub(crate) struct Declaration {
     pub(crate) counts_as: &'static [Companion],
     pub(crate) accepts_dependencies: bool,
     pub(crate) is_variant: bool,
+    pub(crate) is_passive: bool,
     /// The table or doc string of its example.
     pub(crate) example_data: Option<&'static str>,
 }
@@ -83,6 +84,7 @@ impl Topic {
             counts_as: &[],
             accepts_dependencies: false,
             is_variant: false,
+            is_passive: false,
             example_data: None,
         }
     }
@@ -134,6 +136,12 @@ impl Declaration {
     /// Its first parameter may be the node of an application in `needs`.
     pub(crate) const fn on_dependencies(mut self) -> Self {
         self.accepts_dependencies = true;
+        self
+    }
+
+    /// It asserts nothing, and does not act on the system either.
+    pub(crate) const fn passive(mut self) -> Self {
+        self.is_passive = true;
         self
     }
 

@@ -22,6 +22,8 @@ pub(crate) enum OwnEffect {
     ReadsAbsence(Absence),
     /// Injects random faults of these kinds.
     InjectsRandom(Vec<FaultKind>),
+    /// Claims that this value rises.
+    Rises(String),
     /// Replaces the last answer.
     GetsAnswer,
     /// Records this value of the last answer as a secret.

@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use serde_json::Value;
-use trellis_apps::Claim;
+use trellis_apps::{__private::Marks, Claim};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{Needs, StepResult};
 
@@ -25,6 +25,7 @@ mod parameters;
 mod requests;
 mod watched;
 
+pub(crate) use comparisons::mark_rising_values;
 pub(crate) use effects::{recalls, visible};
 
 /// The state of these phrases for the whole scenario.
@@ -34,6 +35,8 @@ pub(crate) struct ValueState {
     headers: BTreeMap<String, String>,
     /// Recorded values, by name.
     recorded: BTreeMap<String, Value>,
+    /// The numbers from before a request, by the value whose rise is claimed after it.
+    marks: BTreeMap<String, Marks>,
 }
 
 impl Extension for ValueState {}

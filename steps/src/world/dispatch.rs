@@ -19,7 +19,10 @@ use super::{
     definitions::{Definition, Definitions, Found},
     stated_time,
 };
-use crate::phrase::{Absence, parsed_steps};
+use crate::{
+    phrase::{Absence, parsed_steps},
+    phrases::values::mark_rising_values,
+};
 
 /// Shorter stalls in one step would only fill the journal.
 const NOTED_STALL_MIN: Duration = Duration::from_secs(2);
@@ -106,12 +109,15 @@ impl TrellisWorld {
     /// Calls the function of `step`.
     pub(crate) async fn run_defined(&mut self, step: &Step) -> StepResult {
         let (definition, arguments) = definition_of(step)?;
-        // Before a step that only lets time pass, there is nothing to settle.
-        let acts = !definition.is_assertion && !definition.expression.ends_with(" for {duration}");
+        let acts =
+            !definition.is_assertion && !definition.declaration.is_some_and(|it| it.is_passive);
         if acts {
             self.checkpoint(step).await?;
+            Box::pin(mark_rising_values(self, step)).await?;
         }
-        let marks = (acts && step.ty == StepType::When).then(|| self.log_marks());
+        // The lines of a step that takes its time are not its direct effect.
+        let is_brief = definition.parameters().all(|it| it != "duration");
+        let marks = (acts && is_brief && step.ty == StepType::When).then(|| self.log_marks());
         let begun = Instant::now();
         self.attempt.steps.role_wait.send_replace(Duration::ZERO);
         // Cucumber turns the error of a step into a panic.

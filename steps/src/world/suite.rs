@@ -47,6 +47,8 @@ pub(crate) struct ScenarioPlan {
     pub(crate) lasting_faults: BTreeMap<StepKey, Upcoming>,
     /// The steps with a fault that is open during a claim about missing keys.
     pub(crate) probes: BTreeMap<StepKey, Absence>,
+    /// The requests and commands after which these values are claimed to rise.
+    pub(crate) rising: BTreeMap<StepKey, BTreeSet<String>>,
 }
 
 /// The number of a step of the feature, and its text or that of a step within it.

@@ -17,6 +17,7 @@ pub(crate) use self::{
     evaluate::{Finding, Reason, Truth},
     reported::Reported,
 };
+use super::marks::Marks;
 use crate::{
     data::{template::Variables, value::ValueRef},
     file::{AppFile, LEADER, kinds::leader_condition},
@@ -39,6 +40,7 @@ pub struct Claim {
     pub(crate) kinds: Option<Vec<Option<KindName>>>,
     excepted: Option<NodeName>,
     pub(crate) reported: Reported,
+    pub(super) marks: Marks,
     /// The longest `watch_every` of its nodes; zero if they have none.
     pub(crate) watch_every: Duration,
     /// The first or highest value of each node, with its incarnation, for comparisons over time.
@@ -83,6 +85,7 @@ impl Claim {
             kinds: None,
             excepted: None,
             reported: Reported::default(),
+            marks: Marks::default(),
             watch_every: Duration::ZERO,
             baselines: BTreeMap::new(),
         }

@@ -79,6 +79,15 @@ fn a_line_of_the_previous_step_is_not_absent() {
 }
 
 #[test]
+fn a_rise_counts_once_from_before_its_command() {
+    let file = "watch.n = \"run sh -c 'ls $0 | wc -l' {{ node.data }}\"";
+    let rises = "n rises by 1 on NODE_2 within 20 seconds";
+    let rests = "n rises by 1 on exactly 0 nodes within 3 seconds";
+    check(file, &[BREAK, rises, rests], "");
+    check(file, &[BREAK, rests], "to rise by 1");
+}
+
+#[test]
 fn no_node_vouches_for_the_reads_of_another() {
     let claim = "key 'k' reads nothing on NODE_2";
     check(APP, &["I stop NODE_3", claim], "");

@@ -1,10 +1,10 @@
-//! Plans the checkpoints: finds the faults that no later step heals, and those during which a key must be missing.
+//! Plans the checkpoints: finds the faults that no later step heals, those during which a key must be missing, and the requests that raise a value.
 
-use cucumber::gherkin::Step;
+use cucumber::gherkin::{Step, StepType};
 use trellis_domain::{NodeName, Operation};
 use trellis_scenario::Upcoming;
 
-use super::Planner;
+use super::{Definition, Planner};
 use crate::{
     phrase::{Effect, OwnEffect},
     world::StepKey,
@@ -53,6 +53,32 @@ impl Planner<'_> {
                     self.follow_fault(effect, step);
                 }
             }
+        }
+    }
+
+    pub(super) fn follow_requests(
+        &mut self,
+        definition: &Definition,
+        own: Option<&OwnEffect>,
+        step: &Step,
+    ) {
+        match (own, &self.last_request) {
+            (Some(OwnEffect::GetsAnswer), _) if step.ty != StepType::Given => {
+                self.last_request = Some((self.step_number, step.value.clone()));
+            }
+            (Some(OwnEffect::Rises(value)), Some(request)) => {
+                self.plan
+                    .rising
+                    .entry(request.clone())
+                    .or_default()
+                    .insert(value.clone());
+            }
+            // Only claims about the answer may lie between.
+            _ if definition.is_assertion
+                && !definition
+                    .parameters()
+                    .any(|it| ["duration", "nodes"].contains(&it)) => {}
+            _ => self.last_request = None,
         }
     }
 

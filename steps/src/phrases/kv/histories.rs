@@ -61,7 +61,7 @@ declare! {
             let is_zero = step.get::<Within>(0)?.is_zero();
             (!is_zero).then(Vec::new).ok_or_else(|| "no answer comes within 0 seconds".to_owned())
         }),
-    "the clients work for {duration}" => variant().companions(&[(Position::Earlier, CLIENTS)]),
+    "the clients work for {duration}" => passive().variant().companions(&[(Position::Earlier, CLIENTS)]),
     "{count} more operation(s) succeed(s) within {duration}" =>
         companions(&[(Position::Earlier, CLIENTS)])
         .effects(|step| {

@@ -1,7 +1,7 @@
 //! Comparisons: phrases that compare a watched value between nodes, or over time.
 
-use cucumber::then;
-use trellis_apps::{Claim, Comparison, Quantifier, ValueRef};
+use cucumber::{gherkin::Step, then};
+use trellis_apps::{__private::Marks, Claim, Comparison, Quantifier, ValueRef};
 use trellis_clock::{Instant, sleep_until};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
@@ -12,6 +12,7 @@ use super::{
     parameters::{NodesRef, ValueText},
 };
 use crate::{
+    phrase::OwnEffect,
     phrase::{Count, Topic, Within, declare},
     phrases::cluster::kinds::KindRef,
     world::{TrellisWorld, Verdict},
@@ -24,7 +25,8 @@ declare! {
     "every node has a different {value} within {duration}" => effects(reads),
     "{value} differs by at most {count} between nodes within {duration}" => effects(reads),
     "{value} adds up to {count} over all nodes within {duration}" => effects(reads),
-    "{value} rises by {count} on {nodes} within {duration}" => effects(rises),
+    "{value} rises by {count} on {nodes} within {duration}" => effects(rises)
+        .also(|step| Ok(OwnEffect::Rises(step.get::<ValueText>(0)?.to_string()))),
 }
 
 pub(super) fn claim(
@@ -93,7 +95,7 @@ async fn sum(world: &mut TrellisWorld, value: ValueText, count: Count, within: W
     wait(world, &value, Comparison::AddsUpTo(*count), within).await
 }
 
-/// Waits until the value is this much higher than when the step began. With `exactly`, it watches for the whole time, unless that is all nodes. For example `status/height rises by 3 on every node within 60 seconds`.
+/// Waits until the value is this much higher than when the step began. Directly after `When I send` or `When I run`, a value that was at rest counts from before that step. With `exactly`, it watches for the whole time, unless that is all nodes. For example `status/height rises by 3 on every node within 60 seconds`.
 #[then(expr = "{value} rises by {count} on {nodes} within {duration}")]
 async fn rise(
     world: &mut TrellisWorld,
@@ -108,7 +110,11 @@ async fn rise(
         Some(kind) => world.nodes_of_kind(kind)?.len(),
         None => values.size(),
     };
-    let mut claim = claim.among(kind);
+    let marks = world
+        .extension_mut::<ValueState>()
+        .marks
+        .remove(&value.to_string());
+    let mut claim = marks.unwrap_or_default().applied_to(claim.among(kind));
     if !matches!(nodes, Quantifier::Exactly(wanted) if wanted < size) {
         return await_claim(world, &values, claim, *within).await;
     }
@@ -120,4 +126,31 @@ async fn rise(
         watcher.prove(&mut claim).await
     };
     world.passed(world.interruptible(proof).await??.evidence)
+}
+
+/// Reads the values whose rise is claimed after `step`, since that may be over before the claim begins.
+pub(crate) async fn mark_rising_values(world: &mut TrellisWorld, step: &Step) -> StepResult {
+    let key = (world.attempt.steps.begun, step.value.clone());
+    for text in world
+        .attempt
+        .plan
+        .rising
+        .get(&key)
+        .cloned()
+        .unwrap_or_default()
+    {
+        // The claim reports a value that is invalid.
+        if let Ok(value) = text.parse()
+            && let Ok((values, mut claim)) = claim(world, &value, Comparison::NeverFalls)
+        {
+            let marks = world
+                .interruptible(Marks::take(values.watcher(), &mut claim))
+                .await?;
+            world
+                .extension_mut::<ValueState>()
+                .marks
+                .insert(text, marks);
+        }
+    }
+    Ok(())
 }

@@ -28,7 +28,7 @@ declare! {
         checked_rate(step.get(1)?).and_then(|_| request(step))
     }).counts_as(&[LOAD]),
     "requests may keep failing" => companions(&[(Position::Earlier, LOAD)]),
-    "the cluster runs for {duration}",
+    "the cluster runs for {duration}" => passive(),
     "the slowest of {percent} of answers took less than {duration}" => effects(|step| {
         step.get::<Percent>(0).map(|_| Vec::new())
     }),

@@ -133,7 +133,9 @@ impl Claim {
                 Finding::Incomparable(Incomparable::new(&value, "a known value"))
             }
             (Comparison::RisesBy(by, _), Some(number)) => {
-                let first = baseline.unwrap_or_else(|| number.clone());
+                // The request may also have reset it.
+                let mark = self.marks.0.get(name).filter(|it| **it < number);
+                let first = baseline.unwrap_or_else(|| mark.unwrap_or(&number).clone());
                 let has_risen = number - &first >= exact(*by);
                 self.baselines.insert(name.clone(), (incarnation, first));
                 Finding::of(has_risen)
