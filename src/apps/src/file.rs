@@ -121,6 +121,7 @@ pub struct AppFile {
     phrases: Vec<WrittenPhrase>,
     known: Vocabulary,
     written: written::Written,
+    dropped_checks: Vec<String>,
     kinds: BTreeMap<KindName, Arc<Self>>,
     /// For a kind: whether its `program` and its `image` are those of the file.
     inherits: (bool, bool),

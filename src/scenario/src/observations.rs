@@ -74,6 +74,10 @@ impl Observations {
         {
             cluster.allow_failover(within);
         }
+        for text in parts.file.iter().flat_map(|it| it.file().dropped_checks()) {
+            cluster.progress().note(&format!("note: {text}"));
+            cluster.journal().note(text);
+        }
         // Hooks run in this order, so that invariants get the last look at a node.
         let chain = parts.chain.map(|(deployment, options)| {
             ChainSession::new(deployment, cluster.clone(), options, parts.wallets)

@@ -191,6 +191,7 @@ impl<'a> Checker<'a> {
             phrases: Vec::new(),
             known: self.known.clone(),
             written: super::written::Written::default(),
+            dropped_checks: Vec::new(),
             // After all templates.
             tls: (is_https || self.uses_tls.get()).then_some(TlsSource::Generated),
             kinds: BTreeMap::new(),

@@ -6,7 +6,10 @@ use std::collections::BTreeMap;
 
 use toml::{Table, Value};
 
-use super::raw::{RawFile, Spanned};
+use super::{
+    AppFile,
+    raw::{RawFile, Spanned},
+};
 
 /// What inherits the fields of a file.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -60,6 +63,13 @@ fn with_inherited_alarms(inherited: &Table, mut kinds: Table) -> Table {
         }
     }
     kinds
+}
+
+impl AppFile {
+    /// Notes on the keys of `identity` and `replica` that it or its kinds do not inherit.
+    pub fn dropped_checks(&self) -> &[String] {
+        &self.dropped_checks
+    }
 }
 
 impl RawFile {
@@ -130,6 +140,26 @@ fn add_missing<K: Ord + Clone, V: Clone>(own: &mut BTreeMap<K, V>, inherited: &B
     for (key, value) in inherited {
         own.entry(key.clone()).or_insert_with(|| value.clone());
     }
+}
+
+/// Says which checks of `base` the `heir` has lost in `merged`, although it has not turned their table off.
+pub(super) fn dropped_checks(heir: &str, base: &Table, merged: &Table) -> Option<String> {
+    let mut dropped = Vec::new();
+    for name in ["identity", "replica"] {
+        if let (Some(Value::Table(all)), Some(Value::Table(kept))) =
+            (base.get(name), merged.get(name))
+            && !kept.is_empty()
+        {
+            let keys = all.keys().filter(|key| !kept.contains_key(*key));
+            dropped.extend(keys.map(|key| format!("`{name}.{key}`")));
+        }
+    }
+    (!dropped.is_empty()).then(|| {
+        format!(
+            "{heir} does not inherit {}; repeat each key that should be checked",
+            dropped.join(", ")
+        )
+    })
 }
 
 #[cfg(test)]

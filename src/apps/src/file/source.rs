@@ -8,7 +8,10 @@ use std::{
 use toml::Table;
 use trellis_settings::{TomlError, parse_versioned_toml, read_text};
 
-use super::{inheritance::Heir, raw::RawFile};
+use super::{
+    inheritance::{Heir, dropped_checks},
+    raw::RawFile,
+};
 
 /// A file with the fields that it inherits.
 pub(super) struct Source {
@@ -19,6 +22,8 @@ pub(super) struct Source {
     pub(super) raw: RawFile,
     /// The same fields as they are written, which shows whether one is empty or absent.
     pub(super) written: Table,
+    /// A note for each file whose checks are not all inherited.
+    pub(super) dropped_checks: Vec<String>,
 }
 
 impl Source {
@@ -32,6 +37,7 @@ impl Source {
             parts: vec![(file.to_owned(), 0..text.len())],
             raw: parsed(file, text)?,
             written: text.parse().unwrap_or_default(),
+            dropped_checks: Vec::new(),
         };
         while let Some(name) = source.raw.extends.clone() {
             let base = source.base(name.get_ref());
@@ -86,9 +92,15 @@ impl Source {
         self.parts.push((file.to_owned(), begin..self.text.len()));
         let base = parsed(file, &(" ".repeat(begin) + text))?;
 
-        let mut fields: Table = text.parse().unwrap_or_default();
+        let inherited: Table = text.parse().unwrap_or_default();
+        let mut fields = inherited.clone();
         Heir::File.merge(&mut fields, self.written.clone());
         self.raw = base.overridden(&self.raw, &self.written, &fields);
+        self.dropped_checks.extend(dropped_checks(
+            &self.file().display().to_string(),
+            &inherited,
+            &fields,
+        ));
         self.written = fields;
         Ok(())
     }

@@ -10,7 +10,7 @@ use super::inheritance::Heir;
 
 /// The fields that decide how a node runs and how it is asked.
 #[derive(Clone, Default)]
-pub(super) struct Written(Table);
+pub(super) struct Written(pub(super) Table);
 
 impl Written {
     /// Those of `kind` in `file`, with the inherited ones.

@@ -157,3 +157,16 @@ fn a_filter_does_not_hide_a_misspelt_key() {
         &["✔ Then NODE_1", "ever reported `.delay`"],
     );
 }
+
+#[test]
+fn a_check_that_is_not_inherited_is_named() {
+    let trellis = with_file(
+        "extends = 'base.toml'\nwatch.s = 'run echo id={{ node.name }}'\nidentity.node = 's/id'",
+    );
+    trellis.write(
+        "apps/base.toml",
+        &format!("{SLEEPER}watch.s = 'run echo net=a'\nidentity.network = 's/net'"),
+    );
+    let steps = "Given the application is \"mine\"\nAnd a cluster of 1 node";
+    assert_steps(&trellis, steps, 0, &["does not inherit `identity.network`"]);
+}

@@ -11,7 +11,7 @@ use crate::{
     data::text::conceal_keys,
     file::{
         AppFile,
-        inheritance::Heir,
+        inheritance::{Heir, dropped_checks},
         phrases::WrittenPhrase,
         raw::{RawFile, Spanned},
         sample::{Neighbours, Outline},
@@ -51,6 +51,7 @@ impl Checker<'_> {
         };
         let mut app = self.check(raw, None, &neighbours)?;
         app.written = Written::of(written, None);
+        app.dropped_checks.clone_from(&self.source.dropped_checks);
         app.phrases = WrittenPhrase::all(self.source);
         let mut files = BTreeMap::new();
         for (kind, merged) in &kinds {
@@ -59,6 +60,11 @@ impl Checker<'_> {
             let own = raw.kinds[kind.as_str()].get_ref();
             file.inherits = (own.program.is_none(), own.image.is_none());
             file.written = Written::of(written, Some(kind));
+            app.dropped_checks.extend(dropped_checks(
+                &format!("the kind {kind}"),
+                written,
+                &file.written.0,
+            ));
             files.insert(kind.clone(), file);
         }
         self.check_roles(raw, &kinds)?;
