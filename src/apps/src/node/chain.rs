@@ -18,6 +18,7 @@ use crate::{
     data::{json, template::Variables, text::shortened},
     file::chain::ChainTable,
     node::client::NodeClient,
+    request::pages::is_page,
     request::{Request, answer::Received, error::RequestError},
 };
 
@@ -247,7 +248,7 @@ impl ChainClient {
         if received.answer.status == NOT_FOUND || received.answer.is_success && text == "null" {
             return Ok(Value::Null);
         }
-        if !received.answer.is_success {
+        if !received.answer.is_success || is_page(text) {
             return Err(refused(received));
         }
         let selection = request.filter.as_ref().and_then(|it| it.selection.as_ref());

@@ -25,7 +25,7 @@ impl ErrorPages {
     }
 }
 
-fn is_page(text: &str) -> bool {
+pub(crate) fn is_page(text: &str) -> bool {
     let begins_with = |tag: &str| {
         text.trim_start()
             .get(..tag.len())

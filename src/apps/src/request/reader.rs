@@ -27,7 +27,8 @@ impl ValueReader {
         answer: &Answer,
     ) -> Result<Option<Value>, NoAnswer> {
         let found = value.find(&answer.value);
-        let names_error = matches!(value, ValueRef::Watched { pointer, .. } if pointer.split('/').any(|it| it == "error"));
+        let is_whole = answer.value.get("error").is_some();
+        let names_error = matches!(value, ValueRef::Watched { pointer, .. } if pointer.split('/').any(|it| it == "error" || is_whole && rpc::ERROR_KEYS.contains(&it)));
         if names_error && found.is_some() && rpc::is_any_error(&answer.text) {
             return Ok(found);
         }

@@ -41,6 +41,11 @@ pub struct Reorg {
 }
 
 impl Reorg {
+    /// Whether the node has other blocks in place of the removed ones, and has not merely fallen back.
+    pub fn is_to_other_branch(&self) -> bool {
+        self.to != self.common_ancestor
+    }
+
     /// The number of removed blocks.
     pub fn depth(&self) -> u64 {
         self.from.height - self.common_ancestor.height

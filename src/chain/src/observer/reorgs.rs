@@ -12,7 +12,7 @@ use crate::graph::{BlockRef, Graph};
 pub(super) struct Retreats(BTreeMap<Arc<str>, BlockRef>);
 
 impl Retreats {
-    /// The reorg by which the head of `node` moved from `last` to `to`; `None` if it removed no block.
+    /// The reorg by which the head of `node` moved from `last` to `to`; `None` if it neither removed a block nor replaced a removed one.
     pub(super) fn moved(
         &mut self,
         graph: &Graph,
@@ -25,9 +25,14 @@ impl Retreats {
         }
         let before = self.0.remove(node).filter(|it| graph.contains(&it.id));
         let common_ancestor = graph.common_ancestor(&last.id, &to.id)?;
-        if common_ancestor == last {
-            return None;
-        }
+        // After a retreat, it may get the same blocks back, or go on to another branch.
+        let common_ancestor = match before {
+            _ if common_ancestor != last => common_ancestor,
+            Some(before) => graph
+                .common_ancestor(&before.id, &to.id)
+                .filter(|it| *it != before && *it != to)?,
+            None => return None,
+        };
         let from = before.unwrap_or(last);
         if common_ancestor == to {
             self.0.insert(Arc::clone(node), from);

@@ -185,6 +185,10 @@ async fn a_reorg_is_measured_from_the_head_before_a_stepwise_retreat() {
     assert_eq!(move_to(&blocks[0]).await, Some((old, 3, 3)));
     assert_eq!(move_to(&blocks[1]).await, None);
     assert_eq!(move_to(&other).await, Some((blocks[1].id, 1, 1)));
+
+    // The other branch may also begin where a retreat has ended.
+    assert_eq!(move_to(&blocks[0]).await, Some((other.id, 1, 1)));
+    assert_eq!(move_to(&blocks[3]).await, Some((other.id, 1, 1)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -217,10 +221,13 @@ async fn random_moves_update_the_heads_and_report_each_reorg() {
             for node in view.running() {
                 let tip = node.current_tip().unwrap();
                 let (last, from) = heads.entry(Arc::clone(&node.name)).or_insert((tip, tip));
-                if view.graph.is_on_chain_of(last, &tip) == Some(false) {
+                let lacks = |block: &BlockId, tip: &BlockId| {
+                    view.graph.is_on_chain_of(block, tip) == Some(false)
+                };
+                if lacks(last, &tip) || lacks(from, &tip) && lacks(&tip, from) {
                     expected.push((*from, tip));
                 }
-                if view.graph.is_on_chain_of(&tip, last) == Some(false) {
+                if lacks(&tip, last) {
                     *from = tip;
                 }
                 *last = tip;

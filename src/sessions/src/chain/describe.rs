@@ -31,6 +31,9 @@ fn describe_node(view: &ChainView, node: &NodeView) -> String {
         return "no answer yet".to_owned();
     };
     let last = match &node.finalised {
+        Some(last) if last.id != head.finalised => {
+            format!("an unknown final block (earlier {last})")
+        }
         Some(last) => format!("final {last}"),
         None => "nothing final".to_owned(),
     };
@@ -45,6 +48,12 @@ fn describe_node(view: &ChainView, node: &NodeView) -> String {
 
 /// The blocks that a node left, and its heads before and after.
 pub fn describe_reorg(reorg: &Reorg) -> String {
+    if !reorg.is_to_other_branch() {
+        return format!(
+            "{} fell back from {} to {}, without another branch",
+            reorg.node, reorg.from, reorg.to
+        );
+    }
     format!(
         "{} left {} blocks: its head moved from {} to {}, above {}",
         reorg.node,

@@ -141,13 +141,17 @@ impl Chain {
 
     /// A block in every third slot.
     fn with_slots(self) -> String {
-        serve(move |path, _| match path.trim_start_matches("/headers/") {
+        serve(move |path, _| self.header(path))
+    }
+
+    fn header(self, path: &str) -> Value {
+        match path.trim_start_matches("/headers/") {
             "head" => json!({"root": self.id(self.top)}),
             id => json!(self.height(id).map(|height| {
                 let parent = height.checked_sub(1).map(|below| self.id(below));
                 json!({"slot": (3 * height).to_string(), "parent": parent})
             })),
-        })
+        }
     }
 
     fn bitcoin(self, call: &Value) -> Value {
@@ -332,5 +336,48 @@ fn the_wrong_interface_ends_sync_check_with_the_right_one() {
             &[peer],
         );
         printed.assert(2, &[advice]);
+    }
+}
+
+#[test]
+fn an_error_is_no_mode_and_a_retreat_is_no_reorg() {
+    let trellis = with_file(&format!(
+        "{SLOTS}\nsyncing = 'GET /busy'\npeers = 'GET /busy | length'"
+    ));
+    let back = "NODE_1 is at height 9 in 20 seconds\nWhen I send GET /back to NODE_1\nThen NODE_1 is exactly at height 6";
+    let reorg = "a reorg of at least 3 blocks was seen in 3 seconds";
+    for (steps, code, expected) in [
+        ("NODE_1 is online in 2 seconds", 1, "kind: inconclusive"),
+        (
+            "NODE_1 has at least 1 peers within 2 seconds",
+            1,
+            "kind: inconclusive",
+        ),
+        (&format!("{back}\nAnd {reorg}"), 1, "without another branch"),
+        (
+            &format!(
+                "{back}\nWhen I send GET /fork to NODE_1\nThen NODE_1 is at height 7 in 20 seconds\nAnd {reorg}"
+            ),
+            0,
+            "1 passed",
+        ),
+    ] {
+        let chain = Mutex::new(Chain::up_to(9));
+        let url = serve(move |path, _| {
+            let mut chain = chain.lock().unwrap();
+            match path {
+                "/busy" => return json!({"error": "no disk", "code": 5}),
+                "/back" => chain.top = 6,
+                "/fork" => *chain = Chain { top: 7, fork: 6 },
+                _ => return chain.header(path),
+            }
+            json!(true)
+        });
+        assert_steps(
+            &trellis,
+            &format!("{}\nThen {steps}", external("mine", &url)),
+            code,
+            &[expected],
+        );
     }
 }

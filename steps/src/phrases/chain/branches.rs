@@ -116,7 +116,10 @@ async fn has_not_recorded(world: &mut TrellisWorld, node: NodeRef, label: String
         )),
     };
     let checked = world.chain()?.confirm_now(Witnesses::node(&name), problem);
-    world.passed(checked.await?)
+    let doubting = super::network::doubting(world.chain()?, Some(&name), |it| {
+        it.current_head().is_none()
+    });
+    world.passed(checked.await.map_err(doubting)?)
 }
 
 /// Whether `block` is on the chain of the node; `None` while its chain is unknown.
@@ -141,7 +144,7 @@ async fn await_reorg(
     let begun = Instant::now();
     let reorg = world
         .chain()?
-        .wait_for_reorg(goal, *within, predicate)
+        .wait_for_reorg(goal, *within, |it| it.is_to_other_branch() && predicate(it))
         .await?;
     world.attempt.journal.note(describe_reorg(&reorg));
     // A reorg is two answers of its node: the heads before and after.

@@ -3,9 +3,9 @@
 use std::{fmt::Write as _, time::Duration};
 
 use cucumber::{then, when};
-use trellis_chain::{ChainView, Mode, NodeView};
+use trellis_chain::{ChainView, Head, Mode, NodeView};
 use trellis_clock::Instant;
-use trellis_domain::{Evidence, NodeName};
+use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_sessions::{
     __private::failed_wait,
     Needs, StepError, StepResult,
@@ -176,9 +176,12 @@ pub(super) async fn await_mode(
     let goal = format!("{name} to be {mode}");
     let has_mode =
         |view: &ChainView| view.node(name.as_str()).and_then(NodeView::mode) == Some(mode);
-    chain
+    let confirmed = chain
         .confirm(Witnesses::node(name), &goal, within, has_mode)
-        .await
+        .await;
+    confirmed.map_err(doubting(chain, Some(name), |it| {
+        matches!(it.mode(), Some(Mode::Other(_)))
+    }))
 }
 
 /// Records the current height of the node under this name, for later steps.
@@ -260,7 +263,8 @@ async fn await_lib(world: &TrellisWorld, height: u64, within: Within) -> Verdict
     world.passed(
         chain
             .confirm(Witnesses::All, &goal, *within, shared)
-            .await?,
+            .await
+            .map_err(doubting(chain, None, lacks_final))?,
     )
 }
 
@@ -306,5 +310,37 @@ async fn lib_of(world: &mut TrellisWorld, node: NodeRef, height: u64) -> Verdict
         None => Some(format!("the LIB of {name} is unknown")),
     };
     let checked = world.chain()?.confirm_now(Witnesses::node(&name), problem);
-    world.passed(checked.await?)
+    world.passed(
+        checked
+            .await
+            .map_err(doubting(world.chain()?, Some(&name), lacks_final))?,
+    )
+}
+
+/// Makes a violation inconclusive if the last answer of `node`, or of any node, `lacks` what the claim is about.
+pub(super) fn doubting(
+    chain: &ChainSession,
+    node: Option<&NodeName>,
+    lacks: fn(&NodeView) -> bool,
+) -> impl FnOnce(StepError) -> StepError {
+    move |error| {
+        let is_unknown =
+            |it: &NodeView| node.is_none_or(|node| *it.name == *node.as_str()) && lacks(it);
+        let is_refuted = chain
+            .chain()
+            .latest()
+            .is_some_and(|it| !it.snapshot.running().any(is_unknown));
+        match error.kind() {
+            Some(VerdictKind::Violation) => error.with_kind(VerdictKind::of_unmet(is_refuted)),
+            _ => error,
+        }
+    }
+}
+
+fn lacks_final(node: &NodeView) -> bool {
+    node.current_final().is_none()
+        && node
+            .reported
+            .as_ref()
+            .is_some_and(|it| it.finalised != Head::NOTHING_FINAL)
 }

@@ -7,6 +7,7 @@ use crate::{
     file::keys::{Sign, Signs},
     node::driver::Reply,
     request::answer::Answer,
+    request::rpc,
 };
 
 const NOT_FOUND: i32 = 404;
@@ -153,6 +154,7 @@ fn of_driver(operation: Operation, result: &str) -> Class {
     match (operation, serde_json::from_str(result)) {
         (Operation::Other, _) => json::read(result).map_or(expected("JSON"), Class::Value),
         (Operation::Write, Ok(Value::Bool(false))) => expected("true or null"),
+        (Operation::Write, _) if rpc::is_any_error(result) => expected("true or null"),
         (Operation::Write, _) => Class::Value(true.into()),
         (Operation::Read, Ok(Value::Null)) => Class::Missing,
         (Operation::Read, Ok(value @ Value::String(_)))

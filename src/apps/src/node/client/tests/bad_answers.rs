@@ -104,6 +104,11 @@ async fn no_reader_takes_an_error_for_a_value() {
             json(200, r#"[{"jsonrpc":"2.0","error":"no"}]"#),
             "",
         ),
+        (
+            "an error and its code",
+            json(200, r#"{"error":"no","code":5}"#),
+            "",
+        ),
         ("only an error", json(200, r#"{"error":"no"}"#), ""),
         ("cut JSON", json(200, r#"{"role":"lea"#), ""),
         (
