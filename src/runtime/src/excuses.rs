@@ -63,7 +63,12 @@ impl<'a> Excuses<'a> {
 
     /// Whether open faults leave more than half of the members able to serve.
     pub fn leave_majority(self) -> bool {
-        self.left_majority_at(u64::MAX)
+        self.left_majority_at(u64::MAX, |_| true)
+    }
+
+    /// The same among some of the members.
+    pub fn leave_majority_of(self, nodes: &[NodeName]) -> bool {
+        self.left_majority_at(u64::MAX, |it| nodes.contains(it))
     }
 
     /// How long a cluster may need to serve again after a change.
@@ -90,12 +95,12 @@ impl<'a> Excuses<'a> {
                 && (fault.begin_us >= before(self.failover())
                     || fault.end_us.is_some_and(|end_us| end_us <= since_us)
                     || node.is_some_and(|node| fault.excuses(node, Symptom::Failure))
-                    || !self.left_majority_at(since_us))
+                    || !self.left_majority_at(since_us, |_| true))
         });
         fault.map(|it| it.begin_us)
     }
 
-    fn left_majority_at(self, at_us: u64) -> bool {
+    fn left_majority_at(self, at_us: u64, counts: impl Fn(&NodeName) -> bool) -> bool {
         let faults: Vec<&FaultPeriod> = self.0.during(at_us, at_us).collect();
         let is_removed = |node| {
             faults
@@ -105,13 +110,30 @@ impl<'a> Excuses<'a> {
         let members = self
             .0
             .members()
-            .filter(|it| it.joined_us <= at_us && !is_removed(&it.name));
-        let (victims, others): (Vec<_>, Vec<_>) = members.partition(|member| {
-            faults
+            .filter(|it| it.joined_us <= at_us && counts(&it.name) && !is_removed(&it.name));
+        let mut able: Vec<&NodeName> = members.map(|it| &it.name).collect();
+        let all = able.len();
+        able.retain(|node| {
+            !faults
                 .iter()
-                .any(|it| it.excuses(&member.name, Symptom::Failure))
+                .any(|it| it.link.is_none() && it.excuses(node, Symptom::Failure))
         });
-        others.len() > victims.len()
+        // One end of a cut link can go on with the other nodes. The end with more such links is given up.
+        loop {
+            let links = || {
+                faults
+                    .iter()
+                    .filter_map(|it| it.link.as_ref())
+                    .filter(|ends| ends.iter().all(|it| able.contains(&it)))
+            };
+            let Some(lost) = links()
+                .flatten()
+                .max_by_key(|end| links().filter(|it| it.contains(end)).count())
+            else {
+                return 2 * able.len() > all;
+            };
+            able.retain(|it| *it != lost);
+        }
     }
 }
 

@@ -142,3 +142,26 @@ async fn a_stall_does_not_use_up_the_time_of_a_failover() {
     tokio::time::advance(Duration::from_millis(20_500)).await;
     assert_eq!(changes(&view, "B"), [10, 46]);
 }
+
+#[test]
+fn a_cut_link_costs_the_majority_one_node() {
+    for (links, expected) in [
+        ("A>B", true),
+        ("A>B A>C", true),
+        ("A>B B>A", true),
+        ("A>B B>C", true),
+        ("A>B B>C C>A", false),
+        ("A>DB B>DB", false),
+    ] {
+        let ends = links.split(' ').filter_map(|it| it.split_once('>'));
+        let faults: Vec<_> = ends
+            .map(|(from, to)| NetworkFault::Cut {
+                from: name(from),
+                to: name(to),
+            })
+            .collect();
+        let mut view = cluster();
+        view.open_links(&faults, SECOND);
+        assert_eq!(Excuses(&view).leave_majority(), expected, "{links}");
+    }
+}

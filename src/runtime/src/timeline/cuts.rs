@@ -31,3 +31,15 @@ pub(super) fn cut_off(fault: &NetworkFault, members: &[Member]) -> Vec<NodeName>
         .cloned()
         .collect()
 }
+
+/// The ends of the only link that `fault` cuts, unless one is a dependency.
+pub(super) fn link_of(fault: &NetworkFault, members: &[Member]) -> Option<[NodeName; 2]> {
+    let NetworkFault::Cut { from, to } = fault else {
+        return None;
+    };
+    let ends = [from.clone(), to.clone()];
+    members
+        .iter()
+        .all(|it| !(it.is_dependency && ends.contains(&it.name)))
+        .then_some(ends)
+}

@@ -6,7 +6,7 @@ use trellis_clock::Epoch;
 use trellis_domain::{NodeName, NodeState};
 use trellis_network::NetworkFault;
 
-use super::cuts::cut_off;
+use super::cuts::{cut_off, link_of};
 
 /// The members and faults of a cluster so far. Times are microseconds since the attempt began.
 #[derive(Debug, Clone, Default)]
@@ -79,6 +79,8 @@ pub struct FaultPeriod {
     pub end_us: Option<u64>,
     /// The nodes that it may keep from working.
     pub(crate) victims: Vec<NodeName>,
+    /// The ends of its link, if it cuts only one, between members.
+    pub(crate) link: Option<[NodeName; 2]>,
     name: String,
     /// Its operation has begun, and the state of the node does not show it yet.
     is_announced: bool,
@@ -236,6 +238,7 @@ impl TimelineView {
                 let index = self.faults.len();
                 self.push(kind, name, nodes, false, at_us);
                 self.faults[index].victims = cut_off(fault, &self.members);
+                self.faults[index].link = link_of(fault, &self.members);
             }
         }
     }
@@ -274,6 +277,7 @@ impl TimelineView {
         self.faults.push(FaultPeriod {
             kind,
             victims: nodes.clone(),
+            link: None,
             nodes,
             is_of_dependency,
             begin_us,

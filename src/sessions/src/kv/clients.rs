@@ -15,10 +15,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_clock::{Instant, timeout};
 use trellis_consistency::ClientKind;
 use trellis_domain::{Evidence, NodeName};
-use trellis_runtime::{
-    __private::{Excuses, Symptom},
-    FaultKind,
-};
+use trellis_runtime::__private::{Excuses, Symptom};
 use trellis_settings::Limit;
 
 use super::{KvError, KvSession, client::Client, work::Work};
@@ -377,9 +374,7 @@ impl KvSession {
     /// Whether the faults leave a majority of all members, and of those that hold keys.
     pub(super) fn has_majority(&self) -> bool {
         let view = self.cluster().timeline().view();
-        let mut voters = self.members();
-        voters.retain(|it| view.open_on(FaultKind::Removal, it).is_none());
-        Excuses(&view).leave_majority() && 2 * self.healthy_nodes().len() > voters.len()
+        Excuses(&view).leave_majority() && Excuses(&view).leave_majority_of(&self.members())
     }
 
     /// The number of successes, and the last error of each node.
