@@ -37,6 +37,8 @@ impl Cluster {
         }
         self.prepare_start(&self.permit(name, Operation::Restart)?)
             .await?;
+        // The new kind may have other alarms.
+        self.inner.logs.catch_up().await;
         let announced = self.announce(permit.operation(), name).await;
         let begun = Instant::now();
         let instance = fleet.launch_as(name, kind).await.map_err(failed)?;

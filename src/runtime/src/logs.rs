@@ -92,20 +92,25 @@ impl NodeLogs {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            self.blocking(|logs| logs.read_all(false)).await;
+            self.catch_up().await;
             self.record_alarms(&journal, false);
         }
     }
 
+    /// Reads what is logged so far, with the present patterns.
+    pub(crate) async fn catch_up(&self) {
+        self.blocking(|logs| logs.read_all(false)).await;
+    }
+
     /// Sets whether the alarms that `node` logs from now on are ignored.
     pub(crate) async fn excuse(&self, node: &NodeName, is_excused: bool) {
-        self.blocking(|logs| logs.read_all(false)).await;
+        self.catch_up().await;
         self.readers().entry(node.clone()).or_default().is_excused = is_excused;
     }
 
     /// Keeps what `nodes` log while they are torn down out of the lines for a failure report.
     pub(crate) async fn note_teardown(&self, nodes: &[NodeHandle]) {
-        self.blocking(|logs| logs.read_all(false)).await;
+        self.catch_up().await;
         for (node, reader) in self.readers().iter_mut() {
             if nodes.iter().any(|it| it.name() == node) {
                 reader.note_teardown();

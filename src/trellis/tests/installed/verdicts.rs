@@ -170,3 +170,20 @@ fn a_check_that_is_not_inherited_is_named() {
     let steps = "Given the application is \"mine\"\nAnd a cluster of 1 node";
     assert_steps(&trellis, steps, 0, &["does not inherit `identity.network`"]);
 }
+
+#[test]
+fn the_last_lines_before_an_upgrade_have_the_alarms_of_their_own_kind() {
+    let trellis = with_file(
+        r#"program = "sh"
+        args = ["-c", "trap 'echo corrupt; exit' TERM; echo up; sleep 1000 & wait"]
+        ready = ["log up"]
+        alarms.fail = ["corrupt"]
+        kinds.new.alarms.fail = []"#,
+    );
+    assert_steps(
+        &trellis,
+        "Given a cluster of 1 node\nWhen I restart NODE_1 as \"new\"",
+        1,
+        &["logged an alarm"],
+    );
+}
