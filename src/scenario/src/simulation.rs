@@ -12,6 +12,7 @@ use std::{collections::BTreeMap, env};
 
 use tokio::runtime::Builder;
 use trellis_domain::VerdictKind;
+use trellis_runtime::Journal;
 
 use self::{
     nodes::{Nodes, Truth},
@@ -21,7 +22,7 @@ use crate::StepResult;
 
 const WORLDS: u64 = 320;
 
-fn run(world: &World) -> (Nodes, StepResult) {
+fn run(world: &World) -> (Nodes, Journal, StepResult) {
     let runtime = Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
@@ -29,8 +30,9 @@ fn run(world: &World) -> (Nodes, StepResult) {
         .unwrap();
     runtime.block_on(async {
         let nodes = Nodes::new(world.clone());
-        let verdict = Box::pin(script::play(world, &nodes)).await;
-        (nodes, verdict)
+        let journal = Journal::default();
+        let verdict = Box::pin(script::play(world, &nodes, journal.clone())).await;
+        (nodes, journal, verdict)
     })
 }
 
@@ -63,7 +65,7 @@ fn each_world_gets_its_verdict() {
     let mut wrong = Vec::new();
     for seed in first..first + count {
         let world = World::of(seed);
-        let (nodes, verdict) = run(&world);
+        let (nodes, _, verdict) = run(&world);
         let truth = nodes.truth();
         if !is_right(&world, truth, &verdict) {
             println!(
@@ -78,9 +80,13 @@ fn each_world_gets_its_verdict() {
 }
 
 #[test]
-fn a_seed_replays_the_same_requests() {
+fn a_seed_replays_the_same_events() {
     for world in (0..10).map(World::of) {
-        let [one, other] = [(); 2].map(|()| run(&world).0.requests());
+        let [one, other] = [(); 2].map(|()| {
+            let (nodes, journal, verdict) = run(&world);
+            let events = journal.entries().iter().map(ToString::to_string).collect();
+            [nodes.requests(), events, vec![format!("{verdict:?}")]].concat()
+        });
         assert_eq!(
             one.iter().zip(&other).find(|(one, other)| one != other),
             None,

@@ -11,6 +11,7 @@ use trellis_bootstrap::{
     ReapError, ReapReport,
 };
 use trellis_domain::{Capability, CapabilitySet, NodeName, OwnedNode, Permit};
+use trellis_network::{Counters, NetworkControl, NetworkError, NetworkState};
 
 use super::nodes::{Nodes, Process};
 
@@ -81,6 +82,10 @@ impl NodeControl for Nodes {
         pending().await
     }
 
+    fn network(&self) -> Option<Arc<dyn NetworkControl>> {
+        Some(Arc::new(self.clone()))
+    }
+
     async fn halt(&self) -> Provided {
         Ok(())
     }
@@ -118,5 +123,21 @@ impl NodeOperations for Nodes {
 
     async fn log_tail(&self, _: &NodeName, _: usize) -> Provided<LogTail> {
         Ok(LogTail::default())
+    }
+}
+
+/// There are no packets. The script tells the nodes what a fault does to them.
+#[async_trait]
+impl NetworkControl for Nodes {
+    async fn nodes(&self) -> Vec<NodeName> {
+        Vec::new()
+    }
+
+    async fn apply(&self, _: &NetworkState) -> Result<(), NetworkError> {
+        Ok(())
+    }
+
+    async fn counters(&self) -> Result<Counters, NetworkError> {
+        Ok(Counters::default())
     }
 }

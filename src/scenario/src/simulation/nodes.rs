@@ -37,6 +37,8 @@ pub(super) enum Truth {
 pub(super) enum Process {
     Down,
     Paused,
+    /// It answers, but is no part of the majority.
+    CutOff,
     Running,
 }
 
@@ -55,6 +57,8 @@ struct State {
     leader: usize,
     leaderless_since: Option<Instant>,
     second_leader: Option<Range<Instant>>,
+    /// The other end of a cut link. It might be the one that is cut off.
+    near_cut: Option<usize>,
     /// The values of each key, list or log, with the times of their writes.
     data: BTreeMap<String, Vec<(String, Instant)>>,
     requests: Vec<String>,
@@ -97,6 +101,7 @@ impl Nodes {
             leader: 0,
             leaderless_since: None,
             second_leader: None,
+            near_cut: None,
             data: BTreeMap::new(),
             requests: Vec::new(),
             facts: Facts::default(),
@@ -124,6 +129,28 @@ impl Nodes {
     pub(super) fn set(&self, node: usize, process: Process) {
         self.state().set(node, process);
         self.changes.send_replace(());
+    }
+
+    pub(super) fn set_near_cut(&self, node: Option<usize>) {
+        self.state().near_cut = node;
+    }
+
+    /// Lets the time of the nodes stand still for the next `length`.
+    pub(super) fn freeze(&self, length: Duration) {
+        let state = &mut *self.state();
+        let starts = state.nodes.iter_mut().map(|it| &mut it.ready_at);
+        let second = state
+            .second_leader
+            .iter_mut()
+            .flat_map(|it| [&mut it.start, &mut it.end]);
+        let writes = state.data.values_mut().flatten().map(|(_, at)| at);
+        for instant in starts
+            .chain(second)
+            .chain(writes)
+            .chain(&mut state.leaderless_since)
+        {
+            *instant += length;
+        }
     }
 
     /// Lets a second node lead soon, if that is the bug.
@@ -298,9 +325,11 @@ impl State {
                 error(503)
             }
             ["copy", key] => (200, self.copy(node, key)),
-            _ if !self.has_quorum() => error(500),
+            _ if process == Process::CutOff || !self.has_quorum() => error(500),
             _ if self.leaderless_since.is_some() => {
-                self.count_leaderless();
+                if self.near_cut != Some(node) {
+                    self.count_leaderless();
+                }
                 error(500)
             }
             _ if followers == Followers::Refuse => error(503),

@@ -8,13 +8,14 @@ use trellis_apps::{__private::with_transport, AppFile, FileApp, SILENCE_MAX};
 use trellis_bootstrap::{Application as _, BootstrapRequest, ClusterRequest, RunLedger, Silent};
 use trellis_clock::sleep;
 use trellis_domain::{ManagedNode, ScenarioSources, ScenarioSpec};
-use trellis_runtime::{Cluster, Journal};
+use trellis_network::{Impairment, NetworkFault};
+use trellis_runtime::{Cluster, Fault as ClusterFault, Journal, Kill, Pause};
 use trellis_settings::RunSettings;
 
 use super::{
     backend::name,
-    nodes::Nodes,
-    world::{DECLARED_FAILOVER, Fault, Subject, World},
+    nodes::{Nodes, Process},
+    world::{DECLARED_FAILOVER, Fault, Harm, Subject, World},
 };
 use crate::{
     Observable, Observations, Requests, StepResult, Upcoming,
@@ -46,11 +47,11 @@ struct Script<'a> {
     observations: Observations,
 }
 
-pub(super) async fn play(world: &World, nodes: &Nodes) -> StepResult {
+pub(super) async fn play(world: &World, nodes: &Nodes, journal: Journal) -> StepResult {
     let folder = tempfile::tempdir()?;
-    let script = Script::boot(world, nodes, folder.path()).await?;
+    let script = Script::boot(world, nodes, journal, folder.path()).await?;
     match world.subject {
-        Subject::Load => script.load().await,
+        Subject::Load => Box::pin(script.load()).await,
         Subject::Writer => script.writer().await,
         Subject::Copies => script.copies().await,
         Subject::Keys => script.history(ClientKind::Keys).await,
@@ -61,7 +62,12 @@ pub(super) async fn play(world: &World, nodes: &Nodes) -> StepResult {
 }
 
 impl<'a> Script<'a> {
-    async fn boot(world: &'a World, nodes: &'a Nodes, folder: &Path) -> StepResult<Self> {
+    async fn boot(
+        world: &'a World,
+        nodes: &'a Nodes,
+        journal: Journal,
+        folder: &Path,
+    ) -> StepResult<Self> {
         let mut file = FILE.to_owned();
         if world.declares_failover() {
             write!(file, "failover_within = '{DECLARED_FAILOVER:?}'")?;
@@ -93,7 +99,7 @@ impl<'a> Script<'a> {
             progress: Arc::new(Silent),
             cancel: CancellationToken::new(),
         };
-        let cluster = Cluster::boot(request, Journal::default()).await?;
+        let cluster = Cluster::boot(request, journal).await?;
         let kv = FileKv::of(&app)
             .filter(|_| !matches!(world.subject, Subject::Load | Subject::OneLeader));
         let parts = Observable {
@@ -162,13 +168,13 @@ impl<'a> Script<'a> {
         let guard = values.add_invariant("one leader".to_owned(), claim, SILENCE_MAX);
         self.inject_faults().await?;
         self.nodes.begin_last_phase();
-        let (proved, ()) = tokio::join!(guard.prove(Duration::from_secs(15)), self.stall());
+        let (proved, ()) = tokio::join!(guard.prove(Duration::from_secs(15)), self.stall(false));
         Ok(proved.map(drop)?)
     }
 
     async fn disturb(&self) -> StepResult {
         self.inject_faults().await?;
-        self.stall().await;
+        self.stall(false).await;
         if let Some(node) = self.world.last_kill {
             self.observations.checkpoint(Upcoming::LastingFault).await;
             self.cluster.kill(&name(node)).await?;
@@ -179,31 +185,59 @@ impl<'a> Script<'a> {
 
     async fn inject_faults(&self) -> StepResult {
         sleep(Duration::from_secs(3)).await;
-        for fault in &self.world.faults {
-            self.observations.checkpoint(Upcoming::Action).await;
-            try_join_all(fault.nodes.iter().map(|node| self.inject(fault, *node))).await?;
-            sleep(fault.rest).await;
+        if self.world.has_delay {
+            let delay = Impairment::Delay {
+                delay: Duration::from_millis(5),
+                jitter: Duration::ZERO,
+            };
+            NetworkFault::Impair(name(1), delay)
+                .inject(&self.cluster)
+                .await?;
         }
-        Ok(())
+        let faults = async {
+            for fault in &self.world.faults {
+                self.observations.checkpoint(Upcoming::Action).await;
+                try_join_all(fault.nodes.iter().map(|node| self.inject(fault, *node))).await?;
+                sleep(fault.rest).await;
+            }
+            Ok(())
+        };
+        tokio::join!(faults, self.stall(true)).0
     }
 
     async fn inject(&self, fault: &Fault, node: usize) -> StepResult {
-        let node = &name(node);
-        if fault.is_kill {
-            self.cluster.kill(node).await?;
-            sleep(fault.lasts).await;
-            self.cluster.start(node).await?;
-        } else {
-            self.cluster.pause(node).await?;
-            sleep(fault.lasts).await;
-            self.cluster.resume(node).await?;
-        }
-        Ok(())
+        let next = (node + 1) % self.world.nodes;
+        let real: Box<dyn ClusterFault> = match fault.harm {
+            Harm::Kill => Box::new(Kill::of(name(node))),
+            Harm::Pause => Box::new(Pause::of(name(node))),
+            Harm::Isolation => Box::new(NetworkFault::Isolate(name(node))),
+            Harm::CutLink => Box::new(NetworkFault::Cut {
+                from: name(next),
+                to: name(node),
+            }),
+        };
+        let set_links = |process| {
+            if matches!(fault.harm, Harm::Isolation | Harm::CutLink) {
+                self.nodes.set(node, process);
+            }
+        };
+        real.inject(&self.cluster).await?;
+        set_links(Process::CutOff);
+        self.nodes
+            .set_near_cut((fault.harm == Harm::CutLink).then_some(next));
+        sleep(fault.lasts).await;
+        set_links(Process::Running);
+        Ok(real.heal(&self.cluster).await?)
     }
 
-    async fn stall(&self) {
-        if let Some((after, length)) = self.world.stall {
+    async fn stall(&self, is_early: bool) {
+        if let Some((after, length)) = self.world.stall
+            && self.world.stalls_early == is_early
+        {
             sleep(after).await;
+            if self.world.freezes_nodes {
+                self.nodes.freeze(length);
+            }
             tokio::time::advance(length).await;
         }
     }

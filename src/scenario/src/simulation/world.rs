@@ -19,8 +19,14 @@ pub(super) struct World {
     pub(super) start_takes: Duration,
     pub(super) failover_takes: Duration,
     pub(super) faults: Vec<Fault>,
-    /// When the harness stalls after the last fault, and for how long. The nodes go on meanwhile.
+    /// When the harness stalls after the last fault, and for how long.
     pub(super) stall: Option<(Duration, Duration)>,
+    /// The stall comes during the first fault instead.
+    pub(super) stalls_early: bool,
+    /// The whole machine freezes. Otherwise the nodes go on during a stall.
+    pub(super) freezes_nodes: bool,
+    /// The links of one node are slow throughout, which does it no harm.
+    pub(super) has_delay: bool,
     /// A node that is killed for good in the end.
     pub(super) last_kill: Option<usize>,
     pub(super) stops_all: bool,
@@ -63,10 +69,19 @@ pub(super) enum Followers {
     Redirect,
 }
 
-/// A kill or a pause that is healed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Harm {
+    Kill,
+    Pause,
+    Isolation,
+    /// The node does not hear the next one, and the others go on without it.
+    CutLink,
+}
+
+/// A fault that is healed.
 #[derive(Debug, Clone)]
 pub(super) struct Fault {
-    pub(super) is_kill: bool,
+    pub(super) harm: Harm,
     pub(super) nodes: Vec<usize>,
     pub(super) lasts: Duration,
     pub(super) rest: Duration,
@@ -124,6 +139,9 @@ impl World {
                 .map(|ms| (up_to(random, 2), Duration::from_millis(ms))),
             last_kill: (nodes > 1 && random.u8(..3) == 0).then(|| random.usize(..nodes)),
             stops_all: random.bool(),
+            stalls_early: random.u8(..4) == 0,
+            freezes_nodes: random.bool(),
+            has_delay: nodes > 1 && random.u8(..4) == 0,
         }
     }
 
@@ -139,9 +157,22 @@ impl World {
 impl Fault {
     fn draw(random: &mut Rng, nodes: usize, longest_s: u64) -> Self {
         let first = random.usize(..nodes);
-        let count = pick(random, &[1, 1, 1, 2, 3, 3]).min(nodes);
+        let harms = [
+            Harm::Kill,
+            Harm::Kill,
+            Harm::Kill,
+            Harm::Pause,
+            Harm::Isolation,
+            Harm::CutLink,
+        ];
+        let harm = pick(random, if nodes > 1 { &harms } else { &harms[..4] });
+        let count = if harm == Harm::CutLink {
+            1
+        } else {
+            pick(random, &[1, 1, 1, 2, 3, 3]).min(nodes)
+        };
         Self {
-            is_kill: random.u8(..3) > 0,
+            harm,
             nodes: (first..first + count).map(|it| it % nodes).collect(),
             lasts: up_to(random, longest_s),
             rest: up_to(random, 3),
