@@ -8,6 +8,6 @@ mod json;
 
 pub use self::config::{HttpAuth, HttpConfig, HttpConfigError};
 pub(crate) use self::{
-    client::{HttpAnswer, HttpClient},
+    client::{HttpClient, NO_MESSAGE},
     json::decode,
 };

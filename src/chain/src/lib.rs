@@ -80,3 +80,9 @@ pub use crate::{
     view::{ChainView, NodeView, WalletUnknown},
     wallet::{Submitted, Wallet},
 };
+
+/// For the other crates of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use node_http::__private::Refusal;
+}

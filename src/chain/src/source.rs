@@ -99,6 +99,9 @@ pub trait ChainSource: Send + Sync + 'static {
         Ok(None)
     }
 
+    /// Tells it that its node is a public peer, whose unknown errors may be limits, and so should slow its requests.
+    fn treat_as_public(&self) {}
+
     /// The tip of the node, in fewer requests than its [`head`](ChainSource::head) where that is possible.
     #[doc(hidden)]
     async fn tip_position(&self) -> Result<BlockPosition, SourceError> {

@@ -83,6 +83,9 @@ impl SyncCheck {
         report: impl FnMut(&SyncProgress),
     ) -> (SyncReport, Option<String>) {
         (self.within, self.interval) = (self.within.min(WAIT_MAX), self.interval.min(WAIT_MAX));
+        for peer in &self.public {
+            peer.treat_as_public();
+        }
         let facts = SharedFacts::new(&self.local, &self.public);
         let locals = (0..self.local.len()).map(|index| Local::new(&self, &facts, index));
         let locals: Vec<Local> = locals.collect();

@@ -16,6 +16,7 @@ mod body;
 mod client;
 mod connections;
 mod error;
+mod gateway;
 mod private_tls;
 mod proxy;
 mod rate_limit;
@@ -30,3 +31,9 @@ pub use connections::{Connections, SendError};
 pub use error::HttpError;
 pub use private_tls::{PrivateTls, TlsError};
 pub use rate_limit::RateLimit;
+
+/// For the other crates of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::gateway::{Gateway, Refusal};
+}

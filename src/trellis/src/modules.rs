@@ -39,6 +39,8 @@ pub mod bootstrap {
 pub mod chain {
     #[doc(hidden)]
     pub use trellis_chain::*;
+    #[allow(hidden_glob_reexports)]
+    mod __private {}
     pub use trellis_chain::{
         Block, BlockId, BlockRef, ChainEvent, ChainIdentity, ChainObserver, ChainObserverConfig,
         ChainSource, ChainView, Entry, Graph, Head, Mode, NodeView, Output, OutputId, Owner, Peers,
@@ -64,6 +66,8 @@ pub mod http {
     pub use node_http::client;
     #[doc(hidden)]
     pub use node_http::*;
+    #[allow(hidden_glob_reexports)]
+    mod __private {}
 }
 
 /// The port of the steps about leaders and keys.

@@ -7,9 +7,9 @@ use std::{
     time::Duration,
 };
 
-use node_http::RateLimit;
+use node_http::__private::{Gateway, Refusal};
 use regex::{Captures, Regex};
-use reqwest::{StatusCode, header::HeaderMap};
+use reqwest::Url;
 use serde_json::Value;
 use thiserror::Error;
 
@@ -27,8 +27,6 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// More time for each mined block.
 const MINE_EACH: Duration = Duration::from_millis(50);
 const NOT_FOUND: i32 = 404;
-/// The code of JSON-RPC for a rate limit, which comes with the status 200.
-const LIMIT_EXCEEDED: i32 = -32005;
 /// The number of characters of an answer in an error.
 const SHOWN_CHARS_MAX: usize = 200;
 
@@ -58,6 +56,9 @@ pub enum ChainError {
     /// The result is not what the entry must give.
     #[error("{0}")]
     Unexpected(String),
+    /// A redirect that must not be followed, with its status and its target.
+    #[error("the node redirects with status {0}")]
+    Redirected(u16, Option<Url>),
 }
 
 type Asked<T> = Result<T, ChainError>;
@@ -65,6 +66,8 @@ type Asked<T> = Result<T, ChainError>;
 /// Sends the requests of a `[chain]` table to one node. Ids are texts as the node writes them.
 pub struct ChainClient {
     client: NodeClient,
+    /// `None` if all of its requests are commands.
+    gateway: Option<Gateway>,
     table: Arc<ChainTable>,
     /// The time limit of a request, unless the file sets one.
     within: Duration,
@@ -72,11 +75,11 @@ pub struct ChainClient {
 
 impl NodeClient {
     /// Its client for the `[chain]` table; `None` if the file has none.
-    pub fn chain(mut self) -> Option<ChainClient> {
+    pub fn chain(self) -> Option<ChainClient> {
         let table = Arc::clone(self.file.chain()?);
         let endpoint = table.ports().find_map(|port| self.node().endpoint(port));
-        self.rate_limit = endpoint.map(|it| RateLimit::of(it.url().expose().as_str()));
         Some(ChainClient {
+            gateway: endpoint.map(|it| Gateway::at(it.url().expose())),
             client: self,
             table,
             within: ANSWER_WITHIN,
@@ -90,6 +93,11 @@ impl ChainClient {
     #[must_use]
     pub fn answering_within(self, within: Duration) -> Self {
         Self { within, ..self }
+    }
+
+    /// Lets unknown errors of the node slow its requests.
+    pub fn treat_as_public(&self) {
+        self.gateway.iter().for_each(Gateway::treat_as_public);
     }
 
     /// The table.
@@ -202,8 +210,8 @@ impl ChainClient {
         operands: &[(&str, minijinja::Value)],
         longer: Duration,
     ) -> Asked<Received> {
-        if let Some(rate_limit) = &self.client.rate_limit {
-            rate_limit.turn().await.map_err(ChainError::RateLimited)?;
+        if let Some(gateway) = &self.gateway {
+            gateway.turn().await.map_err(ChainError::RateLimited)?;
         }
         // Operands are digits, which need no escaping. Without other tags, nothing is left to render.
         let operand = |found: &Captures<'_>| {
@@ -222,24 +230,19 @@ impl ChainClient {
             self.client
                 .send_unfiltered(&request, &variables, self.within.saturating_add(longer));
         let received = sent.await?;
-        if !received.answer.is_success {
-            if let Some(rate_limit) = &self.client.rate_limit
-                && received.answer.status == LIMIT_EXCEEDED
-            {
-                rate_limit.record(StatusCode::TOO_MANY_REQUESTS, &HeaderMap::new());
-            }
-            self.check_rate_limit()?;
+        let Some((gateway, status)) = self.gateway.as_ref().zip(received.http_status) else {
+            return Ok(received);
+        };
+        match gateway.classify(status, &received.headers, received.body().as_bytes()) {
+            Some(Refusal::Limited(pause)) => Err(ChainError::RateLimited(pause)),
+            Some(Refusal::Unauthorised(status)) => Err(ChainError::Refused {
+                status: status.into(),
+                text: shown(&received),
+            }),
+            Some(Refusal::Redirected(status, to)) => Err(ChainError::Redirected(status, to)),
+            // The entry decides, since 404 may stand for an unknown block.
+            Some(Refusal::Error(..)) | None => Ok(received),
         }
-        Ok(received)
-    }
-
-    fn check_rate_limit(&self) -> Asked<()> {
-        let left = self
-            .client
-            .rate_limit
-            .as_ref()
-            .and_then(|it| it.remaining());
-        left.map_or(Ok(()), |left| Err(ChainError::RateLimited(left)))
     }
 
     /// The filtered answer; `null` if the node does not know what was asked for.

@@ -15,7 +15,7 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use node_http::{Connections, RateLimit};
+use node_http::Connections;
 use opaque::Opaque;
 use reqwest::Client;
 use trellis_clock::timeout;
@@ -65,8 +65,6 @@ pub struct NodeClient {
     pub(crate) has_custom_http: bool,
     pub(super) transport: Option<Transport>,
     pub(crate) connection: Option<KeyConnection>,
-    /// Notes the pauses that the node asks for.
-    pub(crate) rate_limit: Option<Arc<RateLimit>>,
 }
 
 impl NodeClient {
@@ -88,7 +86,6 @@ impl NodeClient {
             has_custom_http: false,
             transport: None,
             connection: None,
-            rate_limit: None,
         }
     }
 

@@ -54,6 +54,8 @@ pub(crate) struct Received {
     /// The target of a redirect with 307 or 308 that was not followed.
     pub(crate) location: Option<Url>,
     pub(crate) headers: HeaderMap,
+    /// The status of a response, which an error of JSON-RPC does not replace.
+    pub(crate) http_status: Option<StatusCode>,
     /// The length of the text without stderr.
     length: usize,
     /// Why the text is not what the node meant.
@@ -82,6 +84,7 @@ impl Received {
             text_form: TextForm::String,
             was_redirected,
             location: None,
+            http_status: Some(status),
             headers: HeaderMap::new(),
             problem,
             is_declared_json,
@@ -98,6 +101,7 @@ impl Received {
             text_form: TextForm::Table,
             was_redirected: false,
             location: None,
+            http_status: None,
             headers: HeaderMap::new(),
             problem,
             is_declared_json: false,
@@ -112,6 +116,7 @@ impl Received {
             text_form: TextForm::String,
             was_redirected: false,
             location: None,
+            http_status: None,
             headers: HeaderMap::new(),
             problem: None,
             is_declared_json: false,

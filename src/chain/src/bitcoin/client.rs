@@ -8,13 +8,13 @@ use trellis_clock::{Instant, sleep};
 
 use crate::{
     error::{SourceError, SourceErrorKind},
-    http::{HttpAnswer, HttpClient, HttpConfig, HttpConfigError, decode},
+    http::{HttpClient, HttpConfig, HttpConfigError, decode},
 };
 
 /// The answer of a node whose queue of 16 requests is full, with the status 500 or 503. It has not executed the call.
 ///
 /// Requests that ran into a time limit stay in that queue while the node is busy, for example with mining.
-const QUEUE_FULL: &[u8] = b"Work queue depth exceeded";
+const QUEUE_FULL: &str = "Work queue depth exceeded";
 /// The pause before such a call is sent again.
 const QUEUE_FULL_PAUSE: Duration = Duration::from_millis(100);
 
@@ -35,7 +35,7 @@ pub mod code {
 /// The JSON-RPC of one node.
 #[derive(Clone, Debug)]
 pub struct BitcoinRpc {
-    http: HttpClient,
+    pub(super) http: HttpClient,
     wallet: Option<Arc<str>>,
 }
 
@@ -105,7 +105,7 @@ impl BitcoinRpc {
         let request = json!({"jsonrpc": "2.0", "id": 0, "method": method, "params": params});
         let answered = async {
             let answer = self.post(&request, longer).await?;
-            read::<Reply>(&answer)?.read()
+            decode::<Reply>(&answer)?.read()
         };
         answered.await.map_err(|kind| self.http.error(method, kind))
     }
@@ -127,7 +127,7 @@ impl BitcoinRpc {
         let answered = async {
             let answer = self.post(&Value::from(calls), Duration::ZERO).await?;
             // Answers come in any order.
-            let mut replies: Vec<Reply> = read(&answer)?;
+            let mut replies: Vec<Reply> = decode(&answer)?;
             replies.sort_by_key(|reply| reply.id);
             let succeeded = replies
                 .into_iter()
@@ -138,7 +138,7 @@ impl BitcoinRpc {
     }
 
     /// Sends `request` until the node has room for it, within the time limit of one call.
-    async fn post(&self, request: &Value, longer: Duration) -> Result<HttpAnswer, SourceErrorKind> {
+    async fn post(&self, request: &Value, longer: Duration) -> Result<Vec<u8>, SourceErrorKind> {
         let path = match &self.wallet {
             Some(wallet) => format!("/wallet/{wallet}"),
             None => "/".to_owned(),
@@ -147,21 +147,14 @@ impl BitcoinRpc {
         let deadline = Instant::now() + within;
         loop {
             let sent = self.http.send(&path, Some(request.to_string()), within);
-            let answer = sent.await?;
+            let answer = sent.await;
             within = deadline.saturating_duration_since(Instant::now() + QUEUE_FULL_PAUSE);
-            if answer.body.trim_ascii() != QUEUE_FULL || within < QUEUE_FULL_PAUSE {
-                return Ok(answer);
+            let is_full = matches!(&answer, Err(SourceErrorKind::Node { message, .. }) if message == QUEUE_FULL);
+            if !is_full || within < QUEUE_FULL_PAUSE {
+                return answer;
             }
             sleep(QUEUE_FULL_PAUSE).await;
         }
-    }
-}
-
-/// Reads an answer with any status, because nodes send JSON-RPC errors with several.
-fn read<T: DeserializeOwned>(answer: &HttpAnswer) -> Result<T, SourceErrorKind> {
-    match decode(&answer.body) {
-        Err(_) if !answer.is_success() => Err(answer.failure()),
-        read => read,
     }
 }
 

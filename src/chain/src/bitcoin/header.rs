@@ -1,6 +1,6 @@
 //! Checks that a header belongs to its block id.
 //!
-//! The id of a block is the reversed double SHA-256 of its 80 bytes, for Bitcoin and Litecoin. The
+//! The id of a block is the reversed double SHA-256 of its first 80 bytes, for Bitcoin and Litecoin. The
 //! proof of work is not checked.
 
 use sha2::{Digest as _, Sha256};
@@ -34,7 +34,8 @@ fn from_hex(text: &str) -> Option<Vec<u8>> {
     let digits = text.as_bytes().chunks(2);
     let bytes = digits.map(|two| u8::from_str_radix(std::str::from_utf8(two).ok()?, 16).ok());
     let bytes: Vec<u8> = bytes.collect::<Option<_>>()?;
-    (text.len() == 2 * HEADER_BYTES).then_some(bytes)
+    // Merged mining appends its proof.
+    Some(bytes.get(..HEADER_BYTES)?.to_vec())
 }
 
 #[cfg(test)]

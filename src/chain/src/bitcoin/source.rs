@@ -222,6 +222,10 @@ impl ChainSource for BitcoinSource {
         Ok(optional(raw.await)?.and_then(|raw| header::forged(id, parent, &raw)))
     }
 
+    fn treat_as_public(&self) {
+        self.rpc.http.treat_as_public();
+    }
+
     async fn tip_position(&self) -> Result<BlockPosition, SourceError> {
         let last_tip = || self.last_tip.lock().unwrap_or_else(PoisonError::into_inner);
         let info = self.rpc.blockchain_info().await?;

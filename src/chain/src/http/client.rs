@@ -3,13 +3,10 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
-use node_http::RateLimit;
+use node_http::__private::{Gateway, Refusal};
 use opaque::Opaque;
 use readable::NodeUrl;
-use reqwest::{
-    Client, Response,
-    header::{CONTENT_TYPE, LOCATION},
-};
+use reqwest::{Client, Response, header::CONTENT_TYPE};
 use trellis_clock::timeout;
 
 use super::config::{HttpAuth, HttpConfig, HttpConfigError};
@@ -17,8 +14,8 @@ use crate::error::{SourceError, SourceErrorKind};
 
 /// The largest answer that is read.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
-/// The number of characters of an answer in an error.
-const SNIPPET_CHARS: usize = 120;
+/// Stands for the empty body of an error.
+pub(crate) const NO_MESSAGE: &str = "no message";
 
 /// A client for one node. Clones share its connections.
 #[derive(Clone)]
@@ -27,30 +24,7 @@ pub(crate) struct HttpClient(Opaque<Shared>);
 struct Shared {
     config: HttpConfig,
     client: Client,
-    rate_limit: Arc<RateLimit>,
-}
-
-/// The status and body of an answer. 401, 403 and redirects are errors instead.
-pub(crate) struct HttpAnswer {
-    pub(crate) status: u16,
-    pub(crate) body: Vec<u8>,
-}
-
-impl HttpAnswer {
-    pub(crate) fn is_success(&self) -> bool {
-        (200..300).contains(&self.status)
-    }
-
-    /// The answer as an error.
-    pub(crate) fn failure(&self) -> SourceErrorKind {
-        let text = String::from_utf8_lossy(&self.body);
-        let message = match text.trim() {
-            "" => "no message".to_owned(),
-            text => text.chars().take(SNIPPET_CHARS).collect(),
-        };
-        let code = i64::from(self.status);
-        SourceErrorKind::Node { code, message }
-    }
+    gateway: Gateway,
 }
 
 impl HttpClient {
@@ -67,13 +41,17 @@ impl HttpClient {
         let client = node_http::builder().pool_max_idle_per_host(idle_max);
         Ok(Self(Opaque::new(Shared {
             client: client.build().expect("the TLS configuration is valid"),
-            rate_limit: RateLimit::of(url.as_str()),
+            gateway: Gateway::at(url),
             config,
         })))
     }
 
     pub(crate) fn config(&self) -> &HttpConfig {
         &self.0.config
+    }
+
+    pub(crate) fn treat_as_public(&self) {
+        self.0.gateway.treat_as_public();
     }
 
     pub(crate) fn error(&self, call: impl Into<String>, kind: SourceErrorKind) -> SourceError {
@@ -84,7 +62,7 @@ impl HttpClient {
         }
     }
 
-    /// Sends a request to `path`, which may have a query, with a body if there is `json`.
+    /// Sends a request to `path`, which may have a query, with a body if there is `json`. Returns the body of a success.
     ///
     /// # Cancel safety
     /// The node may have executed a request that was dropped.
@@ -93,16 +71,23 @@ impl HttpClient {
         path: &str,
         json: Option<String>,
         within: Duration,
-    ) -> Result<HttpAnswer, SourceErrorKind> {
-        let turn = self.0.rate_limit.turn().await;
+    ) -> Result<Vec<u8>, SourceErrorKind> {
+        let turn = self.0.gateway.turn().await;
         turn.map_err(|retry_after| SourceErrorKind::RateLimited { retry_after })?;
         // Boxed, because the future is large: callers would copy it, and the compiler would check it again for each.
         let answer: BoxFuture<_> = Box::pin(async {
             let response = self.response(path, json).await?;
-            let status = response.status().as_u16();
+            let status = response.status();
+            let headers = response.headers().clone();
             let body = node_http::body(response, ANSWER_BYTES_MAX).await;
-            let body = body.map_err(|error| SourceErrorKind::Body(Arc::new(error)))?;
-            Ok(HttpAnswer { status, body })
+            match self
+                .0
+                .gateway
+                .classify(status, &headers, body.as_deref().unwrap_or_default())
+            {
+                Some(refusal) => Err(refusal.into()),
+                None => body.map_err(|error| SourceErrorKind::Body(Arc::new(error))),
+            }
         });
         let answer = timeout(within, answer).await;
         answer.unwrap_or(Err(SourceErrorKind::TimedOut { within }))
@@ -128,30 +113,32 @@ impl HttpClient {
             HttpAuth::Bearer(token) => request.bearer_auth(token),
         };
         let response = request.send().await;
-        let response =
-            response.map_err(|error| SourceErrorKind::Connection(Arc::new(error.into())))?;
-        let status = response.status();
-        if let Some(retry_after) = self.0.rate_limit.record(status, response.headers()) {
-            return Err(SourceErrorKind::RateLimited { retry_after });
-        }
-        match status.as_u16() {
-            status @ (401 | 403) => Err(SourceErrorKind::Unauthorised { status }),
-            status @ 300..=399 => Err(redirected(status, &response)),
-            _ => Ok(response),
-        }
+        response.map_err(|error| SourceErrorKind::Connection(Arc::new(error.into())))
     }
-}
-
-fn redirected(status: u16, response: &Response) -> SourceErrorKind {
-    let location = response.headers().get(LOCATION);
-    let to = location.and_then(|to| response.url().join(to.to_str().ok()?).ok());
-    let to = to.map(|to| NodeUrl::from(to).to_string());
-    let to = to.unwrap_or_else(|| "an unknown address".to_owned());
-    SourceErrorKind::Redirected { status, to }
 }
 
 impl fmt::Debug for HttpClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("HttpClient").field(&self.0.config).finish()
+    }
+}
+
+impl From<Refusal> for SourceErrorKind {
+    fn from(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::Limited(retry_after) => Self::RateLimited { retry_after },
+            Refusal::Unauthorised(status) => Self::Unauthorised { status },
+            Refusal::Redirected(status, to) => Self::Redirected {
+                status,
+                to: to.map_or("an unknown address".to_owned(), |it| {
+                    NodeUrl::from(it).to_string()
+                }),
+            },
+            Refusal::Error(code, message) if message.is_empty() => Self::Node {
+                code,
+                message: NO_MESSAGE.to_owned(),
+            },
+            Refusal::Error(code, message) => Self::Node { code, message },
+        }
     }
 }

@@ -12,7 +12,7 @@ use super::{block::RawBlock, info::LogosInfo};
 use crate::{
     error::{SourceError, SourceErrorKind},
     graph::Entry,
-    http::{HttpAnswer, HttpClient, HttpConfig, HttpConfigError, decode},
+    http::{HttpClient, HttpConfig, HttpConfigError, NO_MESSAGE, decode},
     id::{BlockId, OutputId, Owner, TxId},
     model::{Block, ChainIdentity, Head, Peers},
     position::{BlockPosition, NetworkIdentity},
@@ -48,7 +48,7 @@ impl LogosSource {
     /// The state of the node's chain.
     pub async fn info(&self) -> Result<LogosInfo, SourceError> {
         let call = "/cryptarchia/info";
-        let info = LogosInfo::read(&self.send(call, None).await?.body);
+        let info = LogosInfo::read(&self.send(call, None).await?);
         info.map_err(|kind| self.http.error(format!("GET {call}"), kind))
     }
 
@@ -92,7 +92,7 @@ impl LogosSource {
     /// The JSON answer of any route.
     pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, SourceError> {
         let answer = self.send(path, None).await?;
-        decode(&answer.body).map_err(|kind| self.http.error(format!("GET {path}"), kind))
+        decode(&answer).map_err(|kind| self.http.error(format!("GET {path}"), kind))
     }
 
     /// The same for a POST request.
@@ -102,21 +102,23 @@ impl LogosSource {
         body: &Value,
     ) -> Result<T, SourceError> {
         let answer = self.send(path, Some(body.to_string())).await?;
-        decode(&answer.body).map_err(|kind| self.http.error(format!("POST {path}"), kind))
+        decode(&answer).map_err(|kind| self.http.error(format!("POST {path}"), kind))
     }
 
     /// Sends a GET request, or a POST request with `json`.
-    async fn send(&self, path: &str, json: Option<String>) -> Result<HttpAnswer, SourceError> {
+    async fn send(&self, path: &str, json: Option<String>) -> Result<Vec<u8>, SourceError> {
         let method = if json.is_some() { "POST" } else { "GET" };
         let error = |kind| self.http.error(format!("{method} {path}"), kind);
         let within = self.http.config().within;
-        let answer = self.http.send(path, json, within).await.map_err(error)?;
-        match answer.status {
-            404 if answer.body.trim_ascii().is_empty() => Err(error(SourceErrorKind::Unsupported)),
-            405 => Err(error(SourceErrorKind::Unsupported)),
-            _ if answer.is_success() => Ok(answer),
-            _ => Err(error(answer.failure())),
-        }
+        let answer = self.http.send(path, json, within).await;
+        answer.map_err(|kind| match kind {
+            SourceErrorKind::Node { code, message }
+                if code == 405 || code == 404 && message == NO_MESSAGE =>
+            {
+                error(SourceErrorKind::Unsupported)
+            }
+            kind => error(kind),
+        })
     }
 }
 
@@ -175,7 +177,7 @@ impl ChainSource for LogosSource {
             }
             Err(error) => return Err(error),
         };
-        let block = decode::<Option<RawBlock>>(&found.body);
+        let block = decode::<Option<RawBlock>>(&found);
         let block = block.and_then(|block| block.map(|block| block.read(id)).transpose());
         block.map_err(|kind| self.http.error(format!("GET {path}"), kind))
     }
@@ -268,6 +270,10 @@ impl ChainSource for LogosSource {
     async fn connect(&self, address: &str) -> Result<(), SourceError> {
         let body = json!({ "addr": address }).to_string();
         self.send("/network/dial_peer", Some(body)).await.map(drop)
+    }
+
+    fn treat_as_public(&self) {
+        self.http.treat_as_public();
     }
 
     async fn tip_position(&self) -> Result<BlockPosition, SourceError> {

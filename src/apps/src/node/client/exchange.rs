@@ -75,9 +75,7 @@ impl NodeClient {
                 body,
                 moved_to,
             } = self.deliver(request, current, route).await?;
-            if let Some(rate_limit) = &self.rate_limit {
-                rate_limit.record(status, &headers);
-            }
+
             let url = moved_to.as_ref().unwrap_or(current.url());
             if request.follows_redirects
                 && !self.has_custom_http

@@ -10,7 +10,9 @@ use std::{
 };
 
 use trellis_apps::{ChainClient, ChainError, RequestError};
-use trellis_chain::{Block, BlockId, IdError, SourceError, SourceErrorKind, Transaction};
+use trellis_chain::{
+    __private::Refusal, Block, BlockId, IdError, SourceError, SourceErrorKind, Transaction,
+};
 use trellis_clock::Instant;
 
 /// The number of headers that are kept, besides those above the final block.
@@ -184,6 +186,7 @@ impl Headers {
             ChainError::Request(RequestError::TimedOut(within)) => {
                 SourceErrorKind::TimedOut { within }
             }
+            ChainError::Redirected(status, to) => Refusal::Redirected(status, to).into(),
             ChainError::RateLimited(retry_after) => SourceErrorKind::RateLimited { retry_after },
             ChainError::Refused { status, text } => match u16::try_from(status) {
                 Ok(status @ (401 | 403)) => SourceErrorKind::Unauthorised { status },

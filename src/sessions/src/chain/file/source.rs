@@ -373,6 +373,10 @@ impl ChainSource for FileSource {
         self.unsupported("connecting to a peer")
     }
 
+    fn treat_as_public(&self) {
+        self.headers.client.treat_as_public();
+    }
+
     async fn tip_position(&self) -> Asked<BlockPosition> {
         self.position().await
     }

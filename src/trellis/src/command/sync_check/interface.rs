@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
-use trellis_chain::{ChainSource, SourceErrorKind, optional};
+use trellis_chain::{ChainSource, SourceErrorKind};
 
 type Source = Arc<dyn ChainSource>;
 
@@ -29,7 +29,11 @@ pub(super) async fn mismatch(
         let node = &chosen[index];
         let error = node.tip_position().await.err()?;
         // A busy gateway says nothing about the interface.
-        optional::<()>(Err(error.clone())).ok()?;
+        if let SourceErrorKind::Node { code, .. } = error.kind
+            && !matches!(code, 200 | 400..=406 | 415 | 501 | -32700 | -32602..=-32600)
+        {
+            return None;
+        }
         let lacks_call = matches!(error.kind, SourceErrorKind::Unsupported);
         let needs_password = matches!(error.kind, SourceErrorKind::Unauthorised { .. });
         if needs_password || !(lacks_call || error.is_answer()) {
