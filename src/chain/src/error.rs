@@ -30,6 +30,8 @@ impl SourceError {
 }
 
 /// The answer of a call that gateways may refuse; `None` if it is refused. Errors that pass, such as limits, stay errors.
+///
+/// `None` holds only for this one call. A result that is kept needs an `OptionalCall`.
 pub fn optional<T>(answer: Result<T, SourceError>) -> Result<Option<T>, SourceError> {
     /// Statuses of busy gateways, and the codes of JSON-RPC for a limit and for a starting node.
     const PASSING: [i64; 7] = [408, 429, 502, 503, 504, -32005, -28];

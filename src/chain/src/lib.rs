@@ -39,12 +39,14 @@ mod agreement;
 mod audit;
 mod error;
 mod finals;
+mod freshness;
 mod graph;
 mod id;
 mod inclusion;
 mod ledger;
 mod model;
 mod observer;
+mod optional_call;
 mod position;
 mod source;
 mod view;
@@ -67,6 +69,7 @@ pub use crate::{
 };
 pub use crate::{
     error::{SourceError, SourceErrorKind},
+    freshness::Freshness,
     graph::{BlockRef, Entry, Graph},
     id::{BlockId, IdError, OutputId, Owner, TxId},
     inclusion::Inclusion,
@@ -85,4 +88,6 @@ pub use crate::{
 #[doc(hidden)]
 pub mod __private {
     pub use node_http::__private::Refusal;
+
+    pub use crate::{freshness::mean_interval, optional_call::OptionalCall};
 }

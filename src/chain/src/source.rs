@@ -1,8 +1,11 @@
 //! The interface to a node, for the observer, the sync check and the steps.
 
+use std::time::Duration;
+
 use async_trait::async_trait;
 
 use crate::{
+    Freshness,
     error::{SourceError, SourceErrorKind},
     graph::Entry,
     id::{BlockId, OutputId, Owner, TxId},
@@ -113,7 +116,19 @@ pub trait ChainSource: Send + Sync + 'static {
         })
     }
 
-    /// What the node reveals of its network. A refused call is no error.
+    /// How current `tip` is, which it has just reported. A sync check calls it for each tip, so it should rarely send a request.
+    ///
+    /// For a tip that is younger than `recent`, the age and the download suffice.
+    async fn freshness(
+        &self,
+        tip: &BlockPosition,
+        recent: Duration,
+    ) -> Result<Freshness, SourceError> {
+        let _ = (tip, recent);
+        Ok(Freshness::default())
+    }
+
+    /// What the node reveals of its network. It fails while that is still unknown, except for the genesis block, which a later call may add.
     #[doc(hidden)]
     async fn network_identity(&self) -> Result<NetworkIdentity, SourceError> {
         let identity = self.identity().await?;

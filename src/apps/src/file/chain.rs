@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::{file::AppFile, request::Request};
 
 /// The keys of a block.
-pub(crate) const BLOCK_KEYS: [&str; 4] = ["parent", "height", "slot", "transactions"];
+pub(crate) const BLOCK_KEYS: [&str; 5] = ["parent", "height", "slot", "time", "transactions"];
 
 /// The `[chain]` table.
 #[derive(Debug, Clone)]
@@ -16,6 +16,7 @@ pub struct ChainTable {
     pub(crate) at_height: Option<Request>,
     pub(crate) chain_id: Option<Request>,
     pub(crate) syncing: Option<Request>,
+    pub(crate) steady: Option<Steady>,
     pub(crate) peers: Option<Request>,
     pub(crate) mine: Option<Request>,
     /// Whether `mine` uses `count`.
@@ -25,6 +26,13 @@ pub struct ChainTable {
 #[derive(Debug, Clone)]
 pub(crate) enum Finalized {
     Depth(u32),
+    Request(Box<Request>),
+}
+
+/// Whether a chain makes blocks all the time.
+#[derive(Debug, Clone)]
+pub(crate) enum Steady {
+    Stated(bool),
     Request(Box<Request>),
 }
 
@@ -62,6 +70,15 @@ impl ChainTable {
         self.peers.is_some()
     }
 
+    /// Whether its chain makes blocks all the time, whichever network it is.
+    pub fn is_always_steady(&self) -> bool {
+        match self.steady {
+            Some(Steady::Stated(is_steady)) => is_steady,
+            Some(Steady::Request(_)) => false,
+            None => !self.has_mine(),
+        }
+    }
+
     /// Whether it has `mine`.
     pub fn has_mine(&self) -> bool {
         self.mine.is_some()
@@ -80,6 +97,10 @@ impl ChainTable {
         let requests = requests.chain(optional.into_iter().flatten());
         requests
             .chain(self.final_request())
+            .chain(self.steady.iter().filter_map(|it| match it {
+                Steady::Request(request) => Some(&**request),
+                Steady::Stated(_) => None,
+            }))
             .filter_map(Request::port)
     }
 

@@ -259,7 +259,7 @@ pub(super) struct RawAlarms {
 pub(super) struct RawChain {
     /// Gives the id of the newest block.
     pub(super) head: Spanned<RawRequest>,
-    /// Gives `parent`, `height` or `slot`, and optionally `transactions` of the block `id`.
+    /// Gives `parent`, `height` or `slot`, and optionally `time` and `transactions` of the block `id`.
     pub(super) block: Spanned<RawRequest>,
     /// Gives the id of the last final block; or the depth at which blocks are final.
     pub(super) finalized: Option<Spanned<RawFinalized>>,
@@ -269,10 +269,19 @@ pub(super) struct RawChain {
     pub(super) chain_id: Option<Spanned<RawRequest>>,
     /// Gives whether the node downloads the chain.
     pub(super) syncing: Option<Spanned<RawRequest>>,
+    /// Whether the chain makes blocks all the time; or a request that gives that.
+    pub(super) steady: Option<Spanned<RawSteady>>,
     /// Gives the number of peers.
     pub(super) peers: Option<Spanned<RawRequest>>,
     /// Mines `count` blocks, or one.
     pub(super) mine: Option<Spanned<RawRequest>>,
+}
+
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "expected true, false, or a request")]
+pub(super) enum RawSteady {
+    Stated(bool),
+    Request(RawRequest),
 }
 
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

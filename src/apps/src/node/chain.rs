@@ -12,11 +12,13 @@ use regex::{Captures, Regex};
 use reqwest::Url;
 use serde_json::Value;
 use thiserror::Error;
+use trellis_domain::VerdictKind;
 
 pub use self::values::ChainBlock;
 use crate::{
     data::{json, template::Variables, text::shortened},
     file::chain::ChainTable,
+    file::chain::Steady,
     node::client::NodeClient,
     request::pages::is_page,
     request::{Request, answer::Received, error::RequestError},
@@ -139,17 +141,46 @@ impl ChainClient {
         ChainBlock::read(self.ask(&self.table.block, &operands).await?)
     }
 
-    /// The name or number of its chain; `None` if it gives none, or there is no request for it.
+    /// The name or number of its chain; `None` without a request for it.
     #[doc(hidden)]
     pub async fn chain_id(&self) -> Asked<Option<String>> {
         let Some(request) = &self.table.chain_id else {
             return Ok(None);
         };
-        Ok(match self.ask(request, &[]).await? {
-            Value::Null => None,
-            Value::String(text) => Some(text),
-            other => Some(other.to_string()),
-        })
+        Ok(Some(as_text(self.fact(request).await?)))
+    }
+
+    /// The value of `identity.node`, within that of `identity.network`; `None` without a request for it that fits the node.
+    pub async fn peer_id(&self) -> Asked<Option<String>> {
+        let file = &self.client.file;
+        let Some(node) = &file.node_identity else {
+            return Ok(None);
+        };
+        let mut parts = Vec::new();
+        for value in file.network_identity.iter().chain([node]) {
+            let request = file.request_for(value).map_err(ChainError::Unexpected)?;
+            match self.fact(&request).await {
+                // A peer is known by one port.
+                Err(ChainError::Request(error)) if error.verdict_kind() == VerdictKind::Mistake => {
+                    return Ok(None);
+                }
+                result => parts.push(as_text(
+                    value
+                        .find(&result?)
+                        .filter(|it| !it.is_null())
+                        .ok_or_else(nothing)?,
+                )),
+            }
+        }
+        Ok(Some(parts.join("/")))
+    }
+
+    /// Whether the file says that its chain makes blocks all the time.
+    pub async fn is_steady(&self) -> Asked<bool> {
+        match &self.table.steady {
+            Some(Steady::Request(request)) => self.flag(request).await,
+            stated => Ok(matches!(stated, Some(Steady::Stated(true)))),
+        }
     }
 
     /// Whether the node downloads the chain; `false` without a request for it.
@@ -157,10 +188,7 @@ impl ChainClient {
         let Some(request) = &self.table.syncing else {
             return Ok(false);
         };
-        let result = self.ask(request, &[]).await?;
-        result
-            .as_bool()
-            .ok_or_else(|| values::unexpected("true or false", &result))
+        self.flag(request).await
     }
 
     /// The number of its peers; `None` without a request for it.
@@ -197,6 +225,26 @@ impl ChainClient {
             }
         }
         Ok(answer)
+    }
+
+    async fn flag(&self, request: &Request) -> Asked<bool> {
+        let received = self.send(request, &[], Duration::ZERO).await?;
+        if !received.answer.is_success {
+            return Err(refused(&received));
+        }
+        let result = self.result(request, &received).await?;
+        result
+            .as_bool()
+            .ok_or_else(|| values::unexpected("true or false", &result))
+    }
+
+    /// Something that each node has, so that an answer without it is a refusal.
+    async fn fact(&self, request: &Request) -> Asked<Value> {
+        match self.ask(request, &[]).await? {
+            Value::Null => Err(nothing()),
+            Value::String(text) if text.is_empty() => Err(nothing()),
+            result => Ok(result),
+        }
     }
 
     async fn ask(&self, request: &Request, operands: &[(&str, minijinja::Value)]) -> Asked<Value> {
@@ -276,4 +324,18 @@ fn refused(received: &Received) -> ChainError {
 
 fn shown(received: &Received) -> String {
     shortened(received.answer.text.trim(), SHOWN_CHARS_MAX)
+}
+
+fn nothing() -> ChainError {
+    ChainError::Refused {
+        status: NOT_FOUND,
+        text: "no result".to_owned(),
+    }
+}
+
+fn as_text(value: Value) -> String {
+    match value {
+        Value::String(text) => text,
+        other => json::json_text(&other),
+    }
 }

@@ -40,8 +40,10 @@ pub struct PeerInfo {
 }
 
 /// `getblockheader`.
-#[derive(Deserialize)]
+#[derive(Clone, Debug, Deserialize)]
 pub(super) struct BlockHeader {
+    /// In seconds since 1970.
+    pub(super) time: Option<u64>,
     /// `-1` for a block that is not on the best chain.
     pub(super) confirmations: i64,
     pub(super) height: u64,

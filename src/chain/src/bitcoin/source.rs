@@ -1,8 +1,13 @@
 //! [`ChainSource`] for nodes of the Bitcoin family.
 
-use std::sync::{
-    Arc, Mutex, PoisonError,
-    atomic::{AtomicBool, Ordering},
+mod comparing;
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
 };
 
 use async_trait::async_trait;
@@ -15,6 +20,7 @@ use super::{
     shapes::{BlockHeader, NetworkInfo, RawBlock},
 };
 use crate::{
+    Freshness,
     error::{SourceError, SourceErrorKind, optional},
     graph::Entry,
     http::{HttpConfig, HttpConfigError},
@@ -43,7 +49,7 @@ pub struct BitcoinSource {
     local_id: Option<String>,
     large: LargeBlocks,
     has_batch_failed: Arc<AtomicBool>,
-    last_tip: Arc<Mutex<Option<BlockPosition>>>,
+    compared: Arc<comparing::Compared>,
 }
 
 impl BitcoinSource {
@@ -53,7 +59,7 @@ impl BitcoinSource {
             local_id: config.loopback_id(),
             large: LargeBlocks::default(),
             has_batch_failed: Arc::default(),
-            last_tip: Arc::default(),
+            compared: Arc::default(),
             rpc: BitcoinRpc::new(config)?,
             finality_depth: FINALITY_DEPTH,
         })
@@ -219,7 +225,12 @@ impl ChainSource for BitcoinSource {
         let raw = self
             .rpc
             .call::<String>("getblockheader", json!([id.to_string(), false]));
-        Ok(optional(raw.await)?.and_then(|raw| header::forged(id, parent, &raw)))
+        Ok(self
+            .compared
+            .raw_header
+            .every(Duration::ZERO, raw)
+            .await?
+            .and_then(|raw| header::forged(id, parent, &raw)))
     }
 
     fn treat_as_public(&self) {
@@ -227,20 +238,24 @@ impl ChainSource for BitcoinSource {
     }
 
     async fn tip_position(&self) -> Result<BlockPosition, SourceError> {
-        let last_tip = || self.last_tip.lock().unwrap_or_else(PoisonError::into_inner);
-        let info = self.rpc.blockchain_info().await?;
-        let mut tip = BlockPosition::new(info.bestblockhash, info.blocks);
-        let last = *last_tip();
-        tip.parent = match last.filter(|last| last.id == tip.id) {
-            Some(last) => last.parent,
-            None => optional(self.header(tip.id).await)?.and_then(|it| it?.previousblockhash),
-        };
-        Ok(*last_tip().insert(tip))
+        self.position().await
+    }
+
+    async fn freshness(
+        &self,
+        tip: &BlockPosition,
+        recent: Duration,
+    ) -> Result<Freshness, SourceError> {
+        self.freshness_of(tip, recent).await
     }
 
     async fn network_identity(&self) -> Result<NetworkIdentity, SourceError> {
+        let genesis = self
+            .compared
+            .genesis
+            .once(self.rpc.call("getblockhash", json!([0])));
         Ok(NetworkIdentity {
-            genesis: optional(self.rpc.call("getblockhash", json!([0])).await)?,
+            genesis: genesis.await.unwrap_or_default(),
             peer_id: self.local_id.clone(),
             ..NetworkIdentity::default()
         })

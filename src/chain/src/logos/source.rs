@@ -1,8 +1,9 @@
 //! [`ChainSource`] for Logos nodes.
 
 mod comparing;
+mod standing;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use serde::{Deserialize, de::DeserializeOwned};
@@ -10,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::{block::RawBlock, info::LogosInfo};
 use crate::{
+    Freshness,
     error::{SourceError, SourceErrorKind},
     graph::Entry,
     http::{HttpClient, HttpConfig, HttpConfigError, NO_MESSAGE, decode},
@@ -26,6 +28,7 @@ const SLOTS: u64 = 2_000;
 #[derive(Clone, Debug)]
 pub struct LogosSource {
     http: HttpClient,
+    compared: Arc<standing::Compared>,
 }
 
 #[derive(Deserialize)]
@@ -42,7 +45,10 @@ impl LogosSource {
     /// A source for one node.
     pub fn new(config: HttpConfig) -> Result<Self, HttpConfigError> {
         let http = HttpClient::new(config, usize::MAX)?;
-        Ok(Self { http })
+        Ok(Self {
+            http,
+            compared: Arc::default(),
+        })
     }
 
     /// The state of the node's chain.
@@ -54,11 +60,7 @@ impl LogosSource {
 
     /// When the chain begins, in milliseconds since 1970; `None` on nodes before 0.2.1.
     pub async fn genesis_time_unix_ms(&self) -> Result<Option<u64>, SourceError> {
-        #[derive(Deserialize)]
-        struct TimeInfo {
-            genesis_time_unix_ms: u64,
-        }
-        let time = if_supported(self.get::<TimeInfo>("/time/info").await)?;
+        let time = if_supported(self.get::<standing::TimeInfo>("/time/info").await)?;
         Ok(time.map(|time| time.genesis_time_unix_ms))
     }
 
@@ -277,11 +279,15 @@ impl ChainSource for LogosSource {
     }
 
     async fn tip_position(&self) -> Result<BlockPosition, SourceError> {
-        let info = self.info().await?;
-        Ok(BlockPosition {
-            slot: Some(info.slot),
-            ..BlockPosition::new(info.tip, info.height)
-        })
+        self.position().await
+    }
+
+    async fn freshness(
+        &self,
+        tip: &BlockPosition,
+        recent: Duration,
+    ) -> Result<Freshness, SourceError> {
+        self.freshness_of(tip, recent).await
     }
 
     async fn network_identity(&self) -> Result<NetworkIdentity, SourceError> {

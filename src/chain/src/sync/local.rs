@@ -14,12 +14,15 @@ use super::{
 };
 use crate::{
     error::{SourceError, SourceErrorKind},
+    optional_call::OptionalCall,
     position::{BlockPosition, NetworkIdentity},
     source::ChainSource,
 };
 
-/// A node that fails this often to give its identity, although it gives its head, is taken to have none.
-const IDENTITY_ATTEMPTS: usize = 3;
+/// How often a node is asked for a genesis block that it does not give.
+const GENESIS_ATTEMPTS: usize = 3;
+/// So many failures are left to a source, to find out which of its calls are served.
+const OWN_FAILURES_MAX: usize = 3;
 
 pub(super) struct Local<'a> {
     check: &'a SyncCheck,
@@ -44,9 +47,9 @@ impl<'a> Local<'a> {
         let mut identity = IdentityRequest::default();
         loop {
             let began = Instant::now();
-            let is_news = !identity.is_done;
+            let is_news = identity.answers == 0;
             if let Some(chain) = self.chain_after(began).await
-                && let Ok(Some(network)) = identity.send(chain.source).await
+                && let Ok(Some(network)) = identity.send(chain.source, true).await
             {
                 self.facts.lock().locals[self.index].network = Some(network);
             }
@@ -84,30 +87,38 @@ impl<'a> Local<'a> {
 /// Asks a node for its identity until that is known.
 #[derive(Default)]
 pub(super) struct IdentityRequest {
-    pub(super) is_done: bool,
+    answers: usize,
+    has_genesis: bool,
     failures: usize,
+    /// Decides about a source that serves no identity at all.
+    whole: OptionalCall<NetworkIdentity>,
 }
 
 impl IdentityRequest {
-    /// The identity, the first time that it is known.
+    /// The identity, if it may be news. Nodes that share a block share their genesis block, so not each `needs_genesis`.
     pub(super) async fn send(
         &mut self,
         source: &dyn ChainSource,
+        needs_genesis: bool,
     ) -> Result<Option<NetworkIdentity>, SourceError> {
-        if self.is_done {
+        let attempts = if needs_genesis && !self.has_genesis {
+            GENESIS_ATTEMPTS
+        } else {
+            1
+        };
+        if self.answers >= attempts {
             return Ok(None);
         }
         let network = match source.network_identity().await {
-            Ok(network) => network,
-            Err(error) => {
-                self.failures += usize::from(!is_rate_limit(&error));
-                if self.failures < IDENTITY_ATTEMPTS {
-                    return Err(error);
-                }
-                NetworkIdentity::default()
-            }
+            Err(error) if self.answers == 0 && self.failures >= OWN_FAILURES_MAX => self
+                .whole
+                .once(async { Err(error) })
+                .await?
+                .unwrap_or_default(),
+            answer => answer.inspect_err(|it| self.failures += usize::from(!is_rate_limit(it)))?,
         };
-        self.is_done = true;
+        self.answers += 1;
+        self.has_genesis = network.genesis.is_some();
         Ok(Some(network))
     }
 }

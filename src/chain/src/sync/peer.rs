@@ -124,7 +124,11 @@ impl<'a> Peer<'a> {
             voted = voted.and(self.vote(*index, *local, peer, answered).await);
         }
         // A peer of another network may answer every comparison with an error.
-        if let Some(network) = self.identity.send(peer.source).await? {
+        let is_apart = self
+            .pairs
+            .iter()
+            .any(|it| it.streak == 0 || it.search.is_some());
+        if let Some(network) = self.identity.send(peer.source, is_apart).await? {
             self.write(|peer| peer.node.network = Some(network));
             self.facts.announce();
         }
@@ -132,11 +136,7 @@ impl<'a> Peer<'a> {
         for (index, local) in locals {
             self.search(index, local, peer).await?;
         }
-        if self
-            .pairs
-            .iter()
-            .any(|pair| pair.streak == 0 || pair.search.is_some())
-        {
+        if is_apart {
             self.compare_with_a_peer(peer).await?;
         }
         Ok(is_counting)

@@ -163,7 +163,9 @@ impl ChainApp for FileChain {
     }
 
     fn stalls_after(&self) -> Option<Duration> {
-        (!self.table.has_mine()).then_some(Duration::from_mins(1))
+        self.table
+            .is_always_steady()
+            .then_some(Duration::from_mins(1))
     }
 
     fn lacks(&self, feature: ChainFeature) -> Option<String> {

@@ -97,8 +97,8 @@ fn mining_that_adds_no_block_and_heights_that_jump_fail() {
             "NODE_1 answered `mine` with",
         ),
         (
-            "height: .number}",
-            "height: ((.number | tonumber) * 2)}",
+            "height: .number",
+            "height: ((.number | tonumber) * 2)",
             "numbers must fall",
         ),
     ] {

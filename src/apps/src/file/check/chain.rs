@@ -6,8 +6,8 @@ use super::{Checked, Checker};
 use crate::{
     data::template,
     file::{
-        chain::{BLOCK_KEYS, ChainTable, Finalized},
-        raw::{RawFile, RawFinalized, RawRequest, Spanned},
+        chain::{BLOCK_KEYS, ChainTable, Finalized, Steady},
+        raw::{RawFile, RawFinalized, RawRequest, RawSteady, Spanned},
     },
     request::Request,
 };
@@ -47,6 +47,11 @@ impl Checker<'_> {
                 Ok(Finalized::Request(Box::new(request)))
             }
         });
+        let steady = raw.steady.as_ref().map(|it| match it.get_ref() {
+            RawSteady::Stated(is_steady) => Ok(Steady::Stated(*is_steady)),
+            RawSteady::Request(raw) => request(&Spanned::new(it.span(), raw.clone()), &[])
+                .map(|it| Steady::Request(it.into())),
+        });
         let mine = optional(&raw.mine, &["count"])?;
         let chain = ChainTable {
             head: request(&raw.head, &[])?,
@@ -55,6 +60,7 @@ impl Checker<'_> {
             at_height: optional(&raw.at_height, &["height", "height_hex"])?,
             chain_id: optional(&raw.chain_id, &[])?,
             syncing: optional(&raw.syncing, &[])?,
+            steady: steady.transpose()?,
             peers: optional(&raw.peers, &[])?,
             mines_many: mine.as_ref().is_some_and(|it| uses(it, &["count"])),
             mine,

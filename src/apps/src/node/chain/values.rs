@@ -1,5 +1,7 @@
 //! The results of `[chain]` requests: ids, numbers and blocks.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use serde_json::Value;
 
 use super::{Asked, ChainError};
@@ -17,6 +19,8 @@ pub struct ChainBlock {
     pub has_height: bool,
     /// The ids of its transactions, if the filter gives them.
     pub transactions: Option<Vec<String>>,
+    /// When it was made, as the time since 1970, if the filter gives that.
+    pub time: Option<Duration>,
 }
 
 impl ChainBlock {
@@ -51,6 +55,7 @@ impl ChainBlock {
             parent,
             number,
             has_height,
+            time: table.get("time").map(time).transpose()?,
             transactions: table.remove("transactions").map(ids).transpose()?,
         }))
     }
@@ -65,6 +70,23 @@ pub(super) fn id(value: Value) -> Asked<Option<String>> {
             Ok(digits.bytes().any(|digit| digit != b'0').then_some(text))
         }
         other => Err(unexpected("an id", &other)),
+    }
+}
+
+fn time(value: &Value) -> Asked<Duration> {
+    /// As seconds this is beyond the year 5000, and as milliseconds in 1973.
+    const MILLISECONDS_FROM: u64 = 100_000_000_000;
+    if let Some(Ok(date)) = value.as_str().map(humantime::parse_rfc3339) {
+        return Ok(date.duration_since(UNIX_EPOCH).unwrap_or_default());
+    }
+    let expected =
+        "seconds or milliseconds since 1970, or a date such as 2026-01-31T12:00:00Z, as `time`";
+    match number(expected, value)? {
+        seconds @ ..MILLISECONDS_FROM => Ok(Duration::from_secs(seconds)),
+        milliseconds if milliseconds / 1_000 < MILLISECONDS_FROM => {
+            Ok(Duration::from_millis(milliseconds))
+        }
+        _ => Err(unexpected(expected, value)),
     }
 }
 

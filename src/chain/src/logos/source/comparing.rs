@@ -2,13 +2,11 @@
 //!
 //! It has no request by height. It lists the ids above its last final block, and serves final blocks by their slots.
 
-use serde::Deserialize;
-
-use super::{LogosSource, NetworkInfo};
+use super::LogosSource;
 use crate::{
     error::{SourceError, optional},
     id::BlockId,
-    position::{BlockPosition, LISTS_MAX, NetworkIdentity, id_in, listed_ids},
+    position::{BlockPosition, LISTS_MAX, id_in, listed_ids},
     source::ChainSource as _,
 };
 
@@ -16,42 +14,8 @@ use crate::{
 const LISTED_MAX: u64 = 512;
 /// The numbers of slots in which a final block is searched. Short ones come first, because answers have whole blocks.
 const RANGES: [u64; 3] = [64, 512, 4_096];
-/// The first block is expected within this many mean intervals between blocks.
-const FIRST_BLOCK_WITHIN: u64 = 8;
 
 impl LogosSource {
-    pub(super) async fn chain_id(&self) -> Result<String, SourceError> {
-        #[derive(Deserialize)]
-        struct ChainId {
-            chain_id: String,
-        }
-        let answer = self.get::<ChainId>("/chain/id").await?;
-        Ok(answer.chain_id)
-    }
-
-    pub(super) async fn network(&self) -> Result<NetworkIdentity, SourceError> {
-        let info = self.info().await?;
-        let chain_id = optional(self.chain_id().await)?;
-        let genesis_time_unix_ms = optional(self.genesis_time_unix_ms().await)?.flatten();
-        let peers = optional(self.get::<NetworkInfo>("/network/info").await)?;
-        let genesis = if info.lib_slot == Some(0) || info.height == 0 {
-            Some(info.lib)
-        } else if genesis_time_unix_ms.is_none() {
-            // No block has a height, so the oldest one of a pruned node could pass for the first.
-            let last = (info.slot / info.height).saturating_mul(FIRST_BLOCK_WITHIN);
-            let early = optional(self.final_blocks(0, last).await)?.unwrap_or_default();
-            early.first().map(|first| first.header.parent_block)
-        } else {
-            None
-        };
-        Ok(NetworkIdentity {
-            chain_id,
-            genesis_time_unix_ms,
-            genesis,
-            peer_id: peers.and_then(|peers| peers.peer_id),
-        })
-    }
-
     /// The id at `height`, if the list that begins with `tip` reaches it.
     pub(super) async fn recent_id(
         &self,

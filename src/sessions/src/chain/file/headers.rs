@@ -27,6 +27,8 @@ pub(super) struct Header {
     pub(super) block: Block,
     /// Its height, or its slot if the block has one.
     pub(super) number: u64,
+    /// Since 1970.
+    pub(super) time: Option<Duration>,
 }
 
 pub(super) struct Headers {
@@ -98,8 +100,11 @@ impl Headers {
             transactions: transactions.transpose()?,
             ..Block::header(id, parent.transpose()?)
         };
-        let number = found.number;
-        Ok(Some(Header { block, number }))
+        Ok(Some(Header {
+            block,
+            number: found.number,
+            time: found.time,
+        }))
     }
 
     /// The chain that ends with `top`, newest first, up to the first header that `is_last`, given the length so far.
@@ -123,7 +128,16 @@ impl Headers {
                     self.kept().long_walk = Some(Instant::now());
                 }
             }
-            let parent = match self.get(id).await {
+            let found = match self.get(id).await {
+                // Slots are counted from the end of a walk, so one error must not end it.
+                Ok(None)
+                | Err(SourceError {
+                    kind: SourceErrorKind::Node { .. },
+                    ..
+                }) if last.block.slot.is_some() => self.get(id).await,
+                found => found,
+            };
+            let parent = match found {
                 Ok(Some(parent)) => parent,
                 // The next call continues the list.
                 Err(SourceError {

@@ -1,6 +1,7 @@
 //! [`ChainSource`] for a node that a `[chain]` table describes.
 
 mod comparing;
+mod standing;
 
 use std::{
     sync::{
@@ -12,10 +13,9 @@ use std::{
 
 use async_trait::async_trait;
 use futures::future::{join_all, try_join};
-use trellis_bootstrap::Application as _;
 use trellis_chain::{
-    Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Head, Mode, NetworkIdentity,
-    Peers, SourceError, SourceErrorKind, TxId, optional,
+    Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Freshness, Head, Mode,
+    NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId, optional,
 };
 use trellis_clock::Instant;
 use trellis_domain::NodeHandle;
@@ -51,6 +51,7 @@ pub(super) struct FileSource {
     /// The height of the last head.
     height: Mutex<Option<u64>>,
     run_length: AtomicU64,
+    compared: standing::Compared,
 }
 
 impl FileSource {
@@ -67,6 +68,7 @@ impl FileSource {
             headers: Headers::new(name, client, chain.depth.unwrap_or(0) as usize),
             height: Mutex::default(),
             run_length: AtomicU64::new(1),
+            compared: standing::Compared::default(),
         }
     }
 
@@ -143,8 +145,7 @@ impl FileSource {
 
     async fn peer_id(&self) -> Option<String> {
         // Gateways hide some requests.
-        let described = self.chain.app.identify(&self.node).await.ok();
-        let peer_id = described.and_then(|it| Some(it.peer_id?.to_string()));
+        let peer_id = self.headers.client.peer_id().await.unwrap_or_default();
         peer_id.or_else(|| self.chain.loopback_id(&self.node))
     }
 
@@ -196,7 +197,7 @@ impl FileSource {
         let mut next = self.at_height(last).await?;
         for height in (first..=last).rev() {
             let Some(id) = next else { break };
-            let Some(Header { block, number }) = self.headers.fetch(id).await? else {
+            let Some(Header { block, number, .. }) = self.headers.fetch(id).await? else {
                 break;
             };
             if number != height {
@@ -379,6 +380,10 @@ impl ChainSource for FileSource {
 
     async fn tip_position(&self) -> Asked<BlockPosition> {
         self.position().await
+    }
+
+    async fn freshness(&self, tip: &BlockPosition, recent: Duration) -> Asked<Freshness> {
+        self.freshness_of(tip, recent).await
     }
 
     async fn network_identity(&self) -> Asked<NetworkIdentity> {

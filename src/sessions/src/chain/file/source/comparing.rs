@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use trellis_chain::{BlockId, BlockPosition, NetworkIdentity, optional};
+use trellis_chain::{BlockId, BlockPosition, optional};
 
 use super::{
     super::headers::{Asked, Header},
@@ -44,17 +44,6 @@ impl FileSource {
             height,
             slot: tip.block.slot,
             parent: tip.block.parent,
-        })
-    }
-
-    pub(super) async fn network(&self) -> Asked<NetworkIdentity> {
-        let chain_id = self.headers.client.chain_id().await;
-        let chain_id = chain_id.map_err(|error| self.headers.error("chain_id", error));
-        Ok(NetworkIdentity {
-            chain_id: optional(chain_id)?.flatten().map(in_decimal),
-            genesis: optional(self.genesis().await)?.flatten(),
-            peer_id: self.peer_id().await,
-            genesis_time_unix_ms: None,
         })
     }
 
@@ -116,27 +105,5 @@ impl FileSource {
         let mut chain = headers.walk(top, None, is_last).await?;
         let length = chain.len();
         Ok(chain.pop().filter(|last| is_wanted(last, length)))
-    }
-}
-
-/// A chain id that is a number, in one notation. Clients differ in case, leading zeros and base.
-fn in_decimal(chain_id: String) -> String {
-    let number = match chain_id.strip_prefix("0x") {
-        Some(digits) => u128::from_str_radix(digits, 16),
-        None => chain_id.parse(),
-    };
-    number.map_or(chain_id, |number| number.to_string())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::in_decimal;
-
-    #[test]
-    fn a_chain_id_is_the_same_in_each_notation() {
-        for notation in ["0xA4B1", "0x00a4b1", "42161"] {
-            assert_eq!(in_decimal(notation.to_owned()), "42161");
-        }
-        assert_eq!(in_decimal("hub-4".to_owned()), "hub-4");
     }
 }

@@ -1,0 +1,35 @@
+//! What a node shows of how current its chain is.
+
+use std::time::Duration;
+
+/// A head is old after so many mean intervals. With random intervals, two gaps in a billion are longer.
+const OLD_AFTER_INTERVALS: u32 = 20;
+
+/// What a node shows of how current its tip is. By default nothing.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Freshness {
+    /// The time since the tip was made.
+    pub age: Option<Duration>,
+    /// The mean time between the blocks before it. Without it, no tip is old.
+    pub interval: Option<Duration>,
+    /// The chain makes blocks all the time, so that an old tip is not its newest block.
+    pub is_steady: bool,
+    /// The times of blocks may be those of another clock, so that a new block can look old.
+    pub has_own_clock: bool,
+    /// The number of blocks that it says it has yet to download; `u64::MAX` if it gives no number.
+    pub blocks_to_download: u64,
+}
+
+impl Freshness {
+    /// The age of the tip, if that exceeds `least` and the usual gaps between blocks.
+    pub(crate) fn old_age(&self, least: Duration) -> Option<Duration> {
+        let usual = self.interval?.saturating_mul(OLD_AFTER_INTERVALS);
+        self.age.filter(|age| *age > least.max(usual))
+    }
+}
+
+/// The mean of the intervals of so many `blocks` within this `span`.
+pub fn mean_interval(span: Duration, blocks: u64) -> Duration {
+    span / u32::try_from(blocks.max(1)).unwrap_or(u32::MAX)
+}
