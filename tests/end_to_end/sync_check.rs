@@ -269,7 +269,7 @@ async fn a_node_on_the_smaller_branch_of_split_peers_is_forked() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn peers_without_new_blocks_stall_for_a_node_behind_them_but_not_for_one_ahead() {
+async fn peers_without_new_blocks_confirm_neither_a_node_behind_them_nor_one_ahead() {
     if !is_selected() {
         return;
     }
@@ -306,9 +306,7 @@ async fn peers_without_new_blocks_stall_for_a_node_behind_them_but_not_for_one_a
     assert!(printed.err.contains("the peers stall at"), "{printed:?}");
 
     let printed = check(&urls(&network, [4]), &public, &stall).await;
-    let (_, last) = json_lines(&printed);
-    assert_eq!(printed.code, Some(0), "{printed:?}");
-    assert_eq!(last["locals"][0]["state"], "ahead");
+    printed.assert(3, &["cannot tell whether", "to tell, "]);
     network.end().await;
 }
 

@@ -1,7 +1,7 @@
 //! Checks whether local nodes follow the chain of a majority of public peers.
 //!
 //! Each peer is asked at its own pace, and compared with each local node by block ids. A node is synced when a majority
-//! of all listed peers each confirms it. So a missing answer can only delay a verdict, and a minority cannot force one.
+//! of the peers that can know has its head, give or take the lag, and no peer shows that the chain goes on without it.
 
 mod compare;
 mod facts;
@@ -9,6 +9,8 @@ mod heads;
 mod judge;
 mod local;
 mod peer;
+mod pursuit;
+mod standing;
 mod verdict;
 mod voters;
 
@@ -17,6 +19,7 @@ use std::{sync::Arc, time::Duration};
 use futures::future::{join, join_all};
 use trellis_clock::{Instant, sleep_until};
 
+pub use self::judge::Conclusion;
 pub use self::verdict::{
     LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncProgress, SyncVerdict, Verdict,
 };
@@ -32,11 +35,13 @@ const WAIT_MAX: Duration = Duration::from_hours(10 * 365 * 24);
 pub struct SyncCheck {
     /// The nodes that should follow the peers.
     pub local: Vec<Arc<dyn ChainSource>>,
-    /// The public peers. The majority counts all of them, reachable or not.
+    /// The public peers. The majority counts all of them, reachable or not, unless they are stale.
     pub public: Vec<Arc<dyn ChainSource>>,
     /// The number of blocks that a node may be behind.
     pub lag_max: u64,
     /// How long a majority of the peers may have no new block; `None` for chains with rare blocks.
+    ///
+    /// With it, a head that is older than this, and than 20 usual intervals, confirms no node.
     pub stall_after: Option<Duration>,
     /// The time between two reports, and between two requests for the head of a node.
     pub interval: Duration,
@@ -73,15 +78,21 @@ impl SyncCheck {
     /// Asks the nodes until the verdict is final or the time limit is reached, and passes the state to `report`
     /// at each interval and at the end.
     pub async fn run(self, report: impl FnMut(&SyncProgress)) -> SyncReport {
-        self.run_explained(report).await.0
+        self.conclude(report).await.report
     }
 
     /// The same, with the difference between the networks for [`Verdict::OtherNetwork`].
     #[doc(hidden)]
     pub async fn run_explained(
-        mut self,
+        self,
         report: impl FnMut(&SyncProgress),
     ) -> (SyncReport, Option<String>) {
+        let conclusion = self.conclude(report).await;
+        (conclusion.report, conclusion.network_difference)
+    }
+
+    /// Like [`SyncCheck::run`], with the reasons for the result.
+    pub async fn conclude(mut self, report: impl FnMut(&SyncProgress)) -> Conclusion {
         (self.within, self.interval) = (self.within.min(WAIT_MAX), self.interval.min(WAIT_MAX));
         for peer in &self.public {
             peer.treat_as_public();
@@ -103,8 +114,7 @@ impl SyncCheck {
             never = asking => never,
             report = self.judge(&facts, report) => report,
         };
-        let difference = Judge::new(&self, &facts.lock()).network_difference();
-        (report, difference)
+        Judge::new(&self, &facts.lock()).conclusion(report)
     }
 
     async fn judge(
@@ -117,7 +127,11 @@ impl SyncCheck {
         let (mut due, mut is_first) = (began + FIRST_REPORT_WITHIN, true);
         loop {
             let now = Instant::now();
-            let verdict = Judge::new(self, &facts.lock()).verdict();
+            let verdict = if now < deadline {
+                Judge::new(self, &facts.lock()).verdict()
+            } else {
+                Judge::new(self, &facts.lock()).last_verdict()
+            };
             let is_final = verdict.is_final();
             let is_last = is_final || now >= deadline;
             if is_last || now >= due || is_first && facts.lock().is_each_node_asked() {

@@ -91,7 +91,8 @@ impl Chains {
                 ..node(name, &["PEER_1"])
             },
         });
-        let chains = Self::start("devchain", "--wire logos", [app.clone(), app], nodes).await;
+        let options = "--wire logos --stall-after 1h";
+        let chains = Self::start("devchain", options, [app.clone(), app], nodes).await;
         for name in ["BEHIND", "STALE"] {
             chains.reaches(name, 3).await;
             chains.client(name).block_peers(["*"]).await.unwrap();

@@ -10,6 +10,7 @@ use tokio::{sync::Notify, time::Instant};
 
 use super::compare::Relation;
 use crate::{
+    Freshness,
     error::SourceError,
     graph::BlockRef,
     position::{BlockPosition, NetworkIdentity},
@@ -29,6 +30,7 @@ pub(super) struct SharedFacts {
 }
 
 pub(super) struct Facts {
+    pub(super) began: trellis_clock::Instant,
     pub(super) locals: Vec<NodeFacts>,
     pub(super) peers: Vec<PeerFacts>,
 }
@@ -37,9 +39,10 @@ pub(super) struct NodeFacts {
     pub(super) name: Arc<str>,
     /// `None` until it answers, and while it fails.
     pub(super) head: Option<BlockPosition>,
-    /// Why there is no head.
+    /// Why there is no head, or why its last requests have failed.
     pub(super) problem: Arc<str>,
     pub(super) network: Option<NetworkIdentity>,
+    pub(super) is_failing: bool,
     /// Whether its first requests have ended, with any result.
     pub(super) is_asked: bool,
     answered: Instant,
@@ -53,8 +56,14 @@ pub(super) struct PeerFacts {
     pub(super) node: NodeFacts,
     /// Why one of its headers is invalid.
     pub(super) forged: Option<Arc<str>>,
+    /// That of its last head.
+    pub(super) freshness: Freshness,
+    /// Until when a pass waits for its first head, once a request for that has failed.
+    pub(super) awaited_until: Option<Instant>,
+    /// For each local node, until when it counts as merely the faster of the two.
+    pub(super) caught_until: Vec<Option<Instant>>,
     /// Its last heads, newest first.
-    heads: VecDeque<BlockRef>,
+    pub(super) heads: VecDeque<BlockRef>,
     /// For each peer that gives a block another height: the block, and that height.
     pub(super) disputes: BTreeMap<usize, (BlockRef, u64)>,
     /// Its vote on each local node.
@@ -94,6 +103,9 @@ impl SharedFacts {
         let peer = |source| PeerFacts {
             node: NodeFacts::new(source),
             forged: None,
+            freshness: Freshness::default(),
+            awaited_until: None,
+            caught_until: vec![None; locals.len()],
             heads: VecDeque::new(),
             disputes: BTreeMap::new(),
             votes: vec![Vote::default(); locals.len()],
@@ -101,6 +113,7 @@ impl SharedFacts {
         };
         Self {
             facts: Mutex::new(Facts {
+                began: trellis_clock::Instant::now(),
                 locals: locals.iter().map(NodeFacts::new).collect(),
                 peers: peers.iter().map(peer).collect(),
             }),
@@ -162,6 +175,7 @@ impl NodeFacts {
             head: None,
             problem: "no answer yet".into(),
             network: None,
+            is_failing: false,
             is_asked: false,
             answered: Instant::now(),
             moved: trellis_clock::Instant::now(),
@@ -185,7 +199,14 @@ impl NodeFacts {
             .strip_prefix(&format!("{}: ", self.name))
             .unwrap_or(&text);
         self.problem = text.into();
+        self.is_failing = true;
         self.head = self.head.filter(|_| self.answered.elapsed() < grace);
+    }
+
+    pub(super) fn has_grown(&self) -> bool {
+        self.first
+            .zip(self.head)
+            .is_some_and(|((_, first), head)| head.height > first)
     }
 
     pub(super) fn unchanged_for(&self) -> Duration {

@@ -1,15 +1,20 @@
 //! Computes the verdict from the facts. It sends no request.
 
-use std::{sync::Arc, time::Duration};
+mod conclusion;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use super::{
     SyncCheck,
-    compare::Relation,
-    facts::{Facts, NodeFacts, VALID_FOR, Vote},
+    facts::{Facts, NodeFacts, PeerFacts},
+    standing::Stale,
+    standing::Standing,
     verdict::{LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncVerdict, Verdict},
     voters::{Voter, are_apart, are_on_two_networks, are_together, branches, objection},
 };
 use crate::{agreement::majority_of, graph::BlockRef, id::BlockId, position::Difference};
+
+pub use conclusion::Conclusion;
 
 /// Stands for a genesis block that is not known.
 pub(super) const UNKNOWN_GENESIS: BlockId = BlockId::from_bytes([0; 32]);
@@ -17,12 +22,16 @@ pub(super) const UNKNOWN_GENESIS: BlockId = BlockId::from_bytes([0; 32]);
 pub(super) struct Judge<'a> {
     check: &'a SyncCheck,
     facts: &'a Facts,
-    /// A majority of all listed peers.
+    /// A majority of all listed peers but the stale ones.
     quorum: usize,
     /// For each peer, why its answers do not count.
     objections: Vec<Option<Arc<str>>>,
     /// The peers that answer and count, lowest first.
     voters: Vec<Voter<'a>>,
+    /// Those that would count if they were not stale, lowest first.
+    stale: Vec<Voter<'a>>,
+    /// For each node, what each of both groups says about it, by the index of the peer.
+    standings: Vec<BTreeMap<usize, Standing>>,
 }
 
 impl<'a> Judge<'a> {
@@ -37,12 +46,31 @@ impl<'a> Judge<'a> {
         });
         let mut voters: Vec<Voter> = voters.collect();
         voters.sort_by_key(|voter| voter.head.height);
+        let standings = (0..facts.locals.len()).map(|index| {
+            let standing = |it: &Voter| {
+                (
+                    it.index,
+                    check.standing(facts, index, it, check.staleness(it, &voters)),
+                )
+            };
+            voters.iter().map(standing).collect()
+        });
+        let standings: Vec<BTreeMap<_, _>> = standings.collect();
+        let is_stale = |voter: &Voter| {
+            !standings.is_empty()
+                && standings
+                    .iter()
+                    .all(|it| matches!(it[&voter.index], Standing::Stale(_)))
+        };
+        let (stale, voters): (Vec<_>, _) = voters.into_iter().partition(is_stale);
         Self {
             check,
             facts,
-            quorum,
+            quorum: majority_of(facts.peers.len() - stale.len()),
             objections,
             voters,
+            stale,
+            standings,
         }
     }
 
@@ -83,8 +111,32 @@ impl<'a> Judge<'a> {
         }
     }
 
+    /// The verdict at the time limit. Unless a majority speaks against a node, Trellis cannot tell.
+    pub(super) fn last_verdict(&self) -> SyncVerdict {
+        let mut last = self.verdict();
+        let is_refuted = |(index, local): (usize, &LocalStatus)| {
+            let against = self.standings[index]
+                .values()
+                .filter(|it| matches!(it, Standing::Higher(_) | Standing::Forked));
+            local.height.is_none() || against.count() >= self.quorum
+        };
+        if last.verdict == Verdict::NotYet
+            && !last.locals.iter().enumerate().any(is_refuted)
+            && let Some(index) = last.locals.iter().position(|it| !it.state.is_synced())
+        {
+            last.verdict = Verdict::NoTarget(NoTarget::TooFew {
+                usable: self.confirming(index).count(),
+                needed: self.quorum,
+            });
+            for local in last.locals.iter_mut().filter(|it| !it.state.is_synced()) {
+                local.state = LocalState::Undecided;
+            }
+        }
+        last
+    }
+
     /// How the network of a node differs from that of the peers.
-    pub(super) fn network_difference(&self) -> Option<String> {
+    fn network_difference(&self) -> Option<String> {
         let (_, _, (what, its, theirs)) = self.other_network()?;
         Some(format!(
             "its {what} is {its}, that of the peers is {theirs}"
@@ -104,7 +156,7 @@ impl<'a> Judge<'a> {
                 let alike = others
                     .iter()
                     .filter(|(it, _)| !are_on_two_networks(it, peer));
-                alike.count() >= self.quorum
+                alike.count() >= majority_of(self.facts.peers.len())
             })?;
             Some((local, *peer, difference.clone()))
         })
@@ -114,6 +166,15 @@ impl<'a> Judge<'a> {
         let (usable, needed) = (self.voters.len(), self.quorum);
         if self.facts.peers.is_empty() {
             return NoTarget::NoPeers;
+        }
+        if usable == 0
+            && let Some(highest) = self.stale.last()
+            && let Some(since) = self.age_if_stale(highest.index)
+        {
+            return NoTarget::Stalled {
+                at: highest.head,
+                since,
+            };
         }
         if usable < needed {
             return NoTarget::TooFew { usable, needed };
@@ -134,7 +195,14 @@ impl<'a> Judge<'a> {
         let after = self.check.stall_after?;
         let mut locals = self.facts.locals.iter();
         let is_moving = locals.any(|it| it.head.is_some() && it.unchanged_for() < after);
-        let still = self.voters.iter().map(|it| it.facts.node.unchanged_for());
+        // A minute is a usual gap on a slow chain. A shorter limit is what the user expects.
+        let may_stall =
+            |it: &&Voter<'_>| after < Duration::from_mins(1) || !self.check.is_current(it.facts);
+        let still = self
+            .voters
+            .iter()
+            .filter(may_stall)
+            .map(|it| it.facts.node.unchanged_for());
         let mut still: Vec<Duration> = still.collect();
         still.sort_unstable_by(|one, other| other.cmp(one));
         let still = still.get(self.quorum - 1).copied();
@@ -149,6 +217,9 @@ impl<'a> Judge<'a> {
             _ if node.head.is_none() => PeerState::Unreachable {
                 why: Arc::clone(&node.problem),
             },
+            (None, _) if self.objections[index].is_none() => self
+                .age_if_stale(index)
+                .map_or(PeerState::Undecided, |since| PeerState::Stalled { since }),
             (None, _) => PeerState::Lying {
                 why: self.objections[index].clone().unwrap_or_default(),
             },
@@ -206,21 +277,41 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// The votes on a node. A peer votes once it is known not to be another listed node, or on another network.
-    fn votes(&self, index: usize) -> impl Iterator<Item = &Vote> {
-        let mut locals = self.facts.locals.iter();
-        let are_known = locals.all(|it| it.network.is_some() || it.is_asked && it.head.is_none());
-        let voters = self.voters.iter().filter(move |voter| {
-            let difference = voter.differs_from(index, &self.facts.locals[index]);
-            are_known && voter.facts.node.network.is_some() && difference.is_none()
-        });
-        voters.map(move |voter| &voter.facts.votes[index])
+    fn age_if_stale(&self, peer: usize) -> Option<Duration> {
+        match self.standings.first()?.get(&peer)? {
+            Standing::Stale(Stale::Old(age)) => Some(*age),
+            _ => None,
+        }
+    }
+
+    /// The peers that confirm a node, each with the number of blocks that it has more.
+    fn confirming(&self, index: usize) -> impl Iterator<Item = (&PeerFacts, i128)> {
+        self.standings[index]
+            .iter()
+            .filter_map(|(peer, standing)| match standing {
+                Standing::Confirms(lead) => Some((&self.facts.peers[*peer], *lead)),
+                _ => None,
+            })
+    }
+
+    /// The peers that keep a node from being synced, whatever the others say.
+    fn vetoing(&self, index: usize) -> impl Iterator<Item = &PeerFacts> {
+        let are_current = self
+            .confirming(index)
+            .all(|(peer, _)| self.check.is_current(peer));
+        let peers = self.facts.peers.iter().zip(&self.objections);
+        peers
+            .filter(move |(peer, objection)| {
+                objection.is_none() && self.check.vetoes(self.facts, index, peer, are_current)
+            })
+            .map(|(peer, _)| peer)
     }
 
     fn confirmed(&self, index: usize) -> Option<LocalState> {
-        let confirmations = self.votes(index).filter_map(|vote| vote.confirmation);
-        let valid = confirmations.filter(|it| it.at.elapsed() < VALID_FOR);
-        let mut leads: Vec<i128> = valid.map(|it| it.lead).collect();
+        if self.vetoing(index).next().is_some() {
+            return None;
+        }
+        let mut leads: Vec<i128> = self.confirming(index).map(|(_, lead)| lead).collect();
         leads.sort_unstable();
         let lead = *leads.get(self.quorum - 1)?;
         let blocks = u64::try_from(lead.unsigned_abs()).ok()?;
@@ -231,11 +322,12 @@ impl<'a> Judge<'a> {
     }
 
     fn forked(&self, index: usize, height: u64) -> Option<LocalState> {
-        let differing = self.votes(index).filter(|vote| {
-            let relation = vote.comparison.map(|it| it.relation);
-            matches!(relation, Some(Relation::Different { .. }))
-        });
-        let commons: Vec<Option<BlockRef>> = differing.map(|vote| vote.common).collect();
+        let differing = self.standings[index]
+            .iter()
+            .filter(|(_, it)| **it == Standing::Forked);
+        let commons: Vec<Option<BlockRef>> = differing
+            .map(|(peer, _)| self.facts.peers[*peer].votes[index].common)
+            .collect();
         if commons.len() < self.quorum {
             return None;
         }

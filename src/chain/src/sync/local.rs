@@ -48,10 +48,13 @@ impl<'a> Local<'a> {
         loop {
             let began = Instant::now();
             let is_news = identity.answers == 0;
-            if let Some(chain) = self.chain_after(began).await
-                && let Ok(Some(network)) = identity.send(chain.source, true).await
-            {
-                self.facts.lock().locals[self.index].network = Some(network);
+            if let Some(chain) = self.chain_after(began).await {
+                let answer = identity.send(chain.source, true).await;
+                let node = &mut self.facts.lock().locals[self.index];
+                match answer {
+                    Ok(network) => node.network = network.or(node.network.take()),
+                    Err(error) => node.failed(&error, Duration::MAX),
+                }
             }
             if is_news {
                 self.facts.lock().locals[self.index].is_asked = true;

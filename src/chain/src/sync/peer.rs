@@ -11,6 +11,8 @@ use super::{
     facts::{Comparison, Confirmation, PeerFacts, SharedFacts, VALID_FOR, Vote},
     heads::{Heads, Move},
     local::{IdentityRequest, Local},
+    pursuit::Pursuit,
+    standing::HEARD_WITHIN,
 };
 use crate::{
     error::{SourceError, SourceErrorKind},
@@ -26,6 +28,8 @@ const COMPARE_EVERY: Duration = Duration::from_secs(5);
 const SEARCH_STEPS: usize = 8;
 /// The longest pause after errors, unless the peer or the interval asks for more.
 const BACKOFF_MAX: Duration = Duration::from_secs(4);
+/// The time in which a node must get the head of a single peer that is far ahead.
+const CAUGHT_WITHIN: Duration = Duration::from_secs(5);
 
 pub(super) struct Peer<'a> {
     check: &'a SyncCheck,
@@ -44,6 +48,9 @@ pub(super) struct Peer<'a> {
 struct Pair {
     /// The number of heads in a row that were within the lag, and not on another branch.
     streak: usize,
+    /// Of the peer after the node, and of the node after the peer.
+    by_peer: Pursuit,
+    by_node: Pursuit,
     /// The time of the last comparison, and the tips of the node and the peer.
     last: Option<(Instant, BlockPosition, BlockPosition, Relation)>,
     search: Option<ForkSearch>,
@@ -78,18 +85,21 @@ impl<'a> Peer<'a> {
             let began = Instant::now();
             let next = match self.look().await {
                 Ok(is_counting) => {
+                    self.write(|peer| peer.node.is_failing = false);
                     backoff = QUICK_INTERVAL.min(interval);
                     began + if is_counting { backoff } else { interval }
                 }
                 Err(error) => {
                     self.write(|peer| peer.node.failed(&error, VALID_FOR));
                     backoff = (2 * backoff).min(BACKOFF_MAX.max(interval));
-                    match error.kind {
+                    let next = match error.kind {
                         SourceErrorKind::RateLimited { retry_after } => {
                             Instant::now() + retry_after.min(super::WAIT_MAX)
                         }
                         _ => began + backoff,
-                    }
+                    };
+                    self.await_once_more(next);
+                    next
                 }
             };
             if !self.write(|peer| std::mem::replace(&mut peer.node.is_asked, true)) {
@@ -97,6 +107,19 @@ impl<'a> Peer<'a> {
             }
             sleep_until(next).await;
         }
+    }
+
+    /// Lets a pass wait for the request at `next` after a first error, so that one error hides no higher head.
+    fn await_once_more(&self, next: Instant) {
+        let now = Instant::now();
+        self.write(|peer| {
+            let is_awaited = peer.awaited_until.is_none() && next <= now + VALID_FOR;
+            peer.awaited_until = Some(if is_awaited {
+                next.max(now) + HEARD_WITHIN
+            } else {
+                now
+            });
+        });
     }
 
     /// Asks for its head, and for what else is due. Returns whether it is in a row of heads that may confirm a node.
@@ -118,10 +141,13 @@ impl<'a> Peer<'a> {
         if moved == Move::Lower {
             return Ok(is_counting);
         }
-        self.check_header(&peer).await?;
-        let mut voted = Ok(());
+        let mut voted = self.check_head(&peer).await;
+        let is_checked = voted.is_ok();
         for (index, local) in &locals {
-            voted = voted.and(self.vote(*index, *local, peer, answered).await);
+            voted = voted.and(
+                self.vote(*index, *local, peer, is_checked.then_some(answered))
+                    .await,
+            );
         }
         // A peer of another network may answer every comparison with an error.
         let is_apart = self
@@ -173,7 +199,9 @@ impl<'a> Peer<'a> {
             Some(id) => Some(id == local.tip.id),
             None => local.has(&peer.tip).await.ok().flatten(),
         };
-        let is_against = lead(peer, local) > self.check.lag_max.into() || is_shared == Some(false);
+        let is_near =
+            moved == Move::Lower && lead(peer, local) < 0 || self.is_near(index, local, peer);
+        let is_against = !is_near || is_shared == Some(false);
         let pair = &mut self.pairs[index];
         // One of its nodes is on the branch of the local one, and another is not.
         let search = pair
@@ -196,7 +224,30 @@ impl<'a> Peer<'a> {
         }
     }
 
-    async fn check_header(&mut self, peer: &Chain<'_>) -> Result<(), SourceError> {
+    /// Whether the heights let the peer confirm the node.
+    fn is_near(&mut self, index: usize, local: &Chain<'_>, peer: &Chain<'_>) -> bool {
+        let pair = &mut self.pairs[index];
+        let [own, theirs] = [peer, local].map(|it| it.tip.height);
+        if self.check.is_far_above(own, theirs) {
+            let is_caught = pair.by_node.keeps_up(theirs, own, CAUGHT_WITHIN);
+            self.write(|peer| {
+                peer.caught_until[index] = is_caught.then(|| Instant::now() + CAUGHT_WITHIN);
+            });
+            return false;
+        }
+        // Each node has the genesis block, and the one that makes a block has it first.
+        own > 0
+            && (theirs <= own.saturating_add(self.check.lag_max.max(1))
+                || pair.by_peer.keeps_up(own, theirs, VALID_FOR))
+    }
+
+    /// Learns whether its head is current and genuine.
+    async fn check_head(&mut self, peer: &Chain<'_>) -> Result<(), SourceError> {
+        let freshness = peer
+            .source
+            .freshness(&peer.tip, self.check.recent())
+            .await?;
+        self.write(|peer| peer.freshness = freshness);
         if let Some(parent) = peer.tip.parent.filter(|_| self.checked != Some(peer.tip)) {
             if let Some(why) = peer.source.forged_header(peer.tip.id, parent).await? {
                 self.write(|peer| peer.forged = Some(why.into()));
@@ -206,13 +257,13 @@ impl<'a> Peer<'a> {
         Ok(())
     }
 
-    /// Compares the peer with a node by ids, if that can confirm the node or is due.
+    /// Compares the peer with a node by ids, if that can confirm the node or is due. Only a head that is checked confirms.
     async fn vote(
         &mut self,
         index: usize,
         local: Chain<'_>,
         peer: Chain<'_>,
-        at: Instant,
+        checked_at: Option<Instant>,
     ) -> Result<(), SourceError> {
         let can_confirm = self.pairs[index].streak >= self.heads.in_a_row();
         let before = self.write(|peer| peer.votes[index].comparison);
@@ -241,7 +292,9 @@ impl<'a> Peer<'a> {
         match found {
             Relation::Same { .. } => {
                 let lead = lead(&peer, &local);
-                vote.confirmation = can_confirm.then_some(Confirmation { lead, at });
+                vote.confirmation = checked_at
+                    .filter(|_| can_confirm)
+                    .map(|at| Confirmation { lead, at });
                 (vote.common, pair.search) = (None, None);
             }
             Relation::Different { height } => {

@@ -3,6 +3,7 @@
 //! `TRELLIS_TEST_WORLDS=100000` runs more of them, from `TRELLIS_TEST_SEED` on, and `TRELLIS_TEST_WORLD=SEED` one.
 
 mod node;
+mod truth;
 mod world;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -11,7 +12,8 @@ use tokio::{sync::Notify, time::sleep};
 
 use self::{
     node::{Access, Backend, Network, Progress, SimulatedNode},
-    world::{Outcome, World},
+    truth::Outcome,
+    world::World,
 };
 use super::{SyncCheck, SyncProgress, Verdict};
 use crate::ChainSource;
@@ -33,17 +35,22 @@ fn outcome(progress: &SyncProgress) -> Option<Outcome> {
     }
 }
 
-/// Runs the check in one world, and returns the verdict that it had to reach.
-async fn simulate(seed: u64) -> Result<Option<Outcome>, String> {
+/// Runs the check in one world, and returns the verdict that it had to reach, and a false one that it could not avoid.
+async fn simulate(seed: u64) -> Result<[Option<Outcome>; 2], String> {
     let world = World::generate(seed);
     let expected = world.expected();
     let check = world.check(expected.map_or(UNDECIDABLE_FOR, |_| WITHIN));
     let (reached, mut has_reached) = (Notify::new(), false);
     let (mut wrong, mut last) = (None, None);
+    let mut misled = None;
     let run = check.run(|progress| {
         let outcome = outcome(progress);
-        if outcome.is_some_and(|it| !world.is_true(it, progress.elapsed)) {
-            wrong.get_or_insert_with(|| progress.clone());
+        match outcome.filter(|it| !world.is_true(*it, progress.elapsed)) {
+            Some(outcome) if world.is_undecidable(outcome, progress.elapsed) => {
+                misled = Some(outcome);
+            }
+            Some(_) => _ = wrong.get_or_insert_with(|| progress.clone()),
+            None => {}
         }
         if expected.is_some() && outcome == expected {
             has_reached = true;
@@ -62,7 +69,7 @@ async fn simulate(seed: u64) -> Result<Option<Outcome>, String> {
         (None, Some(last)) if expected.is_some() && !has_reached => {
             Err(format!("seed {seed}: not {expected:?} {}", describe(last)))
         }
-        _ => Ok(expected),
+        _ => Ok([expected, misled]),
     }
 }
 
@@ -75,13 +82,20 @@ async fn no_verdict_is_false_and_a_healthy_majority_gives_the_true_one() {
         None => first..first + number("TRELLIS_TEST_WORLDS").unwrap_or(500),
     };
     let (mut counts, mut failures) = (BTreeMap::new(), Vec::new());
+    let mut undecidable = BTreeMap::new();
     for seed in seeds.clone() {
         match simulate(seed).await {
-            Ok(expected) => *counts.entry(expected).or_insert(0_u64) += 1,
+            Ok([expected, misled]) => {
+                *counts.entry(expected).or_insert(0_u64) += 1;
+                if let Some(outcome) = misled {
+                    *undecidable.entry(outcome).or_insert(0_u64) += 1;
+                }
+            }
             Err(failure) => failures.push(failure),
         }
     }
     println!("worlds by their true verdict: {counts:?}");
+    println!("undecidable worlds by their false verdict: {undecidable:?}");
     let all = failures.iter().filter_map(|it| it.lines().next());
     let all = all.take(20).collect::<Vec<_>>().join("\n");
     let count = failures.len();
@@ -96,11 +110,7 @@ fn near_nodes(network: Network) -> impl Fn(u8, Vec<Backend>) -> Arc<dyn ChainSou
 
 #[tokio::test(start_paused = true)]
 async fn one_high_head_outweighs_a_long_row_of_stale_ones() {
-    let network = Network {
-        height: 1_000,
-        block_time: Duration::from_secs(12),
-        reorg: None,
-    };
+    let network = Network::plain(Duration::from_secs(12));
     let stale = Backend {
         progress: Progress::Stuck { behind: 100 },
         ..Backend::HEALTHY
@@ -118,16 +128,12 @@ async fn one_high_head_outweighs_a_long_row_of_stale_ones() {
 
 #[tokio::test(start_paused = true)]
 async fn a_balancer_over_two_branches_confirms_neither() {
-    let network = Network {
-        height: 1_000,
-        block_time: Duration::from_mins(10),
-        reorg: None,
-    };
+    let network = Network::plain(Duration::from_mins(10));
     let node = near_nodes(network);
     let branch = |number, behind| Backend {
         progress: Progress::Stuck { behind },
         fork: Some((900, number)),
-        network: 0,
+        ..Backend::HEALTHY
     };
     for (own, other) in [(0, 0), (0, 1), (1, 0), (2, 0), (0, 50)] {
         let (own, other) = (branch(2, own), branch(3, other));
@@ -139,7 +145,10 @@ async fn a_balancer_over_two_branches_confirms_neither() {
 
             let verdict = check.run(|_| {}).await.progress.verdict;
 
-            assert_eq!(verdict.verdict, Verdict::NotYet, "{shown}: {verdict}");
+            assert!(
+                matches!(verdict.verdict, Verdict::NoTarget(_)),
+                "{shown}: {verdict}"
+            );
         }
     }
 }
@@ -148,9 +157,8 @@ async fn a_balancer_over_two_branches_confirms_neither() {
 async fn a_node_that_leaves_its_fork_is_synced_also_by_an_uneven_peer() {
     // The reorg puts the chain on the branch that the node has been on from the start.
     let network = Network {
-        height: 1_000,
-        block_time: Duration::from_mins(10),
         reorg: Some((Duration::from_secs(10), 1)),
+        ..Network::plain(Duration::from_mins(10))
     };
     let node = near_nodes(network);
     let early = Backend {

@@ -137,24 +137,41 @@ async fn a_missing_peer_does_not_let_a_stale_one_decide() {
 
     let verdict = check.run(|_| {}).await.progress.verdict;
 
-    assert_eq!(verdict.verdict, Verdict::NotYet, "{verdict}");
-    assert_eq!(verdict.locals[0].state, LocalState::Behind { blocks: 20 });
+    assert_eq!(
+        verdict.verdict,
+        Verdict::NoTarget(NoTarget::TooFew {
+            usable: 1,
+            needed: 2
+        })
+    );
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_peer_far_above_the_target_is_mentioned() {
-    let (local, peers) = (MemoryNode::new("NODE_1"), peers_at(10));
-    local.follow(&peers[0]);
-    peers[2].grow(400, 1);
+async fn a_peer_that_cannot_know_confirms_no_node() {
+    for (height, own, third, reason) in [
+        (10, 0, 400, "peer-3 has 400 more blocks"),
+        (10, 9, 0, "peer-1 lacks its last 9 blocks"),
+        (0, 0, 0, "peer-1 has only the genesis block"),
+    ] {
+        let local = MemoryNode::new("NODE_1");
+        let peers = peers_at(height);
+        local.follow(&peers[0]);
+        local.grow(own, 2);
+        peers[2].grow(third, 1);
+        let mut check = check(&local, &peers);
+        check.stall_after = None;
 
-    let verdict = check(&local, &peers).run(|_| {}).await.progress.verdict;
+        let Conclusion { report, text, .. } = check.conclude(|_| {}).await;
 
-    assert!(verdict.is_synced(), "{verdict}");
-    let text = verdict.to_string();
-    assert!(
-        text.ends_with("peer-3 is 400 blocks above the target"),
-        "{text}"
-    );
+        assert!(
+            matches!(report.progress.verdict.verdict, Verdict::NoTarget(_)),
+            "{text}"
+        );
+        assert!(
+            text.starts_with("cannot tell") && text.contains(reason),
+            "{text}"
+        );
+    }
 }
 
 #[tokio::test(start_paused = true)]

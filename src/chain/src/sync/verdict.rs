@@ -2,10 +2,10 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use super::judge::UNKNOWN_GENESIS;
+use super::{judge::UNKNOWN_GENESIS, standing::shown_age};
 use crate::{graph::BlockRef, id::BlockId};
 
-/// A node with this many blocks above the target is mentioned, since most peers may be stale.
+/// A node with this many blocks above the target is mentioned.
 const FAR_ABOVE: u64 = 10;
 
 /// The state of a check, with its time.
@@ -57,9 +57,9 @@ pub enum Verdict {
 pub enum NoTarget {
     /// No peer is configured.
     NoPeers,
-    /// Fewer than a majority of the peers give valid answers that can be compared.
+    /// Fewer than a majority of the peers give valid answers that can be compared; or, at the time limit, they neither confirm nor refute a node.
     TooFew {
-        /// The number of peers with valid answers.
+        /// The number of peers with valid answers, or of those that confirm that node.
         usable: usize,
         /// The number of peers in a majority.
         needed: usize,
@@ -147,7 +147,7 @@ pub enum LocalState {
         /// How many blocks it is behind.
         behind: u64,
     },
-    /// On top of the target, which counts as synced.
+    /// On top of the target, by the lag or by blocks that the peers get soon after. It counts as synced.
     Ahead {
         /// How many blocks.
         blocks: u64,
@@ -213,6 +213,7 @@ impl fmt::Display for SyncProgress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:.0?}: ", self.elapsed)?;
         match (&self.verdict.verdict, self.verdict.target) {
+            (Verdict::NoTarget(NoTarget::TooFew { .. }), Some(_)) => f.write_str("cannot tell")?,
             (Verdict::NoTarget(why), _) => write!(f, "no target: {why}")?,
             (Verdict::OtherNetwork { node, .. }, _) => {
                 return write!(f, "{node} is on another network");
@@ -254,6 +255,9 @@ impl fmt::Display for SyncVerdict {
             Verdict::Forked => {
                 write!(f, "a node is on a branch that leaves the chain of {target}")?;
             }
+            Verdict::NoTarget(NoTarget::TooFew { .. }) if self.target.is_some() => {
+                f.write_str("the peers neither confirm nor refute all nodes")?;
+            }
             Verdict::NoTarget(why) => write!(f, "{why}")?,
             Verdict::OtherNetwork { node, its, .. } if *its == UNKNOWN_GENESIS => write!(
                 f,
@@ -281,7 +285,7 @@ impl fmt::Display for SyncVerdict {
             {
                 write!(
                     f,
-                    "; {} has {blocks} more blocks, which most peers lack",
+                    "; {} has {blocks} more blocks, which most peers get late",
                     local.name
                 )?;
             }
@@ -320,7 +324,9 @@ impl fmt::Display for NoTarget {
                     None => f.write_str("with no common block found"),
                 }
             }
-            Self::Stalled { at, since } => write!(f, "the peers stall at {at}, for {since:.0?}"),
+            Self::Stalled { at, since } => {
+                write!(f, "the peers stall at {at}, for {}", shown_age(*since))
+            }
         }
     }
 }
@@ -332,7 +338,7 @@ impl fmt::Display for PeerState {
             Self::Behind { blocks } => write!(f, "is {blocks} blocks behind"),
             Self::Elsewhere => f.write_str("is on another branch"),
             Self::Undecided => f.write_str("cannot be compared with a target yet"),
-            Self::Stalled { since } => write!(f, "has had no new block for {since:.0?}"),
+            Self::Stalled { since } => write!(f, "has had no new block for {}", shown_age(*since)),
             Self::Unreachable { why } => write!(f, "is unreachable: {why}"),
             Self::Lying { why } => write!(f, "gives false answers: {why}"),
         }

@@ -9,7 +9,7 @@ use std::{num::NonZeroU64, time::Duration};
 
 use clap::Args;
 use serde_json::json;
-use trellis_chain::sync::{NoTarget, SyncCheck, SyncReport, Verdict};
+use trellis_chain::sync::{Conclusion, SyncReport, Verdict};
 
 use self::{nodes::NodeArguments, progress::Progress};
 use super::{
@@ -21,9 +21,9 @@ use super::{
 
 /// Waits until local nodes follow the chain of a majority of public peers.
 ///
-/// A node is synced when a majority of all given peers, reachable or not, each confirms by block id that the node is on its chain, at most --lag blocks behind. All nodes must be synced at the same time.
+/// A node is synced when a majority of the peers that are not stale has its head, give or take --lag blocks, and no peer shows that the chain goes on without it. All nodes must be synced at the same time.
 ///
-/// Exit code: 0 synced; 1 not synced in time, or on a fork; 2 invalid arguments, such as the wrong interface; 3 no chain to follow: too few valid peers, no majority, or no new blocks; 4 a node is on another network; 130 interrupted.
+/// Exit code: 0 synced; 1 not synced in time: behind, or on a fork; 2 invalid arguments, such as the wrong interface; 3 no chain to follow, or Trellis cannot tell: the peers are too few, split or stale; 4 a node is on another network; 130 interrupted.
 #[derive(Debug, Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Arguments {
@@ -32,10 +32,10 @@ pub(crate) struct Arguments {
     /// Longest wait
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = humantime::parse_duration)]
     within: Duration,
-    /// Blocks that a node may be behind
+    /// Blocks that a node may be behind or ahead
     #[arg(long, value_name = "BLOCKS", default_value_t = 2)]
     lag: u64,
-    /// Time without a new block after which a majority of peers stalls [default: 1m; unlimited on chains that are mined on request, such as Bitcoin]
+    /// Says that the chain makes blocks steadily, and that a peer may have none for this long, or for 20 usual intervals [default: 1m on chains that are known to be steady]
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     stall_after: Option<Duration>,
     /// Time between two reports, and between two requests for a head, in milliseconds
@@ -56,32 +56,30 @@ pub(crate) fn run(
     let (local, public) = addresses.sources(&*chain)?;
     let (all, locals) = ([&local[..], &public].concat(), local.len());
     let mismatch = interface::mismatch(&all, locals, || addresses.with_known_interfaces());
-    let mut check = SyncCheck::new(local, public, arguments.within);
+    let mut check = chain.sync_check(local, public, arguments.within, arguments.stall_after);
     check.interval = Duration::from_millis(arguments.every_ms.get());
     check.lag_max = arguments.lag;
-    check.stall_after = arguments.stall_after.or(chain.stalls_after());
+
     let mut output = Progress::new(arguments.json);
     let report = block_on(async {
         let mut signals = Signals::install()?;
         tokio::select! {
-            report = check.run_explained(|progress| output.print(progress)) => Ok(Some(report)),
+            report = check.conclude(|progress| output.print(progress)) => Ok(Some(report)),
             Some(advice) = mismatch => Err(Failure::usage(readable::line(&advice))),
             () = signals.next() => Ok(None),
         }
     })??;
-    let Some((report, difference)) = report else {
+    let Some(Conclusion {
+        report, text: says, ..
+    }) = report
+    else {
         output.print_last(json!({"verdict": "interrupted"}), INTERRUPTED);
         return Err(Failure::new(INTERRUPTED, "interrupted before a verdict"));
     };
     let code = exit_code(&report.progress.verdict.verdict);
     let mut line = report::to_json(&report.progress);
     line["timed_out"] = json!(report.timed_out);
-    let says = match (&report.progress.verdict.verdict, difference) {
-        (Verdict::OtherNetwork { node, .. }, Some(difference)) => {
-            format!("{node} is on another network: {difference}")
-        }
-        _ => report.progress.verdict.to_string(),
-    };
+
     line["says"] = json!(says);
     output.print_last(line, code);
     if code != 0 {
@@ -110,14 +108,6 @@ fn explain(report: &SyncReport, says: String, within: Duration) -> String {
         return says;
     }
     let within = humantime::format_duration(within);
-    let hint = match &report.progress.verdict.verdict {
-        Verdict::NoTarget(NoTarget::TooFew { .. }) => {
-            "; check the connection to the peers, or use others"
-        }
-        Verdict::NoTarget(NoTarget::Split { .. }) => {
-            "; wait until the peers agree, or use only those that you trust"
-        }
-        _ => "",
-    };
-    format!("not synced within {within}: {says}{hint}")
+
+    format!("not synced within {within}: {says}")
 }

@@ -8,7 +8,7 @@ use cucumber::{gherkin::Step, given, then};
 use tokio::sync::watch;
 use trellis_chain::{
     ChainSource,
-    sync::{self, LocalState, PeerState, SyncCheck, SyncProgress},
+    sync::{self, Conclusion, LocalState, SyncProgress},
 };
 use trellis_domain::{
     Credential, Endpoint, Evidence, ExternalNode, NodeName, NodeState, VerdictKind,
@@ -132,7 +132,7 @@ async fn rough_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
-/// Sets the time without a new block after which a majority of the public peers counts as stalled, if the nodes are not synced and get no block either. The default is one minute.
+/// Sets the time without a new block after which a public peer may count as [stale](../how-to/sync-check.md#stale-peers), as `--stall-after` does.
 #[given(expr = "public peers stall without a new block for {duration}")]
 fn peers_stall(world: &mut TrellisWorld, after: Within) {
     world.extension_mut::<PublicPeers>().stall_after = Some(*after);
@@ -202,7 +202,7 @@ fn reject_duplicate(listed: &[ExternalNode], peer: &ExternalNode) -> StepResult 
     )))
 }
 
-/// Waits up to 5 minutes until one poll shows all running nodes on the chain of a majority of the public peers, at most two blocks behind. Fails at once if a node is on another network. Never passes while too few peers are reachable.
+/// Waits up to 5 minutes until all running nodes are [synced](../how-to/sync-check.md#verdicts) to the public peers, give or take two blocks. Fails at once if a node is on another network. Never passes while too few peers are reachable.
 #[then(expr = "I wait for all nodes to be synced to the chain")]
 async fn synced(world: &mut TrellisWorld) -> Verdict {
     await_synced(world, SYNCED_WITHIN).await
@@ -244,19 +244,24 @@ async fn await_synced(world: &TrellisWorld, within: Duration) -> Verdict {
         .map(|node| chain.source(node))
         .collect::<StepResult<_>>()?;
     let (sender, latest) = watch::channel(String::from("no node was queried yet"));
-    let mut check = SyncCheck::new(locals, publics, within);
-    if let Some(after) = world
+    let stall_after = world
         .extension::<PublicPeers>()
-        .and_then(|peers| peers.stall_after)
-    {
-        check.stall_after = Some(after);
-    }
-    let check = check.run(|progress| {
+        .and_then(|peers| peers.stall_after);
+    let check = match world.app()?.chain() {
+        Some(app) => app.sync_check(locals, publics, within, stall_after),
+        None => return Err(StepError::mistake("the application keeps no chain")),
+    };
+    let check = check.conclude(|progress| {
         sender.send_replace(progress.to_string());
     });
     let goal = "all nodes to be synced to the public chain";
     let seen = || latest.borrow().clone();
-    let report = world
+    let Conclusion {
+        report,
+        text,
+        left_out,
+        ..
+    } = world
         .watched(Needs::AnyNode, goal, within, seen, check)
         .await?;
     if let Some(rough) = rough_of(world) {
@@ -264,7 +269,12 @@ async fn await_synced(world: &TrellisWorld, within: Duration) -> Verdict {
     }
     let verdict = &report.progress.verdict;
     if verdict.is_synced() {
-        return world.passed(chain.cluster().with_left_out(evidence(&report.progress)?));
+        world.report(&text);
+        return world.passed(
+            chain
+                .cluster()
+                .with_left_out(evidence(&report.progress, &left_out)?),
+        );
     }
     let waited = if report.timed_out {
         format!("waited {within:?} for {goal}; last seen:\n")
@@ -283,25 +293,21 @@ async fn await_synced(world: &TrellisWorld, within: Duration) -> Verdict {
     };
     Err(StepError::of(
         VerdictKind::of_unmet(is_refuted),
-        format!("{waited}{verdict}"),
+        format!("{waited}{text}"),
     ))
 }
 
-/// The answers of the round in which all nodes were synced.
-fn evidence(round: &SyncProgress) -> StepResult<Evidence> {
-    let locals = round.verdict.locals.iter();
-    let mut answered: Vec<&str> = locals.map(|local| &*local.name).collect();
-    let mut left_out = Vec::new();
-    for peer in &round.verdict.peers {
-        match peer.state {
-            PeerState::Unreachable { .. } => left_out.push((&peer.name, "no answer")),
-            PeerState::Lying { .. } => left_out.push((&peer.name, "false answers")),
-            _ => answered.push(&peer.name),
-        }
-    }
-    let mut evidence = Evidence::new(&answered, answered.len() as u64, round.elapsed)?;
-    for (peer, reason) in left_out {
-        evidence = evidence.leaving_out(peer, reason);
-    }
-    Ok(evidence)
+/// The nodes, and the peers that confirm them.
+fn evidence(last: &SyncProgress, left_out: &[(Arc<str>, String)]) -> StepResult<Evidence> {
+    let locals = last.verdict.locals.iter().map(|it| &it.name);
+    let peers = last
+        .verdict
+        .peers
+        .iter()
+        .map(|it| &it.name)
+        .filter(|name| left_out.iter().all(|it| it.0 != **name));
+    let evidence = Evidence::of_answers(locals.chain(peers).map(|it| (it, 1)), last.elapsed)?;
+    Ok(left_out.iter().fold(evidence, |all, (peer, reason)| {
+        all.leaving_out(peer, reason)
+    }))
 }

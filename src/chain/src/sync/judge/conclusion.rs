@@ -1,0 +1,179 @@
+//! The end of a check in words: the evidence of a pass, or why Trellis cannot tell.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use super::Judge;
+use crate::sync::{
+    NoTarget, SyncReport, SyncVerdict, Verdict,
+    facts::PeerFacts,
+    standing::{Stale, Standing, shown_age},
+};
+
+/// The result of a check, with its reasons.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Conclusion {
+    /// The result.
+    pub report: SyncReport,
+    /// The same in one line.
+    pub text: String,
+    /// The peers that confirm no node, each with the reason.
+    pub left_out: Vec<(Arc<str>, String)>,
+    pub(in crate::sync) network_difference: Option<String>,
+}
+
+impl Judge<'_> {
+    pub(in crate::sync) fn conclusion(&self, report: SyncReport) -> Conclusion {
+        let verdict = &report.progress.verdict;
+        let network_difference = self.network_difference();
+        let confirms = |peer: &usize| {
+            self.standings
+                .iter()
+                .any(|it| matches!(it.get(peer), Some(Standing::Confirms(_))))
+        };
+        let others = (0..verdict.peers.len()).filter(|it| !confirms(it));
+        let left_out = others.map(|it| {
+            (
+                Arc::clone(&verdict.peers[it].name),
+                self.reason(verdict, 0, it),
+            )
+        });
+        let open = verdict
+            .locals
+            .iter()
+            .position(|it| it.height.is_some() && !it.state.is_synced());
+        let text = match (&verdict.verdict, &network_difference, open) {
+            (Verdict::Synced, ..) => format!("{verdict}; {}", self.evidence()),
+            (Verdict::OtherNetwork { node, .. }, Some(difference), _) => {
+                format!("{node} is on another network: {difference}")
+            }
+            (Verdict::NoTarget(NoTarget::Split { .. }), ..) => {
+                format!("{verdict}; wait until the peers agree, or use only those that you trust")
+            }
+            (Verdict::NoTarget(why), _, Some(index))
+                if matches!(why, NoTarget::TooFew { .. }) && verdict.target.is_some()
+                    || !self.stale.is_empty() =>
+            {
+                self.doubt(verdict, index)
+            }
+            (Verdict::NoTarget(NoTarget::TooFew { .. }), ..) => {
+                format!("{verdict}; check the connection to the peers, or use others")
+            }
+            _ => verdict.to_string(),
+        };
+        Conclusion {
+            text,
+            left_out: left_out.collect(),
+            network_difference,
+            report,
+        }
+    }
+
+    fn evidence(&self) -> String {
+        let locals = 0..self.facts.locals.len();
+        let count = locals
+            .clone()
+            .map(|it| self.confirming(it).count())
+            .min()
+            .unwrap_or_default();
+        let peers: Vec<&PeerFacts> = locals
+            .flat_map(|it| self.confirming(it))
+            .map(|(peer, _)| peer)
+            .collect();
+        let networks = || {
+            peers
+                .iter()
+                .map(|it| &it.node)
+                .chain(&self.facts.locals)
+                .filter_map(|it| it.network.as_ref())
+        };
+        let age = peers.iter().filter_map(|it| it.freshness.age).min();
+        let gaps = [
+            ("block times", age.is_none()),
+            ("chain ids", networks().any(|it| it.chain_id.is_none())),
+            (
+                "peer ids",
+                networks().any(|it| {
+                    it.peer_id
+                        .as_ref()
+                        .is_none_or(|id| id.starts_with("localhost:"))
+                }),
+            ),
+        ];
+        let gaps: Vec<&str> = gaps.iter().filter(|it| it.1).map(|it| it.0).collect();
+        let mut parts = vec![format!(
+            "confirmed by {count} of {} peers",
+            self.facts.peers.len()
+        )];
+        parts.extend(age.map(|it| format!("the head is {} old", shown_age(it))));
+        parts.extend((!gaps.is_empty()).then(|| format!("not compared: {}", gaps.join(", "))));
+        parts.join("; ")
+    }
+
+    fn doubt(&self, verdict: &SyncVerdict, index: usize) -> String {
+        let local = &self.facts.locals[index];
+        let mut parts = vec![format!("cannot tell whether {} is synced", local.name)];
+        if let Verdict::NoTarget(stalled @ NoTarget::Stalled { .. }) = &verdict.verdict {
+            parts.push(stalled.to_string());
+        }
+        for node in self
+            .facts
+            .locals
+            .iter()
+            .filter(|it| it.network.is_none() && it.is_failing)
+        {
+            parts.push(format!(
+                "{} does not give its identity: {}",
+                node.name, node.problem
+            ));
+        }
+        for (peer, status) in verdict.peers.iter().enumerate() {
+            parts.push(format!(
+                "{} {}",
+                status.name,
+                self.reason(verdict, index, peer)
+            ));
+        }
+        let remedies =
+            (0..verdict.peers.len()).filter_map(|peer| remedy(self.standings[index].get(&peer)));
+        let remedies: Vec<_> = remedies.collect::<BTreeSet<_>>().into_iter().collect();
+        parts.push(format!("to tell, {}", remedies.join(", or ")));
+        parts.join("; ")
+    }
+
+    /// What a peer says about the node with this `index`.
+    fn reason(&self, verdict: &SyncVerdict, index: usize, peer: usize) -> String {
+        let facts = &self.facts.peers[peer];
+        match (
+            self.standings.get(index).and_then(|it| it.get(&peer)),
+            facts.heads.front(),
+        ) {
+            (Some(it @ (Standing::Unidentified | Standing::Pending)), _)
+                if facts.node.is_failing =>
+            {
+                format!("{it} ({})", facts.node.problem)
+            }
+            (Some(standing), _) => standing.to_string(),
+            (None, Some(head)) if facts.node.head.is_none() => format!(
+                "was at height {}, and {}",
+                head.height, verdict.peers[peer].state
+            ),
+            (None, _) => verdict.peers[peer].state.to_string(),
+        }
+    }
+}
+
+fn remedy(standing: Option<&Standing>) -> Option<&'static str> {
+    Some(match standing {
+        Some(Standing::Confirms(_)) => return None,
+        Some(Standing::Lower(_) | Standing::Empty) => "wait for the next block of the peers",
+        Some(Standing::Stale(Stale::Old(_))) => {
+            "list current peers (if the chain was halted on purpose, allow a longer stall)"
+        }
+        Some(Standing::Higher(_) | Standing::Forked) => "list more peers that you trust",
+        Some(Standing::Unidentified | Standing::Pending | Standing::Stale(Stale::Downloading)) => {
+            "wait longer"
+        }
+        Some(Standing::OtherNetwork) | None => "replace the peers without a valid answer",
+    })
+}

@@ -1,0 +1,200 @@
+//! What is true in a world. A node is judged against the chain of the network, which no peer need have.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use super::{
+    node::{Backend, Chain, Progress, SimulatedNode},
+    world::World,
+};
+use crate::{agreement::majority_of, sync::facts::VALID_FOR};
+
+/// The steps in which the past is searched for a moment at which a vote was true.
+const STEP: Duration = Duration::from_millis(25);
+/// The longest time of a request.
+const LATENCY_MAX: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Outcome {
+    Synced,
+    NotYet,
+    Forked,
+    OtherNetwork,
+}
+
+impl World {
+    /// Whether a majority of all peers has the property. A node counts once, and the local one not at all.
+    fn has_majority(&self, property: impl Fn(&SimulatedNode) -> bool) -> bool {
+        let with_it = self.peers.iter().filter(|peer| property(peer));
+        let mut ids: Vec<u8> = with_it.map(|peer| peer.id).filter(|id| *id != 0).collect();
+        ids.sort_unstable();
+        ids.dedup();
+        ids.len() >= majority_of(self.peers.len())
+    }
+
+    /// Whether `outcome` was true while the answers of peers count.
+    pub(super) fn is_true(&self, outcome: Outcome, at: Duration) -> bool {
+        let is_foreign = self.local.backends[0].network != 0;
+        let public = |at| Backend::HEALTHY.at(&self.network, at);
+        match outcome {
+            Outcome::Synced => !is_foreign && moments(at).any(|at| self.follows(public, at)),
+            Outcome::Forked => moments(at).any(|at| !self.local.best(at).is_with(&public(at))),
+            Outcome::OtherNetwork => is_foreign,
+            Outcome::NotYet => true,
+        }
+    }
+
+    /// Whether no answer of the peers could have shown that `outcome` is false. The manual names these worlds.
+    pub(super) fn is_undecidable(&self, outcome: Outcome, at: Duration) -> bool {
+        let own = self.local.backends[0].network;
+        let most = |property: &dyn Fn(&SimulatedNode, Duration) -> bool| {
+            let (misled, others): (Vec<_>, Vec<_>) = self
+                .peers
+                .iter()
+                .partition(|it| it.id != 0 && moments(at).any(|at| property(it, at)));
+            let misled: BTreeSet<u8> = misled.iter().map(|it| it.id).collect();
+            misled.len()
+                > others
+                    .iter()
+                    .filter(|it| !moments(at).any(|at| self.may_look_stale(it, at)))
+                    .count()
+        };
+        match outcome {
+            Outcome::Synced => {
+                let shares_its_place = |peer: &SimulatedNode, at| {
+                    (peer.access.hides_identity || peer.backends[0].network == own)
+                        && !self.is_plainly_stale(&peer.best(at))
+                        && self.follows(|at| peer.best(at), at)
+                };
+                most(&shares_its_place) && !self.peers.iter().any(|it| self.shows_more(it, at))
+            }
+            Outcome::Forked => most(&|peer, at| !self.local.best(at).is_with(&peer.best(at))),
+            Outcome::OtherNetwork => self.has_majority(|it| it.backends[0].network != own),
+            Outcome::NotYet => false,
+        }
+    }
+
+    /// Whether the node is at the head of `chain`, give or take the lag and the time in which blocks and answers travel.
+    fn follows(&self, chain: impl Fn(Duration) -> Chain, at: Duration) -> bool {
+        let ours = self.local.best(at);
+        let later = self.local.best(at + LATENCY_MAX + 3 * STEP);
+        (ours.is_with(&chain(at)) || later.is_with(&chain(at)))
+            && later.height + self.lag_max >= chain(at).height
+            && {
+                let reached = chain(at + VALID_FOR);
+                ours.height <= chain(at).height + self.lag_max.max(1)
+                    || ours.height <= reached.height
+                        && self.local.best(at + VALID_FOR).is_with(&reached)
+            }
+    }
+
+    fn is_plainly_stale(&self, chain: &Chain) -> bool {
+        chain.is_downloading || !self.network.is_quiet && self.is_old(chain)
+    }
+
+    fn may_look_stale(&self, peer: &SimulatedNode, at: Duration) -> bool {
+        peer.backends
+            .iter()
+            .map(|it| it.at(&self.network, at))
+            .any(|chain| {
+                let is_overtaken = || {
+                    self.peers
+                        .iter()
+                        .any(|it| it.best(at).height > chain.height + self.lag_max)
+                };
+                self.is_plainly_stale(&chain) || self.is_old(&chain) && is_overtaken()
+            })
+    }
+
+    fn is_old(&self, chain: &Chain) -> bool {
+        self.network.has_times
+            && chain.age > Duration::from_mins(1).max(20 * self.network.block_time)
+    }
+
+    /// Whether `peer` has shown all along that the chain of the node goes on without it.
+    fn shows_more(&self, peer: &SimulatedNode, at: Duration) -> bool {
+        let is_far_ahead = |at| {
+            let theirs = peer.best(at);
+            self.local.best(at).is_with(&theirs)
+                && theirs.height > self.local.best(at + VALID_FOR).height + self.lag_max
+        };
+        peer.backends == [Backend::HEALTHY]
+            && self.local.backends[0].network == 0
+            && peer.access.outage.is_none()
+            && is_far_ahead(Duration::ZERO)
+            && is_far_ahead(at)
+    }
+
+    /// The verdict that must arrive; `None` without a healthy majority, and if the truth changes or cannot be proven.
+    pub(super) fn expected(&self) -> Option<Outcome> {
+        let (local, end) = (self.local.backends[0], super::WITHIN);
+        let is_private = |it: &Backend| matches!(it.progress, Progress::Private { .. });
+        // Its blocks look like a chain that the others have lost.
+        if self
+            .peers
+            .iter()
+            .any(|it| it.backends.iter().any(is_private))
+        {
+            return None;
+        }
+        let is_healthy = |peer: &SimulatedNode| {
+            let is_first = self.peers.iter().find(|it| it.id == peer.id);
+            let is_on_one_branch =
+                |it: &Backend| it.at(&self.network, end).is_with(&peer.best(end));
+            peer.backends.contains(&Backend::HEALTHY)
+                && peer.backends.iter().all(is_on_one_branch)
+                && peer.access.outage.is_none_or(|(_, until)| until < end / 3)
+                && is_first.is_some_and(|first| std::ptr::eq(Arc::as_ptr(first), peer))
+        };
+        let majority = |property: &dyn Fn(&SimulatedNode) -> bool| {
+            self.has_majority(|peer| is_healthy(peer) && property(peer))
+        };
+        let state = |at| {
+            let (ours, theirs) = (
+                local.at(&self.network, at),
+                Backend::HEALTHY.at(&self.network, at),
+            );
+            (
+                ours.is_with(&theirs),
+                theirs.height.saturating_sub(ours.height),
+            )
+        };
+        let ((was_with, behind_first), (is_with, behind)) = (state(Duration::ZERO), state(end));
+        // Enough must be left for the blocks that are made during the requests.
+        let is_kept = |peer: &SimulatedNode| peer.access.keeps.is_none_or(|it| behind < it / 8);
+        // On a fast chain, the time of an answer hides a small lag.
+        let hidden = (2 * LATENCY_MAX).div_duration_f64(self.network.block_time);
+        let is_far = |behind: u64| {
+            let excess = u32::try_from(behind.saturating_sub(self.lag_max)).unwrap();
+            f64::from(excess) > hidden + 1.0
+        };
+        let (outcome, is_provable) = if local.network != 0 {
+            (
+                Outcome::OtherNetwork,
+                majority(&|it| !it.access.hides_identity),
+            )
+        } else if !was_with && !is_with {
+            (Outcome::Forked, majority(&is_kept))
+        } else if was_with != is_with
+            || is_private(&local)
+            || local.at(&self.network, end).height == 0
+        {
+            return None;
+        } else if behind <= self.lag_max && !matches!(local.progress, Progress::Stuck { .. }) {
+            (Outcome::Synced, majority(&|_| true))
+        } else {
+            (
+                Outcome::NotYet,
+                is_far(behind_first) && is_far(behind) && majority(&|_| true),
+            )
+        };
+        is_provable.then_some(outcome)
+    }
+}
+
+fn moments(at: Duration) -> impl Iterator<Item = Duration> {
+    let earliest = at.saturating_sub(VALID_FOR + LATENCY_MAX);
+    let moments = std::iter::successors(Some(at), |it| it.checked_sub(STEP));
+    moments
+        .take_while(move |it| *it >= earliest)
+        .chain([earliest])
+}

@@ -1,0 +1,179 @@
+//! What each peer can know, and what it says about a local node.
+
+use std::{fmt, time::Duration};
+
+use tokio::time::Instant;
+
+use super::{
+    SyncCheck,
+    compare::Relation,
+    facts::{Facts, PeerFacts, VALID_FOR},
+    voters::{Voter, are_on_two_networks},
+};
+
+/// How long a pass waits for a peer that could only be a few blocks ahead, or that has failed once.
+pub(super) const HEARD_WITHIN: Duration = Duration::from_secs(3);
+
+/// Why a peer cannot know where the chain is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stale {
+    Downloading,
+    /// With the age of its head.
+    Old(Duration),
+}
+
+/// What a peer with a head says about a node. The first variant that fits applies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    /// It may be another listed node, or on another network.
+    Unidentified,
+    OtherNetwork,
+    Forked,
+    /// It has so many blocks more, and is not known to be on another branch.
+    Higher(u64),
+    Stale(Stale),
+    /// With the number of blocks that it has more.
+    Confirms(i128),
+    /// It has only the genesis block.
+    Empty,
+    /// It has so many blocks less, and does not get them.
+    Lower(u64),
+    Pending,
+}
+
+impl SyncCheck {
+    /// No head of this age is old.
+    pub(super) fn recent(&self) -> Duration {
+        self.stall_after.unwrap_or(Duration::from_mins(1))
+    }
+
+    pub(super) fn is_far_above(&self, height: u64, other: u64) -> bool {
+        height.saturating_sub(other) > self.lag_max
+    }
+
+    /// Whether `voter` is stale, among `all` that answer and count.
+    pub(super) fn staleness(&self, voter: &Voter<'_>, all: &[Voter<'_>]) -> Option<Stale> {
+        let overtakes = |other: &Voter<'_>| {
+            self.is_far_above(other.head.height, voter.head.height)
+                && other.facts.node.network.is_some()
+                && self.own_staleness(other.facts).is_none()
+                && !are_on_two_networks(&other.facts.node, &voter.facts.node)
+        };
+        let overtaken = || {
+            self.old_age(voter.facts)
+                .filter(|_| all.iter().any(overtakes))
+        };
+        self.own_staleness(voter.facts)
+            .or_else(|| overtaken().map(Stale::Old))
+    }
+
+    /// Whether the head of `peer` has a time, and is not old by it.
+    pub(super) fn is_current(&self, peer: &PeerFacts) -> bool {
+        peer.freshness.age.is_some() && self.old_age(peer).is_none()
+    }
+
+    /// What `voter` says about the node with this `index`.
+    pub(super) fn standing(
+        &self,
+        facts: &Facts,
+        index: usize,
+        voter: &Voter<'_>,
+        stale: Option<Stale>,
+    ) -> Standing {
+        let local = &facts.locals[index];
+        let mut locals = facts.locals.iter();
+        let are_known = locals.all(|it| it.network.is_some() || it.is_asked && it.head.is_none());
+        let confirmation = voter.facts.votes[index]
+            .confirmation
+            .filter(|it| it.at.elapsed() < VALID_FOR);
+        let own = voter.head.height;
+        let theirs = local.head.map_or(own, |it| it.height);
+        match (stale, confirmation) {
+            _ if !are_known || voter.facts.node.network.is_none() => Standing::Unidentified,
+            _ if voter.differs_from(index, local).is_some() => Standing::OtherNetwork,
+            _ if voter.facts.is_forked_from(index) => Standing::Forked,
+            (_, None) if self.is_far_above(own, theirs) => Standing::Higher(own - theirs),
+            (Some(stale), _) => Standing::Stale(stale),
+            (_, Some(confirmation)) => Standing::Confirms(confirmation.lead),
+            _ if own == 0 => Standing::Empty,
+            _ if self.is_far_above(theirs, own) => Standing::Lower(theirs - own),
+            _ => Standing::Pending,
+        }
+    }
+
+    /// Whether `peer` has shown that the chain goes on without the node with this `index`, or may still show that.
+    ///
+    /// Its last head counts even if it no longer answers.
+    pub(super) fn vetoes(
+        &self,
+        facts: &Facts,
+        index: usize,
+        peer: &PeerFacts,
+        are_others_current: bool,
+    ) -> bool {
+        let now = Instant::now();
+        let Some(head) = peer.heads.front() else {
+            return peer.awaited_until.map_or(
+                !are_others_current || facts.began.elapsed() < HEARD_WITHIN,
+                |until| now < until,
+            );
+        };
+        let local = &facts.locals[index];
+        local
+            .head
+            .is_some_and(|it| self.is_far_above(head.height, it.height))
+            && peer.caught_until[index].is_none_or(|until| now > until)
+            && !peer.is_forked_from(index)
+            && !are_on_two_networks(&peer.node, local)
+    }
+
+    fn own_staleness(&self, peer: &PeerFacts) -> Option<Stale> {
+        if peer.freshness.blocks_to_download > self.lag_max {
+            return Some(Stale::Downloading);
+        }
+        let is_steady = peer.freshness.is_steady || self.stall_after.is_some();
+        self.old_age(peer).filter(|_| is_steady).map(Stale::Old)
+    }
+
+    fn old_age(&self, peer: &PeerFacts) -> Option<Duration> {
+        let is_new = peer.freshness.has_own_clock && peer.node.has_grown();
+        peer.freshness.old_age(self.recent()).filter(|_| !is_new)
+    }
+}
+
+impl PeerFacts {
+    fn is_forked_from(&self, local: usize) -> bool {
+        let relation = self.votes[local].comparison.map(|it| it.relation);
+        matches!(relation, Some(Relation::Different { .. }))
+    }
+}
+
+impl fmt::Display for Standing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unidentified => {
+                f.write_str("is not known yet to be another node of this network")
+            }
+            Self::OtherNetwork => f.write_str("is on another network"),
+            Self::Forked => f.write_str("is on another branch"),
+            Self::Higher(blocks) => write!(f, "has {blocks} more blocks"),
+            Self::Stale(Stale::Downloading) => f.write_str("is downloading the chain"),
+            Self::Stale(Stale::Old(age)) => {
+                write!(f, "is stale, with a head that is {} old", shown_age(*age))
+            }
+            Self::Confirms(_) => f.write_str("confirms it"),
+            Self::Empty => f.write_str("has only the genesis block"),
+            Self::Lower(blocks) => write!(f, "lacks its last {blocks} blocks"),
+            Self::Pending => f.write_str("has not confirmed it yet"),
+        }
+    }
+}
+
+pub(super) fn shown_age(age: Duration) -> String {
+    match age.as_secs() {
+        seconds @ ..120 => format!("{seconds} s"),
+        seconds @ 120..7_200 => format!("{} minutes", seconds / 60),
+        seconds @ 7_200..172_800 => format!("{} hours", seconds / 3_600),
+        seconds => format!("{} days", seconds / 86_400),
+    }
+}
