@@ -1,5 +1,8 @@
 //! `trellis sync-check` with real nodes: its output and exit codes.
 
+mod interfaces;
+mod properties;
+
 use std::{
     io::{BufRead as _, BufReader, Read as _},
     process::{Child, Command, Stdio},

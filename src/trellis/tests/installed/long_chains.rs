@@ -62,13 +62,17 @@ fn a_logos_fork_that_grows_slowly_is_found_although_its_slots_are_not_final() {
 }
 
 #[test]
-fn a_node_far_ahead_is_synced_and_one_far_behind_is_not() {
+fn neither_a_node_far_ahead_nor_one_far_behind_is_synced() {
     let (trellis, peers) = (trellis(), peers(&Roughness::default()));
     for app in APPS {
         let options = format!("--app {app} --every-ms 50 --json");
         let ahead = near(LongChain::of_height(HEIGHT + 5_000));
-        let printed = trellis.call(&words(&line(&options, &ahead, &peers)));
-        printed.assert(0, &["has 5000 more blocks, which most peers lack"]);
+        let printed = trellis.call(&words(&line(
+            &format!("{options} --within 10s"),
+            &ahead,
+            &peers,
+        )));
+        printed.assert(3, &["lacks its last 5000 blocks"]);
         let behind = near(LongChain::of_height(5));
         let mut check = trellis.start(&words(&line(&options, &behind, &peers)));
         check.wait_for("1999995 blocks behind");
