@@ -107,7 +107,9 @@ fn read_end(file: &mut File, size: u64, window: u64) -> io::Result<Vec<u8>> {
     Ok(end)
 }
 
-fn shown(line: &[u8]) -> String {
+/// A line of a log as messages quote it: without colour codes, and shortened.
+pub fn shown(line: &[u8]) -> String {
+    let line = without_escapes(line);
     // A character has at most four bytes; the rest of a long line is not needed.
     let head = &line[..line.len().min(LINE_CHARS_MAX * 4 + 4)];
     let text = String::from_utf8_lossy(head);

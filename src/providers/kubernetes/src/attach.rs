@@ -18,7 +18,7 @@ use kube::{
 use tokio_util::sync::{CancellationToken, DropGuard};
 use trellis_bootstrap::{
     Address, AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, LogTail,
-    MissingNode, NodeAction, NodeOperations, ProviderError,
+    MissingNode, NodeAction, NodeOperations, ProviderError, backend::node_log,
 };
 use trellis_domain::{Capability, CapabilitySet, Endpoint, NodeName, Operation};
 
@@ -358,7 +358,10 @@ impl NodeOperations for AttachedPods {
         let namespace = self.api.namespace().unwrap_or_default();
         Ok(LogTail {
             source: format!("kubectl logs -n {namespace} {pod}"),
-            lines: log.lines().map(str::to_owned).collect(),
+            lines: log
+                .lines()
+                .map(|it| node_log::shown(it.as_bytes()))
+                .collect(),
         })
     }
 }

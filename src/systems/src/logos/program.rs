@@ -10,6 +10,7 @@ use std::{
 
 use serde::de::DeserializeOwned;
 use trellis_apps::AppFile;
+use trellis_bootstrap::backend::node_log::without_escapes;
 use trellis_sessions::{StepError, StepResult};
 
 /// The time limit of a command.
@@ -59,7 +60,7 @@ pub(super) fn run(file: &AppFile, args: &[String], folder: &Path) -> StepResult<
     let mut bytes = Vec::new();
     output.rewind()?;
     output.take(1 << 20).read_to_end(&mut bytes)?;
-    let text = String::from_utf8_lossy(&bytes).into_owned();
+    let text = String::from_utf8_lossy(&without_escapes(&bytes)).into_owned();
     if status.success() {
         return Ok(text);
     }

@@ -222,3 +222,16 @@ fn a_credential_of_the_settings_or_of_a_table_is_masked() {
         call_with(&trellis, &["test", "--app", "devchain"], "sesame").assert(2, &["say ***"]);
     }
 }
+
+#[test]
+fn quoted_log_lines_have_no_colour_codes() {
+    for command in [
+        "args = ['{{ app.dir }}/fails']",
+        "init = ['run sh {{ app.dir }}/fails']",
+    ] {
+        let trellis = super::with_file(&format!("program = 'sh'\nready = ['log up']\n{command}"));
+        trellis.write("apps/fails", "echo '\x1b[31mERROR\x1b[0m no peer'; exit 1");
+        trellis.write_scenario("Given a cluster of 1 node");
+        trellis.call(&["test"]).assert(1, &["| ERROR no peer"]);
+    }
+}

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use minijinja::{Value, value::Serde};
 use trellis_bootstrap::{
     AdminRequest, ArtifactFile, DynError, InitOutputs, InitRunner, InitStage, NodeCommand,
-    NodePlan, NodeProfile, PeerPlan, Provisioning, SharedInventory,
+    NodePlan, NodeProfile, PeerPlan, Provisioning, SharedInventory, backend::node_log,
 };
 use trellis_domain::{KindName, NodeHandle, NodeName};
 
@@ -263,7 +263,7 @@ fn shown_output(output: &str) -> String {
     }
     let last = lines[lines.len().saturating_sub(SHOWN_LINES_MAX)..].iter();
     last.fold("; it printed:".to_owned(), |text, line| {
-        let line = crate::data::text::shortened(line, 500);
+        let line = node_log::shown(line.as_bytes());
         format!("{text}\n  | {}", readable::text(&line))
     })
 }

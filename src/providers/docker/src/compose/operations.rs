@@ -15,7 +15,9 @@ use bollard::{
     },
 };
 use futures::{StreamExt as _, TryStreamExt as _};
-use trellis_bootstrap::{Instance, LogTail, NodeAction, NodeOperations, ProviderError, StopReport};
+use trellis_bootstrap::{
+    Instance, LogTail, NodeAction, NodeOperations, ProviderError, StopReport, backend::node_log,
+};
 use trellis_domain::{NodeName, Operation, Permit};
 
 use super::endpoints::all_addresses;
@@ -154,7 +156,10 @@ impl NodeOperations for AttachedContainers {
         let text = String::from_utf8_lossy(&logged.concat()).into_owned();
         Ok(LogTail {
             source: format!("docker logs {name}"),
-            lines: text.lines().map(str::to_owned).collect(),
+            lines: text
+                .lines()
+                .map(|it| node_log::shown(it.as_bytes()))
+                .collect(),
         })
     }
 }
