@@ -316,6 +316,7 @@ impl NodeClient {
         let mut variables = self
             .file
             .variables(Some(self.node.name()), &Variables::new());
+        variables.extend(self.cluster.configured_values(&self.node));
         variables.extend(self.cluster.shared_variables());
         variables.insert("node".to_owned(), self.cluster.node_variable(&self.node));
         variables.extend(more.clone());

@@ -151,6 +151,14 @@ impl ClusterState {
         })
     }
 
+    /// `values` as the files of `node` got them, with those that a binding has generated.
+    pub(crate) fn configured_values(&self, node: &NodeHandle) -> Option<(String, Value)> {
+        let values = self.with_node(node.name(), |it| {
+            it.configured.as_ref()?.1.get("values").cloned()
+        })?;
+        Some(("values".to_owned(), values))
+    }
+
     /// The variables of requests and commands that are the same for all nodes.
     pub(crate) fn shared_variables(&self) -> Variables {
         let Some(inventory) = self.inventory() else {

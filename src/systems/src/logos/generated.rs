@@ -14,7 +14,7 @@ use trellis_sessions::{
 
 use super::{
     genesis::{self, Genesis},
-    keys::{self, ChainKeys, Holder, KeySupply, NodeKey},
+    keys::{self, ChainKeys, Holder, KeyPair, KeySupply, NodeKey},
     mantle::{Bytes32, Note},
 };
 
@@ -102,6 +102,9 @@ impl Generated {
         let funding = Holder::of(&AccountRef::Node(node.clone()));
         let funding = self.keys.public(&funding)?;
         let (keys, own) = (self.keys.of_node(node), self.node_key(node));
+        // Steps see these values too.
+        readable::conceal(&hex::encode(own.secret));
+        keys.iter().for_each(KeyPair::conceal);
         Ok(file
             .with_value("leader_key", &keys[0].public)
             .with_value("funding_key", funding)

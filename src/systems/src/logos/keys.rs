@@ -61,6 +61,12 @@ pub(super) struct NodeKey {
     pub(super) public: Bytes32,
 }
 
+impl KeyPair {
+    pub(super) fn conceal(&self) {
+        readable::conceal(&self.secret);
+    }
+}
+
 impl Holder {
     pub(super) fn of(account: &AccountRef) -> Self {
         Self(match account {

@@ -232,3 +232,18 @@ fn headroom_pays_for_storage_at_a_higher_price() {
     );
     assert_steps(&trellis(), &steps, 0, &[]);
 }
+
+#[test]
+fn steps_see_generated_values_and_messages_hide_the_secret_ones() {
+    let steps = r#"And a cluster of 1 node
+        When I send GET /wallet/{{ values.funding_key }}/balance to NODE_1
+        Then the answer has /balance = 1000000
+        When I run "echo keys {{ values.node_key }} {{ values.zk_keys[0].secret }}" on NODE_1
+        Then the answer is "none""#;
+    assert_steps(
+        &trellis(),
+        &format!("{REHEARSAL}\n{steps}"),
+        1,
+        &["keys *** ***"],
+    );
+}
