@@ -227,6 +227,12 @@ impl Load {
                 .failover()
                 .saturating_mul(2),
         );
+        // Workloads may wait for a first block, for their coins, and for inclusion.
+        let for_blocks = context
+            .chain
+            .as_ref()
+            .map(|it| it.blocks_within(1, Duration::ZERO).saturating_mul(3));
+        let within = within.max(for_blocks.unwrap_or_default());
         if timeout(within, stopped).await.is_err() {
             let text = format!("it did not stop within {within:?}");
             let late = workloads.running.iter();

@@ -6,6 +6,7 @@ mod generated;
 pub(crate) mod genesis;
 mod keys;
 mod mantle;
+mod pace;
 mod port;
 mod program;
 mod release;

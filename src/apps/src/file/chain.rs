@@ -1,6 +1,6 @@
 //! The `[chain]` table.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use crate::{file::AppFile, request::Request};
 
@@ -17,6 +17,7 @@ pub struct ChainTable {
     pub(crate) chain_id: Option<Request>,
     pub(crate) syncing: Option<Request>,
     pub(crate) steady: Option<Steady>,
+    pub(crate) block_time: Option<Duration>,
     pub(crate) peers: Option<Request>,
     pub(crate) mine: Option<Request>,
     /// Whether `mine` uses `count`.
@@ -58,6 +59,11 @@ impl ChainTable {
             Some(Finalized::Depth(depth)) => Some(depth),
             _ => None,
         }
+    }
+
+    /// The value of `block_time`.
+    pub fn block_time(&self) -> Option<Duration> {
+        self.block_time
     }
 
     /// Whether it has `at_height`.

@@ -271,6 +271,10 @@ pub(super) struct RawChain {
     pub(super) syncing: Option<Spanned<RawRequest>>,
     /// Whether the chain makes blocks all the time; or a request that gives that.
     pub(super) steady: Option<Spanned<RawSteady>>,
+    /// The mean time between blocks, such as "12s". Waits for a block follow it.
+    #[serde(default, deserialize_with = "deserialize_duration")]
+    #[schemars(with = "Option<String>")]
+    pub(super) block_time: Option<Duration>,
     /// Gives the number of peers.
     pub(super) peers: Option<Spanned<RawRequest>>,
     /// Mines `count` blocks, or one.

@@ -33,8 +33,6 @@ const ACCOUNT: u64 = 1 << 32;
 const BLOCKS_AHEAD: u64 = 6;
 const OUTPUTS_MAX: u64 = 1_000;
 const OUTPUT_VALUE: u64 = 1_000_000;
-/// How long an inscription may wait for pending coins.
-const BUILT_WITHIN: Duration = Duration::from_mins(1);
 /// The longest wait for inclusion; a workload has a minute to stop.
 const INCLUDED_WITHIN_MAX: Duration = Duration::from_secs(50);
 /// The number of lost transactions that an error lists.
@@ -48,7 +46,7 @@ const LISTED_MAX: usize = 10;
 pub struct Inscriptions {
     channel: u32,
     blobs: u32,
-    included_within: Duration,
+    included_within: Option<Duration>,
 }
 
 impl Inscriptions {
@@ -57,7 +55,7 @@ impl Inscriptions {
         Self {
             channel: rate,
             blobs: 0,
-            included_within: INCLUDED_WITHIN_MAX,
+            included_within: None,
         }
     }
 
@@ -67,9 +65,9 @@ impl Inscriptions {
         self
     }
 
-    /// Sets the deadline for their inclusion, counted from the end of the workloads: at most 50 seconds, which is the default.
+    /// Sets the deadline for their inclusion, counted from the end of the workloads: at most 50 seconds. The default is that, or 14 block times.
     pub fn included_within(mut self, duration: Duration) -> Self {
-        self.included_within = duration;
+        self.included_within = Some(duration);
         self
     }
 
@@ -97,7 +95,7 @@ impl Workload for Inscriptions {
         if self.rate() == 0 {
             plan.refuse(format!("{self}: it needs a rate"));
         }
-        if self.included_within > INCLUDED_WITHIN_MAX {
+        if self.included_within > Some(INCLUDED_WITHIN_MAX) {
             plan.refuse(format!(
                 "{self}: the deadline for their inclusion is at most {INCLUDED_WITHIN_MAX:?}"
             ));
@@ -182,7 +180,13 @@ impl Inscriptions {
                 };
                 let mut bytes = vec![0; if is_blob { BLOB_BYTES } else { CHANNEL_BYTES }];
                 random.fill(&mut bytes);
-                match submit(context, wallet, &bytes, &context.stop).await {
+                // Those of a first block after the stop are still submitted.
+                let stop = if context.stop.is_cancelled() {
+                    &context.interrupt
+                } else {
+                    &context.stop
+                };
+                match submit(context, wallet, &bytes, stop).await {
                     Ok(Some((id, executor))) => {
                         sent.ids.push(id);
                         sent.blobs += usize::from(is_blob);
@@ -222,7 +226,10 @@ impl Inscriptions {
             ids.len()
         );
         let mut lost = Vec::new();
-        let confirmed = chain.confirm(Witnesses::Any, &goal, self.included_within, |view| {
+        let within = self
+            .included_within
+            .unwrap_or_else(|| chain.blocks_within(1, INCLUDED_WITHIN_MAX));
+        let confirmed = chain.confirm(Witnesses::Any, &goal, within, |view| {
             lost = not_included(view, ids);
             lost.is_empty()
         });
@@ -275,7 +282,7 @@ async fn submit_after_faults(
         submitted.await.map(drop)
     };
     let recovery = Recovery {
-        within: BUILT_WITHIN,
+        within: context.chain()?.included_within(),
         ..Recovery::since(0)
     };
     delivery.confirm(context, recovery, inscribe).await
@@ -295,7 +302,7 @@ async fn submit(
     };
     // Coins that are selected for a transaction stay reserved.
     chain.gateway(&through)?;
-    let built = chain.build(wallet, Payload::Inscription(bytes), BUILT_WITHIN);
+    let built = chain.build(wallet, Payload::Inscription(bytes), chain.included_within());
     let Some(built) = stop.run_until_cancelled(built).await.transpose()? else {
         return Ok(None);
     };

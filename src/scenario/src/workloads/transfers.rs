@@ -23,9 +23,7 @@ use crate::{
     share::Share,
 };
 
-/// How long a payment may wait for pending coins.
-const PAID_WITHIN: Duration = Duration::from_mins(1);
-/// The same after the stop, when another wallet can take its turn.
+/// How long a payment may wait for pending coins after the stop, when another wallet can take its turn.
 const TURN: Duration = Duration::from_secs(5);
 /// The number of outputs of each wallet in the genesis block, if that has room, so that it can pay again before its change is in a block.
 const OUTPUTS: u64 = 10;
@@ -205,7 +203,7 @@ impl Transfers {
             async move { chain.pay(&wallets[from], &output, TURN).await }
         };
         let recovery = Recovery {
-            within: PAID_WITHIN,
+            within: chain.included_within(),
             ..Recovery::since(0)
         };
         let paid = Box::pin(self.pay_until_stopped(context, wallets, payers, &delivery));
@@ -269,7 +267,7 @@ impl Transfers {
         let within = if self.has_conflicts {
             CONTESTED_WITHIN
         } else {
-            PAID_WITHIN
+            context.chain()?.included_within()
         };
         let chain = context.chain()?;
         let mut random = context.random(self);
@@ -311,6 +309,8 @@ pub(super) enum Queue {
         height: u64,
         seen: Instant,
         remaining: u32,
+        /// Whether the first block came after the stop.
+        is_late: bool,
     },
 }
 
@@ -323,6 +323,7 @@ impl Queue {
                 height: 0,
                 seen: Instant::now(),
                 remaining: 0,
+                is_late: false,
             },
         }
     }
@@ -343,13 +344,28 @@ impl Queue {
                 height,
                 seen,
                 remaining,
+                is_late,
             } => {
+                if *height == 0 {
+                    // A short run can end before the first block of a slow chain, which then still gets its payments.
+                    let overdue = async {
+                        context.stop.cancelled().await;
+                        trellis_clock::sleep(chain.blocks_within(1, Duration::ZERO)).await;
+                    };
+                    *height = tokio::select! {
+                        first = height_above(chain, 0) => first,
+                        () = overdue => return None,
+                        () = context.interrupt.cancelled() => return None,
+                    };
+                    (*seen, *remaining, *is_late) =
+                        (Instant::now(), *rate, context.stop.is_cancelled());
+                }
                 if *remaining == 0 {
                     let grown = height_above(chain, *height);
                     *height = context.stop.run_until_cancelled(grown).await?;
                     (*seen, *remaining) = (Instant::now(), *rate);
                 }
-                if context.stop.is_cancelled() {
+                if context.stop.is_cancelled() && !*is_late {
                     return None;
                 }
                 *remaining -= 1;

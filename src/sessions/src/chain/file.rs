@@ -16,11 +16,15 @@ use trellis_chain::{
 use trellis_domain::{Endpoint, ExternalNode, NodeHandle, NodeInventory, NodeSighting, Origin};
 
 use self::{heights::CountedHeights, source::FileSource};
-use super::{ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainWallets, port::node_at};
+use super::{
+    ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainWallets, Pace, port::node_at,
+};
 use crate::{StepError, StepResult};
 
 /// The entry of `values` with the addresses of peers outside the cluster.
 const INITIAL_PEERS: &str = "initial_peers";
+/// The depth of final blocks that waits assume if a request gives those: three epochs of Ethereum.
+const UNKNOWN_DEPTH: u32 = 96;
 /// The port of peers.
 const P2P: &str = "p2p";
 
@@ -198,6 +202,13 @@ impl ChainDeployment for FileChain {
 
     fn observer(&self, _: &str) -> ChainObserverConfig {
         ChainObserverConfig::default()
+    }
+
+    fn pace(&self) -> Option<Pace> {
+        Some(Pace::new(
+            self.table.block_time()?,
+            self.depth.unwrap_or(UNKNOWN_DEPTH),
+        ))
     }
 
     fn peer_address(&self, node: &NodeHandle) -> StepResult<String> {

@@ -187,7 +187,12 @@ impl ChainSession {
                 problem.is_none()
             };
             let waited = self
-                .wait_for(Needs::Nothing, GOAL, CAUGHT_UP_WITHIN, is_reached)
+                .wait_for(
+                    Needs::Nothing,
+                    GOAL,
+                    self.blocks_within(1, CAUGHT_UP_WITHIN),
+                    is_reached,
+                )
                 .await;
             let (Err(error), Some(_)) = (waited, &problem) else {
                 return;

@@ -14,7 +14,7 @@ use trellis_chain::{
 };
 use trellis_domain::{Credential, Endpoint, ExternalNode, NodeHandle};
 
-use super::{ChainFeature, ChainOptions, ChainWallets};
+use super::{ChainFeature, ChainOptions, ChainWallets, Pace};
 use crate::{StepError, StepResult};
 
 /// An application that can run chains with different options.
@@ -138,6 +138,11 @@ pub trait ChainDeployment: Send + Sync + 'static {
 
     /// The configuration of the observer. `network` is that of the cluster.
     fn observer(&self, network: &str) -> ChainObserverConfig;
+
+    /// The pace of the chain, if it makes blocks by itself and that is known.
+    fn pace(&self) -> Option<Pace> {
+        None
+    }
 
     /// The address of `node` for its peers, in the form that [`ChainSource::connect`] takes.
     ///

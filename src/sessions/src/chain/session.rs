@@ -15,7 +15,7 @@ use trellis_observation::{Cursor, ObservationConfig, ObservationHandle};
 use trellis_runtime::{Cluster, NodeSources};
 
 use super::{
-    AccountRef, ChainDeployment, ChainOptions, ChainWallets, NamedWallet, PeersObserver,
+    AccountRef, ChainDeployment, ChainOptions, ChainWallets, NamedWallet, Pace, PeersObserver,
     SentTransaction, WalletRegistry, WalletView, describe_chain,
     facts::facts,
     finality::{FinalityGuard, last_restore},
@@ -46,6 +46,7 @@ struct Inner {
     deployment: Arc<dyn ChainDeployment>,
     cluster: Cluster,
     options: ChainOptions,
+    pace: Option<Pace>,
     waiter: Waiter,
     chain: ObservationHandle<ChainObserver>,
     /// The position of the first event of the chain.
@@ -101,6 +102,7 @@ impl ChainSession {
         };
         let inner = Opaque::new(Inner {
             signer: deployment.wallets(&network),
+            pace: deployment.pace(),
             deployment,
             waiter: Waiter::of(&cluster),
             finality: FinalityGuard::new(cluster.journal().clone()),
@@ -141,6 +143,10 @@ impl ChainSession {
     /// The options of its chain.
     pub fn options(&self) -> &ChainOptions {
         &self.0.options
+    }
+
+    pub(super) fn pace(&self) -> Option<Pace> {
+        self.0.pace
     }
 
     pub(super) fn waiter(&self) -> &Waiter {

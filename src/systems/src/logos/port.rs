@@ -18,7 +18,7 @@ use trellis_chain::{
 use trellis_domain::{ExternalNode, NoEndpoint, NodeHandle};
 use trellis_sessions::{
     StepError, StepResult,
-    chain::{ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainWallets, Faucet},
+    chain::{ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainWallets, Faucet, Pace},
 };
 
 use super::{
@@ -26,7 +26,7 @@ use super::{
     generated::{self, Generated},
     genesis,
     keys::{KEYS, KeySupply},
-    release,
+    pace, release,
     wallets::{LogosWallets, has_no_notes},
 };
 use crate::devchain::{
@@ -301,6 +301,10 @@ impl ChainDeployment for Logos {
             Some(_) => config.with_reported_wallets(self.reported.clone()),
             None => config,
         }
+    }
+
+    fn pace(&self) -> Option<Pace> {
+        pace::of(&self.app.deployment("").ok()?)
     }
 
     fn peer_address(&self, node: &NodeHandle) -> StepResult<String> {

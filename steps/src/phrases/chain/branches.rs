@@ -47,29 +47,32 @@ declare! {
     "{node} and {node} are on branches of at least {int} blocks in {duration}",
 }
 
-/// Records the head of the node under this name, for later steps. Waits for at most 30 seconds while the head is the genesis block, which every node has.
+/// Records the head of the node under this name, for later steps. Waits for at most 30 seconds or 14 block times while the head is the genesis block, which every node has.
 #[when(expr = "I record the tip of {node} as {string}")]
 async fn record_tip(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
-    record(world, &node, label, NodeView::current_head).await
+    record(world, &node, label, 0, NodeView::current_head).await
 }
 
-/// Records the last irreversible block (LIB) of the node under this name, for later steps. Waits for at most 30 seconds while that is the genesis block, which every node has.
+/// Records the last irreversible block (LIB) of the node under this name, for later steps. Waits for at most 30 seconds, or longer on a slow chain, while that is the genesis block, which every node has.
 #[when(expr = "I record the LIB of {node} as {string}")]
 async fn record_lib(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
-    record(world, &node, label, NodeView::current_final).await
+    let depth = world.chain()?.final_depth();
+    record(world, &node, label, depth, NodeView::current_final).await
 }
 
 async fn record(
     world: &mut TrellisWorld,
     node: &NodeRef,
     label: String,
+    depth: u32,
     block: fn(&NodeView) -> Option<BlockRef>,
 ) -> StepResult {
     let name = &world.resolve(node).await?;
     let goal = format!("{name} to have a block for the name {label:?}");
     let mut found = None;
     let chain = world.chain()?;
-    let wait = chain.wait_for(Needs::node(name), &goal, RECORDED_WITHIN, |view| {
+    let within = chain.blocks_within(depth.saturating_add(1), RECORDED_WITHIN);
+    let wait = chain.wait_for(Needs::node(name), &goal, within, |view| {
         let node = view.node(name.as_str());
         found = node.and_then(block).filter(|block| block.height > 0);
         found.is_some()

@@ -7,7 +7,7 @@ use trellis_domain::{Evidence, NodeName};
 use trellis_report::ClusterEvent;
 use trellis_scenario::{
     Convergence, Liveness, Load, Plan, Transfers,
-    chain::{ChainApp, ChainOptions},
+    chain::{ChainApp, ChainOptions, ChainSession},
 };
 use trellis_sessions::{__private::fail_with_all, StepError, StepResult, chain::ChainFeature};
 
@@ -166,7 +166,7 @@ fn rate_of_users(world: &mut TrellisWorld, per_block: u32, users: u64) {
     declared.users = Some(users);
 }
 
-/// Makes a declared scenario fail if there is no new block for 30 seconds, or if a node is more than 5 blocks behind in the end. Needs `run scenario` and `scenario should succeed` after it.
+/// Makes a declared scenario fail if there is no new block for 30 seconds or 14 block times, whichever is longer, or if a node is more than 5 blocks behind in the end. Needs `run scenario` and `scenario should succeed` after it.
 #[given(expr = "expect consensus liveness")]
 fn expect_liveness(world: &mut TrellisWorld) {
     world.extension_mut::<Declared>().expects_liveness = true;
@@ -188,7 +188,7 @@ async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
             "the scenario has no nodes; add the step `topology has 3 validators` first",
         ));
     };
-    let load = declared.load();
+
     let options = world.draft()?.chain.clone();
     let plan = declared.planned(options, world.app()?.chain());
     if !plan.mistakes.is_empty() {
@@ -211,6 +211,7 @@ async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
             .insert(name.clone(), [first.clone()].into());
     }
     world.boot(names).await?;
+    let load = declared.load(world.chain().ok());
     let context = world.observations()?.context(SEED);
     let began = world.attempt.journal.entries().last().map(|entry| entry.at);
     let failures = world.interruptible(load.run(&Arc::new(context))).await?;
@@ -268,11 +269,13 @@ impl Declared {
         if let Some(app) = app {
             plan.genesis_outputs_max = app.genesis_outputs_max(self.nodes);
         }
-        self.load().plan(&mut plan);
+        self.load(None).plan(&mut plan);
         plan
     }
 
-    fn load(&self) -> Load {
+    /// Its limits follow the pace of a running `chain`.
+    fn load(&self, chain: Option<&ChainSession>) -> Load {
+        let within = |blocks, least| chain.map_or(least, |it| it.blocks_within(blocks, least));
         let mut load = Load {
             run_for: self.run_for,
             ..Load::default()
@@ -288,9 +291,9 @@ impl Declared {
             load.workloads.push(Arc::new(transfers));
         }
         if self.expects_liveness {
-            let converged = Convergence::to(self.lag.unwrap_or(LAG), CONVERGED_WITHIN);
+            let converged = Convergence::to(self.lag.unwrap_or(LAG), within(2, CONVERGED_WITHIN));
             load.expectations
-                .push(Arc::new(Liveness::blocks_every(BLOCK_WITHIN)));
+                .push(Arc::new(Liveness::blocks_every(within(1, BLOCK_WITHIN))));
             load.expectations.push(Arc::new(converged));
         }
         load

@@ -13,7 +13,7 @@ use trellis_sessions::{__private::fail_with_all, Program, StepError, StepResult}
 use self::command::Command;
 use super::{
     wallets::{await_wallet, log_wallets},
-    workloads::{DONE_WITHIN, perform},
+    workloads::perform,
 };
 use crate::{
     phrase::{Effect, SnapshotEffect, Topic, Within, declare},
@@ -144,7 +144,7 @@ async fn run(world: &mut TrellisWorld, command: Command) -> StepResult {
                 .map(drop)
         }
         Command::Continuous(wallets, cycle, cycles) => {
-            perform(world, wallets, cycle, cycles, DONE_WITHIN).await
+            perform(world, wallets, cycle, cycles, None).await
         }
     }
 }

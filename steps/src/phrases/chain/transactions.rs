@@ -5,8 +5,6 @@ mod funding;
 mod inclusion;
 mod named;
 
-use std::time::Duration;
-
 use cucumber::{gherkin::Step, when};
 use trellis_chain::{Owner, SourceError};
 use trellis_domain::{NodeName, Operation};
@@ -30,9 +28,6 @@ use crate::{
     phrase::{Effect, NodeRef, Recorded, StepArguments, Topic, cell, declare, rows_of},
     world::TrellisWorld,
 };
-
-/// How long a transaction waits for coins, such as the change of an earlier one.
-pub(super) const PAID_WITHIN: Duration = Duration::from_mins(1);
 
 /// How many bytes a KiB has.
 const KIB: usize = 1024;
@@ -94,7 +89,7 @@ pub(super) fn node_names(step: &Step) -> Result<Vec<NodeName>, String> {
     rows.iter().map(|[node]| cell("node_name", node)).collect()
 }
 
-/// Submits this many payments of this value each, one after the other. A payment waits for change of earlier ones, for at most 60 seconds.
+/// Submits this many payments of this value each, one after the other. A payment waits for change of earlier ones, for at most 60 seconds or 14 block times.
 #[when(
     expr = "I send {int} transactions of {int} LGO each from wallet {string} to wallet {string}"
 )]
@@ -306,12 +301,12 @@ async fn build_on(
     payload: Payload<'_>,
 ) -> StepResult<BuiltTransaction> {
     let chain = world.chain()?;
-    let build = chain.build_on(terms, wallet, payload, PAID_WITHIN);
+    let build = chain.build_on(terms, wallet, payload, chain.included_within());
     let goal = format!("coins of {}", wallet.wallet.name);
     let seen = || chain.describe_wallet(wallet);
     world
         .waiter()
-        .supervised(Needs::AnyNode, &goal, PAID_WITHIN, seen, build)
+        .supervised(Needs::AnyNode, &goal, chain.included_within(), seen, build)
         .await?
 }
 

@@ -10,7 +10,7 @@ use trellis_sessions::{
     chain::{ChainFeature, PaymentStall, WalletView},
 };
 
-use super::{faucet::FaucetEndpoint, transactions::PAID_WITHIN};
+use super::faucet::FaucetEndpoint;
 use crate::{
     phrase::{Amount, Effect, StepArguments, Topic, Within, declare},
     world::{TrellisWorld, Verdict},
@@ -209,7 +209,7 @@ pub(super) async fn log_wallets(world: &TrellisWorld, wallets: &[WalletView]) ->
     Ok(())
 }
 
-/// Fails unless the account that pays fees has spent exactly the fees of all submitted transactions. Waits for at most 60 seconds until they are included, and for 10 seconds while its balance is unknown.
+/// Fails unless the account that pays fees has spent exactly the fees of all submitted transactions. Waits for at most 60 seconds or 14 block times until they are included, and for 10 seconds while its balance is unknown.
 #[then(expr = "tracked wallet fees equal sponsored fee account spent fees")]
 async fn fees_equal(world: &mut TrellisWorld) -> Verdict {
     let chain = world.chain()?;
@@ -239,7 +239,7 @@ async fn fees_equal(world: &mut TrellisWorld) -> Verdict {
     let paid = chain.confirm_wallets(
         stall,
         &goal,
-        PAID_WITHIN,
+        chain.included_within(),
         slice::from_ref(&account),
         has_paid,
     );

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The deadline of phrases without a timeout.
-pub(super) const DONE_WITHIN: Duration = Duration::from_mins(10);
+const DONE_WITHIN: Duration = Duration::from_mins(10);
 
 declare! {
     Topic::Chains.phrase().needs_chain(&[ChainFeature::Wallets, ChainFeature::Finality]);
@@ -29,7 +29,7 @@ declare! {
     "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet with {int} epochs headroom",
 }
 
-/// Every cycle, each named wallet splits its coins into this many outputs of this value each, and then sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final. The deadline for the whole step is 10 minutes.
+/// Every cycle, each named wallet splits its coins into this many outputs of this value each, and then sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final. The deadline for the whole step is 10 minutes, or longer on a slow chain.
 #[when(
     expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles"
 )]
@@ -62,7 +62,7 @@ async fn continuous_with_headroom(
         payments: (transactions, value),
         headroom_epochs,
     };
-    perform(world, Wallets::User, cycle, cycles, DONE_WITHIN).await
+    perform(world, Wallets::User, cycle, cycles, None).await
 }
 
 /// As the phrase without a timeout, within this many seconds.
@@ -112,10 +112,10 @@ async fn continuous_within_with_headroom(
         headroom_epochs,
     };
     let within = Duration::from_secs(seconds);
-    perform(world, Wallets::User, cycle, cycles, within).await
+    perform(world, Wallets::User, cycle, cycles, Some(within)).await
 }
 
-/// Every cycle, each named wallet sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final. The deadline for the whole step is 10 minutes.
+/// Every cycle, each named wallet sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final. The deadline for the whole step is 10 minutes, or longer on a slow chain.
 #[when(
     expr = "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet"
 )]
@@ -144,7 +144,7 @@ async fn stress_with_headroom(
         payments: (transactions, value),
         headroom_epochs,
     };
-    perform(world, Wallets::User, cycle, cycles, DONE_WITHIN).await
+    perform(world, Wallets::User, cycle, cycles, None).await
 }
 
 /// The transactions of each wallet in one cycle.
@@ -163,9 +163,21 @@ pub(super) async fn perform(
     wallets: Wallets,
     cycle: Cycle,
     cycles: usize,
-    within: Duration,
+    within: Option<Duration>,
 ) -> StepResult {
     let wallets = &wallets.open(world).await?;
+    let session = world.chain()?;
+    // Each transaction may need the change of the one before.
+    let blocks = cycle
+        .payments
+        .0
+        .saturating_add(1)
+        .saturating_mul(cycles)
+        .saturating_mul(wallets.len());
+    let blocks = u32::try_from(blocks)
+        .unwrap_or(u32::MAX)
+        .saturating_add(session.final_depth());
+    let within = within.unwrap_or_else(|| session.blocks_within(blocks, DONE_WITHIN));
     let chain = world.app()?.chain();
     let is_fixed = chain.and_then(|chain| chain.lacks(ChainFeature::RisingFees));
     if let Some(why) = is_fixed.filter(|_| cycle.headroom_epochs > 0) {

@@ -61,6 +61,7 @@ impl Checker<'_> {
             chain_id: optional(&raw.chain_id, &[])?,
             syncing: optional(&raw.syncing, &[])?,
             steady: steady.transpose()?,
+            block_time: raw.block_time,
             peers: optional(&raw.peers, &[])?,
             mines_many: mine.as_ref().is_some_and(|it| uses(it, &["count"])),
             mine,

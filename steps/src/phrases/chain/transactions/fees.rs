@@ -10,7 +10,7 @@ use trellis_sessions::{
     chain::{ChainFeature, Defect, FeeTerms, Payload, Witnesses, funding_wallet},
 };
 
-use super::{PAID_WITHIN, build_on, builds, recalls, record, submit_to, submits_invalid};
+use super::{build_on, builds, recalls, record, submit_to, submits_invalid};
 use crate::{
     phrase::{Companion, Effect, NodeRef, Position, Recorded, Topic, Within, declare},
     phrases::chain::{
@@ -93,7 +93,7 @@ async fn underfunded(
     };
     let goal = format!("{from} to have no encumbered outputs");
     chain
-        .wait_for(Needs::node(&node), &goal, PAID_WITHIN, is_known)
+        .wait_for(Needs::node(&node), &goal, chain.included_within(), is_known)
         .await?;
     let mut terms = FeeTerms::default();
     (terms.shortfall, terms.is_unsponsored) = (shortfall, true);

@@ -12,7 +12,7 @@ use trellis_sessions::{
     chain::{BuiltTransaction, ChainFeature, Payload, WalletView, funding_wallet},
 };
 
-use super::{PAID_WITHIN, build, builds, record, submit};
+use super::{build, builds, record, submit};
 use crate::{
     phrase::{Effect, NodeRef, Recorded, StepArguments, Topic, cell, declare, rows_of},
     phrases::chain::wallets::{Wallets, wallet},
@@ -265,7 +265,7 @@ async fn drain_all(world: &TrellisWorld, mut wallets: Vec<WalletView>, to: &str)
     wallets.retain(|it| it.owner != to);
     let mut moved = 0;
     for wallet in &wallets {
-        let drained = chain.drain(wallet, &to, PAID_WITHIN);
+        let drained = chain.drain(wallet, &to, chain.included_within());
         moved += world.interruptible(drained).await??;
     }
     if moved == 0 {
