@@ -111,6 +111,7 @@ Feature: Claims about wallets and transactions fail when they are false or unkno
         | I verify each wallet has minimum 0 outputs "available" in 2 seconds |
         | wallet "ALICE" has all submitted transactions included in 2 seconds |
         | wallet "ALICE" has all submitted transactions settled in 2 seconds  |
+        | wallet "ALICE" has all submitted transactions finalized in 2 s      |
         | transaction "paid" is included on NODE_1 in 2 seconds               |
         | tracked wallet fees equal sponsored fee account spent fees          |
         | all transactions with prefix "paid" are finalized on NODE_1 in 2 s  |
@@ -137,6 +138,7 @@ Feature: Claims about wallets and transactions fail when they are false or unkno
         | claim                                                                   |
         | wallet "ALICE" has all submitted transactions included in 1 seconds     |
         | wallet "ALICE" has all submitted transactions settled in 1 seconds      |
+        | wallet "ALICE" has all submitted transactions finalized in 1 s          |
         | transaction "stuck" is not pending in mempool of all nodes in 1 seconds |
 
     # fails with: waited 1s for "late" to be in the mempools

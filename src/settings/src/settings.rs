@@ -26,6 +26,8 @@ pub struct Settings {
     #[serde(default)]
     pub run: RunSettings,
     #[serde(default)]
+    chain: ChainSettings,
+    #[serde(default)]
     clusters: BTreeMap<String, ClusterSettings>,
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, NodeSettings>")]
@@ -36,6 +38,26 @@ pub struct Settings {
     file: PathBuf,
     #[serde(skip, default = "process_variables")]
     variables: Variables,
+}
+
+/// The settings of the phrases about chains.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+struct ChainSettings {
+    /// Whose meanings the phrases have.
+    dialect: Dialect,
+}
+
+/// Whose meanings the phrases about settled transactions and drained wallets have.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Dialect {
+    /// A transaction is settled when it is final.
+    #[default]
+    Trellis,
+    /// A transaction is settled when it is in a block. A drain waits for that, and spares the users of a node.
+    LogosQa,
 }
 
 fn process_variables() -> Variables {
@@ -93,12 +115,18 @@ impl Settings {
     pub fn empty(variables: Variables) -> Self {
         Self {
             run: RunSettings::default(),
+            chain: ChainSettings::default(),
             clusters: BTreeMap::new(),
             nodes: BTreeMap::new(),
             _version: None,
             file: PathBuf::new(),
             variables,
         }
+    }
+
+    /// `dialect` of `[chain]`.
+    pub fn dialect(&self) -> Dialect {
+        self.chain.dialect
     }
 
     /// The file that was read, if any.

@@ -25,6 +25,7 @@ const STARTERS: &[Starter] = &[
         .with_feature(include_str!("../features/litecoin.feature")),
     Starter {
         is_complete: false,
+        settings: "\n[chain]\n# Phrases mean what they mean in the features of Logos QA.\ndialect = \"logos-qa\"\n",
         ..Starter::new("logos-node", "logos", crate::logos::FILE)
     },
     Starter::new(
@@ -65,6 +66,8 @@ pub struct Starter {
     pub file: &'static str,
     /// Whether the file runs without changes.
     pub is_complete: bool,
+    /// The tables that it needs in `trellis.toml`.
+    pub settings: &'static str,
     feature: Option<&'static str>,
 }
 
@@ -90,6 +93,7 @@ impl Starter {
             name,
             file,
             is_complete: true,
+            settings: "",
             feature: None,
         }
     }

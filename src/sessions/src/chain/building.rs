@@ -1,6 +1,6 @@
 //! Building: selects coins of a wallet for a payload and its fee, and signs the transaction.
 
-use std::time::Duration;
+use std::{cmp::Reverse, time::Duration};
 
 use futures::future::join_all;
 use trellis_chain::{ChainView, OutputId, Owner, TxId};
@@ -84,7 +84,7 @@ impl ChainSession {
         self.sign(wallet, &coins, payload, &[], fee).await
     }
 
-    /// Submits transactions that move all that `wallet` has to `to`, less their fees, once its earlier ones are in blocks. Returns the value that they pay.
+    /// Submits transactions that move all that `wallet` has to `to`, less their fees, once its earlier ones are in blocks. Returns the value that they pay. Coins that cannot pay their fee stay.
     ///
     /// # Errors
     /// Transactions that stay pending, or a node that does not accept the new ones.
@@ -108,33 +108,37 @@ impl ChainSession {
         idle.map_err(|error| {
             error.with_text(format!("{error}\n{}", self.describe_wallet(wallet)))
         })?;
+        let (signer, gateway) = (self.signer()?, self.gateway(wallet)?);
+        let is_sponsored = self.options().sponsor.is_some();
+        let mut outputs = [(to.clone(), 0)];
+        let fee = signer
+            .fee(&gateway, Payload::Payment(&outputs), 0, 0)
+            .await?;
+        let fee = |inputs| if is_sponsored { 0 } else { fee(inputs) };
         let mut moved = 0;
-        for coins in all.chunks(DRAINED_MAX) {
-            let worth = coins
-                .iter()
-                .try_fold(0_u64, |sum, coin| sum.checked_add(coin.1));
-            let worth =
-                worth.ok_or_else(|| StepError::mistake("the balance does not fit in 64 bits"))?;
-            let mut outputs = [(to.clone(), worth)];
-            let built = if self.options().sponsor.is_some() {
-                let (terms, payment) = (FeeTerms::default(), Payload::Payment(&outputs));
-                self.sponsored(terms, wallet, coins, payment, within)
+        while let Some((coins, value)) = take_batch(&mut all, fee) {
+            outputs[0].1 = u64::try_from(value)
+                .map_err(|_| StepError::mistake("the balance does not fit in 64 bits"))?;
+            let payment = Payload::Payment(&outputs);
+            let built = if is_sponsored {
+                self.sponsored(FeeTerms::default(), wallet, &coins, payment, within)
                     .await?
             } else {
-                let (signer, gateway) = (self.signer()?, self.gateway(wallet)?);
-                let fee = signer.fee(&gateway, Payload::Payment(&outputs), 0, 0);
-                let fee = fee.await?(coins.len());
-                outputs[0].1 = worth.checked_sub(fee).filter(|it| *it > 0).ok_or_else(|| {
-                    let name = &wallet.wallet.name;
-                    StepError::mistake(format!(
-                        "cannot drain {name}: {worth} LGO leave nothing after the fee of {fee}"
-                    ))
-                })?;
-                self.sign(wallet, coins, Payload::Payment(&outputs), &[], fee)
+                self.sign(wallet, &coins, payment, &[], fee(coins.len()))
                     .await?
             };
             self.submit(wallet, &built).await?;
-            moved += u128::from(outputs[0].1);
+            moved += value;
+        }
+        if !all.is_empty() {
+            let text = format!(
+                "{} keeps {} outputs with {} LGO, which cannot pay their fee",
+                wallet.wallet.name,
+                all.len(),
+                worth(&all)
+            );
+            self.cluster().progress().note(&format!("note: {text}"));
+            self.cluster().journal().note(text);
         }
         Ok(moved)
     }
@@ -189,8 +193,8 @@ impl ChainSession {
         within: Duration,
     ) -> StepResult<BuiltTransaction> {
         let (signer, gateway) = (self.signer()?, self.gateway(wallet)?);
-        let worth: u128 = coins.iter().map(|(_, value)| u128::from(*value)).sum();
-        let changes = 1 + usize::from(worth > payload.value()?);
+
+        let changes = 1 + usize::from(worth(coins) > payload.value()?);
         let fee = signer.fee(&gateway, payload, changes, terms.headroom_epochs);
         let (fee, sponsor) = (fee.await?, self.sponsor(wallet).await?);
         let needed = |inputs| u128::from(fee(coins.len() + inputs));
@@ -262,6 +266,37 @@ fn select_coins(
     Some(coins)
 }
 
+fn worth(coins: &[(OutputId, u64)]) -> u128 {
+    coins.iter().map(|(_, value)| u128::from(*value)).sum()
+}
+
+/// Takes the coins of the next transaction of a drain, with what they leave after the `fee` for that many.
+///
+/// The largest coin pays for the smallest ones. If it cannot, the large ones go alone.
+fn take_batch(coins: &mut Coins, fee: impl Fn(usize) -> u64) -> Option<(Coins, u128)> {
+    coins.sort_by_key(|(_, value)| Reverse(*value));
+    let left = |batch: &[_]| worth(batch).saturating_sub(fee(batch.len()).into());
+    let (largest, others) = coins.split_first()?;
+    // Equal sizes, since a small last transaction might not pay its fee.
+    let size = coins.len().div_ceil(coins.len().div_ceil(DRAINED_MAX));
+    let mut batch: Coins = others
+        .iter()
+        .rev()
+        .take(size - 1)
+        .chain([largest])
+        .cloned()
+        .collect();
+    if left(&batch) == 0 {
+        batch = (1..=batch.len())
+            .map(|count| &coins[..count])
+            .max_by_key(|it| left(it))?
+            .to_vec();
+    }
+    let value = Some(left(&batch)).filter(|it| *it > 0)?;
+    coins.retain(|it| !batch.contains(it));
+    Some((batch, value))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -291,5 +326,24 @@ mod tests {
         let coins = || (0..4).map(|n| (OutputId::from(format!("coin-{n}")), 10));
         let count = |each| Some(select_coins(coins(), |n| 20 + each * n as u128)?.len());
         assert_eq!([0, 3, 5, 6].map(count), [Some(2), Some(3), Some(4), None]);
+    }
+
+    #[test]
+    fn large_coins_of_a_drain_pay_for_small_ones_and_the_rest_stays() {
+        for (large, expected, kept) in [
+            (&[5_000, 4_000, 3_000][..], &[3_387, 2_387, 1_396][..], 0),
+            (&[5_000], &[3_396], 334),
+            (&[300, 200], &[380], 500),
+            (&[110], &[], 501),
+        ] {
+            let values = [1; 500].iter().chain(large).enumerate();
+            let mut coins: Coins = values
+                .map(|(id, value)| (id.to_string().into(), *value))
+                .collect();
+            let batches =
+                std::iter::from_fn(|| take_batch(&mut coins, |inputs| 100 + 10 * inputs as u64));
+            assert_eq!(batches.map(|it| it.1).collect::<Vec<_>>(), expected);
+            assert_eq!(coins.len(), kept);
+        }
     }
 }

@@ -58,8 +58,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
             first.unwrap_or_else(|| feature(&name)),
         ),
     ];
-    if !Path::new("trellis.toml").exists() {
-        let settings = format!("#:schema {}\n{SETTINGS}", FileKind::Settings.path());
+    let tables = known.map_or("", |it| it.settings);
+    let has_settings = Path::new("trellis.toml").exists();
+    if !has_settings {
+        let settings = format!("#:schema {}\n{SETTINGS}{tables}", FileKind::Settings.path());
         files.push(("trellis.toml".to_owned(), settings));
     }
     let existing = files.iter().find(|(path, _)| Path::new(path).exists());
@@ -75,6 +77,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         print_progress(format_args!("wrote {path}"));
     }
     editor::write_files()?;
+    if has_settings && !tables.is_empty() {
+        print_progress(format_args!(
+            "\nAdd this to your trellis.toml, where it applies to all features:\n{tables}"
+        ));
+    }
     match known {
         Some(known) if known.is_complete => print_progress("\nNext, run:"),
         Some(_) => print_progress(format_args!(

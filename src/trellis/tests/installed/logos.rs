@@ -247,3 +247,28 @@ fn steps_see_generated_values_and_messages_hide_the_secret_ones() {
         &["keys *** ***"],
     );
 }
+
+#[test]
+fn init_selects_the_meanings_of_logos_qa_which_are_not_the_default() {
+    let start = format!(
+        "{REHEARSAL}\nAnd the cluster uses cryptarchia security parameter 9999\n{ALICE}\n| NODE_1 | 2 | BOB | |\n{PAYS}"
+    );
+    let settled = "Then wallet \"ALICE\" has all submitted transactions settled in";
+    assert_steps(
+        &trellis(),
+        &format!("{start}\n{settled} 1 s"),
+        1,
+        &["not settled:"],
+    );
+    let steps = format!(
+        r#"{start}
+        {settled} 30 s
+        When I drain all node "NODE_1" wallets into "BOB"
+        And I send GET /mempool/view to NODE_1
+        Then the answer is "[]"
+        And wallet "ALICE" has exactly 4096 LGO in 30 seconds
+        When I perform 1 stress continuous cycles with 1 transactions of 1 LGO to the next user wallet
+        Then wallet "ALICE" has all submitted transactions finalized in 1 s"#
+    );
+    assert_steps(&initialised("", ""), &steps, 1, &["not finalized:"]);
+}

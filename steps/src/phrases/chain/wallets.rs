@@ -9,6 +9,7 @@ use trellis_sessions::{
     StepError, StepResult,
     chain::{ChainFeature, PaymentStall, WalletView},
 };
+use trellis_settings::Dialect;
 
 use super::faucet::FaucetEndpoint;
 use crate::{
@@ -31,6 +32,9 @@ declare! {
     "wallet {string} has exactly {int} outputs and {int} LGO in {duration}" => variant().effects(reads_wallet),
     "wallet {string} has {amount} encumbered outputs in {duration}" => effects(reads_wallet),
     "wallet {string} has all submitted transactions settled in {duration}" =>
+        needs_chain(&[ChainFeature::Wallets, ChainFeature::Finality])
+        .effects(reads_wallet),
+    "wallet {string} has all submitted transactions finalized in {duration}" =>
         needs_chain(&[ChainFeature::Wallets, ChainFeature::Finality])
         .effects(reads_wallet),
     "wallet {string} has all submitted transactions included in {duration}" => effects(reads_wallet),
@@ -154,12 +158,27 @@ async fn has_encumbered(
 }
 
 /// Waits until every submitted transaction of the wallet is in a block that is final for all running nodes of its node's group, or of the cluster without groups.
+#[then(expr = "wallet {string} has all submitted transactions finalized in {duration}")]
+async fn all_finalized(world: &mut TrellisWorld, name: String, within: Within) -> Verdict {
+    await_transactions(world, &name, "finalized", within, is_final).await
+}
+
+/// The same. With the dialect `logos-qa`, they only have to be included.
 #[then(expr = "wallet {string} has all submitted transactions settled in {duration}")]
 async fn all_settled(world: &mut TrellisWorld, name: String, within: Within) -> Verdict {
-    await_transactions(world, &name, "settled", within, |inclusion| {
-        matches!(inclusion, Inclusion::Finalised { .. })
-    })
-    .await
+    await_transactions(world, &name, "settled", within, settled(world)).await
+}
+
+/// Whether a transaction is settled, in the dialect of the suite.
+pub(super) fn settled(world: &TrellisWorld) -> fn(&Inclusion) -> bool {
+    match world.suite.settings.dialect() {
+        Dialect::LogosQa => Inclusion::is_included,
+        _ => is_final,
+    }
+}
+
+fn is_final(inclusion: &Inclusion) -> bool {
+    matches!(inclusion, Inclusion::Finalised { .. })
 }
 
 /// Waits until every submitted transaction of the wallet is in a block of the chain that a majority of its node's group has.

@@ -3,14 +3,17 @@
 use std::time::Duration;
 
 use cucumber::when;
-use trellis_chain::Inclusion;
+
 use trellis_clock::timeout;
 use trellis_sessions::{
     StepError, StepResult,
     chain::{ChainFeature, FeeTerms, WalletView},
 };
 
-use super::{transactions::pay_on, wallets::Wallets};
+use super::{
+    transactions::pay_on,
+    wallets::{Wallets, settled},
+};
 use crate::{
     phrase::{Topic, declare},
     world::TrellisWorld,
@@ -29,7 +32,7 @@ declare! {
     "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet with {int} epochs headroom",
 }
 
-/// Every cycle, each named wallet splits its coins into this many outputs of this value each, and then sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final. The deadline for the whole step is 10 minutes, or longer on a slow chain.
+/// Every cycle, each named wallet splits its coins into this many outputs of this value each, and then sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final, or included with the dialect `logos-qa`. The deadline for the whole step is 10 minutes, or longer on a slow chain.
 #[when(
     expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles"
 )]
@@ -115,7 +118,7 @@ async fn continuous_within_with_headroom(
     perform(world, Wallets::User, cycle, cycles, Some(within)).await
 }
 
-/// Every cycle, each named wallet sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final. The deadline for the whole step is 10 minutes, or longer on a slow chain.
+/// Every cycle, each named wallet sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final, or included with the dialect `logos-qa`. The deadline for the whole step is 10 minutes, or longer on a slow chain.
 #[when(
     expr = "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet"
 )]
@@ -189,15 +192,15 @@ pub(super) async fn perform(
             done.map_err(|error| error.within(format!("cycle {number} of {cycles}")))?;
         }
         let chain = world.chain()?;
-        let is_final = |inclusion: &_| matches!(inclusion, Inclusion::Finalised { .. });
+        let is_settled = settled(world);
         // Each group may have a chain of its own.
         for wallet in wallets.iter().filter(|it| !it.group.is_empty()) {
-            let settled = chain.wait_for_transactions(Some(wallet), "settled", within, is_final);
+            let settled = chain.wait_for_transactions(Some(wallet), "settled", within, is_settled);
             settled.await?;
         }
         if wallets.iter().any(|it| it.group.is_empty()) {
             chain
-                .wait_for_transactions(None, "settled", within, is_final)
+                .wait_for_transactions(None, "settled", within, is_settled)
                 .await?;
         }
         Ok(())

@@ -11,6 +11,7 @@ use trellis_sessions::{
     Needs, StepError, StepResult,
     chain::{BuiltTransaction, ChainFeature, Payload, WalletView, funding_wallet},
 };
+use trellis_settings::Dialect;
 
 use super::{build, builds, record, submit};
 use crate::{
@@ -245,18 +246,21 @@ async fn fund_concurrently(world: &mut TrellisWorld, step: &Step) -> StepResult 
     Ok(())
 }
 
-/// Submits transactions that move all outputs of the first wallet to the second, less their fees. Waits up to 60 seconds for its pending transactions first. An empty wallet is left as it is, with a note.
+/// Submits transactions that move all outputs of the first wallet to the second, less their fees. Waits up to 60 seconds or 14 block times for its pending transactions first, and with the dialect `logos-qa` also for these. Outputs that cannot pay their fee stay, with a note.
 #[when(expr = "I drain wallet {string} into {string}")]
 async fn drain(world: &mut TrellisWorld, from: String, to: String) -> StepResult {
     drain_all(world, vec![wallet(world, &from).await?], &to).await
 }
 
-/// The same for all wallets of the node, including its funding wallet.
+/// The same for all wallets of the node, including its funding wallet; with the dialect `logos-qa`, only for that one.
 #[when(expr = "I drain all {node} wallets into {string}")]
 async fn drain_node(world: &mut TrellisWorld, node: NodeRef, to: String) -> StepResult {
     let node = world.resolve(&node).await?;
     let mut wallets = Wallets::All.open(world).await?;
-    wallets.retain(|it| it.wallet.home == node);
+    let spares_users = world.suite.settings.dialect() == Dialect::LogosQa;
+    wallets.retain(|it| {
+        it.wallet.home == node && (!spares_users || it.wallet == funding_wallet(&node))
+    });
     drain_all(world, wallets, &to).await
 }
 
@@ -270,7 +274,21 @@ async fn drain_all(world: &TrellisWorld, mut wallets: Vec<WalletView>, to: &str)
     }
     if moved == 0 {
         let seen = chain.describe_wallets(&wallets);
-        world.no_effect("draining", &format!("there are no outputs; {seen}"));
+        world.no_effect(
+            "draining",
+            &format!("there are no outputs that can pay their fee; {seen}"),
+        );
+    } else if world.suite.settings.dialect() == Dialect::LogosQa {
+        let goal = "the transactions of the drain to be in blocks";
+        chain
+            .wait_for_wallets(
+                |_| None,
+                goal,
+                chain.included_within(),
+                &wallets,
+                |it| it.encumbered.is_empty(),
+            )
+            .await?;
     }
     Ok(())
 }
