@@ -19,7 +19,7 @@ use trellis_domain::{
     NodeHandle, NodeName, PeerId,
 };
 
-use crate::{Deployer, DynError, PortAccess, Provisioning};
+use crate::{ClusterHooks, Deployer, DynError, PortAccess, Provisioning};
 
 /// One kind of node.
 ///
@@ -69,6 +69,11 @@ pub trait Application: Send + Sync + 'static {
 
     /// The kinds, initialisation and setup of its nodes, if it has any. Called on the result of [`Application::for_cluster`].
     fn provisioning(&self) -> Option<Arc<dyn Provisioning>> {
+        None
+    }
+
+    /// What it wants to learn of its cluster. Called on the result of [`Application::for_cluster`].
+    fn hooks(&self) -> Option<&dyn ClusterHooks> {
         None
     }
 

@@ -39,6 +39,11 @@ macro_rules! delegate_application {
             self.$field.provisioning()
         }
     };
+    (@hooks $field:ident) => {
+        fn hooks(&self) -> Option<&dyn $crate::ClusterHooks> {
+            self.$field.hooks()
+        }
+    };
     (@log_alarms $field:ident) => {
         fn log_alarms(&self) -> $crate::LogAlarms {
             self.$field.log_alarms()

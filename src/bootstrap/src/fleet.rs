@@ -2,6 +2,7 @@
 //!
 //! Every node registers with the cluster's cfgsync registry. Its files are made from all registrations, and the backend writes them.
 
+mod placing;
 mod provision;
 mod restart;
 mod saved_data;
@@ -48,6 +49,8 @@ pub struct Fleet {
     registry: Registry<NodeFiles>,
     /// Held from reading a registration to replacing it.
     changes: Mutex<()>,
+    /// The placements of nodes that have not joined yet.
+    reserved: Mutex<BTreeMap<NodeName, Placement>>,
     /// The outputs that belong to the saved data of other clusters, by label and node.
     imported: Mutex<BTreeMap<(String, NodeName), InitOutputs>>,
 }
@@ -76,6 +79,7 @@ impl Fleet {
             init_within,
             registry: Registry::new(NodeFiles::new(app)),
             changes: Mutex::default(),
+            reserved: Mutex::default(),
             imported: Mutex::default(),
         })
     }
@@ -136,10 +140,7 @@ impl Fleet {
         founding: bool,
     ) -> Result<Vec<NodeSighting>, BootstrapError> {
         let placements: Vec<Placement> = stream::iter(nodes.to_vec())
-            .map(|spec| async move {
-                let ports = self.profile(&spec.name).ports;
-                self.control.place(&spec.name, &ports).await
-            })
+            .map(|spec| async move { self.placement(&spec.name).await })
             // In order, so that a node has the same index in every run.
             .buffered(PLACEMENTS_MAX)
             .try_collect()

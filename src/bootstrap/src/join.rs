@@ -45,7 +45,10 @@ pub async fn join(request: JoinRequest<'_>) -> Result<NodeHandle, BootstrapError
         let started = start(&request).await;
         let conflict = started.as_ref().err().and_then(taken_port);
         // The members know an announced node by its ports.
-        let conflict = conflict.filter(|_| !fleet.declares(AdminRequest::Announce, &node.name));
+        let conflict = conflict.filter(|_| {
+            !fleet.declares(AdminRequest::Announce, &node.name)
+                && !fleet.placed_early().contains(&node.name)
+        });
         let Some((name, port)) = conflict.filter(|_| attempt < PORT_ATTEMPTS) else {
             return started;
         };

@@ -9,6 +9,7 @@ mod attach;
 pub mod backend;
 mod barrier;
 mod cluster_files;
+mod cluster_hooks;
 mod compatibility;
 mod delegate;
 mod deployer;
@@ -45,6 +46,7 @@ pub use application::{
 pub use attach::{AttachError, AttachProvider, DiscoveredNode, Discovery, MissingNode};
 pub use barrier::{NodeReadiness, ReadinessBarrier, probe_within};
 pub use cluster_files::{ClusterFileError, ClusterFiles, DescribedCluster};
+pub use cluster_hooks::ClusterHooks;
 pub use compatibility::{Incompatibility, UnknownField};
 pub use deployer::{
     ClusterRequest, Deployer, ExitReport, ForeignListener, Instance, LogTail, NodeControl,

@@ -226,7 +226,9 @@ impl Attempt<'_> {
         let fleet = Arc::new(fleet);
         self.fleet = Some(Arc::clone(&fleet));
         drop(opening);
-        fleet.place(nodes, borrowed.is_empty()).await
+        let placed = fleet.place(nodes, borrowed.is_empty()).await?;
+        fleet.reserve_early().await?;
+        Ok(placed)
     }
 
     /// Step 5: merges all nodes, and runs the preflight checks that need no running nodes.
@@ -279,14 +281,20 @@ impl Attempt<'_> {
         let known: Vec<NodeName> = nodes.iter().map(|node| node.name().clone()).collect();
         let managed = fleet.with_start_order(self.request.spec.sources.managed());
         let waves = start_waves(&managed, &known)?;
+        let waves: Vec<Vec<NodeName>> = waves
+            .iter()
+            .map(|wave| wave.iter().map(|node| node.name.clone()).collect())
+            .collect();
+        if let Some(hooks) = self.request.app.hooks() {
+            hooks.starting(waves.clone());
+        }
         let last = waves.len().saturating_sub(1);
         let names: Vec<NodeName> = managed.iter().map(|node| node.name.clone()).collect();
         since += match self.data {
             Some(data) => self.restore_all(fleet, inventory, &names, data).await?,
             None => initialize_all(fleet, &names, InitStage::BeforeConfiguration).await?,
         };
-        for (position, wave) in waves.iter().enumerate() {
-            let names: Vec<NodeName> = wave.iter().map(|node| node.name.clone()).collect();
+        for (position, names) in waves.into_iter().enumerate() {
             if self.data.is_none() {
                 since += initialize_all(fleet, &names, InitStage::BeforeStart).await?;
             }

@@ -218,6 +218,9 @@ impl Cluster {
         let (permit, begun) = (self.permit(name, operation(kind))?, Instant::now());
         let changed = self.fleet(&permit)?.control().interfere(&permit, how).await;
         changed.map_err(OperationError::provider(&permit))?;
+        if let (Interference::ClockOffset(offset_ns), Some(hooks)) = (how, self.app().hooks()) {
+            hooks.clock_set(name, offset_ns);
+        }
         self.record_operation(&permit, begun.elapsed(), &describe(how));
         Ok(())
     }

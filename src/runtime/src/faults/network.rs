@@ -72,7 +72,12 @@ impl Cluster {
             return Vec::new();
         };
         let mut nodes = links.control.nodes().await;
-        nodes.retain(|node| self.node(node).is_err());
+        let awaited = self
+            .app()
+            .hooks()
+            .map(trellis_bootstrap::ClusterHooks::placed_early)
+            .unwrap_or_default();
+        nodes.retain(|node| self.node(node).is_err() && !awaited.contains(node));
         nodes
     }
 

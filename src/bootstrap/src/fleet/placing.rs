@@ -1,0 +1,48 @@
+//! Places single nodes, as the [`ClusterHooks`](crate::ClusterHooks) of their application ask.
+
+use trellis_domain::NodeName;
+
+use super::{Fleet, lock};
+use crate::{NodeAction, Placement, ProviderError};
+
+impl Fleet {
+    /// The nodes whose addresses are in the files of all others, and so cannot change.
+    pub(crate) fn placed_early(&self) -> Vec<NodeName> {
+        let hooks = self.app().hooks().filter(|_| self.configures);
+        hooks
+            .map(crate::ClusterHooks::placed_early)
+            .unwrap_or_default()
+    }
+
+    /// Places those of them that start later.
+    pub(crate) async fn reserve_early(&self) -> Result<(), ProviderError> {
+        for node in self.placed_early() {
+            if self.record(&node).is_err() {
+                let placement = self.placement(&node).await?;
+                lock(&self.reserved).insert(node, placement);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn placement(&self, node: &NodeName) -> Result<Placement, ProviderError> {
+        if let Some(reserved) = lock(&self.reserved).remove(node) {
+            return Ok(reserved);
+        }
+        let placement = self.control.place(node, &self.profile(node).ports).await?;
+        let servers = self
+            .app()
+            .hooks()
+            .map(|it| it.placed(node, &placement))
+            .transpose();
+        let servers = servers.map_err(|error| NodeAction::Place.failed(node, error))?;
+        if let Some(network) = self.control.network() {
+            for server in servers.unwrap_or_default() {
+                network
+                    .reach(&server.ip().to_string(), server.port())
+                    .await?;
+            }
+        }
+        Ok(placement)
+    }
+}
