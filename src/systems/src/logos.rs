@@ -8,6 +8,7 @@ mod keys;
 mod mantle;
 mod pace;
 mod port;
+mod poseidon;
 mod program;
 mod release;
 mod wallets;

@@ -1,6 +1,6 @@
 //! The keys of a Logos chain.
 //!
-//! A public ZK key can only be computed with the circuits of Logos, so these keys come from the application file or from the node program. Ed25519 keys are made here.
+//! Trellis derives them, unless the application file lists ZK keys or has the node program make them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,6 +19,7 @@ use trellis_sessions::{StepError, StepResult, chain::AccountRef};
 
 use super::{
     mantle::{Bytes32, decode, hash},
+    poseidon,
     program::{self, setting},
 };
 
@@ -62,6 +63,11 @@ pub(super) struct NodeKey {
 }
 
 impl KeyPair {
+    fn random() -> Self {
+        let [secret, public] = poseidon::key_pair(&random()).map(hex::encode);
+        Self { public, secret }
+    }
+
     pub(super) fn conceal(&self) {
         readable::conceal(&self.secret);
     }
@@ -114,13 +120,8 @@ impl KeySupply {
                 )));
             }
         }
-        if keys.len() < holders.len() {
-            return Err(StepError::mistake(format!(
-                "the scenario needs {} keys, and values.key_pairs has {}; add more, or set values.key_args",
-                holders.len(),
-                keys.len()
-            )));
-        }
+        let needed = keys.len().max(holders.len() + SPARE);
+        keys.resize_with(needed, KeyPair::random);
         let mut keys = keys.iter().cloned();
         let held = holders.into_iter().zip(&mut keys).collect();
         let spare = keys.take(SPARE).collect();

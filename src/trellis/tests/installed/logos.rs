@@ -179,11 +179,7 @@ fn keys_come_from_the_file_or_from_a_command_that_must_make_some() {
     };
     for (keys, code, expected) in [
         (listed(&[1, 2, 3]), 0, "1 passed"),
-        (
-            listed(&[1, 2]),
-            2,
-            "needs 3 keys, and values.key_pairs has 2",
-        ),
+        (listed(&[1, 2]), 0, "1 passed"),
         (listed(&[1, 2, 1]), 2, "entry 3 of values.key_pairs"),
         ("key_args = ['--help']".to_owned(), 2, "made no new key"),
         (
@@ -192,7 +188,7 @@ fn keys_come_from_the_file_or_from_a_command_that_must_make_some() {
             "cannot make keys with",
         ),
     ] {
-        let trellis = initialised("key_args = [\"init-config\", \"-o\", \"node.yaml\"]", &keys);
+        let trellis = initialised("[values]", &format!("[values]\n{keys}"));
         assert_steps(&trellis, &steps, code, &[expected]);
     }
 }
