@@ -38,8 +38,14 @@ const IDLE_UPGRADES: ([&str; 2], [&str; 2]) = (
     ],
 );
 
-/// A shipped application, and a phrase that it has supported since the release.
-const LATER_SUPPORT: (&str, &str) = ("etcd", "I add {node} to the voters");
+/// Shipped applications, each with a phrase that it has supported since the release.
+const LATER_SUPPORT: [(&str, &str); 2] = [
+    ("etcd", "I add {node} to the voters"),
+    (
+        "logos-rehearsal",
+        "the first {int} nodes are declared as blend providers",
+    ),
+];
 
 /// Phrases that say nearly the same as another one, which is listed in their place.
 const UNLISTED: [&str; 5] = [
@@ -67,8 +73,8 @@ fn phrases_are_listed_under_their_topics_for_the_same_applications() {
     for (column, app) in apps.iter().enumerate() {
         let topics = topics(&trellis.ok(&["steps", "--app", app]));
         for row in rows.iter().filter(|it| !UNLISTED.contains(&&*it.phrase)) {
-            let is_listed =
-                matches!(row.marks[column], '+' | 'l') || LATER_SUPPORT == (app, &row.phrase);
+            let is_listed = matches!(row.marks[column], '+' | 'l')
+                || LATER_SUPPORT.contains(&(app, &row.phrase));
             let released = is_listed.then_some(&row.topic);
             let today = topics.get(&row.phrase);
             if today != released {
@@ -92,7 +98,7 @@ fn the_check_accepts_phrases_for_the_same_applications() {
     for (column, app) in apps.iter().enumerate() {
         let mut found = registry.find(app).unwrap();
         if app == "logos-rehearsal" {
-            // The check runs its program to make keys, and this program is not the command.
+            // The check runs its program to write a configuration, and this program is not the command.
             let mut file = AppFile::clone(found.file.unwrap().file());
             file.program = Some(TRELLIS.into());
             found = registry.resolve(FileApp::new(file).into()).unwrap();
@@ -102,7 +108,7 @@ fn the_check_accepts_phrases_for_the_same_applications() {
             let is_idle = IDLE_UPGRADES.0.contains(&app.as_str())
                 && IDLE_UPGRADES.1.contains(&row.phrase.as_str());
             let released = matches!(row.marks[column], '+' | 'a') && !is_idle
-                || LATER_SUPPORT == (app, &row.phrase);
+                || LATER_SUPPORT.contains(&(app, &row.phrase));
             let today = problems(&checker, row).is_subset(common);
             if today != released {
                 changes.push(format!("{}\t{app}\t{released}\t{today}", row.phrase));

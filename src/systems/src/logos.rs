@@ -1,16 +1,19 @@
 //! Logos nodes, and nodes with the same interface.
 
 mod application;
+mod blend;
 mod check;
 mod generated;
 pub(crate) mod genesis;
 mod keys;
 mod mantle;
+mod multiaddress;
 mod pace;
 mod port;
 mod poseidon;
 mod program;
 mod release;
+mod time_server;
 mod wallets;
 
 use std::{

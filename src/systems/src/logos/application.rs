@@ -3,13 +3,14 @@
 //! Releases differ in their program and configuration, so an application file describes them; see `docs/src/how-to/logos.md`.
 //! This module adds the client, and the values that depend on the scenario.
 
+mod cluster;
 mod files;
 mod peers;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
-    sync::Arc,
+    sync::{Arc, Mutex},
     time::SystemTime,
 };
 
@@ -17,8 +18,8 @@ use async_trait::async_trait;
 use thiserror::Error;
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::{
-    Application, ArtifactFile, DynError, NodePlan, PatchError, PeerPlan, PortAccess, Probe,
-    SelfDescription, delegate_application,
+    Application, ArtifactFile, ClusterHooks, DynError, NodePlan, PatchError, PeerPlan, PortAccess,
+    Probe, SelfDescription, delegate_application,
 };
 use trellis_chain::{
     ChainSource, Mode,
@@ -70,6 +71,8 @@ pub struct LogosApp {
     /// What values replace in the deployment file of a release, by path.
     release_values: BTreeMap<String, String>,
     release: Arc<Release>,
+    serves_time: bool,
+    layout: Arc<Mutex<cluster::Layout>>,
     /// Set if the templates ask for keys.
     pub(super) generated: Option<Arc<Generated>>,
     /// Set if the file has the schema of 9009a13.
@@ -84,6 +87,11 @@ impl LogosApp {
 
     pub(crate) fn of(file: FileApp) -> Self {
         let app = Self {
+            serves_time: file
+                .file()
+                .value(cluster::TIME_SERVER)
+                .is_some_and(|it| it == ""),
+            layout: Arc::default(),
             file,
             initial_peers: Vec::new(),
             ibd: Ibd::OfLateNodes,
@@ -122,6 +130,7 @@ impl LogosApp {
     #[must_use]
     pub fn with_value(mut self, name: &str, value: impl ToString) -> Self {
         let value = value.to_string();
+        self.serves_time &= name != cluster::TIME_SERVER;
         self.release_values.extend(release::change_by(name, &value));
         self.file = self.file.with_value(name, value);
         self
@@ -141,6 +150,14 @@ impl LogosApp {
     pub fn with_ibd_peers(self, peers: BTreeSet<NodeName>) -> Self {
         Self {
             ibd: Ibd::From(peers),
+            ..self
+        }
+    }
+
+    /// The same, but only from nodes that start earlier.
+    pub(super) fn with_earlier_ibd_peers(self, peers: BTreeSet<NodeName>) -> Self {
+        Self {
+            ibd: Ibd::FromEarlier(peers),
             ..self
         }
     }
@@ -226,8 +243,13 @@ impl Application for LogosApp {
         let file = self.file.in_cluster(logs, access);
         Some(Arc::new(Self {
             file,
+            layout: Arc::default(),
             ..self.clone()
         }))
+    }
+
+    fn hooks(&self) -> Option<&dyn ClusterHooks> {
+        Some(self)
     }
 
     fn with_dependencies(&self, nodes: &[(String, NodeHandle)]) -> Option<Arc<dyn Application>> {

@@ -13,6 +13,7 @@ use trellis_sessions::{
 };
 
 use super::{
+    blend::{self, Provider},
     genesis::{self, Genesis},
     keys::{self, ChainKeys, Holder, KeyPair, KeySupply, NodeKey},
     mantle::{Bytes32, Note},
@@ -52,7 +53,17 @@ impl Generated {
                 "cannot join an existing network: the application file generates a genesis block; give it the file of the network, with \"deployment.yaml\" = { from = \"FILE\" } in [files]",
             ));
         }
-        let funds = makes_genesis.then(|| genesis::funds(options)).transpose()?;
+        let seed = keys::random();
+        let count = options
+            .blend_providers
+            .filter(|_| blend::is_declared_by_trellis(file));
+        let providers = options.nodes.iter().take(count.unwrap_or_default());
+        let providers: Vec<_> = providers
+            .map(|it| Provider::new(it.clone(), NodeKey::derive(&seed, it).public))
+            .collect();
+        let funds = makes_genesis
+            .then(|| genesis::funds(options, &providers))
+            .transpose()?;
         let keys = if let Some(keys) = existing.and_then(|it| split(it).1) {
             serde_json::from_str(keys)?
         } else {
@@ -76,12 +87,13 @@ impl Generated {
             StepResult::Ok(Genesis {
                 outputs: funds.into_iter().map(note).collect::<StepResult<_>>()?,
                 unix_seconds: seconds.try_into()?,
+                providers,
             })
         });
         Ok(Self {
             genesis: genesis.transpose()?,
             keys,
-            seed: keys::random(),
+            seed,
         })
     }
 

@@ -10,8 +10,9 @@ use trellis_sessions::{
 };
 
 use super::{
+    blend::{self, Provider},
     keys::Holder,
-    mantle::{Note, OUTPUTS_MAX, Op, hash, transaction_hash},
+    mantle::{Note, OUTPUTS_MAX, Op, decode, hash, note_id, transaction_hash},
     release,
 };
 
@@ -26,6 +27,8 @@ const STAKE_FACTOR: u64 = 10;
 pub(super) struct Genesis {
     pub(super) outputs: Vec<Note>,
     pub(super) unix_seconds: u32,
+    /// Each locks one of the last outputs, in their order.
+    pub(super) providers: Vec<Provider>,
 }
 
 /// Whether `file` leaves the genesis block to Trellis.
@@ -39,7 +42,10 @@ pub(super) fn outputs_left(nodes: usize) -> u64 {
 }
 
 /// The holder and the value of each note of the genesis block.
-pub(super) fn funds(options: &ChainOptions) -> StepResult<Vec<(Holder, u64)>> {
+pub(super) fn funds(
+    options: &ChainOptions,
+    providers: &[Provider],
+) -> StepResult<Vec<(Holder, u64)>> {
     let users = options.resources.iter();
     let users = users.map(|it| {
         (
@@ -57,7 +63,9 @@ pub(super) fn funds(options: &ChainOptions) -> StepResult<Vec<(Holder, u64)>> {
     let stakers = options.nodes.len() as u64;
     let count = rows
         .iter()
-        .fold(stakers, |sum, row| sum.saturating_add(row.1));
+        .fold(stakers + providers.len() as u64, |sum, row| {
+            sum.saturating_add(row.1)
+        });
     if count > OUTPUTS_MAX as u64 {
         return Err(StepError::mistake(format!(
             "a Logos genesis block has at most {OUTPUTS_MAX} outputs; this one needs {count}, of which each node has 2; use fewer and larger ones"
@@ -75,7 +83,10 @@ pub(super) fn funds(options: &ChainOptions) -> StepResult<Vec<(Holder, u64)>> {
         .flat_map(|(account, count, value)| (0..*count).map(|_| (Holder::of(account), *value)));
     let stakes = options.nodes.iter();
     let stakes = stakes.map(|node| (Holder::stake(node), total * STAKE_FACTOR / stakers));
-    Ok(stakes.chain(notes).collect())
+    let locked = providers
+        .iter()
+        .map(|it| (Holder::stake(&it.node), blend::LOCKED));
+    Ok(stakes.chain(notes).chain(locked).collect())
 }
 
 impl Genesis {
@@ -96,8 +107,10 @@ impl Genesis {
     pub(super) fn overrides(&self, chain_id: &str) -> StepResult<BTreeMap<String, String>> {
         let ops: Value = self.ops(chain_id)?.iter().map(Op::to_json).collect();
         let [short, long] = [64, 128].map(|digits| format!("'{}'", "0".repeat(digits)));
-        let proofs =
-            format!("[!ZkSig {{pi_a: {short}, pi_b: {long}, pi_c: {short}}}, !Ed25519Sig {long}]");
+        let zk = format!("{{pi_a: {short}, pi_b: {long}, pi_c: {short}}}");
+        let declared = format!(", !ZkAndEd25519Sigs {{zk_sig: {zk}, ed25519_sig: {long}}}")
+            .repeat(self.providers.len());
+        let proofs = format!("[!ZkSig {zk}, !Ed25519Sig {long}{declared}]");
         let transactions = format!("[{{mantle_tx: {{ops: {ops}}}, ops_proofs: {proofs}}}]");
         let root = format!("'{}'", self.body_root(chain_id)?);
         let values = [("header.body_root", root), ("transactions", transactions)];
@@ -112,8 +125,8 @@ impl Genesis {
     }
 
     /// The operations of its only transaction.
-    fn ops(&self, chain_id: &str) -> StepResult<[Op; 2]> {
-        Ok([
+    fn ops(&self, chain_id: &str) -> StepResult<Vec<Op>> {
+        let mut ops = vec![
             Op::Transfer {
                 inputs: Vec::new(),
                 outputs: self.outputs.clone(),
@@ -123,7 +136,16 @@ impl Genesis {
                 content: self.inscription(chain_id)?,
                 signer: [0; 32],
             },
-        ])
+        ];
+        let locked = self
+            .outputs
+            .iter()
+            .enumerate()
+            .skip(self.outputs.len() - self.providers.len());
+        for (provider, (index, note)) in self.providers.iter().zip(locked) {
+            ops.push(provider.declaration(decode(&note.pk)?, note_id(&ops[0], index, note)?));
+        }
+        Ok(ops)
     }
 
     fn body_root(&self, chain_id: &str) -> StepResult<String> {
@@ -142,6 +164,7 @@ mod tests {
         let genesis = Genesis {
             outputs: vec![Note { value: 1000, pk }],
             unix_seconds: 1_800_000_000,
+            providers: Vec::new(),
         };
         assert_eq!(
             genesis.body_root("test").unwrap(),

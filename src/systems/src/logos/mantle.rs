@@ -2,7 +2,10 @@
 
 use serde::Serialize;
 use serde_json::{Value, json};
+use trellis_bootstrap::{Address, Transport};
 use trellis_sessions::{StepError, StepResult};
+
+use super::{multiaddress, poseidon};
 
 /// The most inputs of a transfer: one signature covers this many keys.
 pub(super) const INPUTS_MAX: usize = 32;
@@ -31,6 +34,13 @@ pub(super) enum Op {
         content: Vec<u8>,
         signer: Bytes32,
     },
+    /// Of a provider of the Blend service.
+    Declaration {
+        locator: Address,
+        provider: Bytes32,
+        zk_id: Bytes32,
+        locked_note: Bytes32,
+    },
 }
 
 /// The prices of a unit of execution gas, and of a stored byte.
@@ -55,6 +65,18 @@ impl Op {
                 "inscription": hex::encode(content),
                 "parent": hex::encode([0; 32]),
                 "signer": hex::encode(signer),
+            }}),
+            Self::Declaration {
+                locator,
+                provider,
+                zk_id,
+                locked_note,
+            } => json!({"opcode": 0x20, "payload": {
+                "service_type": "BN",
+                "locators": [multiaddress::text(locator, Transport::Udp)],
+                "provider_id": hex::encode(provider),
+                "zk_id": hex::encode(zk_id),
+                "locked_note_id": hex::encode(locked_note),
             }}),
         }
     }
@@ -83,6 +105,26 @@ impl Op {
                 bytes.extend(content);
                 bytes.extend([0; 32].iter().chain(signer));
             }
+            Self::Declaration {
+                locator,
+                provider,
+                zk_id,
+                locked_note,
+            } => {
+                let locator = multiaddress::bytes(locator).ok_or_else(|| {
+                    StepError::mistake(format!("the address {locator} is too long"))
+                })?;
+                // The code, the service, and the number of locators.
+                bytes.extend([0x20, 0, 1]);
+                bytes.extend(u16::try_from(locator.len())?.to_le_bytes());
+                bytes.extend(
+                    locator
+                        .iter()
+                        .chain(provider)
+                        .chain(zk_id)
+                        .chain(locked_note),
+                );
+            }
         }
         Ok(())
     }
@@ -93,6 +135,20 @@ pub(super) fn transaction_hash(ops: &[Op]) -> StepResult<Bytes32> {
     let mut bytes = vec![count(ops.len(), "operations")?];
     ops.iter().try_for_each(|op| op.encode(&mut bytes))?;
     Ok(hash(&[b"MANTLE_TXHASH_V1", &bytes]))
+}
+
+/// The id of `note`, which is the output of `transfer` with this `index`.
+pub(super) fn note_id(transfer: &Op, index: usize, note: &Note) -> StepResult<Bytes32> {
+    let mut bytes = Vec::new();
+    transfer.encode(&mut bytes)?;
+    let operation = hash(&[b"OPERATION_ID_V1", &bytes[1..]]);
+    Ok(poseidon::digest(&[
+        b"NOTE_ID_V1",
+        &operation,
+        &index.to_le_bytes(),
+        &note.value.to_le_bytes(),
+        &decode(&note.pk)?,
+    ]))
 }
 
 /// BLAKE2b-256 of `parts`.

@@ -22,7 +22,7 @@ use trellis_sessions::{
 };
 
 use super::{
-    LogosApp, check,
+    LogosApp, blend, check,
     generated::{self, Generated},
     genesis,
     keys::{KEYS, KeySupply},
@@ -90,10 +90,10 @@ impl LogosPort {
             }
             app = app.with_value(name, value);
         }
-        app = if options.uses_ibd {
-            app.with_ibd_peers(options.ibd_peers.clone())
-        } else {
-            app.without_ibd_peers()
+        app = match options.ibd_peers.clone() {
+            _ if !options.uses_ibd => app.without_ibd_peers(),
+            peers if self.is_devchain => app.with_ibd_peers(peers),
+            peers => app.with_earlier_ibd_peers(peers),
         };
         if let Some(existing) = &options.existing_deployment {
             app = app.with_deployment(generated::split(existing).0.to_owned());
@@ -138,7 +138,11 @@ impl LogosPort {
         let period = period.map(|period| period.as_millis().to_string());
         add("prolonged_bootstrap_ms", period);
         let providers = options.blend_providers;
-        let providers = providers.filter(|count| *count > 0 && !self.is_devchain);
+        let providers = providers.filter(|count| {
+            *count > 0
+                && !self.is_devchain
+                && !(self.makes_genesis() && blend::is_declared_by_trellis(self.app.file()))
+        });
         add("blend_providers", providers.map(|count| count.to_string()));
         if self.is_devchain {
             add("leaders", Some(options.nodes.len().max(1).to_string()));

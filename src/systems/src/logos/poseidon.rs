@@ -16,6 +16,15 @@ pub(super) fn key_pair(seed: &[u8]) -> [Bytes32; 2] {
     .map(bytes)
 }
 
+/// The digest of a list of numbers and tags.
+pub(super) fn digest(items: &[&[u8]]) -> Bytes32 {
+    let items = items.iter().map(|it| element(it)).chain([Fr::from(1)]);
+    let state = items.fold([Fr::default(); 3], |[a, b, c], item| {
+        permutation(&[a + item, b, c])
+    });
+    bytes(state[0])
+}
+
 /// The bytes as a number, modulo the size of the field.
 fn element(bytes: &[u8]) -> Fr {
     Fr::from_le_bytes_mod_order(bytes)

@@ -17,7 +17,7 @@ const PAYS: &str =
     "When I send 1 transactions of 70 LGO each from wallet \"ALICE\" to wallet \"NODE_1_WALLET\"
     Then wallet \"NODE_1_WALLET\" has exactly 1000070 LGO in 30 seconds
     And wallet \"ALICE\" has exactly 4096 LGO in 30 seconds";
-/// A deployment file with eras. Its genesis block declares a Blend provider, which devchain would refuse.
+/// A deployment file with eras. Its genesis block must be replaced as a whole.
 const WITH_ERAS: &str = "eras:
   0: !include era/0.yaml
 genesis_block:
@@ -129,10 +129,6 @@ fn the_wallet_features_of_devchain_pass_or_are_refused_with_the_reason() {
 fn steps_that_can_only_fail_are_refused_by_the_check() {
     let trellis = trellis();
     for (steps, why) in [
-        (
-            "And the first 1 nodes are declared as blend providers",
-            "does not use values.blend_providers",
-        ),
         (
             "And we join an external network",
             "give it the file of the network",
@@ -267,4 +263,36 @@ fn init_selects_the_meanings_of_logos_qa_which_are_not_the_default() {
         Then wallet "ALICE" has all submitted transactions finalized in 1 s"#
     );
     assert_steps(&initialised("", ""), &steps, 1, &["not finalized:"]);
+}
+
+#[test]
+fn the_genesis_block_has_the_address_of_a_provider_that_starts_later() {
+    let steps = r#"And I have a cluster with capacity of 3 nodes
+        And the first 2 nodes are declared as blend providers
+        And I start NODE_3
+        And I start peer NODE_1 connected to NODE_3
+        And I start peer NODE_2 connected to NODE_3
+        When I run "grep -o {{ node.blend.port }}/quic-v1.*{{ values.node_key_id }}.*{{ values.leader_key }} {{ node.files }}/deployment.yaml" on NODE_2
+        Then the answer contains "provider_id"
+        And all nodes have at least 3 blocks and converged to within 2 blocks in 60 seconds"#;
+    assert_steps(
+        &trellis(),
+        &format!("{REHEARSAL}\n{steps}"),
+        0,
+        &["1 passed"],
+    );
+}
+
+#[test]
+fn founders_go_online_and_each_gets_the_time_of_its_own_clock_during_a_partition() {
+    let steps = r#"Given the application is "mine"
+        And we use IBD peers
+        And all peers must be mode online after startup in 30 seconds
+        And a cluster of 2 nodes
+        When I isolate NODE_2
+        And the clock of NODE_2 jumps 10 hours ahead
+        Then NODE_2 has time/current_slot >= 3600000 within 30 seconds
+        And NODE_1 has time/current_slot < 3600000 within 30 seconds"#;
+    let trellis = initialised("ready = []", "ready = []\nwatch.time = 'GET /time/info'");
+    assert_steps(&trellis, steps, 0, &["1 passed"]);
 }

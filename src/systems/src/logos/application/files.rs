@@ -6,7 +6,7 @@ use trellis_bootstrap::{
 };
 use trellis_sessions::{StepError, StepResult};
 
-use super::{LogosApp, LogosError, P2P};
+use super::{LogosApp, LogosError, P2P, cluster::TIME_SERVER};
 use crate::logos::release::{self, CONFIG, DEPLOYMENT};
 
 impl LogosApp {
@@ -60,6 +60,9 @@ impl LogosApp {
         if let Some(generated) = &self.generated {
             app = generated.for_node(app, &node.name).map_err(text)?;
             app = app.with_value("ibd_peer_ids", self.ibd_peer_ids(generated, node, peers));
+        }
+        if let Some(address) = self.time_server(&node.name) {
+            app = app.with_value(TIME_SERVER, address);
         }
         let config = self.release_config().map_err(text)?;
         if config.is_some() {

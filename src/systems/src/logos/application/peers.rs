@@ -1,12 +1,12 @@
 //! The addresses and ids by which nodes know their peers.
 
-use std::{collections::BTreeSet, net::IpAddr};
+use std::collections::BTreeSet;
 
 use trellis_bootstrap::{Address, Application as _, NodePlan, PeerPlan, Transport};
 use trellis_domain::{NodeHandle, NodeName};
 
 use super::{LogosApp, LogosError, P2P};
-use crate::logos::{generated::Generated, keys::is_peer_id};
+use crate::logos::{generated::Generated, keys::is_peer_id, multiaddress};
 
 /// The peers from which a node downloads the chain before it goes online.
 #[derive(Clone)]
@@ -17,6 +17,8 @@ pub(super) enum Ibd {
     OfLateNodes,
     /// These, or all if the set is empty.
     From(BTreeSet<NodeName>),
+    /// Those of them that start earlier. A real node serves nobody during its own download, and exits if nobody serves it.
+    FromEarlier(BTreeSet<NodeName>),
 }
 
 impl LogosApp {
@@ -43,20 +45,11 @@ impl LogosApp {
 
     /// `/ip4/127.0.0.1/udp/3000/quic-v1` or `/dns/node-1/tcp/3000`.
     pub(super) fn multiaddress(&self, address: &Address) -> String {
-        let Address { host, port, .. } = address;
-        let kind = match host.parse() {
-            Ok(IpAddr::V4(_)) => "ip4",
-            Ok(IpAddr::V6(_)) => "ip6",
-            Err(_) => "dns",
-        };
         let p2p = self
             .ports()
             .into_iter()
             .find(|it| it.endpoint.as_str() == P2P);
-        match p2p.map_or(Transport::Udp, |it| it.transport) {
-            Transport::Tcp => format!("/{kind}/{host}/tcp/{port}"),
-            Transport::Udp => format!("/{kind}/{host}/udp/{port}/quic-v1"),
-        }
+        multiaddress::text(address, p2p.map_or(Transport::Udp, |it| it.transport))
     }
 
     /// The addresses of all peers of `node`, and of those from which it downloads the chain.
@@ -85,7 +78,7 @@ impl LogosApp {
         peers: &[PeerPlan],
     ) -> Vec<String> {
         let listed = match &self.ibd {
-            Ibd::From(listed) => Some(listed),
+            Ibd::From(listed) | Ibd::FromEarlier(listed) => Some(listed),
             Ibd::Off | Ibd::OfLateNodes => None,
         };
         let takes_all = listed.is_some_and(BTreeSet::is_empty);
@@ -106,7 +99,8 @@ impl LogosApp {
         match &self.ibd {
             Ibd::Off => false,
             Ibd::OfLateNodes => !node.founding,
-            Ibd::From(peers) => peers.is_empty() || peers.contains(peer),
+            Ibd::FromEarlier(_) if !self.is_earlier(peer, &node.name) => false,
+            Ibd::From(peers) | Ibd::FromEarlier(peers) => peers.is_empty() || peers.contains(peer),
         }
     }
 }

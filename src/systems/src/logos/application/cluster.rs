@@ -1,0 +1,91 @@
+//! What the application learns of its cluster: addresses, the order of the start, and clocks.
+
+use std::{
+    collections::BTreeMap,
+    net::{Ipv4Addr, SocketAddr},
+    sync::{MutexGuard, PoisonError},
+};
+
+use trellis_bootstrap::{ClusterHooks, DynError, Placement};
+use trellis_domain::NodeName;
+
+use super::LogosApp;
+use crate::logos::{blend, time_server::TimeServer};
+
+/// The value with the address of the time server. If it is empty, Trellis is that server.
+pub(super) const TIME_SERVER: &str = "time_server";
+/// For a node that cannot reach this machine, so that it asks nobody outside.
+const NO_TIME_SERVER: &str = "127.0.0.1:123";
+/// In the network namespace of a node, any port of 127.0.0.1 may be in use.
+const BESIDE_LOCALHOST: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 123);
+
+#[derive(Default)]
+pub(super) struct Layout {
+    waves: Vec<Vec<NodeName>>,
+    time_servers: BTreeMap<NodeName, TimeServer>,
+}
+
+impl LogosApp {
+    /// Whether `peer` has run before the start of `node`.
+    pub(super) fn is_earlier(&self, peer: &NodeName, node: &NodeName) -> bool {
+        let layout = self.layout();
+        let wave = |name| layout.waves.iter().position(|it| it.contains(name));
+        wave(peer)
+            .zip(wave(node))
+            .is_none_or(|(peer, node)| peer < node)
+    }
+
+    /// The address for `node`, unless the file names one.
+    pub(super) fn time_server(&self, node: &NodeName) -> Option<String> {
+        let own = self
+            .layout()
+            .time_servers
+            .get(node)
+            .map(|it| it.address.to_string());
+        self.serves_time
+            .then(|| own.unwrap_or_else(|| NO_TIME_SERVER.to_owned()))
+    }
+
+    fn providers(&self) -> &[blend::Provider] {
+        let genesis = self.generated.as_ref().and_then(|it| it.genesis.as_ref());
+        genesis.map_or(&[], |it| &it.providers)
+    }
+
+    fn layout(&self) -> MutexGuard<'_, Layout> {
+        self.layout.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl ClusterHooks for LogosApp {
+    fn placed_early(&self) -> Vec<NodeName> {
+        self.providers().iter().map(|it| it.node.clone()).collect()
+    }
+
+    fn placed(&self, node: &NodeName, placement: &Placement) -> Result<Vec<SocketAddr>, DynError> {
+        if let Some(provider) = self.providers().iter().find(|it| it.node == *node) {
+            provider.place(placement)?;
+        }
+        let mut hosts = placement.ports.values().map(|it| it.listen.ip());
+        let Some(host) = hosts.find(|it| it.is_loopback() && self.serves_time) else {
+            return Ok(Vec::new());
+        };
+        let server = TimeServer::start(if host == Ipv4Addr::LOCALHOST {
+            host
+        } else {
+            BESIDE_LOCALHOST.into()
+        })?;
+        let address = server.address;
+        self.layout().time_servers.insert(node.clone(), server);
+        Ok(vec![address])
+    }
+
+    fn starting(&self, waves: Vec<Vec<NodeName>>) {
+        self.layout().waves = waves;
+    }
+
+    fn clock_set(&self, node: &NodeName, offset_ns: i64) {
+        if let Some(server) = self.layout().time_servers.get(node) {
+            server.set_offset(offset_ns);
+        }
+    }
+}

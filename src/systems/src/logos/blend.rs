@@ -1,0 +1,61 @@
+//! The providers of the Blend service that a genesis block declares.
+
+use std::sync::{Mutex, PoisonError};
+
+use trellis_apps::AppFile;
+use trellis_bootstrap::{Address, DynError, NodePort, Placement};
+use trellis_domain::NodeName;
+
+use super::{
+    mantle::{Bytes32, Op},
+    release,
+};
+
+/// The value of the note that a declaration locks.
+pub(super) const LOCKED: u64 = 1;
+
+pub(super) struct Provider {
+    pub(super) node: NodeName,
+    /// Its public Ed25519 key.
+    id: Bytes32,
+    /// A sample until the node is placed, for the check of the files.
+    address: Mutex<Address>,
+}
+
+/// Otherwise the templates of `file` must declare the providers.
+pub(super) fn is_declared_by_trellis(file: &AppFile) -> bool {
+    release::has_deployment(file) && !file.uses_value("blend_providers")
+}
+
+impl Provider {
+    pub(super) fn new(node: NodeName, id: Bytes32) -> Self {
+        let address = NodePort::at(([127, 0, 0, 1], 3400).into(), "")
+            .address
+            .into();
+        Self { node, id, address }
+    }
+
+    pub(super) fn place(&self, placement: &Placement) -> Result<(), DynError> {
+        let port = placement
+            .ports
+            .get(&"blend".parse()?)
+            .ok_or("a Blend provider needs the port `blend`; add it to the application file")?;
+        *self.address.lock().unwrap_or_else(PoisonError::into_inner) = port.address.clone();
+        Ok(())
+    }
+
+    /// `zk_id` owns the note.
+    pub(super) fn declaration(&self, zk_id: Bytes32, locked_note: Bytes32) -> Op {
+        let locator = self
+            .address
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
+        Op::Declaration {
+            locator,
+            provider: self.id,
+            zk_id,
+            locked_note,
+        }
+    }
+}
