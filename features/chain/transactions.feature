@@ -65,7 +65,7 @@ Feature: Payments on a chain
       And transaction "forged" is not pending in mempool of all nodes in 5 seconds
       And wallet "ALICE" has exactly 100000 LGO in 5 seconds
 
-  @wallets @large-genesis
+  @wallets
   Rule: Many wallets can pay each other
 
     Scenario: Transfers over ten nodes

@@ -30,11 +30,11 @@ use test_support::{
     trellis_command::{Printed, TrellisCommand},
 };
 use trellis::{
-    Program, SuiteApp,
+    AppFile, Program, SuiteApp,
     systems::{
         bitcoin::{BitcoinApp, BitcoinPort},
         devchain,
-        logos::LogosPort,
+        logos::{LogosApp, LogosPort},
         openraft::OpenRaftPort,
     },
 };
@@ -83,6 +83,12 @@ async fn projection_node() -> ExitCode {
 fn harness() -> ExitCode {
     let kv = OpenRaftKv::new(env!("CARGO_BIN_EXE_openraft-kv-node"));
     let devchain = devchain::application("devchain", env!("CARGO_BIN_EXE_devchain-node"));
+    let text = include_str!("../../src/systems/apps/devchain.toml");
+    let prices =
+        "[values]\ngenesis_gas_prices = { execution_base_gas_price = 1, storage_gas_price = 2 }";
+    let mut dear = AppFile::parse("dear-gas".as_ref(), &text.replace("[values]", prices)).unwrap();
+    dear.program.clone_from(&devchain.file().program);
+    let dear = LogosApp::new(dear);
     let litecoin = BitcoinApp::litecoin(foreign::secret());
     let (named, path) = (env::var_os(SERVER_VARIABLE), env::var_os("PATH"));
     let (nats, nats_program) = server(named.as_deref(), path.as_deref());
@@ -90,6 +96,7 @@ fn harness() -> ExitCode {
     trellis::harness(root().join("tests/twins"))
         .app(SuiteApp::new(kv.clone()).with_kv(OpenRaftPort::new(kv)))
         .app(SuiteApp::new(devchain.clone()).with_chain(LogosPort::devchain(devchain)))
+        .app(SuiteApp::new(dear.clone()).with_chain(LogosPort::devchain(dear)))
         .app(
             SuiteApp::new(litecoin.clone())
                 .with_chain(BitcoinPort::new(litecoin))

@@ -125,7 +125,7 @@ impl Deployment {
         parts.chain = chain.map(|chain| (chain, scenario.plan.chain.clone()));
         let observations = Observations::start(owned.cluster(), parts, settings);
         let context = observations.context(scenario.seed).interrupted_by(stop);
-        Ok(Self {
+        let mut deployment = Self {
             scenario,
             context: Arc::new(context),
             observations,
@@ -134,7 +134,15 @@ impl Deployment {
             record,
             publishing: None,
             is_released: false,
-        })
+        };
+        if let Some(chain) = deployment.context.chain.clone()
+            && let Err(error) = chain.deployment().complete_genesis(&chain).await
+        {
+            let mut failures = vec![Failure::new("the start of the cluster", error)];
+            deployment.release(&mut failures).await;
+            return Err(failures.remove(0).error);
+        }
+        Ok(deployment)
     }
 
     /// Stops all nodes, removes the resources of the run, and completes its record. Adds incidents and cleanup errors to `failures`.

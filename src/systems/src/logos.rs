@@ -11,6 +11,7 @@ mod multiaddress;
 mod pace;
 mod port;
 mod poseidon;
+mod prices;
 mod program;
 mod release;
 mod time_server;

@@ -81,6 +81,10 @@ impl TrellisWorld {
             self.attempt.progress.note(&self.attempt.title);
         }
         self.attempt.progress.note(&describe_nodes(self.cluster()?));
+        if let Some(chain) = self.observations()?.chain() {
+            self.interruptible(chain.deployment().complete_genesis(chain))
+                .await??;
+        }
         if let Some(kv) = self.observations()?.kv() {
             // Otherwise the start of a driver would use up the time of a step. A step that needs a broken one reports it.
             drop(kv.connect().await);

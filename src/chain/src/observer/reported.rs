@@ -39,6 +39,8 @@ struct Watched {
     owners: BTreeSet<Owner>,
     /// The nodes that have the keys of all owners.
     keepers: BTreeMap<String, MeansEmpty>,
+    /// The owner with which the last cycle ran out of time. The next one begins there, so that each gets its turn.
+    resume_at: Option<Owner>,
 }
 
 impl ReportedWallets {
@@ -61,11 +63,20 @@ impl ReportedWallets {
 
     /// Replaces the reports of `state` by those for its present heads.
     pub(super) async fn refresh(&self, sources: &[Source], state: &mut ChainState) {
-        let Watched { owners, keepers } = self.watched().clone();
+        let Watched {
+            owners,
+            keepers,
+            resume_at,
+        } = self.watched().clone();
+        let (served, waiting): (Vec<_>, Vec<_>) = owners
+            .into_iter()
+            .partition(|it| Some(it) < resume_at.as_ref());
+        let blocks = shared_blocks(sources, state);
         let earlier = state.reports.clone().unwrap_or_default();
         let (mut reports, mut requests) = (Reports::new(), Vec::new());
-        for (block, holders) in shared_blocks(sources, state) {
-            for key in owners.iter().map(|owner| (block, owner.clone())) {
+        for owner in waiting.iter().chain(&served) {
+            for (block, holders) in &blocks {
+                let key = (*block, owner.clone());
                 if let Some(Ok(outputs)) = earlier.get(&key) {
                     reports.insert(key, Ok(outputs.clone()));
                 } else {
@@ -74,16 +85,19 @@ impl ReportedWallets {
             }
         }
         let mut answers = stream::iter(requests).buffer_unordered(CONCURRENT_MAX);
+        let mut last = None;
         let collected = async {
             while let Some((key, report)) = answers.next().await {
                 if let (Some(audit), Ok(outputs)) = (&mut state.audit, &report) {
                     outputs.iter().for_each(|(id, it)| audit.learn(id, *it));
                 }
+                last = Some(key.1.clone());
                 reports.insert(key, report);
             }
         };
         if timeout(REPORTED_WITHIN, collected).await.is_err() {
             tracing::debug!("not all wallets were reported in this cycle");
+            self.watched().resume_at = last;
         }
         state.reports = Some(Arc::new(reports));
     }

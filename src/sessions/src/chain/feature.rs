@@ -26,4 +26,6 @@ pub enum ChainFeature {
     RefusingPeers,
     /// Mining on request.
     Mining,
+    /// The prices of gas at a block.
+    GasPrices,
 }

@@ -181,6 +181,7 @@ impl ChainApp for FileChain {
             ChainFeature::Peers => return entry(self.table.has_peers(), "peers"),
             ChainFeature::Mining => return entry(self.table.has_mine(), "mine"),
             ChainFeature::Mempool => "mempools",
+            ChainFeature::GasPrices => "gas prices",
             ChainFeature::Dialing | ChainFeature::RefusingPeers => "changes of peers",
             _ => "wallets and transactions",
         };

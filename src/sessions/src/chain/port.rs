@@ -14,7 +14,7 @@ use trellis_chain::{
 };
 use trellis_domain::{Credential, Endpoint, ExternalNode, NodeHandle};
 
-use super::{ChainFeature, ChainOptions, ChainWallets, Pace};
+use super::{ChainFeature, ChainOptions, ChainSession, ChainWallets, Pace};
 use crate::{StepError, StepResult};
 
 /// An application that can run chains with different options.
@@ -157,6 +157,26 @@ pub trait ChainDeployment: Send + Sync + 'static {
     fn shared_settings(&self, cluster: &str) -> Option<String> {
         let _ = cluster;
         None
+    }
+
+    /// Called when the first nodes are ready. Pays the wallets what the genesis block had no room for.
+    ///
+    /// # Errors
+    /// Transactions that are refused, or get into no block.
+    async fn complete_genesis(&self, chain: &ChainSession) -> StepResult {
+        let _ = chain;
+        Ok(())
+    }
+
+    /// Checks that `node` reports the gas prices with which such a chain begins for its genesis block.
+    ///
+    /// # Errors
+    /// Other prices, or none.
+    async fn confirm_genesis_prices(&self, node: &NodeHandle) -> StepResult {
+        Err(StepError::mistake(format!(
+            "{} has no gas prices",
+            node.name()
+        )))
     }
 
     /// Makes `node` refuse exactly `others` as peers. Its data is kept.

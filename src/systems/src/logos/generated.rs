@@ -16,7 +16,8 @@ use super::{
     blend::{self, Provider},
     genesis::{self, Genesis},
     keys::{self, ChainKeys, Holder, KeyPair, KeySupply, NodeKey},
-    mantle::{Bytes32, Note},
+    mantle::{Bytes32, Note, Prices},
+    program::setting,
 };
 
 /// In the shared settings of a chain, the keys follow the deployment file after this text.
@@ -27,6 +28,8 @@ pub(super) struct Generated {
     pub(super) keys: ChainKeys,
     /// `None` if the deployment file has its own.
     pub(super) genesis: Option<Genesis>,
+    /// The outputs that do not fit into it, by transfer.
+    pub(super) paid_later: Vec<Vec<Note>>,
     /// The Ed25519 keys of the nodes derive from it.
     seed: Bytes32,
 }
@@ -62,7 +65,7 @@ impl Generated {
             .map(|it| Provider::new(it.clone(), NodeKey::derive(&seed, it).public))
             .collect();
         let funds = makes_genesis
-            .then(|| genesis::funds(options, &providers))
+            .then(|| genesis::funds(options, &providers, setting(file, Prices::OF_GENESIS)?))
             .transpose()?;
         let keys = if let Some(keys) = existing.and_then(|it| split(it).1) {
             serde_json::from_str(keys)?
@@ -71,27 +74,39 @@ impl Generated {
             let users = users.map(|it| AccountRef::Index(it.account_index));
             let nodes = options.nodes.iter().cloned().map(AccountRef::Node);
             let accounts = users.chain(nodes).map(|account| Holder::of(&account));
-            let funded = funds.iter().flatten().map(|(holder, _)| holder.clone());
+            let funded = funds
+                .iter()
+                .flat_map(|it| it.in_genesis.iter().chain(it.later.iter().flatten()))
+                .map(|(holder, _)| holder.clone());
             supply.assign(file, accounts.chain(funded).collect::<BTreeSet<_>>())?
         };
-        let genesis = funds.map(|funds| {
-            let note = |(holder, value)| {
+        let notes = |funds: &Vec<(Holder, u64)>| -> StepResult<Vec<Note>> {
+            let note = |(holder, value): &(_, u64)| {
                 Ok(Note {
-                    value,
-                    pk: keys.public(&holder)?,
+                    value: *value,
+                    pk: keys.public(holder)?,
                 })
             };
+            funds.iter().map(note).collect()
+        };
+        let paid_later = funds
+            .iter()
+            .flat_map(|it| &it.later)
+            .map(notes)
+            .collect::<StepResult<_>>()?;
+        let genesis = funds.map(|funds| {
             let seconds = genesis_time.duration_since(UNIX_EPOCH)?.as_secs();
             // Rounded up, so that a chain never begins earlier than it was asked to.
             let seconds = seconds + u64::from(options.begins_in.is_some());
             StepResult::Ok(Genesis {
-                outputs: funds.into_iter().map(note).collect::<StepResult<_>>()?,
+                outputs: notes(&funds.in_genesis)?,
                 unix_seconds: seconds.try_into()?,
                 providers,
             })
         });
         Ok(Self {
             genesis: genesis.transpose()?,
+            paid_later,
             keys,
             seed,
         })

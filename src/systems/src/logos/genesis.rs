@@ -12,7 +12,7 @@ use trellis_sessions::{
 use super::{
     blend::{self, Provider},
     keys::Holder,
-    mantle::{Note, OUTPUTS_MAX, Op, decode, hash, note_id, transaction_hash},
+    mantle::{Note, OUTPUTS_MAX, Op, Prices, decode, hash, note_id, transaction_hash},
     release,
 };
 
@@ -22,6 +22,10 @@ const OUTPUTS: &str = "genesis_outputs";
 pub(crate) const FUNDS_OF_NODE: u64 = 1_000_000;
 /// All stakes are this many times all other funds. Every node has the keys of those, and would lead in the same slots.
 const STAKE_FACTOR: u64 = 10;
+/// The most outputs of the genesis block and of the transfers after it.
+const FUNDED_MAX: usize = 10_000;
+/// Those transfers pay this many times the fee at the genesis prices.
+const FEE_MARGIN: u64 = 4;
 
 /// The notes at the start of a chain, and its time.
 pub(super) struct Genesis {
@@ -41,11 +45,18 @@ pub(super) fn outputs_left(nodes: usize) -> u64 {
     OUTPUTS_MAX.saturating_sub(nodes.saturating_mul(2)) as u64
 }
 
-/// The holder and the value of each note of the genesis block.
+/// The holder and the value of each note that a scenario asks for.
+pub(super) struct Funds {
+    pub(super) in_genesis: Vec<(Holder, u64)>,
+    /// Those that do not fit. Each list is one transfer, out of the note of its [`Holder::reserve`].
+    pub(super) later: Vec<Vec<(Holder, u64)>>,
+}
+
 pub(super) fn funds(
     options: &ChainOptions,
     providers: &[Provider],
-) -> StepResult<Vec<(Holder, u64)>> {
+    prices: Prices,
+) -> StepResult<Funds> {
     let users = options.resources.iter();
     let users = users.map(|it| {
         (
@@ -66,11 +77,13 @@ pub(super) fn funds(
         .fold(stakers + providers.len() as u64, |sum, row| {
             sum.saturating_add(row.1)
         });
-    if count > OUTPUTS_MAX as u64 {
-        return Err(StepError::mistake(format!(
-            "a Logos genesis block has at most {OUTPUTS_MAX} outputs; this one needs {count}, of which each node has 2; use fewer and larger ones"
-        )));
-    }
+    let count = usize::try_from(count).unwrap_or(usize::MAX);
+    // Each transfer takes the place of one output.
+    let transfers = count.saturating_sub(OUTPUTS_MAX).div_ceil(OUTPUTS_MAX - 1);
+    let room = OUTPUTS_MAX
+        .checked_sub(options.nodes.len() + providers.len() + transfers)
+        .filter(|_| count <= FUNDED_MAX);
+    let room = room.ok_or_else(|| StepError::mistake(format!("a Logos chain begins with at most {FUNDED_MAX} outputs, and with the stakes of its nodes among the first {OUTPUTS_MAX}; this one needs {count}; use fewer and larger ones")))?;
     let total = rows.iter().try_fold(0_u64, |sum, (_, count, value)| {
         sum.checked_add(count.checked_mul(*value)?)
     });
@@ -86,7 +99,25 @@ pub(super) fn funds(
     let locked = providers
         .iter()
         .map(|it| (Holder::stake(&it.node), blend::LOCKED));
-    Ok(stakes.chain(notes).chain(locked).collect())
+    // The wallets of the nodes are the last, and stay in the block.
+    let notes: Vec<_> = notes.collect();
+    let (later, notes) = notes.split_at(notes.len().saturating_sub(room));
+    let later: Vec<Vec<_>> = later.chunks(OUTPUTS_MAX).map(<[_]>::to_vec).collect();
+    let reserves = later.iter().enumerate().map(|(index, notes)| {
+        let fee = prices.fee(1, notes.len(), None).saturating_mul(FEE_MARGIN);
+        (
+            Holder::reserve(index),
+            notes.iter().map(|it| it.1).fold(fee, u64::saturating_add),
+        )
+    });
+    Ok(Funds {
+        in_genesis: stakes
+            .chain(notes.iter().cloned())
+            .chain(reserves)
+            .chain(locked)
+            .collect(),
+        later,
+    })
 }
 
 impl Genesis {

@@ -86,6 +86,10 @@ impl Holder {
         Self(format!("stake of {node}"))
     }
 
+    pub(super) fn reserve(index: usize) -> Self {
+        Self(format!("reserve {index}"))
+    }
+
     fn is_stake(&self) -> bool {
         self.0.starts_with("stake of ")
     }

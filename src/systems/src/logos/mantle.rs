@@ -1,5 +1,7 @@
 //! Mantle, the transaction format of Logos: its encoding, its hash and its fees.
 
+use std::fmt;
+
 use serde::Serialize;
 use serde_json::{Value, json};
 use trellis_bootstrap::{Address, Transport};
@@ -44,7 +46,7 @@ pub(super) enum Op {
 }
 
 /// The prices of a unit of execution gas, and of a stored byte.
-#[derive(Debug, Clone, Copy, serde::Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
 pub(super) struct Prices {
     execution_base_gas_price: u64,
     storage_gas_price: u64,
@@ -174,7 +176,30 @@ pub(super) fn decode(digits: &str) -> StepResult<Bytes32> {
     Ok(bytes)
 }
 
+/// Those of a genesis block.
+impl Default for Prices {
+    fn default() -> Self {
+        Self {
+            execution_base_gas_price: 1,
+            storage_gas_price: 1,
+        }
+    }
+}
+
+impl fmt::Display for Prices {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{} for execution and {} for storage",
+            self.execution_base_gas_price, self.storage_gas_price
+        )
+    }
+}
+
 impl Prices {
+    /// The value with those of a genesis block, for a release that has others.
+    pub(super) const OF_GENESIS: &str = "genesis_gas_prices";
+
     /// The prices after this many epochs, in each of which storage gets dearer by an eighth at most.
     pub(super) fn after(mut self, epochs: u32) -> Self {
         for _ in 0..epochs {

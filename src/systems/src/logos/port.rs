@@ -18,7 +18,10 @@ use trellis_chain::{
 use trellis_domain::{ExternalNode, NoEndpoint, NodeHandle};
 use trellis_sessions::{
     StepError, StepResult,
-    chain::{ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainWallets, Faucet, Pace},
+    chain::{
+        ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainSession, ChainWallets, Faucet,
+        Pace,
+    },
 };
 
 use super::{
@@ -26,7 +29,7 @@ use super::{
     generated::{self, Generated},
     genesis,
     keys::{KEYS, KeySupply},
-    pace, release,
+    pace, prices, release,
     wallets::{LogosWallets, has_no_notes},
 };
 use crate::devchain::{
@@ -266,6 +269,14 @@ struct Logos {
 }
 
 impl Logos {
+    fn real_wallets(&self) -> Option<LogosWallets> {
+        Some(LogosWallets {
+            generated: self.app.generated.clone()?,
+            app: self.app.clone(),
+            reported: self.reported.clone(),
+        })
+    }
+
     /// The genesis of a devchain cluster on `network`.
     fn genesis(&self, network: &str) -> Genesis {
         let text = self.app.deployment(network);
@@ -319,11 +330,23 @@ impl ChainDeployment for Logos {
         if self.is_devchain {
             return Some(Arc::new(DevchainWallets(self.genesis(network))));
         }
-        Some(Arc::new(LogosWallets {
-            generated: self.app.generated.clone()?,
-            app: self.app.clone(),
-            reported: self.reported.clone(),
-        }))
+        Some(Arc::new(self.real_wallets()?))
+    }
+
+    async fn complete_genesis(&self, chain: &ChainSession) -> StepResult {
+        let Some(wallets) = self
+            .real_wallets()
+            .filter(|it| !it.generated.paid_later.is_empty())
+        else {
+            return Ok(());
+        };
+        wallets.fund(chain).await.map_err(|error| {
+            error.within("cannot pay the outputs that do not fit into the genesis block")
+        })
+    }
+
+    async fn confirm_genesis_prices(&self, node: &NodeHandle) -> StepResult {
+        prices::confirm_at_genesis(&self.app, node).await
     }
 
     fn shared_settings(&self, cluster: &str) -> Option<String> {

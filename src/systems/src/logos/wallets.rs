@@ -1,5 +1,7 @@
 //! The wallets of Logos nodes. The nodes have the keys, and sign through their HTTP interface.
 
+mod funding;
+
 use std::sync::Arc;
 
 use async_trait::async_trait;

@@ -108,7 +108,7 @@ fn the_file_of_the_first_release_still_runs() {
 }
 
 #[test]
-fn the_wallet_features_of_devchain_pass_or_are_refused_with_the_reason() {
+fn the_wallet_features_of_devchain_pass() {
     if !is_selected() {
         return;
     }
@@ -119,10 +119,9 @@ fn the_wallet_features_of_devchain_pass_or_are_refused_with_the_reason() {
         let text = text.replace("\"devchain\"", "\"logos-rehearsal\"");
         trellis.write(&format!("features/{name}.feature"), &text);
     }
-    let passing = trellis.call(&["test", "--tags", "@wallets and not @large-genesis"]);
-    passing.assert(0, &["16 passed"]);
-    let refused = trellis.call(&["test", "--tags", "@large-genesis"]);
-    refused.assert(2, &["at most 255 outputs; this one needs 420"]);
+    trellis
+        .call(&["test", "--tags", "@wallets"])
+        .assert(0, &["17 passed"]);
 }
 
 #[test]
@@ -142,8 +141,8 @@ fn steps_that_can_only_fail_are_refused_by_the_check() {
             "cannot refuse peers",
         ),
         (
-            "And topology has 1 validators\nAnd transactions rate is 1 per block using 254 users\nAnd run duration is 1 seconds\nWhen run scenario",
-            "this one needs 256",
+            "And topology has 1 validators\nAnd transactions rate is 1 per block using 10000 users\nAnd run duration is 1 seconds\nWhen run scenario",
+            "this one needs 10002",
         ),
         (
             "And a cluster of 1 node\nThen all transactions with prefix \"T\" are finalized on NODE_1 in 1 s",
@@ -290,9 +289,25 @@ fn founders_go_online_and_each_gets_the_time_of_its_own_clock_during_a_partition
         And all peers must be mode online after startup in 30 seconds
         And a cluster of 2 nodes
         When I isolate NODE_2
-        And the clock of NODE_2 jumps 10 hours ahead
+        And the clock of NODE_2 is 10 hours ahead
         Then NODE_2 has time/current_slot >= 3600000 within 30 seconds
         And NODE_1 has time/current_slot < 3600000 within 30 seconds"#;
     let trellis = initialised("ready = []", "ready = []\nwatch.time = 'GET /time/info'");
     assert_steps(&trellis, steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn outputs_beyond_the_genesis_block_are_paid_before_the_next_step() {
+    let steps = format!(
+        r#"{REHEARSAL}
+        And the cluster uses cryptarchia security parameter 9999
+        {}
+        When I send GET /mempool/view to NODE_1
+        Then the answer is "[]"
+        And wallet "ALICE" has exactly 600 outputs and 3000000 LGO in 30 seconds
+        And wallet "NODE_1_WALLET" has exactly 1000000 LGO in 30 seconds
+        And gas prices on node "NODE_1" at the genesis block equal the genesis gas prices"#,
+        ALICE.replace("| 1           | 5000", "| 600 | 5000")
+    );
+    assert_steps(&trellis(), &steps, 0, &["1 passed"]);
 }

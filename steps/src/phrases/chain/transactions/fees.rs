@@ -52,6 +52,8 @@ declare! {
         .effects(|step| {
             Ok([step.wallets(&[0])?, vec![Effect::Recalls(Recorded::Transaction, step.get(1)?)]].concat())
         }),
+    "gas prices on {node} at the genesis block equal the genesis gas prices" =>
+        needs_chain(&[ChainFeature::GasPrices]),
     "I submit a stateless-invalid transfer transaction {string} to {node}" =>
         counts_as(&[INVALID])
         .effects(submits_invalid),
@@ -142,6 +144,17 @@ async fn debited(world: &mut TrellisWorld, name: String, alias: String, within: 
         let seen = chain.describe_wallets(slice::from_ref(&payer));
         error.with_text(format!("{error}\n{seen}"))
     })?)
+}
+
+/// Fails unless the node reports the prices with which a chain begins for its genesis block: 1 for execution and 1 for storage, or `values.genesis_gas_prices`. A Logos node knows them only until a later block is final.
+#[then(expr = "gas prices on {node} at the genesis block equal the genesis gas prices")]
+async fn genesis_prices(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let (chain, node) = (world.chain()?, world.cluster()?.node(&name)?);
+    world
+        .interruptible(chain.deployment().confirm_genesis_prices(&node))
+        .await??;
+    world.passed(Evidence::new([name], 1, Duration::ZERO)?)
 }
 
 /// Submits a transfer without inputs, which is invalid on any chain, and keeps the answer of the node. Later steps call it by this name.

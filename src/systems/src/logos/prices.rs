@@ -1,0 +1,44 @@
+//! Compares the gas prices that a node reports for the genesis block with those of its release.
+
+use serde::Deserialize;
+use trellis_chain::{BlockId, ChainSource as _, SourceErrorKind};
+use trellis_domain::NodeHandle;
+use trellis_sessions::{StepError, StepResult};
+
+use super::{LogosApp, mantle::Prices, program::setting};
+
+#[derive(Deserialize)]
+struct Answer {
+    tip: BlockId,
+    #[serde(flatten)]
+    prices: Prices,
+}
+
+pub(super) async fn confirm_at_genesis(app: &LogosApp, node: &NodeHandle) -> StepResult {
+    let expected: Prices = setting(app.file(), Prices::OF_GENESIS)?;
+    let (source, name) = (app.source(node)?, node.name());
+    let forgotten = || {
+        StepError::inconclusive(format!(
+            "{name} no longer has the state of the genesis block; ask before a later block is final"
+        ))
+    };
+    let genesis = source.identity().await?.genesis.ok_or_else(forgotten)?;
+    match source
+        .get(&format!("/mantle/gas-prices?tip={genesis}"))
+        .await
+    {
+        Err(error) if matches!(error.kind, SourceErrorKind::Node { code: 404, .. }) => {
+            Err(forgotten())
+        }
+        Err(error) => Err(error.into()),
+        Ok(Answer { tip, .. }) if tip != genesis => Err(StepError::inconclusive(format!(
+            "{name} gave the prices of block {} instead",
+            tip.short()
+        ))),
+        Ok(Answer { prices, .. }) if prices != expected => Err(StepError::violation(format!(
+            "the gas prices of {name} at the genesis block are {prices}; expected {expected}, or as values.{} says",
+            Prices::OF_GENESIS
+        ))),
+        Ok(_) => Ok(()),
+    }
+}

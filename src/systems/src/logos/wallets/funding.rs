@@ -1,0 +1,53 @@
+//! Pays out the funds for which the genesis block has no room.
+
+use trellis_chain::{ChainSource as _, ChainView, Owner};
+use trellis_sessions::{StepError, StepResult, chain::ChainSession};
+
+use super::{LogosWallets, Unsigned};
+use crate::logos::keys::Holder;
+
+impl LogosWallets {
+    /// Returns when all running nodes have the outputs.
+    pub(in crate::logos) async fn fund(&self, chain: &ChainSession) -> StepResult {
+        let nodes = chain.cluster().running();
+        let signer = nodes
+            .iter()
+            .find(|it| it.is_managed())
+            .ok_or_else(|| StepError::inconclusive("no node runs"))?;
+        let (source, mut ids) = (self.app.source(signer)?, Vec::new());
+        for (index, outputs) in self.generated.paid_later.iter().enumerate() {
+            let key = self.generated.keys.public(&Holder::reserve(index))?;
+            let notes = source
+                .outputs(&Owner::from(key.clone()), source.info().await?.tip)
+                .await?;
+            let inputs = notes.into_iter().map(|(id, _)| (id, key.clone())).collect();
+            let built = self
+                .complete(
+                    signer,
+                    Unsigned {
+                        inputs,
+                        outputs: outputs.clone(),
+                        ..Unsigned::default()
+                    },
+                )
+                .await?;
+            // The nodes may not be connected yet, or at all.
+            for node in nodes.iter().filter(|it| it.is_managed()) {
+                chain.source(node)?.submit(&built.signed).await?;
+            }
+            ids.push(built.effect.id);
+        }
+        let are_included = |view: &ChainView| {
+            view.running().all(|node| {
+                ids.iter().all(|id| {
+                    view.inclusion(id, &[&node.name])
+                        .is_some_and(|it| it.is_included())
+                })
+            })
+        };
+        let within = chain.included_within();
+        chain
+            .wait_for_all("their transfers to be in blocks", within, are_included)
+            .await
+    }
+}
