@@ -7,7 +7,7 @@ use std::{process::Stdio, time::Duration};
 use futures::future::join_all;
 use rough_proxy::{Outage, RoughProxy, Roughness};
 use serde_json::{Value, json};
-use test_support::machine;
+use test_support::{machine, trellis_command::Printed};
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader},
     process::Command,
@@ -95,14 +95,7 @@ fn verdict(line: &str) -> String {
     }
 }
 
-/// Runs one check. Fails with its last line unless it reaches the expected verdict, without a false one on the way.
-async fn check(chains: &Chains, way: Way, case: (&str, &str, Option<i32>)) -> Result<(), String> {
-    let (local, expected, code) = case;
-    let proxies = join_all((0..3).map(|peer| way.proxy(chains, peer))).await;
-    let url = |(peer, proxy): (_, &Option<RoughProxy>)| {
-        let proxy = proxy.as_ref();
-        proxy.map_or_else(|| chains.peer(peer), RoughProxy::url)
-    };
+fn command(chains: &Chains, local: &str, peers: impl Iterator<Item = String>) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_trellis-command"));
     command
         .args([
@@ -112,7 +105,7 @@ async fn check(chains: &Chains, way: Way, case: (&str, &str, Option<i32>)) -> Re
             &chains.url(local),
             "--public",
         ])
-        .args(proxies.iter().enumerate().map(url))
+        .args(peers)
         .args(chains.options.split(' '))
         .envs([
             ("RPC_USER", trellis::systems::bitcoin::USER),
@@ -122,6 +115,18 @@ async fn check(chains: &Chains, way: Way, case: (&str, &str, Option<i32>)) -> Re
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .kill_on_drop(true);
+    command
+}
+
+/// Runs one check. Fails with its last line unless it reaches the expected verdict, without a false one on the way.
+async fn check(chains: &Chains, way: Way, case: (&str, &str, Option<i32>)) -> Result<(), String> {
+    let (local, expected, code) = case;
+    let proxies = join_all((0..3).map(|peer| way.proxy(chains, peer))).await;
+    let url = |(peer, proxy): (_, &Option<RoughProxy>)| {
+        let proxy = proxy.as_ref();
+        proxy.map_or_else(|| chains.peer(peer), RoughProxy::url)
+    };
+    let mut command = command(chains, local, proxies.iter().enumerate().map(url));
     let mut child = command.spawn().unwrap();
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
     let (mut deadline, mut is_reached, mut last) = (Instant::now() + WITHIN, false, String::new());
@@ -224,4 +229,46 @@ async fn anvil_has_the_same_verdicts_with_rough_peers() {
         }
     }
     assert_same_verdicts(chains).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn litecoind_peers_that_cannot_know_confirm_nothing() {
+    if !crate::litecoin::has_litecoind() {
+        return;
+    }
+    let chains = Chains::unmined_litecoind("stale-litecoind").await;
+    let mine =
+        async |name, blocks, branch| chains::mine_litecoin(&chains.url(name), blocks, branch).await;
+    let expect = async |local, third, code, part| {
+        let peers = ["PEER_1", "PEER_2", third]
+            .into_iter()
+            .map(|it| chains.url(it));
+        let output = command(&chains, local, peers)
+            .args(["--within", "15s"])
+            .output()
+            .await;
+        Printed::from(output.unwrap()).assert(code, &[part]);
+    };
+    mine("SYNCED", 120, 1).await;
+    expect("SYNCED", "PEER_3", 3, "has only the genesis block").await;
+    for name in ["PEER_1", "PEER_2", "PEER_3", "BEHIND", "FORKED"] {
+        mine(name, 20, 1).await;
+    }
+    mine("FORKED", 9, 2).await;
+    tokio::join!(
+        expect("BEHIND", "PEER_3", 0, "confirmed by"),
+        expect("BEHIND", "SYNCED", 1, "100 blocks behind"),
+        expect("FORKED", "SYNCED", 1, "forked"),
+        expect("FORKED", "PEER_3", 3, "lacks its last 9 blocks"),
+    );
+    for height in 21..=120 {
+        let id = rpc(&chains.url("SYNCED"), "getblockhash", json!([height])).await["result"].take();
+        let header =
+            rpc(&chains.url("SYNCED"), "getblockheader", json!([id, false])).await["result"].take();
+        for name in ["PEER_1", "PEER_2", "PEER_3", "BEHIND"] {
+            rpc(&chains.url(name), "submitheader", json!([header])).await;
+        }
+    }
+    expect("BEHIND", "PEER_3", 3, "is downloading the chain").await;
+    chains.end().await;
 }

@@ -57,6 +57,12 @@ impl Chains {
     }
 
     pub(super) async fn litecoind() -> Self {
+        let chains = Self::unmined_litecoind("litecoind").await;
+        chains.mine(mine_litecoin).await;
+        chains
+    }
+
+    pub(super) async fn unmined_litecoind(name: &str) -> Self {
         let file = include_str!("../../../src/systems/apps/litecoin.toml");
         // All regtest nodes have one genesis block. This node of the test network connects to no peer.
         let other = replaced(file, "regtest=1", "testnet=1");
@@ -66,15 +72,7 @@ impl Chains {
         });
         let options = "--wire bitcoin --local-user-env RPC_USER --local-password-env RPC_PASSWORD \
             --public-user-env RPC_USER --public-password-env RPC_PASSWORD";
-        let chains = Self::start("litecoind", options, apps, MINED.map(|it| alone(it.0))).await;
-        // Equal times and outputs give equal blocks.
-        let mine = async |url: &str, blocks: u64, branch: u8| {
-            call(url, "setmocktime", json!([1_700_000_000])).await;
-            let output = format!("raw(5{branch})");
-            call(url, "generatetodescriptor", json!([blocks, output])).await;
-        };
-        chains.mine(mine).await;
-        chains
+        Self::start(name, options, apps, MINED.map(|it| alone(it.0))).await
     }
 
     /// `PEER_1` and `FORKED` make a chain each, and then stop leading.
@@ -172,6 +170,17 @@ impl Chains {
         let reached = reached.await;
         reached.unwrap_or_else(|_| panic!("{name} did not get to height {height}"));
     }
+}
+
+/// Equal times and outputs give equal blocks.
+pub(super) async fn mine_litecoin(url: &str, blocks: u64, branch: u8) {
+    call(url, "setmocktime", json!([1_700_000_000])).await;
+    call(
+        url,
+        "generatetodescriptor",
+        json!([blocks, format!("raw(5{branch})")]),
+    )
+    .await;
 }
 
 /// The reply to a JSON-RPC call.
