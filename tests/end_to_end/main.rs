@@ -12,8 +12,9 @@ mod containers;
 mod kubernetes;
 mod litecoin;
 #[cfg(feature = "command")]
-mod manual;
+mod logos_answers;
 #[cfg(feature = "command")]
+mod manual;
 mod rough_peers;
 mod runtime;
 #[cfg(feature = "command")]

@@ -238,4 +238,61 @@ mod tests {
         assert_eq!(prices.fee(33, 0, None), 4 * 590 + 263 + 33 * 32);
         assert_eq!(prices.after(3).fee(1, 2, None), 2 * 590 + 4 * 244);
     }
+
+    #[test]
+    #[ignore = "set TRELLIS_TEST_LOGOS_RECORDED to a folder with the recording of a Logos node, and pass --ignored"]
+    fn keys_note_ids_and_declarations_match_recorded_vectors() {
+        let folder = std::env::var("TRELLIS_TEST_LOGOS_RECORDED").unwrap();
+        let all: Value = serde_json::from_slice(
+            &std::fs::read(std::path::Path::new(&folder).join("vectors.json")).unwrap(),
+        )
+        .unwrap();
+        let (list, text) = (
+            |it: &Value| it.as_array().unwrap().clone(),
+            |it: &Value| it.as_str().unwrap().to_owned(),
+        );
+        let id = |it: &Value| decode(&text(it)).unwrap();
+        for key in list(&all["keys"]) {
+            assert_eq!(
+                poseidon::key_pair(&id(&key["secret"])),
+                [id(&key["secret"]), id(&key["public"])]
+            );
+        }
+        for it in list(&all["notes"]) {
+            let note = |it: &Value| Note {
+                value: it["value"].as_u64().unwrap(),
+                pk: text(&it["pk"]),
+            };
+            let outputs: Vec<Note> = list(&it["transfer"]["outputs"]).iter().map(note).collect();
+            let transfer = Op::Transfer {
+                inputs: list(&it["transfer"]["inputs"]).iter().map(text).collect(),
+                outputs: outputs.clone(),
+            };
+            let index = it["output"].to_string().parse().unwrap();
+            assert_eq!(
+                note_id(&transfer, index, &outputs[index]).unwrap(),
+                id(&it["note_id"])
+            );
+        }
+        let it = &all["declaration"]["op"]["payload"];
+        let locator = text(&it["locators"][0]);
+        let parts: Vec<&str> = locator.split('/').collect();
+        let locator = Address {
+            host: parts[2].to_owned(),
+            port: parts[4].parse().unwrap(),
+            scheme: "".into(),
+        };
+        let op = Op::Declaration {
+            locator,
+            provider: id(&it["provider_id"]),
+            zk_id: id(&it["zk_id"]),
+            locked_note: id(&it["locked_note_id"]),
+        };
+        let mut bytes = Vec::new();
+        op.encode(&mut bytes).unwrap();
+        assert_eq!(
+            json!({"op": op.to_json(), "bytes": hex::encode(bytes)}),
+            all["declaration"]
+        );
+    }
 }

@@ -311,3 +311,57 @@ fn outputs_beyond_the_genesis_block_are_paid_before_the_next_step() {
     );
     assert_steps(&trellis(), &steps, 0, &["1 passed"]);
 }
+
+#[test]
+fn at_the_pace_of_a_real_chain_payments_a_drain_and_liveness_pass() {
+    if !is_selected() {
+        return;
+    }
+    let trellis = initialised("", "");
+    let era = ERA
+        .replace("10ms", "1s")
+        .replace("denominator: 10", "denominator: 20");
+    trellis.write("apps/era/0.yaml", &era);
+    let feature = format!(
+        r#"Feature: A block every 20 seconds
+          Scenario: Payments and a drain
+            Given the application is "mine"
+            {ALICE}
+            When I send 3 transactions of 70 LGO each from wallet "ALICE" to wallet "NODE_1_WALLET"
+            Then wallet "ALICE" has all submitted transactions settled in 280 seconds
+            When I drain wallet "ALICE" into "NODE_1_WALLET"
+            Then wallet "ALICE" has exactly 0 outputs in 10 seconds
+          Scenario: Liveness
+            Given the application is "mine"
+            And topology has 2 validators
+            And run duration is 30 seconds
+            And wallets total funds is 1000000000 split across 500 users
+            And transactions rate is 1 per block
+            And expect consensus liveness
+            When run scenario
+            Then scenario should succeed"#
+    );
+    trellis.write("slow.feature", &feature);
+    trellis
+        .call(&["test", "slow.feature"])
+        .assert(0, &["2 passed"]);
+}
+
+#[test]
+fn a_node_pays_from_pending_change_only_when_it_is_asked_again() {
+    let fund = r#"And a cluster of 1 node
+        When I fund 2 transactions paying 5 LGO from NODE_1 wallet to wallet "NODE_1_WALLET" retrying every 1 seconds for"#;
+    assert_steps(
+        &trellis(),
+        &format!("{REHEARSAL}\n{fund} 60 seconds each as prefix \"P\""),
+        0,
+        &["1 passed"],
+    );
+    let halted = "And the cluster uses prolonged bootstrap period of 3600 seconds";
+    assert_steps(
+        &trellis(),
+        &format!("{REHEARSAL}\n{halted}\n{fund} 1 seconds each as prefix \"P\""),
+        1,
+        &["\"P_2\"", "available=0"],
+    );
+}
