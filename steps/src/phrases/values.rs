@@ -25,7 +25,6 @@ mod parameters;
 mod requests;
 mod watched;
 
-pub(crate) use comparisons::mark_rising_values;
 pub(crate) use effects::{recalls, visible};
 
 /// The state of these phrases for the whole scenario.

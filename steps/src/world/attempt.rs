@@ -55,6 +55,8 @@ pub(crate) struct StepsSoFar {
     pub(crate) previous_action: Option<LogMarks>,
     /// The time of the last `nodes may be silent for`.
     pub(crate) silence_max: Option<Duration>,
+    /// The values that are claimed to rise after the current step.
+    pub(crate) rising: Vec<String>,
 }
 
 impl Attempt {

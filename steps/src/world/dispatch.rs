@@ -19,10 +19,7 @@ use super::{
     definitions::{Definition, Definitions, Found},
     stated_time,
 };
-use crate::{
-    phrase::{Absence, parsed_steps},
-    phrases::values::mark_rising_values,
-};
+use crate::phrase::{Absence, parsed_steps};
 
 /// Shorter stalls in one step would only fill the journal.
 const NOTED_STALL_MIN: Duration = Duration::from_secs(2);
@@ -113,7 +110,16 @@ impl TrellisWorld {
             !definition.is_assertion && !definition.declaration.is_some_and(|it| it.is_passive);
         if acts {
             self.checkpoint(step).await?;
-            Box::pin(mark_rising_values(self, step)).await?;
+            let key = (self.attempt.steps.begun, step.value.clone());
+            self.attempt.steps.rising = self
+                .attempt
+                .plan
+                .rising
+                .get(&key)
+                .into_iter()
+                .flatten()
+                .cloned()
+                .collect();
         }
         // The lines of a step that takes its time are not its direct effect.
         let is_brief = definition.parameters().all(|it| it != "duration");

@@ -1,6 +1,6 @@
 //! Comparisons: phrases that compare a watched value between nodes, or over time.
 
-use cucumber::{gherkin::Step, then};
+use cucumber::then;
 use trellis_apps::{__private::Marks, Claim, Comparison, Quantifier, ValueRef};
 use trellis_clock::{Instant, sleep_until};
 use trellis_scenario::NodeValues;
@@ -128,17 +128,9 @@ async fn rise(
     world.passed(world.interruptible(proof).await??.evidence)
 }
 
-/// Reads the values whose rise is claimed after `step`, since that may be over before the claim begins.
-pub(crate) async fn mark_rising_values(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let key = (world.attempt.steps.begun, step.value.clone());
-    for text in world
-        .attempt
-        .plan
-        .rising
-        .get(&key)
-        .cloned()
-        .unwrap_or_default()
-    {
+/// Reads the values whose rise is claimed after the current step, since that may be over before the claim begins.
+pub(super) async fn mark_rising_values(world: &mut TrellisWorld) -> StepResult {
+    for text in std::mem::take(&mut world.attempt.steps.rising) {
         // The claim reports a value that is invalid.
         if let Ok(value) = text.parse()
             && let Ok((values, mut claim)) = claim(world, &value, Comparison::NeverFalls)

@@ -15,6 +15,7 @@ use trellis_settings::Cell;
 
 use super::{
     ValueState, await_claim,
+    comparisons::mark_rising_values,
     effects::{
         answers, doc_string, of_answer, recalls, records, rows, searches, sends, sends_body,
         visible,
@@ -114,6 +115,7 @@ async fn send_request(
     body: Option<&str>,
 ) -> StepResult {
     let name = world.resolve(node).await?;
+    Box::pin(mark_rising_values(world)).await?;
     let values = world.values()?;
     let state = world.extension_mut::<ValueState>();
     let request = state.request(values.file(), &request.to_string(), body, status)?;
