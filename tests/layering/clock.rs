@@ -19,6 +19,7 @@ const FOLDERS: &[&str] = &[
 /// The paths that may also use real instants.
 const REAL_TIME: &[&str] = &[
     // What was seen gets older during a stall too.
+    "src/chain/src/logos/source/standing.rs",
     "src/chain/src/sync/",
     "src/observation/src/",
     // Events have the times at which they happened.

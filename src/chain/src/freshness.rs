@@ -30,6 +30,6 @@ impl Freshness {
 }
 
 /// The mean of the intervals of so many `blocks` within this `span`.
-pub fn mean_interval(span: Duration, blocks: u64) -> Duration {
+pub fn mean_block_time(span: Duration, blocks: u64) -> Duration {
     span / u32::try_from(blocks.max(1)).unwrap_or(u32::MAX)
 }

@@ -23,7 +23,12 @@ pub use self::judge::Conclusion;
 pub use self::verdict::{
     LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncProgress, SyncVerdict, Verdict,
 };
-use self::{facts::SharedFacts, judge::Judge, local::Local, peer::Peer};
+use self::{
+    facts::{Facts, NodeFacts, SharedFacts},
+    judge::Judge,
+    local::Local,
+    peer::Peer,
+};
 use crate::source::ChainSource;
 
 /// The first report waits this long for the first answers.
@@ -117,6 +122,23 @@ impl SyncCheck {
         Judge::new(&self, &facts.lock()).conclusion(report)
     }
 
+    /// One error of a node just before the time limit does not make it unreachable. A pass needs its answer, though.
+    fn last_verdict(&self, facts: &mut Facts) -> SyncVerdict {
+        let mut toggled = || {
+            facts
+                .locals
+                .iter_mut()
+                .for_each(NodeFacts::toggle_last_error);
+            Judge::new(self, facts).last_verdict()
+        };
+        let verdict = toggled();
+        if verdict.verdict == Verdict::Synced {
+            toggled()
+        } else {
+            verdict
+        }
+    }
+
     async fn judge(
         &self,
         facts: &SharedFacts,
@@ -130,7 +152,7 @@ impl SyncCheck {
             let verdict = if now < deadline {
                 Judge::new(self, &facts.lock()).verdict()
             } else {
-                Judge::new(self, &facts.lock()).last_verdict()
+                self.last_verdict(&mut facts.lock())
             };
             let is_final = verdict.is_final();
             let is_last = is_final || now >= deadline;

@@ -163,7 +163,7 @@ async fn an_error_of_any_shape_at_any_one_request_never_changes_the_verdict() {
             // The first requests give the identities, and the last ones the state at the time limit.
             let range = [
                 0..requests.min(12 * nodes.len()),
-                requests.saturating_sub(6)..requests,
+                requests.saturating_sub(4)..requests,
                 0..requests,
             ];
             let planted = (

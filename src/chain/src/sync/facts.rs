@@ -43,6 +43,8 @@ pub(super) struct NodeFacts {
     pub(super) problem: Arc<str>,
     pub(super) network: Option<NetworkIdentity>,
     pub(super) is_failing: bool,
+    /// The head that only the last request has taken from it.
+    before_error: Option<BlockPosition>,
     /// Whether its first requests have ended, with any result.
     pub(super) is_asked: bool,
     answered: Instant,
@@ -176,6 +178,7 @@ impl NodeFacts {
             problem: "no answer yet".into(),
             network: None,
             is_failing: false,
+            before_error: None,
             is_asked: false,
             answered: Instant::now(),
             moved: trellis_clock::Instant::now(),
@@ -185,7 +188,11 @@ impl NodeFacts {
 
     pub(super) fn answered(&mut self, head: BlockPosition) {
         let now = Instant::now();
-        if self.head.is_none_or(|old| old.id != head.id) {
+        if self
+            .head
+            .or(self.before_error.take())
+            .is_none_or(|old| old.id != head.id)
+        {
             self.moved = trellis_clock::Instant::now();
         }
         self.first.get_or_insert((now, head.height));
@@ -200,7 +207,12 @@ impl NodeFacts {
             .unwrap_or(&text);
         self.problem = text.into();
         self.is_failing = true;
-        self.head = self.head.filter(|_| self.answered.elapsed() < grace);
+        self.before_error = self.head.take_if(|_| self.answered.elapsed() >= grace);
+    }
+
+    /// Gives it back the head from before a single error. A second call undoes that.
+    pub(super) fn toggle_last_error(&mut self) {
+        self.head = self.head.xor(self.before_error);
     }
 
     pub(super) fn has_grown(&self) -> bool {

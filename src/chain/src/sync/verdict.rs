@@ -310,6 +310,9 @@ impl fmt::Display for NoTarget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoPeers => f.write_str("no public peer is configured"),
+            Self::TooFew { usable, needed } if usable >= needed => {
+                f.write_str("another peer may show that the chain goes on without the node")
+            }
             Self::TooFew { usable, needed } => write!(
                 f,
                 "only {usable} peers give valid answers, {needed} are needed"

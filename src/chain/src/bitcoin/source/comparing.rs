@@ -11,7 +11,7 @@ use super::BitcoinSource;
 use crate::{
     BlockId, BlockPosition, Freshness, SourceError,
     bitcoin::shapes::{BlockHeader, BlockchainInfo},
-    freshness::mean_interval,
+    freshness::mean_block_time,
     optional_call::OptionalCall,
 };
 
@@ -93,7 +93,7 @@ impl BitcoinSource {
             .call("getblockhash", json!([height - blocks]))
             .await?;
         let earlier = self.known_header(id).await?.time;
-        Ok(earlier.map(|it| mean_interval(Duration::from_secs(made.saturating_sub(it)), blocks)))
+        Ok(earlier.map(|it| mean_block_time(Duration::from_secs(made.saturating_sub(it)), blocks)))
     }
 
     async fn known_header(&self, id: BlockId) -> Result<BlockHeader, SourceError> {

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::{LogosSource, NetworkInfo};
 use crate::{
     BlockId, BlockPosition, ChainSource as _, Freshness, NetworkIdentity, SourceError,
-    freshness::mean_interval, optional_call::OptionalCall,
+    freshness::mean_block_time, optional_call::OptionalCall,
 };
 
 /// The first block is expected within this many mean intervals between blocks.
@@ -109,7 +109,7 @@ impl LogosSource {
         if freshness.age > Some(recent) {
             let pace = self.compared.pace.once(self.recent_pace(tip, slot)).await?;
             let (blocks, slots) = pace.flatten().unwrap_or((tip.height, slot));
-            freshness.interval = Some(mean_interval(length(slots), blocks));
+            freshness.interval = Some(mean_block_time(length(slots), blocks));
         }
         Ok(freshness)
     }

@@ -7,7 +7,7 @@ use std::{
 
 use futures::TryFutureExt as _;
 use trellis_chain::{
-    __private::{OptionalCall, mean_interval},
+    __private::{OptionalCall, mean_block_time},
     BlockId, BlockPosition, Freshness, NetworkIdentity, optional,
 };
 
@@ -96,16 +96,20 @@ impl FileSource {
             freshness.has_own_clock = !freshness.is_steady;
             freshness.interval = match tip.number {
                 0 | 1 => Some(Duration::ZERO),
-                _ => compared.interval.once(self.interval(tip)).await?.flatten(),
+                _ => compared
+                    .interval
+                    .once(self.block_time(tip))
+                    .await?
+                    .flatten(),
             };
         }
         Ok(freshness)
     }
 
     /// The mean interval of the blocks before `tip`, except block 0, which may be years older than the next.
-    async fn interval(&self, tip: Arc<Header>) -> Asked<Option<Duration>> {
+    async fn block_time(&self, tip: Arc<Header>) -> Asked<Option<Duration>> {
         let mean = |earlier: &Header, blocks| {
-            Some(mean_interval(
+            Some(mean_block_time(
                 tip.time?.saturating_sub(earlier.time?),
                 blocks,
             ))
