@@ -36,6 +36,9 @@ impl TrellisWorld {
         let (manifest, data) = snapshot.unzip();
         self.draft.restored_chain = manifest.as_ref().and_then(|it| it.chain.clone());
         let mut application = Arc::clone(app.inner.application());
+        // Before the genesis time is set, since this wait can be long.
+        self.take_budget(&self.draft.spec(application.name().clone(), names.clone())?)
+            .await?;
         let mut parts = Observable::of(&app.inner);
         if let Some(chain) = app.chain() {
             let (deployment, options) = self.deploy_chain(chain).await?;
@@ -49,7 +52,7 @@ impl TrellisWorld {
             }
         }
         let spec = self.draft.spec(application.name().clone(), names.clone())?;
-        self.take_budget(&spec).await?;
+
         let id = format!("{}-{}", self.attempt.ledger.run(), self.suite.next_number());
         let mut plan = ClusterPlan::new(id, spec, application, &self.attempt.folder);
         plan.dependencies = app.inner.dependencies()?;

@@ -365,3 +365,26 @@ fn a_node_pays_from_pending_change_only_when_it_is_asked_again() {
         &["\"P_2\"", "available=0"],
     );
 }
+
+#[test]
+fn the_wait_for_free_nodes_does_not_count_towards_the_genesis_time() {
+    let trellis = trellis();
+    let scenario = format!(
+        "{REHEARSAL}\nAnd the chain starts 60 seconds from now\nAnd a cluster of 1 node\nWhen I send GET /time/info to NODE_1\nAnd the cluster runs for 3 seconds\nThen the answer is \"shown\""
+    );
+    trellis.write(
+        "two.feature",
+        &format!("Feature: F\nScenario: A\n{scenario}\nScenario: B\n{scenario}"),
+    );
+    let printed = trellis.call(&["test", "two.feature", "--nodes", "1"]);
+    let times = printed
+        .out
+        .split(r#"genesis_time_unix_ms\":"#)
+        .skip(1)
+        .map(|it| it[..13].parse::<u64>().unwrap());
+    let times: Vec<u64> = times.collect();
+    assert!(
+        times.iter().any(|it| it.abs_diff(times[0]) >= 3000),
+        "{printed:?}"
+    );
+}
