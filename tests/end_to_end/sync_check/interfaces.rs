@@ -49,6 +49,8 @@ pub(super) struct Node {
     pub(super) chain_id: usize,
     pub(super) peer_id: usize,
     pub(super) is_downloading: bool,
+    /// The time that each answer takes.
+    pub(super) delay: Duration,
 }
 
 impl Node {

@@ -61,6 +61,7 @@ fn worlds(app: &str) -> Vec<(&'static str, Vec<Node>, u8)> {
         chain_id: 1,
         peer_id,
         is_downloading: false,
+        delay: Duration::ZERO,
     };
     let forked = Node {
         blocks: branch,
@@ -112,6 +113,9 @@ async fn check(app: &str, nodes: &[Node], planted: Planted) -> (u8, String, usiz
         let requests = Arc::clone(&requests);
         let answer = move |uri: Uri, Query(query): Query<BTreeMap<String, String>>, body: Bytes| async move {
             let number = requests.fetch_add(1, Relaxed);
+            if !node.delay.is_zero() {
+                sleep(node.delay).await;
+            }
             match (planted, serde_json::from_slice(&body)) {
                 (Some((at, (status, body))), _) if at == number => {
                     (StatusCode::from_u16(status).unwrap(), body).into_response()
@@ -201,5 +205,33 @@ async fn stale_peers_never_turn_a_failure_into_a_pass() {
             let (code, text, _) = check(app, &nodes, None).await;
             assert_ne!(code, 0, "{app}, {name}: {text}");
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_peer_is_heard_and_stale_ones_on_a_dead_branch_refute_nothing() {
+    let current = worlds("ethereum").remove(0).1.remove(0);
+    let low = Node {
+        top: TOP - 4,
+        ..current.clone()
+    };
+    let slow = Node {
+        delay: Duration::from_secs(3),
+        ..current.clone()
+    };
+    let dead = Node {
+        blocks: blocks(1, 100, 90),
+        top: 100,
+        ..current.clone()
+    };
+    for (nodes, reason) in [
+        ([&low, &low, &low, &slow], "cannot tell"),
+        (
+            [&current, &dead, &dead, &current],
+            "is stale, on another branch",
+        ),
+    ] {
+        let (code, text, _) = check("ethereum", &nodes.map(Node::clone), None).await;
+        assert!(code == 3 && text.contains(reason), "{code}: {text}");
     }
 }

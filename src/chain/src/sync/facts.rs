@@ -43,6 +43,8 @@ pub(super) struct NodeFacts {
     pub(super) problem: Arc<str>,
     pub(super) network: Option<NetworkIdentity>,
     pub(super) is_failing: bool,
+    /// Whether a local node has answered its last request for a head with a rate limit.
+    pub(super) is_limited: bool,
     /// The head that only the last request has taken from it.
     before_error: Option<BlockPosition>,
     /// Whether its first requests have ended, with any result.
@@ -178,6 +180,7 @@ impl NodeFacts {
             problem: "no answer yet".into(),
             network: None,
             is_failing: false,
+            is_limited: false,
             before_error: None,
             is_asked: false,
             answered: Instant::now(),

@@ -46,16 +46,9 @@ impl<'a> Judge<'a> {
         });
         let mut voters: Vec<Voter> = voters.collect();
         voters.sort_by_key(|voter| voter.head.height);
-        let standings = (0..facts.locals.len()).map(|index| {
-            let standing = |it: &Voter| {
-                (
-                    it.index,
-                    check.standing(facts, index, it, check.staleness(it, &voters)),
-                )
-            };
-            voters.iter().map(standing).collect()
-        });
-        let standings: Vec<BTreeMap<_, _>> = standings.collect();
+        let standings: Vec<_> = (0..facts.locals.len())
+            .map(|index| check.standings(facts, index, &voters))
+            .collect();
         let is_stale = |voter: &Voter| {
             !standings.is_empty()
                 && standings
@@ -308,7 +301,7 @@ impl<'a> Judge<'a> {
     }
 
     fn confirmed(&self, index: usize) -> Option<LocalState> {
-        if self.vetoing(index).next().is_some() {
+        if self.facts.locals[index].is_limited || self.vetoing(index).next().is_some() {
             return None;
         }
         let mut leads: Vec<i128> = self.confirming(index).map(|(_, lead)| lead).collect();

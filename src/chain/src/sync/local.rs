@@ -72,6 +72,7 @@ impl<'a> Local<'a> {
             let began = Instant::now();
             let answer = source.tip_position().await;
             let node = &mut self.facts.lock().locals[self.index];
+            node.is_limited = answer.as_ref().is_err_and(is_rate_limit);
             match &answer {
                 Ok(tip) => node.answered(*tip),
                 Err(error) if is_rate_limit(error) => node.failed(error, VALID_FOR),

@@ -1,6 +1,6 @@
 //! What each peer can know, and what it says about a local node.
 
-use std::{fmt, time::Duration};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
 use tokio::time::Instant;
 
@@ -11,7 +11,7 @@ use super::{
     voters::{Voter, are_on_two_networks},
 };
 
-/// How long a pass waits for a peer that could only be a few blocks ahead, or that has failed once.
+/// How long a pass waits for a peer that has failed once.
 pub(super) const HEARD_WITHIN: Duration = Duration::from_secs(3);
 
 /// Why a peer cannot know where the chain is.
@@ -29,6 +29,8 @@ pub(super) enum Standing {
     Unidentified,
     OtherNetwork,
     Forked,
+    /// The same for a stale peer, while a current one confirms the node. Either branch may be the dead one.
+    LeftBehind,
     /// It has so many blocks more, and is not known to be on another branch.
     Higher(u64),
     Stale(Stale),
@@ -72,8 +74,29 @@ impl SyncCheck {
         peer.freshness.age.is_some() && self.old_age(peer).is_none()
     }
 
-    /// What `voter` says about the node with this `index`.
-    pub(super) fn standing(
+    /// What `voters` say about the node with this `index`, by the index of each peer.
+    pub(super) fn standings(
+        &self,
+        facts: &Facts,
+        index: usize,
+        voters: &[Voter<'_>],
+    ) -> BTreeMap<usize, Standing> {
+        let alone = |it| self.standing(facts, index, it, self.staleness(it, voters));
+        let is_confirmed = || {
+            voters
+                .iter()
+                .any(|it| matches!(alone(it), Standing::Confirms(_)))
+        };
+        let among_all = |it| match alone(it) {
+            Standing::Forked if self.staleness(it, voters).is_some() && is_confirmed() => {
+                Standing::LeftBehind
+            }
+            standing => standing,
+        };
+        voters.iter().map(|it| (it.index, among_all(it))).collect()
+    }
+
+    fn standing(
         &self,
         facts: &Facts,
         index: usize,
@@ -114,7 +137,7 @@ impl SyncCheck {
         let now = Instant::now();
         let Some(head) = peer.heads.front() else {
             return peer.awaited_until.map_or(
-                !are_others_current || facts.began.elapsed() < HEARD_WITHIN,
+                !are_others_current || facts.began.elapsed() < VALID_FOR.min(self.within / 2),
                 |until| now < until,
             );
         };
@@ -156,6 +179,7 @@ impl fmt::Display for Standing {
             }
             Self::OtherNetwork => f.write_str("is on another network"),
             Self::Forked => f.write_str("is on another branch"),
+            Self::LeftBehind => f.write_str("is stale, on another branch"),
             Self::Higher(blocks) => write!(f, "has {blocks} more blocks"),
             Self::Stale(Stale::Downloading) => f.write_str("is downloading the chain"),
             Self::Stale(Stale::Old(age)) => {

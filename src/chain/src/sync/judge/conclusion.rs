@@ -170,7 +170,9 @@ fn remedy(standing: Option<&Standing>) -> Option<&'static str> {
         Some(Standing::Stale(Stale::Old(_))) => {
             "list current peers (if the chain was halted on purpose, allow a longer stall)"
         }
-        Some(Standing::Higher(_) | Standing::Forked) => "list more peers that you trust",
+        Some(Standing::Higher(_) | Standing::Forked | Standing::LeftBehind) => {
+            "list more peers that you trust"
+        }
         Some(Standing::Unidentified | Standing::Pending | Standing::Stale(Stale::Downloading)) => {
             "wait longer"
         }
