@@ -22,4 +22,7 @@ pub trait ClusterHooks: Send + Sync {
 
     /// Called when a fault has set or corrected the wall clock of `node`.
     fn clock_set(&self, node: &NodeName, offset_ns: i64);
+
+    /// Whether `node` gets its time from the application, and has not asked for it since that call.
+    fn has_old_time(&self, node: &NodeName) -> bool;
 }

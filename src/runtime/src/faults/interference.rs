@@ -235,7 +235,9 @@ impl Cluster {
         loop {
             let is_last = Instant::now() >= deadline || !self.node(name)?.state.is_running();
             let count = control.changed_calls(&permit).await;
-            if count.map_err(OperationError::provider(&permit))? > 0 {
+            let has_old_time = kind == FaultKind::WrongClock
+                && self.app().hooks().is_some_and(|it| it.has_old_time(name));
+            if count.map_err(OperationError::provider(&permit))? > 0 && !has_old_time {
                 return Ok(());
             }
             if is_last {

@@ -5,10 +5,7 @@
 use std::{
     io,
     net::{IpAddr, SocketAddr},
-    sync::{
-        Arc,
-        atomic::{AtomicI64, Ordering::Relaxed},
-    },
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::UNIX_EPOCH,
 };
 
@@ -17,10 +14,18 @@ use tokio::{net::UdpSocket, task::JoinHandle};
 const PACKET_BYTES: usize = 48;
 const SECONDS_FROM_1900_TO_1970: i128 = 2_208_988_800;
 
+/// In nanoseconds.
+#[derive(Default)]
+struct Offsets {
+    current: i64,
+    /// That of the last answer.
+    told: Option<i64>,
+}
+
 /// It ends when it is dropped.
 pub(super) struct TimeServer {
     pub(super) address: SocketAddr,
-    offset_ns: Arc<AtomicI64>,
+    offsets: Arc<Mutex<Offsets>>,
     task: JoinHandle<()>,
 }
 
@@ -29,16 +34,22 @@ impl TimeServer {
     pub(super) fn start(host: IpAddr) -> io::Result<Self> {
         let socket = std::net::UdpSocket::bind((host, 0))?;
         socket.set_nonblocking(true)?;
-        let offset_ns = Arc::default();
+        let offsets = Arc::default();
         Ok(Self {
             address: socket.local_addr()?,
-            task: tokio::spawn(serve(UdpSocket::from_std(socket)?, Arc::clone(&offset_ns))),
-            offset_ns,
+            task: tokio::spawn(serve(UdpSocket::from_std(socket)?, Arc::clone(&offsets))),
+            offsets,
         })
     }
 
     pub(super) fn set_offset(&self, offset_ns: i64) {
-        self.offset_ns.store(offset_ns, Relaxed);
+        lock(&self.offsets).current = offset_ns;
+    }
+
+    /// Whether its client has yet to ask for a new offset.
+    pub(super) fn has_news(&self) -> bool {
+        let offsets = lock(&self.offsets);
+        offsets.told.is_some_and(|it| it != offsets.current)
     }
 }
 
@@ -48,7 +59,7 @@ impl Drop for TimeServer {
     }
 }
 
-async fn serve(socket: UdpSocket, offset_ns: Arc<AtomicI64>) {
+async fn serve(socket: UdpSocket, offsets: Arc<Mutex<Offsets>>) {
     let mut request = [0; PACKET_BYTES];
     while let Ok((length, client)) = socket.recv_from(&mut request).await {
         if length == PACKET_BYTES {
@@ -57,12 +68,13 @@ async fn serve(socket: UdpSocket, offset_ns: Arc<AtomicI64>) {
                 .unwrap_or_default()
                 .as_nanos()
                 .cast_signed();
+            let offset_ns = {
+                let Offsets { current, told } = &mut *lock(&offsets);
+                *told.insert(*current)
+            };
             // The client asks again.
             let _ = socket
-                .send_to(
-                    &answer(&request, now_ns + i128::from(offset_ns.load(Relaxed))),
-                    client,
-                )
+                .send_to(&answer(&request, now_ns + i128::from(offset_ns)), client)
                 .await;
         }
     }
@@ -84,4 +96,30 @@ fn answer(request: &[u8; PACKET_BYTES], unix_ns: i128) -> Vec<u8> {
         time,
     ]
     .concat()
+}
+
+fn lock(offsets: &Mutex<Offsets>) -> MutexGuard<'_, Offsets> {
+    offsets.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_offset_is_news_until_the_client_has_asked_for_it() {
+        let server = TimeServer::start([127, 0, 0, 1].into()).unwrap();
+        let client = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+        let seconds = async || {
+            let mut packet = [0x23; PACKET_BYTES];
+            client.send_to(&packet, server.address).await.unwrap();
+            client.recv(&mut packet).await.unwrap();
+            u32::from_be_bytes(packet.as_chunks().0[10])
+        };
+        let before = seconds().await;
+        server.set_offset(-3_600_000_000_000);
+        assert!(server.has_news());
+        assert!((3_000..=3_600).contains(&before.wrapping_sub(seconds().await)));
+        assert!(!server.has_news());
+    }
 }

@@ -83,6 +83,13 @@ impl ClusterHooks for LogosApp {
         self.layout().waves = waves;
     }
 
+    fn has_old_time(&self, node: &NodeName) -> bool {
+        self.layout()
+            .time_servers
+            .get(node)
+            .is_some_and(TimeServer::has_news)
+    }
+
     fn clock_set(&self, node: &NodeName, offset_ns: i64) {
         if let Some(server) = self.layout().time_servers.get(node) {
             server.set_offset(offset_ns);
