@@ -5,6 +5,7 @@
 
 mod compare;
 mod facts;
+mod first_head;
 mod heads;
 mod judge;
 mod local;

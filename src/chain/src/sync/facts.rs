@@ -8,7 +8,7 @@ use std::{
 
 use tokio::{sync::Notify, time::Instant};
 
-use super::compare::Relation;
+use super::{compare::Relation, first_head::FirstHead};
 use crate::{
     Freshness,
     error::SourceError,
@@ -62,8 +62,7 @@ pub(super) struct PeerFacts {
     pub(super) forged: Option<Arc<str>>,
     /// That of its last head.
     pub(super) freshness: Freshness,
-    /// Until when a pass waits for its first head, once a request for that has failed.
-    pub(super) awaited_until: Option<Instant>,
+    pub(super) first_head: FirstHead,
     /// For each local node, until when it counts as merely the faster of the two.
     pub(super) caught_until: Vec<Option<Instant>>,
     /// Its last heads, newest first.
@@ -108,7 +107,7 @@ impl SharedFacts {
             node: NodeFacts::new(source),
             forged: None,
             freshness: Freshness::default(),
-            awaited_until: None,
+            first_head: FirstHead::default(),
             caught_until: vec![None; locals.len()],
             heads: VecDeque::new(),
             disputes: BTreeMap::new(),

@@ -12,7 +12,6 @@ use super::{
     heads::{Heads, Move},
     local::{IdentityRequest, Local},
     pursuit::Pursuit,
-    standing::HEARD_WITHIN,
 };
 use crate::{
     error::{SourceError, SourceErrorKind},
@@ -98,7 +97,7 @@ impl<'a> Peer<'a> {
                         }
                         _ => began + backoff,
                     };
-                    self.await_once_more(next);
+                    self.write(|peer| peer.first_head.failed(&error.kind, next));
                     next
                 }
             };
@@ -107,19 +106,6 @@ impl<'a> Peer<'a> {
             }
             sleep_until(next).await;
         }
-    }
-
-    /// Lets a pass wait for the request at `next` after a first error, so that one error hides no higher head.
-    fn await_once_more(&self, next: Instant) {
-        let now = Instant::now();
-        self.write(|peer| {
-            let is_awaited = peer.awaited_until.is_none() && next <= now + VALID_FOR;
-            peer.awaited_until = Some(if is_awaited {
-                next.max(now) + HEARD_WITHIN
-            } else {
-                now
-            });
-        });
     }
 
     /// Asks for its head, and for what else is due. Returns whether it is in a row of heads that may confirm a node.

@@ -127,6 +127,42 @@ async fn one_high_head_outweighs_a_long_row_of_stale_ones() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_first_errors_of_the_only_current_peer_do_not_hide_its_head() {
+    // The heads of the others are not old yet.
+    let network = Network {
+        has_times: true,
+        ..Network::plain(Duration::from_mins(10))
+    };
+    let node = near_nodes(network);
+    let stale = Backend {
+        progress: Progress::Stuck { behind: 15 },
+        ..Backend::HEALTHY
+    };
+    for (retry_after, outage_s, within_s, is_synced) in [
+        (Some(1), 4, 6, false),
+        (Some(30), 60, 120, false),
+        (None, 10, 120, false),
+        // No answer of such a peer ever shows more.
+        (Some(1), 1_000, 10, true),
+        (None, 1_000, 10, true),
+    ] {
+        let access = Access {
+            retry_after,
+            outage: Some((Duration::ZERO, Duration::from_secs(outage_s))),
+            ..Access::default()
+        };
+        let current = SimulatedNode::new(3, network, vec![Backend::HEALTHY], access);
+        let peers = vec![node(1, vec![stale]), node(2, vec![stale]), current];
+        let within = Duration::from_secs(within_s);
+
+        let check = SyncCheck::new(vec![node(0, vec![stale])], peers, within);
+        let verdict = check.run(|_| {}).await.progress.verdict;
+
+        assert_eq!(verdict.is_synced(), is_synced, "{access:?}: {verdict}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_balancer_over_two_branches_confirms_neither() {
     let network = Network::plain(Duration::from_mins(10));
     let node = near_nodes(network);

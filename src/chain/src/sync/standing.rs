@@ -11,9 +11,6 @@ use super::{
     voters::{Voter, are_on_two_networks},
 };
 
-/// How long a pass waits for a peer that has failed once.
-pub(super) const HEARD_WITHIN: Duration = Duration::from_secs(3);
-
 /// Why a peer cannot know where the chain is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stale {
@@ -136,10 +133,10 @@ impl SyncCheck {
     ) -> bool {
         let now = Instant::now();
         let Some(head) = peer.heads.front() else {
-            return peer.awaited_until.map_or(
-                !are_others_current || facts.began.elapsed() < VALID_FOR.min(self.within / 2),
-                |until| now < until,
-            );
+            let waited = facts.began.elapsed();
+            return peer
+                .first_head
+                .is_awaited(waited, self.within, are_others_current);
         };
         let local = &facts.locals[index];
         local

@@ -107,6 +107,13 @@ pub(super) struct SimulatedNode {
     requests: Mutex<(usize, VecDeque<Instant>)>,
 }
 
+impl Access {
+    /// Whether it answers with 429 in its outage, instead of 502.
+    pub(super) fn is_outage_a_limit(&self) -> bool {
+        !self.hangs && self.retry_after.is_some()
+    }
+}
+
 impl Network {
     /// A steady one without times and reorgs.
     pub(super) fn plain(block_time: Duration) -> Self {
@@ -241,12 +248,12 @@ impl SimulatedNode {
             let (count, recent) = &mut *self.requests.lock().unwrap();
             recent.retain(|it| now - *it < Duration::from_secs(1));
             recent.push_back(now);
-            let is_allowed = access.per_second.is_none_or(|limit| recent.len() <= limit);
-            *count += usize::from(is_allowed && !is_down);
+            let is_allowed = !is_down && access.per_second.is_none_or(|it| recent.len() <= it);
+            *count += usize::from(is_allowed);
             is_allowed.then(|| self.backends[*count % self.backends.len()])
         };
         sleep(access.latency).await;
-        if is_down {
+        if is_down && !access.is_outage_a_limit() {
             let message = "bad gateway".to_owned();
             return Err(SourceErrorKind::Node { code: 502, message });
         }

@@ -117,9 +117,15 @@ impl World {
             self.local.best(at).is_with(&theirs)
                 && theirs.height > self.local.best(at + VALID_FOR).height + self.lag_max
         };
+        let is_back_by = Duration::from_secs(if peer.access.is_outage_a_limit() {
+            12
+        } else {
+            6
+        });
+        let is_heard = |(from, until)| from > LATENCY_MAX || until < is_back_by;
         peer.backends == [Backend::HEALTHY]
             && self.local.backends[0].network == 0
-            && peer.access.outage.is_none()
+            && peer.access.outage.is_none_or(is_heard)
             && is_far_ahead(Duration::ZERO)
             && is_far_ahead(at)
     }
