@@ -8,6 +8,7 @@ pub(crate) mod error;
 pub(crate) mod pages;
 pub(crate) mod reader;
 pub(crate) mod rpc;
+pub(crate) mod spelling;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

@@ -4,13 +4,14 @@ mod interpreter;
 mod keys;
 mod selection;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use serde_json::Value;
 use tokio::{sync::Semaphore, task::spawn_blocking};
 use trellis_clock::{Instant, timeout};
 
 pub(crate) use interpreter::Interpreter;
+pub(crate) use keys::{Key, keys_in};
 use selection::Selection;
 
 use crate::data::{
@@ -96,6 +97,35 @@ impl Filter {
         text_form: TextForm,
         within: Duration,
     ) -> Result<Value, String> {
+        self.run(self.code.clone(), text, text_form, within).await
+    }
+
+    /// Whether a `key` that is not among those `present` in the answer `text` may be misspelt: the filter compares it, or the answer has a similar one.
+    pub(crate) async fn misses(
+        &self,
+        key: &Key,
+        present: &BTreeSet<&str>,
+        text: &str,
+        text_form: TextForm,
+        within: Duration,
+    ) -> bool {
+        if self.keys.has_look_alike(key, present) {
+            return true;
+        }
+        let Some(probe) = key.probe(&self.code) else {
+            return false;
+        };
+        let probed = self.run(probe, text, text_form, within).await;
+        probed.is_err_and(|error| error.contains(keys::NEEDED))
+    }
+
+    async fn run(
+        &self,
+        code: String,
+        text: &str,
+        text_form: TextForm,
+        within: Duration,
+    ) -> Result<Value, String> {
         let start = Instant::now();
         let for_size = Duration::from_secs((text.len() / BYTES_PER_SECOND) as u64);
         let within = within.saturating_add(for_size).min(DONE_WITHIN);
@@ -104,7 +134,7 @@ impl Filter {
             format!("it was busy with other answers for {within:.1?}; look for an endless loop")
         })?;
         let job = Job::Filter {
-            code: self.code.clone(),
+            code,
             text_form,
             is_plain_jq: self.is_plain_jq,
         };

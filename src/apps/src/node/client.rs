@@ -38,6 +38,7 @@ use crate::{
         Request, RequestKind,
         answer::{Answer, Received},
         error::RequestError,
+        spelling::Spelling,
     },
 };
 
@@ -142,6 +143,26 @@ impl NodeClient {
             .send_noting_redirect(request, variables, within)
             .await?;
         Ok(answer)
+    }
+
+    /// Like [`NodeClient::send`], for a watch. `spelling` learns which keys of its filter the answer has.
+    pub(crate) async fn poll(
+        &self,
+        request: &Request,
+        variables: &Variables,
+        within: Duration,
+        spelling: &Spelling,
+    ) -> Result<Answer, RequestError> {
+        let (own, route) = (self.own(request)?, self.route(Resend::IfSafe));
+        let rendered = self.render(own, variables)?;
+        let received = self.send_rendered(own, &rendered, route, within).await?;
+        if let Some(filter) = own.filter.as_ref().filter(|_| received.answer.is_success) {
+            let (text, form) = (received.body(), received.form_for(own));
+            spelling
+                .learn(&request.key(), filter, text, form, within)
+                .await;
+        }
+        received.read(own, within).await
     }
 
     /// Like [`NodeClient::send`]; also returns whether the answer is that to a followed redirect.

@@ -12,7 +12,6 @@ use crate::{
     data::{json, template::Variables, text::as_text, value::ValueRef},
     file::{LEADER, kinds::leader_condition, replica::ReplicaField},
     node::client::NodeClient,
-    request::reader::suspect_key,
     request::{Request, answer::Answer},
 };
 
@@ -67,8 +66,8 @@ impl NodeClient {
             let found = find(&role.value)?;
             state.leads = role.holds(found.as_ref());
             let request = self.file.request_for(&role.value)?;
-            let is_suspect =
-                || suspect_key(&request, &role.value, &answers[&request.key()]).is_some();
+            let spelling = &self.cluster.reader.spelling;
+            let is_suspect = || spelling.suspect(&request.key(), &role.value).is_some();
             let is_reported = found.is_some() && (state.leads || !is_suspect());
             state.optional.insert(role.value.to_string(), is_reported);
         }
@@ -128,7 +127,9 @@ impl NodeClient {
             requests.insert(request.key(), request);
         }
         let answers = requests.into_iter().map(|(key, request)| async move {
-            match self.send(&request, &Variables::new(), ANSWER_WITHIN).await {
+            let (variables, spelling) = (Variables::new(), &self.cluster.reader.spelling);
+            let polled = self.poll(&request, &variables, ANSWER_WITHIN, spelling);
+            match polled.await {
                 Ok(answer) => Ok((key, answer)),
                 Err(error) => Err(readable::in_one_line(&error)),
             }

@@ -7,16 +7,20 @@ use std::{
 
 use serde_json::Value;
 
-use super::{Request, answer::Answer, rpc};
+use super::{answer::Answer, rpc, spelling::Spelling};
 use crate::data::{metrics, value::ValueRef};
 
 /// The node gave no successful and readable answer, so its value is unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct NoAnswer;
 
-/// Reads the answers of one cluster, and remembers which requests were answered with JSON.
+/// Reads the answers of one cluster.
 #[derive(Debug, Default)]
-pub(crate) struct ValueReader(Mutex<BTreeSet<String>>);
+pub(crate) struct ValueReader {
+    /// The requests that were answered with JSON.
+    json: Mutex<BTreeSet<String>>,
+    pub(crate) spelling: Spelling,
+}
 
 impl ValueReader {
     /// The `value` in an `answer` to the request with this `key`; `None` if it is missing.
@@ -35,7 +39,7 @@ impl ValueReader {
         if !answer.is_success || cannot_have(answer, value) {
             return Err(NoAnswer);
         }
-        let mut json = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut json = self.json.lock().unwrap_or_else(PoisonError::into_inner);
         if answer.text.trim_start().starts_with(['{', '[']) {
             json.insert(key.to_owned());
         } else if found.is_none() && json.contains(key) {
@@ -55,20 +59,4 @@ pub(crate) fn cannot_have(answer: &Answer, value: &ValueRef) -> bool {
             !has_fields && !matches!(pointer.as_str(), "" | "/")
         }
     }
-}
-
-/// A key of the filter of `request` that may be misspelt, so that `answer` does not really report `value`.
-pub(crate) fn suspect_key<'a>(
-    request: &'a Request,
-    value: &ValueRef,
-    answer: &Answer,
-) -> Option<&'a str> {
-    let ValueRef::Watched { pointer, .. } = value else {
-        return None;
-    };
-    // The answer fits the filter of only one kind.
-    let suspects = request
-        .forms()
-        .map(|it| it.filter.as_ref()?.keys.suspect(&answer.text, pointer));
-    suspects.min().flatten()
 }

@@ -219,7 +219,8 @@ async fn poll(shared: Weak<Shared>, client: NodeClient, reading: Reading, ask_no
             None => sampler.0.commands.acquire().await.ok(),
         };
         let asked = Instant::now();
-        let answer = client.send(&reading.request, &reading.variables, reading.answer_within);
+        let (within, spelling) = (reading.answer_within, sampler.0.reported.spelling());
+        let answer = client.poll(&reading.request, &reading.variables, within, spelling);
         let answer = answer.await.map(Arc::new);
         drop(turn);
         sampler.state().publish(Sample {

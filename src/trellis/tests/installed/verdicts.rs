@@ -144,6 +144,18 @@ fn an_error_with_a_good_status_must_be_read() {
 }
 
 #[test]
+fn a_selection_does_not_hide_a_wrong_key() {
+    let steps = "Given a cluster of 1 node\nThen every node has down = 0";
+    for (key, code, expected) in [("state", 0, "1 passed"), ("mode", 1, "reported `.mode`")] {
+        let trellis = with_file(&format!(
+            r#"{SLEEPER}watch.down = 'run cat {{{{ app.dir }}}}/peers | map(select(.{key} == "down")) | length'"#
+        ));
+        trellis.write("apps/peers", r#"[{"state": "up"}]"#);
+        assert_steps(&trellis, steps, code, &[expected]);
+    }
+}
+
+#[test]
 fn a_filter_does_not_hide_a_misspelt_key() {
     let trellis = with_file(&format!(
         "{SLEEPER}watch.s = 'run echo lag=9 | {{late: (.delay > 5), lag}}'"

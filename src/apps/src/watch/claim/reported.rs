@@ -8,15 +8,18 @@ use std::{
 use serde_json::Value;
 
 use crate::{
-    request::reader::{NoAnswer, ValueReader, suspect_key},
+    request::{
+        reader::{NoAnswer, ValueReader},
+        spelling::Spelling,
+    },
     watch::view::{NodeAnswers, Reading},
 };
 
 /// What some node has reported. Cheap to clone; the claims on one cluster share it.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Reported {
-    /// The labels of the readings that found a value, each with the key of its filter that no answer has had.
-    labels: Arc<Mutex<BTreeMap<String, Option<String>>>>,
+    /// The labels of the readings that found a value, each with the key of its request.
+    labels: Arc<Mutex<BTreeMap<String, String>>>,
     reader: Arc<ValueReader>,
 }
 
@@ -34,29 +37,39 @@ impl Reported {
             .ok_or(NoAnswer)?;
         let found = self.reader.read(&reading.key, value, answer)?;
         let mut labels = self.labels();
-        if found.is_some() && labels.get(&reading.label) != Some(&None) {
-            let suspect = suspect_key(&reading.request, value, answer);
-            labels.insert(reading.label.clone(), suspect.map(str::to_owned));
+        if found.is_some() && !labels.contains_key(&reading.label) {
+            labels.insert(reading.label.clone(), reading.request.key());
         }
         Ok(found)
     }
 
+    pub(crate) fn spelling(&self) -> &Spelling {
+        &self.reader.spelling
+    }
+
     pub(super) fn has(&self, reading: &Reading) -> bool {
-        self.labels().get(&reading.label) == Some(&None)
+        let is_found = self.labels().contains_key(&reading.label);
+        is_found && self.suspect(reading).is_none()
     }
 
     /// The reason why it does not have `reading`.
     pub(crate) fn doubt(&self, reading: &Reading) -> String {
         let label = &reading.label;
-        match self.labels().get(label) {
-            Some(Some(key)) => format!(
+        match self.suspect(reading) {
+            Some(key) => format!(
                 "no node has ever reported `.{key}`, from which {label} is computed, so check its spelling, or give it a default with `//`"
             ),
-            _ => format!("no node has ever reported {label}, so check its spelling"),
+            None => format!("no node has ever reported {label}, so check its spelling"),
         }
     }
 
-    fn labels(&self) -> MutexGuard<'_, BTreeMap<String, Option<String>>> {
+    fn suspect(&self, reading: &Reading) -> Option<String> {
+        let labels = self.labels();
+        self.spelling()
+            .suspect(labels.get(&reading.label)?, reading.value.as_ref()?)
+    }
+
+    fn labels(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
         self.labels.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
