@@ -11,6 +11,13 @@ use super::{
     raw::{RawFile, Spanned},
 };
 
+/// The checks of a kind that depend on its program, and can name its other fields.
+const BOUND_CHECKS: [&str; 3] = ["ready", "identity", "replica"];
+/// The fields with such names.
+const NAMED: [&str; 8] = [
+    "ports", "watch", "requests", "secrets", "client", "init", "needs", "tls",
+];
+
 /// What inherits the fields of a file.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Heir {
@@ -22,6 +29,7 @@ impl Heir {
     /// Puts its `own` fields in place of the inherited `fields`.
     pub(super) fn merge(self, fields: &mut Table, own: Table) {
         let has_own_watches = own.contains_key("watch");
+        let keeps_names = NAMED.iter().all(|it| !own.contains_key(*it));
         for (key, value) in own {
             match (fields.get_mut(&key), value) {
                 (Some(Value::Table(all)), Value::Table(own))
@@ -30,7 +38,7 @@ impl Heir {
                     all.extend(own);
                 }
                 (Some(Value::Table(all)), Value::Table(own)) if key == "kinds" => {
-                    *all = with_inherited_alarms(all, own);
+                    *all = with_inherited_checks(all, own, keeps_names);
                 }
                 (_, value) => _ = fields.insert(key, value),
             }
@@ -52,21 +60,29 @@ impl Heir {
     }
 }
 
-fn with_inherited_alarms(inherited: &Table, mut kinds: Table) -> Table {
+/// The `kinds` of a file, of which each that is written again keeps the checks of the `inherited` one that still fit.
+///
+/// A check that names what the file has replaced would make it invalid.
+fn with_inherited_checks(inherited: &Table, mut kinds: Table, keeps_names: bool) -> Table {
     for (name, kind) in &mut kinds {
-        if let (Some(alarms), Value::Table(own)) =
-            (inherited.get(name).and_then(|it| it.get("alarms")), kind)
-        {
-            let fields = Table::from_iter([("alarms".to_owned(), alarms.clone())]);
-            let written = std::mem::replace(own, fields);
-            Heir::Kind.merge(own, written);
-        }
+        let (Some(Value::Table(base)), Value::Table(own)) = (inherited.get(name), kind) else {
+            continue;
+        };
+        let mut values = base.get("values").and_then(Value::as_table).into_iter();
+        let has_its_values =
+            values.all(|all| all.keys().all(|it| entry(own, "values", it).is_some()));
+        let mut same = NAMED.iter().chain(&["program", "image"]);
+        let fits = keeps_names && has_its_values && same.all(|it| base.get(*it) == own.get(*it));
+        let mut checks = base.clone();
+        checks.retain(|key, _| key == "alarms" || fits && BOUND_CHECKS.contains(&key));
+        let written = std::mem::replace(own, checks);
+        Heir::Kind.merge(own, written);
     }
     kinds
 }
 
 impl AppFile {
-    /// Notes on the keys of `identity` and `replica` that it or its kinds do not inherit.
+    /// Notes on the checks that it or its kinds do not inherit.
     pub fn dropped_checks(&self) -> &[String] {
         &self.dropped_checks
     }
@@ -125,6 +141,9 @@ impl RawFile {
                 (base.kinds.get(name), written(own), written(merged))
             {
                 let mut fields = kind.get_ref().clone();
+                if merged.contains_key("ready") && !own.contains_key("ready") {
+                    fields.ready.clone_from(&base.get_ref().ready);
+                }
                 fields.inherit_keys(base.get_ref(), own, merged);
                 *kind = Spanned::new(kind.span(), fields);
             }
@@ -154,6 +173,14 @@ pub(super) fn dropped_checks(heir: &str, base: &Table, merged: &Table) -> Option
             dropped.extend(keys.map(|key| format!("`{name}.{key}`")));
         }
     }
+    let kinds = base.get("kinds").and_then(Value::as_table);
+    for (name, kind) in kinds.into_iter().flatten() {
+        if let Some(kept) = entry(merged, "kinds", name) {
+            let is_lost = |key: &&&str| kind.get(**key).is_some() && kept.get(**key).is_none();
+            let keys = BOUND_CHECKS.iter().filter(is_lost);
+            dropped.extend(keys.map(|key| format!("`kinds.{name}.{key}`")));
+        }
+    }
     (!dropped.is_empty()).then(|| {
         format!(
             "{heir} does not inherit {}; repeat each key that should be checked",
@@ -169,7 +196,7 @@ mod tests {
     const BASE: &str = "alarms = { fail = ['a'] }
         identity = { node = 's/id', network = 's/net' }
         replica = { term = 's/term', digest = 's/sum' }
-        kinds.old = { program = 'old', alarms.fail = ['b'] }";
+        kinds.old = { program = 'old', alarms.fail = ['b'], ready = ['GET /'] }";
 
     fn inherited(heir: Heir, own: &str) -> RawFile {
         let mut merged = BASE.parse().unwrap();
@@ -214,9 +241,21 @@ mod tests {
     }
 
     #[test]
-    fn a_kind_that_is_written_again_keeps_only_its_alarms() {
-        let file = inherited(Heir::File, "kinds.old.image = 'i'");
-        let kind = file.kinds["old"].get_ref();
-        assert_eq!((kind.alarms.fail.len(), kind.program.is_some()), (1, false));
+    fn a_kind_that_is_written_again_keeps_the_checks_that_fit() {
+        for (own, keeps_ready) in [
+            ("kinds.old = { program = 'old', args = ['-v'] }", true),
+            ("kinds.old.image = 'i'", false),
+        ] {
+            let file = inherited(Heir::File, own);
+            let kind = file.kinds["old"].get_ref();
+            assert_eq!(kind.alarms.fail.len(), 1, "{own}");
+            assert_eq!(kind.ready.is_some(), keeps_ready, "{own}");
+
+            let mut merged = BASE.parse().unwrap();
+            Heir::File.merge(&mut merged, own.parse().unwrap());
+            let note = dropped_checks("a", &BASE.parse().unwrap(), &merged);
+            let is_noted = note.is_some_and(|it| it.contains("`kinds.old.ready`"));
+            assert_eq!(is_noted, !keeps_ready, "{own}");
+        }
     }
 }
