@@ -258,6 +258,11 @@ pub trait NodeControl: NodeOperations {
         None
     }
 
+    /// The address at which its containers reach the machine of their engine, which may be another than this one.
+    async fn gateway(&self) -> Option<std::net::IpAddr> {
+        None
+    }
+
     /// Changes the disk of a node, in any state, and confirms the change.
     ///
     /// # Errors

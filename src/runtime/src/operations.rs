@@ -71,6 +71,7 @@ impl Cluster {
     /// A refusal, or a failed pause.
     pub async fn pause(&self, name: &NodeName) -> Result<(), OperationError> {
         let permit = self.permit(name, Operation::Pause)?;
+        self.require_time("pause", name).await?;
         let ((), took) = self.execute(&permit, |node| node.pause(&permit)).await?;
         self.record_state(&permit, took, NodeState::Paused, "")
     }

@@ -32,6 +32,11 @@ pub trait ContainerCluster: Send + Sync + 'static {
         None
     }
 
+    /// The address at which its containers reach the machine of their engine.
+    async fn gateway(&self) -> Option<std::net::IpAddr> {
+        None
+    }
+
     /// Adds files about the whole cluster to the folder with the collected configurations.
     async fn collect(&self, _folder: &Path) -> Result<(), DynError> {
         Ok(())

@@ -317,6 +317,10 @@ impl NodeControl for ContainerControl {
         self.cluster.network()
     }
 
+    async fn gateway(&self) -> Option<std::net::IpAddr> {
+        self.cluster.gateway().await
+    }
+
     fn log_error(&self, name: &NodeName) -> Option<String> {
         let node = self.nodes.find(NodeAction::Collect, name).ok()?;
         node.run().log_error()

@@ -30,14 +30,13 @@ impl Fleet {
             return Ok(reserved);
         }
         let placement = self.control.place(node, &self.profile(node).ports).await?;
-        let servers = self
-            .app()
-            .hooks()
-            .map(|it| it.placed(node, &placement))
-            .transpose();
+        let Some(hooks) = self.app().hooks() else {
+            return Ok(placement);
+        };
+        let servers = hooks.placed(node, &placement, self.control.gateway().await);
         let servers = servers.map_err(|error| NodeAction::Place.failed(node, error))?;
         if let Some(network) = self.control.network() {
-            for server in servers.unwrap_or_default() {
+            for server in servers {
                 network
                     .reach(&server.ip().to_string(), server.port())
                     .await?;

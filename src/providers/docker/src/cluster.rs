@@ -1,6 +1,6 @@
 //! A cluster, which is a Compose project.
 
-use std::{path::Path, sync::Arc};
+use std::{net::IpAddr, path::Path, sync::Arc};
 
 use async_trait::async_trait;
 use bollard::{Docker, models::NetworkCreateRequest};
@@ -111,6 +111,14 @@ impl ContainerCluster for DockerCluster {
 
     fn network(&self) -> Option<Arc<dyn NetworkControl>> {
         Some(Arc::new(self.cluster.helpers.as_ref()?.network.clone()))
+    }
+
+    async fn gateway(&self) -> Option<IpAddr> {
+        let name = self.cluster.network();
+        let network = self.cluster.docker.inspect_network(&name, None).await;
+        let ranges = network.ok()?.ipam?.config?.into_iter();
+        let mut gateways = ranges.filter_map(|it| it.gateway?.parse().ok());
+        gateways.find(IpAddr::is_ipv4)
     }
 
     /// Writes a Compose file.

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use futures::future::join_all;
 use trellis_bootstrap::Interference;
 use trellis_clock::{Instant, sleep};
-use trellis_domain::{NodeName, Operation};
+use trellis_domain::{NodeName, Operation, VerdictKind};
 
 use crate::{Cluster, Fault, FaultKind, OperationError};
 
@@ -81,7 +81,9 @@ impl Fault for CallFault {
         if let Some(earlier) = earlier {
             cluster.confirm_calls(earlier, &self.node).await?;
         }
-        if self.kind != FaultKind::WrongClock {
+        if self.kind == FaultKind::WrongClock {
+            cluster.require_time("set the clock of", &self.node).await?;
+        } else {
             // It may silence the node as a pause does, so observers take their last look.
             cluster.announce(Operation::Pause, &self.node).await;
         }
@@ -222,6 +224,30 @@ impl Cluster {
             hooks.clock_set(name, offset_ns);
         }
         self.record_operation(&permit, begun.elapsed(), &describe(how));
+        Ok(())
+    }
+
+    /// Refuses an `action` from which a running node could not recover, or that it would not notice, for lack of a time server.
+    pub(crate) async fn require_time(
+        &self,
+        action: &str,
+        name: &NodeName,
+    ) -> Result<(), OperationError> {
+        let deadline = Instant::now() + TOUCHED_WITHIN;
+        while let Some(problem) = self.app().hooks().and_then(|it| it.lack_of_time(name)) {
+            let node = self.node(name)?;
+            if !node.is_managed() || !node.state.is_running() {
+                break;
+            }
+            if Instant::now() >= deadline {
+                return Err(OperationError::Request {
+                    action: format!("{action} {name}"),
+                    problem,
+                    kind: VerdictKind::Environment,
+                });
+            }
+            sleep(CONFIRM_EVERY).await;
+        }
         Ok(())
     }
 

@@ -46,6 +46,10 @@ impl TimeServer {
         lock(&self.offsets).current = offset_ns;
     }
 
+    pub(super) fn was_asked(&self) -> bool {
+        lock(&self.offsets).told.is_some()
+    }
+
     /// Whether its client has yet to ask for a new offset.
     pub(super) fn has_news(&self) -> bool {
         let offsets = lock(&self.offsets);

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    net::{Ipv4Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     sync::{MutexGuard, PoisonError},
 };
 
@@ -10,7 +10,7 @@ use trellis_bootstrap::{ClusterHooks, DynError, Placement};
 use trellis_domain::NodeName;
 
 use super::LogosApp;
-use crate::logos::{blend, time_server::TimeServer};
+use crate::logos::{REHEARSAL, blend, time_server::TimeServer};
 
 /// The value with the address of the time server. If it is empty, Trellis is that server.
 pub(super) const TIME_SERVER: &str = "time_server";
@@ -61,19 +61,28 @@ impl ClusterHooks for LogosApp {
         self.providers().iter().map(|it| it.node.clone()).collect()
     }
 
-    fn placed(&self, node: &NodeName, placement: &Placement) -> Result<Vec<SocketAddr>, DynError> {
+    fn placed(
+        &self,
+        node: &NodeName,
+        placement: &Placement,
+        gateway: Option<IpAddr>,
+    ) -> Result<Vec<SocketAddr>, DynError> {
         if let Some(provider) = self.providers().iter().find(|it| it.node == *node) {
             provider.place(placement)?;
         }
+        if !self.serves_time {
+            return Ok(Vec::new());
+        }
         let mut hosts = placement.ports.values().map(|it| it.listen.ip());
-        let Some(host) = hosts.find(|it| it.is_loopback() && self.serves_time) else {
+        let server = match hosts.find(IpAddr::is_loopback) {
+            Some(host) if host == Ipv4Addr::LOCALHOST => Some(TimeServer::start(host)?),
+            Some(_) => Some(TimeServer::start(BESIDE_LOCALHOST.into())?),
+            // That of an engine in a virtual machine is no address of this one.
+            None => gateway.and_then(|it| TimeServer::start(it).ok()),
+        };
+        let Some(server) = server else {
             return Ok(Vec::new());
         };
-        let server = TimeServer::start(if host == Ipv4Addr::LOCALHOST {
-            host
-        } else {
-            BESIDE_LOCALHOST.into()
-        })?;
         let address = server.address;
         self.layout().time_servers.insert(node.clone(), server);
         Ok(vec![address])
@@ -88,6 +97,22 @@ impl ClusterHooks for LogosApp {
             .time_servers
             .get(node)
             .is_some_and(TimeServer::has_news)
+    }
+
+    fn lack_of_time(&self, node: &NodeName) -> Option<String> {
+        let why = match self.layout().time_servers.get(node) {
+            Some(server) if server.address.ip().is_loopback() || server.was_asked() => return None,
+            Some(server) => format!(
+                "it has never asked the time server at {}, which a firewall may block",
+                server.address
+            ),
+            // Without a server, the rehearsal reads the wall clock.
+            None if !self.serves_time || self.file().name.as_str() == REHEARSAL => return None,
+            None => "it cannot reach the time server on this machine".to_owned(),
+        };
+        Some(format!(
+            "{why}, and nothing else corrects its slot; set values.{TIME_SERVER} to an SNTP server that it reaches, or use `--on local`"
+        ))
     }
 
     fn clock_set(&self, node: &NodeName, offset_ns: i64) {
