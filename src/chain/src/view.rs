@@ -33,6 +33,7 @@ pub struct ChainView {
     pub(crate) replaced_finals: Arc<Vec<ReplacedFinal>>,
     pub(crate) has_promises: bool,
     pub(crate) is_finality_open: bool,
+    pub(crate) unchecked_finals: Vec<Arc<str>>,
     pub(crate) ledger: Option<Ledger>,
     pub(crate) inclusions: Inclusions,
     pub(crate) ledger_violations: Arc<Vec<LedgerViolation>>,
@@ -195,6 +196,11 @@ impl ChainView {
     /// Whether the head of each node that answered was compared with its earlier final blocks.
     pub fn is_finality_checked(&self) -> bool {
         !self.is_finality_open
+    }
+
+    /// Whether `node` has reported a final block, and its errors hide whether it still has that.
+    pub fn hides_final_block(&self, node: &str) -> bool {
+        self.unchecked_finals.iter().any(|it| &**it == node)
     }
 
     /// Whether the head of `node` is known, and the transactions of all blocks above the first one of the graph. Otherwise a transaction that is not found may still be on its chain.

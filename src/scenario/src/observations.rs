@@ -4,7 +4,7 @@ use std::{path::PathBuf, sync::Arc};
 
 use trellis_apps::FileApp;
 use trellis_runtime::{__private::Excuses, Cluster};
-use trellis_sessions::__private::{fail_in_background, settle};
+use trellis_sessions::__private::{fail_in_background, settle, settle_finality};
 use trellis_settings::RunSettings;
 
 use crate::{
@@ -129,31 +129,36 @@ impl Observations {
 
     /// Settles the background work, so that what is `upcoming` hides nothing. The owners of that work report its failures.
     pub async fn checkpoint(&self, upcoming: Upcoming) {
+        self.settle_before(upcoming, upcoming == Upcoming::Shutdown)
+            .await;
+    }
+
+    /// The same. If `is_last`, the chain gets the checks of the end.
+    pub(crate) async fn settle_before(&self, upcoming: Upcoming, is_last: bool) {
         let settles = match upcoming {
-            Upcoming::Action => false,
+            Upcoming::Action => return self.values.check_invariants(false).await,
             // Nodes may be taken down one after the other.
             Upcoming::LastingFault => {
                 Excuses(&self.values.cluster().timeline().view()).leave_majority()
             }
             Upcoming::Shutdown => true,
         };
-        if !settles {
-            return self.values.check_invariants(false).await;
-        }
-        let others = async {
-            if let Some(kv) = &self.kv {
+        let others = Box::pin(async {
+            if let Some(kv) = self.kv.as_ref().filter(|_| settles) {
                 settle(kv).await;
             }
-            if let Some(chain) = self
-                .chain
-                .as_ref()
-                .filter(|_| upcoming == Upcoming::Shutdown)
-            {
-                Box::pin(chain.finish_finality()).await;
+            match &self.chain {
+                Some(chain) if is_last => chain.finish_finality().await,
+                Some(chain) => settle_finality(chain).await,
+                None => {}
             }
-            self.values.check_invariants(true).await;
-        };
-        self.checkpoints.hold(others).await;
+            self.values.check_invariants(settles).await;
+        });
+        if settles {
+            self.checkpoints.hold(others).await;
+        } else {
+            others.await;
+        }
     }
 
     /// Takes the last look while the nodes still run: stops the clients, writes their history to `history`, and checks the background writer and the final blocks of a scenario that `has_passed` so far.

@@ -8,7 +8,7 @@ mod describe;
 mod facts;
 mod feature;
 mod file;
-mod finality;
+pub(crate) mod finality;
 mod invariants;
 mod ledger;
 mod options;

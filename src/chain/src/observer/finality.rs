@@ -104,6 +104,14 @@ impl Finality {
     pub(super) fn is_open(&self) -> bool {
         self.nodes.values().any(|node| node.is_open)
     }
+
+    /// The nodes with a final block that gave no head in the last cycle, or one that cannot be compared while `fetch_fails`.
+    pub(super) fn unchecked(&self, fetch_fails: impl Fn(&str) -> bool) -> Vec<Arc<str>> {
+        let unchecked = self.nodes.iter().filter(|(name, node)| {
+            node.block.is_some() && (node.was_away || node.is_open && fetch_fails(name))
+        });
+        unchecked.map(|(name, _)| Arc::clone(name)).collect()
+    }
 }
 
 /// Compares the answers of this cycle with the final blocks of earlier ones.

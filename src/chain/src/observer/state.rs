@@ -91,6 +91,9 @@ impl ChainState {
             replaced_finals: Arc::clone(&self.finality.replaced),
             has_promises: self.finality.has_promises(),
             is_finality_open: self.finality.is_open(),
+            unchecked_finals: self
+                .finality
+                .unchecked(|node| self.fetch_failures.contains_key(node)),
             ledger: self.ledger.clone(),
             inclusions: self.inclusions.clone(),
             ledger_violations: violations.unwrap_or_default(),

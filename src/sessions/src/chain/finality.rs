@@ -1,17 +1,22 @@
 //! The invariant of every chain: no node replaces a block that it has reported as final.
 
 use std::{
-    sync::{Arc, Mutex, PoisonError},
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
 use async_trait::async_trait;
 use trellis_chain::ChainView;
-use trellis_domain::{NodeName, Operation};
+use trellis_domain::{NodeHandle, NodeName, Operation, VerdictKind};
 use trellis_report::ClusterEvent;
-use trellis_runtime::{Journal, OperationHook};
+use trellis_runtime::{__private::Excuses, Journal, OperationHook};
 
 use super::{ChainSession, ledger::LedgerGuard};
+use crate::{
+    Needs, StepError,
+    error::{background_failure, fail_in_background},
+};
 
 /// The number of polls at the end, while a node's head cannot be compared with its final block.
 const LAST_POLLS_MAX: usize = 3;
@@ -20,6 +25,8 @@ const LAST_POLLS_MAX: usize = 3;
 pub(super) struct FinalityGuard {
     journal: Journal,
     recorded: Mutex<usize>,
+    /// The nodes that could not be checked when they were last asked, each with its failure.
+    hidden: Mutex<BTreeMap<NodeName, StepError>>,
     /// It gets the same views.
     pub(super) ledger: LedgerGuard,
 }
@@ -53,8 +60,13 @@ impl FinalityGuard {
         Self {
             journal,
             recorded: Mutex::default(),
+            hidden: Mutex::default(),
             ledger: LedgerGuard::default(),
         }
+    }
+
+    fn hidden(&self) -> MutexGuard<'_, BTreeMap<NodeName, StepError>> {
+        self.hidden.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn check(&self, view: &ChainView) {
@@ -81,18 +93,40 @@ impl ChainSession {
         });
     }
 
-    /// [`ChainSession::check_finality`] at the end of a scenario, and then the check that no final transaction is lost. Shows and records a note for each node that could not be checked.
+    /// [`ChainSession::check_finality`] at the end of a scenario, and then the check that no final transaction is lost.
+    ///
+    /// A managed node that cannot be checked fails the scenario, unless a fault explains that. Any other gets a note.
     #[doc(hidden)]
     pub async fn finish_finality(&self) {
         let cluster = self.cluster();
+        let checked = async {
+            Box::pin(settle_finality(self)).await;
+            self.check_finality().await
+        };
         // After an interruption, the scenario has no result.
-        let checked = self.waiter().interruptible(self.check_finality()).await;
-        for unchecked in checked.unwrap_or_default() {
-            let text = format!("note: {}", unchecked_note(&unchecked, "at the end"));
+        let Ok(unchecked) = self.waiter().interruptible(checked).await else {
+            return;
+        };
+        let hidden = std::mem::take(&mut *self.finality().hidden());
+        for error in hidden.values() {
+            fail_in_background(cluster.journal(), error);
+        }
+        for node in unchecked.iter().filter(|_| hidden.is_empty()) {
+            let text = format!("note: {}", unchecked_note(node, "at the end"));
             cluster.progress().note(&text);
             cluster.journal().note(text);
         }
         Box::pin(self.finish_ledger()).await;
+    }
+
+    /// The running managed nodes whose silence no fault explains.
+    fn answerable_nodes(&self) -> BTreeSet<NodeName> {
+        let excused = self.cluster().excuses();
+        let running = self.cluster().running().into_iter();
+        let names = running
+            .filter(NodeHandle::is_managed)
+            .map(|it| it.name().clone());
+        names.filter(|it| !excused.contains_key(it)).collect()
     }
 
     /// Polls once more before nodes go down, because the last action may have replaced a final block.
@@ -120,6 +154,40 @@ impl ChainSession {
             unchecked.push("a node whose new blocks are not fetched yet".to_owned());
         }
         unchecked
+    }
+}
+
+/// Waits until each node has shown that it still has its final block. Those that do not count in the end, unless they show it by then.
+pub async fn settle_finality(chain: &ChainSession) {
+    let cluster = chain.cluster();
+    let failover = Excuses(&cluster.timeline().view()).failover();
+    let within = chain.silence_max().max(failover);
+    let asked = chain.answerable_nodes();
+    let last = chain.chain().latest();
+    if asked.is_empty() || !last.is_some_and(|it| it.snapshot.has_final_blocks()) {
+        return;
+    }
+    let mut open = asked.clone();
+    let is_checked = |view: &ChainView| {
+        chain.finality().check(view);
+        let answerable = chain.answerable_nodes();
+        open.retain(|it| answerable.contains(it) && view.hides_final_block(it.as_str()));
+        open.is_empty()
+    };
+    let goal = "each node to show that it still has its final block";
+    let waited = chain.wait_for(Needs::Nothing, goal, within, is_checked);
+    let waited = waited.await;
+    let mut hidden = chain.finality().hidden();
+    hidden.retain(|node, _| !asked.contains(node));
+    let (Err(mut error), None) = (waited, background_failure(cluster.journal())) else {
+        return;
+    };
+    if error.kind() == Some(VerdictKind::Violation) {
+        error = error.with_kind(VerdictKind::Inconclusive);
+    }
+    for node in open {
+        let context = format!("cannot tell whether {node} has replaced a final block");
+        hidden.insert(node, error.clone().within(context));
     }
 }
 

@@ -131,3 +131,26 @@ fn a_confirmation_must_change_with_its_fault() {
         "heal f on NODE_1: it had no effect",
     );
 }
+
+#[test]
+fn errors_of_a_node_do_not_hide_its_final_block() {
+    let id = "a".repeat(64);
+    let file = format!(
+        r#"{APP}
+[chain]
+head = "run echo 0x{id}"
+block = "run echo {{{{ id }}}} | {{parent: \"\", height: 0}}"
+finalized = "run sh -c 'test ! -e $0/broken && echo 0x{id}' {{{{ node.data }}}}""#
+    );
+    let seen = "all nodes share the same LIB at or above height 0 in 30 seconds";
+    let hidden = "cannot tell whether NODE_2 has replaced a final block";
+    let repair = BREAK.replace("touch", "rm");
+    for (last, error) in [
+        ("NODE_2 is running", hidden),
+        ("I kill NODE_2", hidden),
+        ("I shut down", hidden),
+        (&repair, ""),
+    ] {
+        check(&file, &[seen, BREAK, last], error);
+    }
+}
