@@ -407,6 +407,17 @@ mod tests {
     }
 
     #[test]
+    fn a_stored_history_names_a_node_that_was_silent_before_its_fault() {
+        let mut history = history(2, 1);
+        for is_silent in [true, false] {
+            history.set_silent("C", is_silent);
+            let stored = History::from_lines(history.lines()).unwrap();
+            let gap = is_silent.then(|| Gap::SilentNode("C".to_owned()));
+            assert_eq!(stored.stored_gap(), gap);
+        }
+    }
+
+    #[test]
     fn a_stored_history_needs_the_answers_of_healthy_nodes() {
         let silent = Some(Gap::SilentNode("B".to_owned()));
         let mut claimed = history(2, 1);
