@@ -7,5 +7,6 @@ mod hang;
 mod interrupt;
 mod programs;
 mod self_test;
+mod undeclared;
 
 pub use programs::Programs;

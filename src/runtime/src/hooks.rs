@@ -18,7 +18,9 @@ impl Cluster {
     /// Calls `hook` before each operation, for as long as it exists.
     pub fn add_hook(&self, hook: Weak<dyn OperationHook>) {
         let hooks = self.inner.hooks.lock();
-        hooks.unwrap_or_else(PoisonError::into_inner).push(hook);
+        let mut hooks = hooks.unwrap_or_else(PoisonError::into_inner);
+        hooks.retain(|it| it.strong_count() > 0);
+        hooks.push(hook);
     }
 
     pub(crate) async fn announce(

@@ -46,6 +46,7 @@ mod share;
 #[cfg(test)]
 mod simulation;
 mod topology;
+mod undeclared_faults;
 mod values;
 mod workload;
 mod workloads;
@@ -79,3 +80,9 @@ pub use workloads::{
     Clients, ConsistentLogs, Inscriptions, Isolated, Linearizable, Reads, Requests, Shows,
     Transfers, Writes, keep_mining,
 };
+
+/// For the other crates of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::undeclared_faults::with_checkpoints;
+}

@@ -248,6 +248,11 @@ impl Definition {
         self.declaration.is_some()
     }
 
+    /// Whether it is a user's step that has not declared what it does.
+    pub(crate) fn has_unknown_effects(&self) -> bool {
+        !self.is_shipped() && self.effects.is_none()
+    }
+
     /// The subjects that an application must support for it.
     pub(crate) fn subjects(&self) -> Vec<&'static str> {
         match self.declaration {

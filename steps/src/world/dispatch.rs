@@ -8,7 +8,7 @@ use trellis_clock::Instant;
 use trellis_domain::VerdictKind;
 use trellis_report::ClusterEvent;
 use trellis_runtime::Journal;
-use trellis_scenario::Upcoming;
+use trellis_scenario::{__private::with_checkpoints, Upcoming};
 use trellis_sessions::{
     __private::{background_failure, error_of_panic, spread_probe},
     StepError, StepResult,
@@ -126,8 +126,15 @@ impl TrellisWorld {
         let marks = (acts && is_brief && step.ty == StepType::When).then(|| self.log_marks());
         let begun = Instant::now();
         self.attempt.steps.role_wait.send_replace(Duration::ZERO);
+        // The plan has the checkpoints of all other steps.
+        let unplanned = (definition.has_unknown_effects())
+            .then(|| self.observations().ok().cloned())
+            .flatten();
+        let mut run = (definition.function)(self, definition.context(step.clone()));
+        if let Some(observations) = unplanned {
+            run = Box::pin(with_checkpoints(observations, run));
+        }
         // Cucumber turns the error of a step into a panic.
-        let run = (definition.function)(self, definition.context(step.clone()));
         let ran = AssertUnwindSafe(run).catch_unwind().await;
         let ran = ran.map_err(|panic| match error_of_panic(&*panic) {
             // An error of the operating system or of another library, or a bug of Trellis.

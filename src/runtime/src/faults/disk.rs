@@ -65,6 +65,9 @@ impl Cluster {
         let (control, timeline) = (self.fleet(&permit)?.control(), self.timeline());
         let (fills, frees) = (change == DiskChange::Fill, change == DiskChange::Free);
         if fills {
+            self.announce(Operation::LimitDisk, name).await;
+        }
+        if fills {
             timeline.set(FaultKind::FullDisk, permit.name(), true);
         }
         let changed = control.change_disk(&permit, change).await;

@@ -31,6 +31,9 @@ impl Fault for NetworkFault {
                 }
             }
         }
+        for node in self.nodes() {
+            cluster.announce(Operation::DisturbNetwork, node).await;
+        }
         links.inject(self, applied, cluster.tasks()).await
     }
 
