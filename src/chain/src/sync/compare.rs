@@ -80,6 +80,19 @@ impl Chain<'_> {
         answer
     }
 
+    /// The same, asked again while it does not tell: a stale node behind its address may answer all but the requests for heads.
+    pub(super) async fn insist_on(
+        &self,
+        block: &BlockPosition,
+    ) -> Result<Option<bool>, SourceError> {
+        for _ in self.attempts..ATTEMPTS_IF_UNEVEN {
+            if let told @ Some(_) = self.has(block).await? {
+                return Ok(told);
+            }
+        }
+        self.has(block).await
+    }
+
     /// The chain as it is now. A lower tip may be that of a stale node behind its address, so it is requested again.
     pub(super) async fn again(mut self) -> Result<Self, SourceError> {
         let height = self.tip.height;

@@ -309,14 +309,14 @@ impl<'a> Peer<'a> {
         let is_new = |is_shared| is_shared == Some(false) && self.pairs[index].search.is_none();
         if local.tip.height > peer.tip.height {
             let is_shared = local.has(&peer.tip).await.ok().flatten();
-            if is_new(is_shared) && peer.again().await?.has(&peer.tip).await? != Some(true) {
+            if is_new(is_shared) && peer.again().await?.insist_on(&peer.tip).await? != Some(true) {
                 return Ok(Relation::Unknown);
             }
             return Ok(Relation::of(&peer.tip, is_shared));
         }
-        let is_shared = peer.has(&local.tip).await?;
+        let is_shared = peer.insist_on(&local.tip).await?;
         if is_new(is_shared) {
-            let differs = peer.again().await?.has(&local.tip).await? == Some(false);
+            let differs = peer.again().await?.insist_on(&local.tip).await? == Some(false);
             if !differs || self.has_still(index, &local.tip).await != Some(true) {
                 return Ok(Relation::Unknown);
             }

@@ -163,6 +163,24 @@ async fn the_first_errors_of_the_only_current_peer_do_not_hide_its_head() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_balancer_whose_stale_node_gives_no_head_still_shows_a_fork() {
+    let network = Network::plain(Duration::from_millis(400));
+    let node = near_nodes(network);
+    let stuck = |behind, fork| Backend {
+        progress: Progress::Stuck { behind },
+        fork,
+        ..Backend::HEALTHY
+    };
+    let local = node(0, vec![stuck(20, Some((900, 2)))]);
+    let balancer = node(1, vec![stuck(50, None), Backend::HEALTHY]);
+
+    let check = SyncCheck::new(vec![local], vec![balancer], WITHIN);
+    let verdict = check.run(|_| {}).await.progress.verdict;
+
+    assert_eq!(verdict.verdict, Verdict::Forked, "{verdict}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_balancer_over_two_branches_confirms_neither() {
     let network = Network::plain(Duration::from_mins(10));
     let node = near_nodes(network);
