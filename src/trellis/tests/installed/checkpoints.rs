@@ -138,8 +138,8 @@ fn errors_of_a_node_do_not_hide_its_final_block() {
     let file = format!(
         r#"{APP}
 [chain]
-head = "run echo 0x{id}"
-block = "run echo {{{{ id }}}} | {{parent: \"\", height: 0}}"
+head = "run sh -c 'echo 0x{id}' {{{{ node.name }}}}"
+block = "run echo {{{{ id }}}} {{{{ node.name }}}} | {{parent: \"\", height: 0}}"
 finalized = "run sh -c 'test ! -e $0/broken && echo 0x{id}' {{{{ node.data }}}}""#
     );
     let seen = "all nodes share the same LIB at or above height 0 in 30 seconds";
