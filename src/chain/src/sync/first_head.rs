@@ -33,7 +33,7 @@ impl FirstHead {
                 Duration::ZERO
             }
             SourceErrorKind::RateLimited { .. } => IF_LIMITED,
-            SourceErrorKind::Connection(_) => IF_DOWN,
+            SourceErrorKind::Connection(error) if error.is_refused() => IF_DOWN,
             _ => VALID_FOR,
         }));
     }
@@ -50,5 +50,30 @@ impl FirstHead {
         waited < patience
             || self.repeated_by.is_some_and(|it| Instant::now() < it)
             || self.patience.is_none() && !are_others_current
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{net::TcpListener, sync::Arc, thread};
+
+    use super::*;
+
+    async fn patience(url: &str) -> Option<Duration> {
+        let client = node_http::builder().build().unwrap();
+        let error = client.get(url).send().await.unwrap_err();
+        let mut head = FirstHead::default();
+        let error = SourceErrorKind::Connection(Arc::new(error.into()));
+        head.failed(&error, Instant::now());
+        head.patience
+    }
+
+    #[tokio::test]
+    async fn a_peer_that_accepts_and_hangs_up_is_not_down() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        thread::spawn(move || drop(listener.accept()));
+        assert_eq!(patience(&url).await, Some(VALID_FOR));
+        assert_eq!(patience("http://127.0.255.1:9").await, Some(IF_DOWN));
     }
 }
