@@ -100,23 +100,29 @@ impl Filter {
         self.run(self.code.clone(), text, text_form, within).await
     }
 
-    /// Whether a `key` that is not among those `present` in the answer `text` may be misspelt: the filter compares it, or the answer has a similar one.
-    pub(crate) async fn misses(
+    /// Whether the answer `text`, with these `present` keys, has `key` where the filter reads it.
+    ///
+    /// It lacks the key only if that may be misspelt: the filter needs its value, or the answer has a similar one. Otherwise the result is `None`.
+    pub(crate) async fn finds(
         &self,
         key: &Key,
         present: &BTreeSet<&str>,
         text: &str,
         text_form: TextForm,
         within: Duration,
-    ) -> bool {
-        if self.keys.has_look_alike(key, present) {
-            return true;
-        }
-        let Some(probe) = key.probe(&self.code) else {
-            return false;
+    ) -> Option<bool> {
+        let meets = async |has| {
+            let probed = self.run(key.probe(&self.code, has)?, text, text_form, within);
+            Some(probed.await.is_err_and(|error| error.contains(keys::MET)))
         };
-        let probed = self.run(probe, text, text_form, within).await;
-        probed.is_err_and(|error| error.contains(keys::NEEDED))
+        if present.contains(&*key.name) {
+            if meets(true).await != Some(false) {
+                return Some(true);
+            }
+        } else if self.keys.has_look_alike(key, present) {
+            return Some(false);
+        }
+        meets(false).await?.then_some(false)
     }
 
     async fn run(

@@ -1,7 +1,7 @@
-//! Which keys of filters may be misspelt: those that a filter has needed, and that no answer has had.
+//! Which keys of filters may be misspelt: those that a filter has needed, and that no answer has had there.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     sync::{Mutex, PoisonError},
     time::Duration,
 };
@@ -18,7 +18,7 @@ pub(crate) struct Spelling(Mutex<BTreeMap<String, Shown>>);
 
 #[derive(Debug, Default)]
 struct Shown {
-    reported: BTreeSet<String>,
+    reported: Vec<Key>,
     suspects: Vec<Key>,
 }
 
@@ -34,21 +34,24 @@ impl Spelling {
     ) {
         let open: Vec<&Key> = self.with(request, |shown| {
             let keys = filter.keys.iter();
-            keys.filter(|it| !shown.reported.contains(&it.name))
-                .collect()
+            keys.filter(|it| !shown.reported.contains(it)).collect()
         });
         if open.is_empty() {
             return;
         }
         let present = keys_in(text);
         for key in open {
-            if present.contains(&*key.name) {
-                self.with(request, |it| it.reported.insert(key.name.clone()));
-            } else if !self.with(request, |it| it.suspects.contains(key))
-                && filter.misses(key, &present, text, form, within).await
-            {
-                self.with(request, |it| it.suspects.push(key.clone()));
-            }
+            let is_found = filter.finds(key, &present, text, form, within).await;
+            self.with(request, |shown| {
+                let list = match is_found {
+                    Some(true) => &mut shown.reported,
+                    Some(false) => &mut shown.suspects,
+                    None => return,
+                };
+                if !list.contains(key) {
+                    list.push(key.clone());
+                }
+            });
         }
     }
 
@@ -60,7 +63,7 @@ impl Spelling {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let Shown { reported, suspects } = all.get(request)?;
         let mut suspects = suspects.iter();
-        let suspect = suspects.find(|it| it.affects(pointer) && !reported.contains(&it.name));
+        let suspect = suspects.find(|it| it.affects(pointer) && !reported.contains(it));
         suspect.map(|it| it.name.clone())
     }
 
@@ -114,6 +117,59 @@ mod tests {
         ] {
             let found = suspect(code, &[answer], value).await;
             assert_eq!(found.as_deref(), expected, "{code}");
+        }
+    }
+
+    const PEERS: &str = r#"{"term": 3, "peers": [
+        {"state": "down", "lag": 9, "health": {"ok": false}}, {"state": "up", "age": 1}]}"#;
+
+    #[tokio::test]
+    async fn a_wrong_key_is_found_however_its_value_is_used() {
+        for (code, key) in [
+            (r#"[.[].mode | select(. == "down")]"#, "mode"),
+            (r#"map(.mode) | any(. == "down")"#, "mode"),
+            (r#"map(.mode) | index("down") == null"#, "mode"),
+            (r#"map(select(.["mode"] == "down"))"#, "mode"),
+            (r#"map(.mode as $it | select($it == "down"))"#, "mode"),
+            (r#"any(.[]; .mode? == "down")"#, "mode"),
+            (r#"map({mode}) | map(.mode == "down")"#, "mode"),
+            (r#"map(select(.mode | tostring | test("down")))"#, "mode"),
+            ("group_by(.mode) | length", "mode"),
+            ("map(.delay) | max < 5", "delay"),
+            ("map(select(.delay + 0 > 5))", "delay"),
+            ("reduce .[] as $it (0; . + $it.delay)", "delay"),
+            ("map(select(.term > 5))", "term"),
+            ("map(select(.ok == false))", "ok"),
+        ] {
+            let found = suspect(&format!(".peers | {code}"), &[PEERS], "w").await;
+            assert_eq!(found.as_deref(), Some(key), "{code}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_key_that_the_filter_takes_for_optional_is_not_suspect() {
+        for code in [
+            "map(select(.error))",
+            "map(select(.learner | not))",
+            "map(select(.lag > 5 and .learner))",
+            "map(select((.learner)))",
+            "map(select(.pending and .pending > 5))",
+            "map(if .pending then .pending > 5 else false end)",
+            r#"map(select(.error | type == "string"))"#,
+            "map(.error) | map(select(. != null))",
+            "map(.error) | map(values)",
+            "map(.learner) | any",
+            "map(.pending[0] // 0) | max",
+            "[.[].problems[]?]",
+            "map(.age) | add",
+            "map(.health.ok == false)",
+            "first.lag + (last).age",
+            "del(.[].secret)",
+            "map(.x = 1) | all(.x == 1)",
+            r#"map(["a"])"#,
+        ] {
+            let found = suspect(&format!(".peers | {code}"), &[PEERS], "w").await;
+            assert_eq!(found, None, "{code}");
         }
     }
 

@@ -57,7 +57,7 @@ impl Reported {
         let label = &reading.label;
         match self.suspect(reading) {
             Some(key) => format!(
-                "no node has ever reported `.{key}`, from which {label} is computed, so check its spelling, or give it a default with `//`"
+                "no node has ever reported `.{key}` where the filter of {label} reads it, so check its spelling, or give it a default with `//`"
             ),
             None => format!("no node has ever reported {label}, so check its spelling"),
         }
