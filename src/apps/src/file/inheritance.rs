@@ -30,6 +30,8 @@ impl Heir {
     pub(super) fn merge(self, fields: &mut Table, own: Table) {
         let has_own_watches = own.contains_key("watch");
         let keeps_names = NAMED.iter().all(|it| !own.contains_key(*it));
+        let mut defaults = fields.clone();
+        defaults.retain(|key, _| ["program", "image"].contains(&key));
         for (key, value) in own {
             match (fields.get_mut(&key), value) {
                 (Some(Value::Table(all)), Value::Table(own))
@@ -38,7 +40,7 @@ impl Heir {
                     all.extend(own);
                 }
                 (Some(Value::Table(all)), Value::Table(own)) if key == "kinds" => {
-                    *all = with_inherited_checks(all, own, keeps_names);
+                    *all = with_inherited_checks(all, own, &defaults, keeps_names);
                 }
                 (_, value) => _ = fields.insert(key, value),
             }
@@ -63,7 +65,12 @@ impl Heir {
 /// The `kinds` of a file, of which each that is written again keeps the checks of the `inherited` one that still fit.
 ///
 /// A check that names what the file has replaced would make it invalid.
-fn with_inherited_checks(inherited: &Table, mut kinds: Table, keeps_names: bool) -> Table {
+fn with_inherited_checks(
+    inherited: &Table,
+    mut kinds: Table,
+    defaults: &Table,
+    keeps_names: bool,
+) -> Table {
     for (name, kind) in &mut kinds {
         let (Some(Value::Table(base)), Value::Table(own)) = (inherited.get(name), kind) else {
             continue;
@@ -72,7 +79,11 @@ fn with_inherited_checks(inherited: &Table, mut kinds: Table, keeps_names: bool)
         let has_its_values =
             values.all(|all| all.keys().all(|it| entry(own, "values", it).is_some()));
         let mut same = NAMED.iter().chain(&["program", "image"]);
-        let fits = keeps_names && has_its_values && same.all(|it| base.get(*it) == own.get(*it));
+        let fits = keeps_names
+            && has_its_values
+            && same.all(|it| {
+                base.get(*it).or(defaults.get(*it)) == own.get(*it).or(defaults.get(*it))
+            });
         let mut checks = base.clone();
         checks.retain(|key, _| key == "alarms" || fits && BOUND_CHECKS.contains(&key));
         let written = std::mem::replace(own, checks);
