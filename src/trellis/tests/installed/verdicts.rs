@@ -12,7 +12,7 @@ const STOPS_TWICE: &str = "When I stop the first node\nAnd I stop NODE_1";
 
 fn project() -> TrellisCommand {
     with_file(&format!(
-        "{SLEEPER}{PORT}watch.state = 'run echo name={{{{ node.name }}}}'\nroles.first = '/name = NODE_1'"
+        "{SLEEPER}{PORT}watch.state = 'run echo name={{{{ node.name }}}}'\nroles.first = '/name = NODE_1'\nrequests.fail = 'run false'"
     ))
 }
 
@@ -53,6 +53,10 @@ fn the_screen_and_the_reports_have_the_kind_of_a_failure() {
         (
             "Then NODE_1 has all of these within 3 seconds:\n| /nam = a |\n| /name = b |",
             "violation",
+        ),
+        (
+            "When I stop NODE_1\nAnd I send fail to NODE_1",
+            "inconclusive",
         ),
         (
             "When I stop NODE_1\nAnd I run 'false' on NODE_1",

@@ -82,13 +82,7 @@ async fn run_command(
     if is_expected {
         return Ok(());
     }
-    match &client.node().state {
-        // The command may need the node, or only its files.
-        state if state.is_down() => Err(StepError::inconclusive(format!(
-            "{shown}; the node is {state}"
-        ))),
-        _ => Err(StepError::violation(shown)),
-    }
+    Err(super::requests::unexpected(&client, &shown))
 }
 
 /// Repeats a command until its exit code is 0 on this many nodes; for one node, it runs against no other. A run may take the whole time. For example `"pg_isready -p {{ node.client.port }}" succeeds on every node within 10 seconds`.

@@ -158,7 +158,17 @@ async fn send_request(
         return Ok(());
     }
     let expected = status.map_or("a success".to_owned(), |status| status.to_string());
-    Err(StepError::violation(format!("{seen}\nexpected {expected}")))
+    Err(unexpected(&client, &format!("{seen}\nexpected {expected}")))
+}
+
+/// The failure for an answer that was not expected. A command may need the node, or only its files.
+pub(super) fn unexpected(client: &trellis_apps::NodeClient, shown: &str) -> StepError {
+    match &client.node().state {
+        state if state.is_down() => {
+            StepError::inconclusive(format!("{shown}; the node is {state}"))
+        }
+        _ => StepError::violation(shown),
+    }
 }
 
 impl ValueState {
