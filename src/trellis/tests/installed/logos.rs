@@ -291,7 +291,9 @@ fn founders_go_online_and_each_gets_the_time_of_its_own_clock_during_a_partition
         When I isolate NODE_2
         And the clock of NODE_2 is 10 hours ahead
         Then NODE_2 has time/current_slot >= 3600000 within 30 seconds
-        And NODE_1 has time/current_slot < 3600000 within 30 seconds"#;
+        And NODE_1 has time/current_slot < 3600000 within 30 seconds
+        When I correct the clock of NODE_2
+        Then for 2 seconds, NODE_2 has time/current_slot >= 3600000"#;
     let trellis = initialised("ready = []", "ready = []\nwatch.time = 'GET /time/info'");
     assert_steps(&trellis, steps, 0, &["1 passed"]);
 }
