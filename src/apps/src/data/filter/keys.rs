@@ -90,8 +90,11 @@ impl Keys {
                     let is_needed = context.needs_value(before, after);
                     let (begin, own) = (offset(code, tokens[begin].0), offset(code, text));
                     let object = Some(&code[begin..own]).filter(|it| !it.is_empty());
+                    // A `?` would catch the error of a probe.
+                    let last = tokens.get(index + 1).filter(|it| it.0 == "?");
+                    let last = last.map_or(*text, |it| it.0);
                     let place = Place {
-                        range: begin..own + text.len(),
+                        range: begin..offset(code, last) + last.len(),
                         opening: format!("({} | ", object.unwrap_or(".")),
                     };
                     self.push(name, context, is_needed.then_some(place));
@@ -180,7 +183,7 @@ impl Key {
         let (name, Place { range, opening }) = (&self.name, self.needed_at.as_ref()?);
         let (before, after) = (&code[..range.start], &code[range.end..]);
         Some(format!(
-            r#"{before}{opening}if type == "object" and has("{name}") == {has} then error("{MET}") else .["{name}"] end){after}"#
+            r#"{before}{opening}if type == "object" and has("{name}") == {has} then error("{MET}") else .["{name}"]? end){after}"#
         ))
     }
 }
