@@ -139,10 +139,10 @@ fn errors_of_a_node_do_not_hide_its_final_block() {
         r#"{APP}
 [chain]
 head = "run sh -c 'echo 0x{id}' {{{{ node.name }}}}"
-block = "run echo {{{{ id }}}} {{{{ node.name }}}} | {{parent: \"\", height: 0}}"
+block = 'run echo {{{{ id }}}} {{{{ node.name }}}} | if test("aaaa") then {{parent: ("b" * 64), height: 1}} else {{parent: "", height: 0}} end'
 finalized = "run sh -c 'test ! -e $0/broken && echo 0x{id}' {{{{ node.data }}}}""#
     );
-    let seen = "all nodes share the same LIB at or above height 0 in 30 seconds";
+    let seen = "all nodes share the same LIB at or above height 1 in 30 seconds";
     let hidden = "cannot tell whether NODE_2 has replaced a final block";
     let repair = BREAK.replace("touch", "rm");
     for (last, error) in [
