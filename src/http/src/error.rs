@@ -39,7 +39,6 @@ impl HttpError {
     }
 
     /// Whether nothing listens at the address, or no route leads there.
-    #[doc(hidden)]
     pub fn is_refused(&self) -> bool {
         use io::ErrorKind::{ConnectionRefused, HostUnreachable, NetworkUnreachable};
         iter::successors(Some(self.inner()), |it| (*it).source()).any(|it| {
