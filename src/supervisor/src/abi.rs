@@ -17,11 +17,19 @@ pub(crate) const WALL_CLOCKS: [u32; 4] = [0, 5, 8, 11];
 /// The `ioctl` requests `FICLONE` and `FICLONERANGE`.
 pub(crate) const CLONE_REQUESTS: [u32; 2] = [0x4004_9409, 0x4020_940d];
 
+/// The kernel turns this error into `EINTR` if a handler runs, and otherwise restarts the call.
+pub(crate) const ERESTARTNOHAND: i32 = 514;
+/// With this one, it continues the call without reading its arguments again.
+pub(crate) const ERESTART_RESTARTBLOCK: i32 = 516;
+
 /// The numbers of system calls.
 pub(crate) mod call {
     pub(crate) const WRITE: u32 = 1;
     pub(crate) const OPEN: u32 = 2;
     pub(crate) const CLOSE: u32 = 3;
+    pub(crate) const STAT: u32 = 4;
+    pub(crate) const FSTAT: u32 = 5;
+    pub(crate) const LSTAT: u32 = 6;
     pub(crate) const MMAP: u32 = 9;
     pub(crate) const IOCTL: u32 = 16;
     pub(crate) const PWRITE: u32 = 18;
@@ -34,9 +42,14 @@ pub(crate) mod call {
     pub(crate) const TRUNCATE: u32 = 76;
     pub(crate) const FTRUNCATE: u32 = 77;
     pub(crate) const RENAME: u32 = 82;
+    pub(crate) const MKDIR: u32 = 83;
+    pub(crate) const RMDIR: u32 = 84;
     pub(crate) const CREAT: u32 = 85;
+    pub(crate) const LINK: u32 = 86;
     pub(crate) const UNLINK: u32 = 87;
+    pub(crate) const SYMLINK: u32 = 88;
     pub(crate) const GETTIMEOFDAY: u32 = 96;
+    pub(crate) const UTIME: u32 = 132;
     pub(crate) const SYNC: u32 = 162;
     pub(crate) const TIME: u32 = 201;
     pub(crate) const FUTEX: u32 = 202;
@@ -45,12 +58,19 @@ pub(crate) mod call {
     pub(crate) const CLOCK_GETTIME: u32 = 228;
     pub(crate) const CLOCK_NANOSLEEP: u32 = 230;
     pub(crate) const EPOLL_WAIT: u32 = 232;
+    pub(crate) const UTIMES: u32 = 235;
     pub(crate) const MQ_TIMEDSEND: u32 = 242;
     pub(crate) const MQ_TIMEDRECEIVE: u32 = 243;
     pub(crate) const OPENAT: u32 = 257;
+    pub(crate) const MKDIRAT: u32 = 258;
+    pub(crate) const FUTIMESAT: u32 = 261;
+    pub(crate) const NEWFSTATAT: u32 = 262;
     pub(crate) const UNLINKAT: u32 = 263;
     pub(crate) const RENAMEAT: u32 = 264;
+    pub(crate) const LINKAT: u32 = 265;
+    pub(crate) const SYMLINKAT: u32 = 266;
     pub(crate) const SPLICE: u32 = 275;
+    pub(crate) const UTIMENSAT: u32 = 280;
     pub(crate) const EPOLL_PWAIT: u32 = 281;
     pub(crate) const FALLOCATE: u32 = 285;
     pub(crate) const TIMERFD_SETTIME: u32 = 286;
@@ -59,10 +79,16 @@ pub(crate) mod call {
     pub(crate) const RENAMEAT2: u32 = 316;
     pub(crate) const COPY_FILE_RANGE: u32 = 326;
     pub(crate) const PWRITEV2: u32 = 328;
+    pub(crate) const STATX: u32 = 332;
     pub(crate) const IO_URING_SETUP: u32 = 425;
     pub(crate) const OPENAT2: u32 = 437;
     pub(crate) const FUTEX_WAITV: u32 = 449;
     pub(crate) const FUTEX_WAIT: u32 = 455;
+
+    /// The calls that read the times of a file.
+    pub(crate) const STATS: [u32; 5] = [STAT, FSTAT, LSTAT, NEWFSTATAT, STATX];
+    /// Those that set them.
+    pub(crate) const TOUCHES: [u32; 4] = [UTIME, UTIMES, FUTIMESAT, UTIMENSAT];
 }
 
 /// A system call at its entry.

@@ -1,9 +1,11 @@
 //! A node's wall clock: the true time plus an offset, in a page that all its processes share.
 //!
 //! Programs read it through their patched vDSO, without a stop. Raw clock calls and absolute timeouts are corrected at a stop.
-//! Monotonic clocks and file times stay true, and a wait in progress does not notice a change.
+//! So are the times of files. A jump interrupts the waits in progress, which then begin again. Monotonic clocks stay true.
 
+mod file_times;
 mod timeout;
+mod timers;
 mod vdso;
 
 use std::{
@@ -11,10 +13,13 @@ use std::{
     fs, io,
     os::unix::fs::MetadataExt as _,
     sync::atomic::Ordering,
-    time::{SystemTime, UNIX_EPOCH},
+    thread,
+    time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use self::{timeout::Timeout, vdso::Vdso};
+use rustix::time::{ClockId, clock_gettime};
+
+use self::{file_times::FileTimes, timeout::Timeout, vdso::Vdso};
 use crate::{
     ClockReport, SupervisorError,
     abi::{self, Call, Register, Registers, call},
@@ -33,6 +38,7 @@ pub(crate) struct Clock {
     page: &'static ClockPage,
     vdso: Vdso,
     unpatched: BTreeSet<String>,
+    file_times: FileTimes,
 }
 
 /// The work at a thread's next entry or exit of a call.
@@ -44,6 +50,8 @@ pub(crate) enum Pending {
     LeaveAttach(Box<Registers>),
     /// It leaves a raw clock call.
     Read(Call),
+    /// It leaves a call that has read the times of a file.
+    Stat(Call),
     /// It leaves a call with a translated timeout, and expects its registers unchanged.
     Restore(Register, u64),
 }
@@ -58,18 +66,27 @@ impl Clock {
             page,
             vdso,
             unpatched,
+            file_times: FileTimes::default(),
         })
     }
 
-    pub(crate) fn set(&self, offset_ns: i64) -> Result<(), SupervisorError> {
+    /// Also moves the timers of these `threads`.
+    pub(crate) fn set(
+        &mut self,
+        offset_ns: i64,
+        threads: impl Iterator<Item = Tracee>,
+    ) -> Result<(), SupervisorError> {
         let time_ns = true_time_ns() + i128::from(offset_ns);
         if !(0..=i64::MAX.into()).contains(&time_ns) {
             let reason = "the time would be before 1970 or after 2262; choose a smaller offset";
             return Err(io::Error::other(reason)).during("set the clock");
         }
+        let jump_ns = i128::from(offset_ns) - self.offset_ns();
+        self.file_times.add_jump(next_tick_ns(), offset_ns.into());
         // In this order, no read of the previous offset is counted.
         self.page.offset_ns.store(offset_ns, Ordering::SeqCst);
         self.page.reads.store(0, Ordering::SeqCst);
+        timers::shift(threads, jump_ns);
         Ok(())
     }
 
@@ -91,6 +108,12 @@ impl Clock {
                     .map(|inside| !inside);
                 is_raw.map(|is_raw| is_raw.then_some(Pending::Read(*call)))
             }
+            number if call::STATS.contains(&number) => {
+                Ok(self.file_times.has_jumps().then_some(Pending::Stat(*call)))
+            }
+            number if call::TOUCHES.contains(&number) => {
+                self.file_times.note_given(tracee, call).map(|()| None)
+            }
             _ => self.translate(tracee, call),
         };
         self.unless_failed(tracee, pending)
@@ -102,7 +125,10 @@ impl Clock {
             Pending::EnterAttach(saved) => Ok(Some(Pending::LeaveAttach(saved))),
             Pending::LeaveAttach(saved) => self.finish_attach(tracee, &saved).map(|()| None),
             Pending::Read(call) => self.correct(tracee, &call).map(|()| None),
-            Pending::Restore(register, value) => tracee.set(&[(register, value)]).map(|()| None),
+            Pending::Stat(call) => self.correct_file(tracee, &call).map(|()| None),
+            Pending::Restore(register, value) => {
+                timeout::leave(tracee, register, value).map(|()| None)
+            }
         };
         self.unless_failed(tracee, next)
     }
@@ -161,6 +187,13 @@ impl Clock {
         Ok(())
     }
 
+    fn correct_file(&self, tracee: Tracee, call: &Call) -> io::Result<()> {
+        match tracee.registers()?[Register::Result] {
+            0 => self.file_times.correct(tracee, call),
+            _ => Ok(()),
+        }
+    }
+
     fn correct_seconds(&self, tracee: Tracee, address: u64) -> io::Result<()> {
         // The call's own result lacks the fraction that may carry over.
         let [seconds, _] = split(true_time_ns() + self.offset_ns());
@@ -171,9 +204,7 @@ impl Clock {
     }
 
     fn translate(&self, tracee: Tracee, call: &Call) -> io::Result<Option<Pending>> {
-        if self.offset_ns() == 0 {
-            return Ok(None);
-        }
+        // Also without an offset, since a jump must find the wait.
         match Timeout::of(tracee, call)? {
             Some(timeout) => timeout.translate(tracee, call, self.offset_ns()),
             None => Ok(None),
@@ -195,6 +226,20 @@ impl Clock {
             }
             None
         })
+    }
+}
+
+/// Waits for the next tick of the clock that gives files their times, which then tells earlier files from later ones.
+fn next_tick_ns() -> i128 {
+    let begun_ns = true_time_ns();
+    loop {
+        let time = clock_gettime(ClockId::RealtimeCoarse);
+        let time_ns = join(time.tv_sec.cast_unsigned(), time.tv_nsec.cast_unsigned());
+        // The true clock may be set back meanwhile.
+        if time_ns > begun_ns || true_time_ns() < begun_ns {
+            return time_ns;
+        }
+        thread::sleep(Duration::from_micros(500));
     }
 }
 

@@ -1,74 +1,51 @@
-//! The model of a power loss: which writes are still unsynced.
+//! The model of a power loss: which changes are still unsynced.
 //!
-//! A file is only ever restored to contents that it had after its last sync began, and every doubt counts as a sync.
+//! It leaves only states that Linux may leave. Only a sync makes content durable, only what it names, and only what was written before it began.
+//! The manual has the effect of each call.
 //!
-//! | call | effect |
-//! | --- | --- |
-//! | a write | is undone, unless the file is synced later |
-//! | `fsync`, `fdatasync` | sync the file, through any descriptor, process or link |
-//! | `sync`, `syncfs`, `msync` | sync all files |
-//! | truncation, `fallocate`, copies within the kernel | sync their target |
-//! | a rename over an existing file | syncs its source, like ext4's `auto_da_alloc` |
-//! | `O_TRUNC` on a file with contents | keeps all writes until the next sync, likewise |
-//! | a write with `O_SYNC`, `O_DSYNC`, `O_DIRECT` or `RWF_DSYNC` | keeps the file whole |
-//! | a change by another program, while the node is down | syncs that file |
-//! | creations, renames, links, deletions | are always kept |
-//! | a store through a mapping | is kept, unless a write touched the same page |
+//! A call is first [inspected](Disk::inspect), which changes nothing, so that a crash point can stop it. Then it is [entered](Disk::enter), and some are [left](Disk::leave).
 
+mod changes;
+mod entry;
 mod files;
+mod folders;
+mod inspect;
 mod log;
 mod operation;
+mod outcome;
 mod rules;
-mod snapshot;
 
-use std::{collections::BTreeSet, io, mem, path::PathBuf, time::Instant};
-
-pub(crate) use self::operation::Operation;
-use self::{
-    files::{FileId, Folder},
-    log::Log,
+use std::{
+    io, mem,
+    path::PathBuf,
+    time::{Duration, Instant},
 };
-use crate::{SupervisorError, Undone, tracee::Tracee};
+
+use self::{files::Folder, folders::Folders, log::Log};
+pub(crate) use self::{
+    inspect::Inspected,
+    operation::Operation,
+    rules::{Pending, SyncCall},
+};
+use crate::{Loss, SupervisorError, Undone, error::During as _, tracee::Tracee};
+
+/// Linux writes back what has been dirty for so long, with its default settings.
+const WRITTEN_BACK_AFTER: Duration = Duration::from_secs(30);
+/// How often it looks for that.
+const WRITEBACK_EVERY: Duration = Duration::from_secs(5);
 
 /// The data folder of one node.
 #[derive(Debug)]
 pub(crate) struct Disk {
     folder: Folder,
     log: Log,
-    mapped: BTreeSet<PathBuf>,
+    /// Set under the strict rules.
+    folders: Option<Folders>,
+    is_failing: bool,
+    next_writeback: Instant,
     writes: u64,
     /// Why the log may lack a sync.
     doubt: Option<SupervisorError>,
-}
-
-/// What remains to do after the entry of a call.
-#[derive(Debug)]
-pub(crate) enum Entered {
-    Done,
-    /// [`Disk::leave`] must see its exit.
-    Pending(Pending),
-    /// The caller decides when it runs, and then calls [`Disk::commit`].
-    Sync(SyncCall),
-}
-
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Pending {
-    /// A write of another thread may have started a new snapshot during the call.
-    Sync(FileId),
-    Truncation {
-        had_contents: bool,
-    },
-    /// These files may have lost or changed their name.
-    Names([Option<FileId>; 2]),
-}
-
-/// A sync that has not run yet.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct SyncCall {
-    /// Nothing stands for all files.
-    file: Option<FileId>,
-    /// False for `sync`, which has no result.
-    pub(crate) can_fail: bool,
 }
 
 impl Disk {
@@ -76,7 +53,9 @@ impl Disk {
         Self {
             folder: Folder::new(data),
             log: Log::default(),
-            mapped: BTreeSet::new(),
+            folders: None,
+            is_failing: false,
+            next_writeback: Instant::now(),
             writes: 0,
             doubt: None,
         }
@@ -90,97 +69,118 @@ impl Disk {
 
     /// The last process of the node has ended, so later changes are those of other programs.
     pub(crate) fn on_end(&mut self) {
-        self.log.stamp();
+        self.scan();
+        self.log.close();
     }
 
-    /// Records a call before it runs. With `hold_syncs`, syncs in the data folder are returned instead.
-    pub(crate) fn enter(
-        &mut self,
-        tracee: Tracee,
-        operation: Operation,
-        hold_syncs: bool,
-    ) -> Entered {
-        let pending = |pending: Option<Pending>| pending.map_or(Entered::Done, Entered::Pending);
-        let entered = match operation {
-            Operation::Write(write) => self.write(tracee, &write).map(|()| Entered::Done),
-            Operation::Sync(target) => self.sync(tracee, target, hold_syncs),
-            Operation::Resize(descriptor) => self.change(tracee, descriptor, false).map(pending),
-            Operation::CopyInto(descriptor) => self.change(tracee, descriptor, true).map(pending),
-            Operation::Truncate(path) => self.truncate(tracee, path).map(pending),
-            Operation::OpenTruncating(path) => {
-                self.open_truncating(tracee, path).map(Entered::Pending)
-            }
-            Operation::Rename { from, to, exchange } => {
-                self.rename(tracee, from, to, exchange).map(pending)
-            }
-            Operation::Unlink(path) => self.unlink(tracee, path).map(pending),
-            Operation::Map(descriptor) => self.map(tracee, descriptor).map(|()| Entered::Done),
-            Operation::Foreign => Err(io::Error::other("it uses a 32-bit interface")),
+    /// From now on, names and sizes need a sync too, and nothing is written back by its age.
+    pub(crate) fn make_strict(&mut self) {
+        self.folders.get_or_insert_default();
+    }
+
+    pub(crate) fn set_failing(&mut self, is_failing: bool) {
+        self.age(Instant::now());
+        self.is_failing = is_failing;
+    }
+
+    /// The time until [`Disk::tick`] has work.
+    pub(crate) fn next_tick(&self) -> Option<Duration> {
+        let left = || {
+            self.next_writeback
+                .saturating_duration_since(Instant::now())
         };
-        entered.unwrap_or_else(|error| {
-            self.doubt(tracee, &error);
-            Entered::Done
-        })
+        (!self.log.is_empty()).then(left)
     }
 
-    pub(crate) fn leave(&mut self, tracee: Tracee, pending: Pending) {
-        match pending {
-            Pending::Sync(file) => self.log.sync(file),
-            Pending::Truncation { had_contents } => {
-                if let Err(error) = self.truncated(tracee, had_contents) {
-                    self.doubt(tracee, &error);
-                }
-            }
-            Pending::Names(files) => {
-                for file in files.into_iter().flatten() {
-                    self.log.update_name(file, &self.folder);
-                }
-            }
+    /// Does what the kernel does in the background.
+    pub(crate) fn tick(&mut self) {
+        if self.next_tick() == Some(Duration::ZERO) {
+            let now = Instant::now();
+            self.next_writeback = now + WRITEBACK_EVERY;
+            self.scan();
+            self.age(now);
+            self.log.release_clean();
         }
     }
 
-    /// Call it before the sync runs: the node may acknowledge a write as soon as the sync returns.
-    pub(crate) fn commit(&mut self, sync: SyncCall) {
-        match sync.file {
-            Some(file) => self.log.sync(file),
-            None => self.log.sync_all(),
+    /// Makes all changes so far durable, as if the node had been idle for long.
+    pub(crate) fn write_back(&mut self) -> Result<(), SupervisorError> {
+        if self.is_failing {
+            return Err(io::Error::other("its disk fails; repair it first")).during("write back");
         }
+        self.scan();
+        self.commit_all(u64::MAX);
+        Ok(())
     }
 
     pub(crate) fn forget(&mut self) {
-        self.log = Log::default();
+        self.scan();
+        self.log.forget();
+        self.folders = self.folders.take().map(|_| Folders::default());
         self.doubt = None;
     }
 
     /// Restores the files. All processes of the node must have ended.
-    pub(crate) fn undo(&mut self, cut: Instant) -> Result<Undone, SupervisorError> {
+    pub(crate) fn undo(&mut self, cut: Instant, loss: Loss) -> Result<Undone, SupervisorError> {
         self.log.drop_changed();
+        self.age(cut);
         let log = mem::take(&mut self.log);
-        let mapped = Vec::from_iter(mem::take(&mut self.mapped));
+        let folders = self.folders.as_mut().map(mem::take);
         if let Some(doubt) = self.doubt.take() {
             return Err(doubt);
         }
         if self.writes == 0 {
             let data = self.folder.path().to_owned();
-            return Err(match mapped.into_iter().next() {
+            return Err(match log.unfollowed_mappings().into_iter().next() {
                 Some(example) => SupervisorError::OnlyMapped { example },
                 None => SupervisorError::NoWrites { data },
             });
         }
-        let writes = self.writes;
+        let undone = log.undo(cut, loss, &self.folder, folders.is_some())?;
         Ok(Undone {
-            mapped,
-            writes,
-            ..log.undo(cut, &self.folder)?
+            writes: self.writes,
+            names: folders.map_or(Ok(Vec::new()), Folders::undo)?,
+            ..undone
         })
     }
 
-    fn doubt(&mut self, tracee: Tracee, error: &io::Error) {
-        // A killed thread hides its descriptors too, but nothing it did from here on is acknowledged.
-        if self.doubt.is_none() && !tracee.is_killed() {
-            let program = format!("{} ({})", tracee.name(), tracee.0);
-            let reason = error.to_string();
-            self.doubt = Some(SupervisorError::Unreadable { program, reason });
+    /// Finds the stores through all mappings.
+    fn scan(&mut self) {
+        match self.log.scan_all() {
+            Ok(stores) => self.writes += stores,
+            Err(error) => {
+                let failed = Err::<(), _>(error).during("read a mapped file");
+                self.doubt = self.doubt.take().or(failed.err());
+            }
         }
+    }
+
+    fn age(&mut self, now: Instant) {
+        if !self.is_failing
+            && self.folders.is_none()
+            && let Some(limit) = now.checked_sub(WRITTEN_BACK_AFTER)
+        {
+            self.log.commit_until(limit);
+        }
+    }
+
+    fn commit_all(&mut self, before: u64) {
+        self.log.commit_all(before);
+        if let Some(folders) = &mut self.folders {
+            folders.commit_all(before);
+        }
+    }
+
+    /// The value of `result`, or else a reason to undo nothing.
+    fn unless_failed<T>(&mut self, tracee: Tracee, result: io::Result<Option<T>>) -> Option<T> {
+        result.unwrap_or_else(|error| {
+            // A killed thread hides its descriptors too, but nothing it did from here on is acknowledged.
+            if self.doubt.is_none() && !tracee.is_killed() {
+                let program = format!("{} ({})", tracee.name(), tracee.0);
+                let reason = error.to_string();
+                self.doubt = Some(SupervisorError::Unreadable { program, reason });
+            }
+            None
+        })
     }
 }

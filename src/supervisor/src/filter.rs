@@ -15,7 +15,7 @@ use crate::{
 /// Calls that would change files out of the supervisor's sight.
 const REFUSED: [u32; 3] = [call::IO_URING_SETUP, call::IO_SETUP, call::OPENAT2];
 
-const DISK_CALLS: [u32; 22] = [
+const DISK_CALLS: [u32; 28] = [
     call::WRITE,
     call::PWRITE,
     call::WRITEV,
@@ -25,7 +25,6 @@ const DISK_CALLS: [u32; 22] = [
     call::FDATASYNC,
     call::SYNC,
     call::SYNCFS,
-    call::MSYNC,
     call::TRUNCATE,
     call::FTRUNCATE,
     call::FALLOCATE,
@@ -38,6 +37,13 @@ const DISK_CALLS: [u32; 22] = [
     call::RENAMEAT2,
     call::UNLINK,
     call::UNLINKAT,
+    call::RMDIR,
+    call::MKDIR,
+    call::MKDIRAT,
+    call::LINK,
+    call::LINKAT,
+    call::SYMLINK,
+    call::SYMLINKAT,
 ];
 
 // Offsets in `seccomp_data`.
@@ -82,10 +88,13 @@ fn disk_rules() -> Vec<Rule> {
     rules.extend(REFUSED.map(|number| rule(number, &[], refusal)));
     rules.extend(abi::CLONE_REQUESTS.map(|request| trace(call::IOCTL, &[equals(1, request)])));
     rules.extend([
-        trace(call::OPEN, &[has(1, libc::O_TRUNC)]),
-        trace(call::OPENAT, &[has(2, libc::O_TRUNC)]),
+        trace(call::MSYNC, &[has(2, libc::MS_SYNC)]),
         trace(call::MMAP, &[has(2, libc::PROT_WRITE), shared_file]),
     ]);
+    for flag in [libc::O_CREAT, libc::O_TRUNC] {
+        rules.push(trace(call::OPEN, &[has(1, flag)]));
+        rules.push(trace(call::OPENAT, &[has(2, flag)]));
+    }
     rules
 }
 
@@ -109,6 +118,8 @@ fn clock_rules() -> Vec<Rule> {
         trace(call::GETTIMEOFDAY, &[Condition::NotNull(0)]),
         trace(call::TIME, &[]),
     ];
+    rules.extend(call::STATS.map(|number| trace(number, &[])));
+    rules.extend(call::TOUCHES.map(|number| trace(number, &[])));
     for clock in abi::WALL_CLOCKS {
         rules.push(trace(call::CLOCK_GETTIME, &[equals(0, clock)]));
         rules.push(trace(call::CLOCK_NANOSLEEP, &[equals(0, clock), absolute]));

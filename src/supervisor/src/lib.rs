@@ -1,4 +1,4 @@
-//! Power loss, slow and failing syncs, and wrong clocks for unmodified programs, without root.
+//! Power loss, crash points, slow and failing syncs, and wrong clocks for unmodified programs, without root.
 //!
 //! A [`Supervisor`] is a process that traces the processes of one node with `ptrace`.
 //! It is not their parent, and it outlives their kills and restarts.
@@ -25,6 +25,7 @@ mod sys;
 mod abi;
 mod clock;
 mod disk;
+mod points;
 mod restart;
 mod serve;
 mod syncs;
@@ -34,5 +35,8 @@ mod tracer;
 pub use check::check;
 pub use container::ContainerRole;
 pub use error::SupervisorError;
-pub use model::{ClockReport, Scope, Syncs, Undone, UndoneFile};
+pub use model::{
+    CallCount, ClockReport, CrashPoint, FileCall, Loss, PointAction, Scope, Syncs, Undone,
+    UndoneFile,
+};
 pub use supervisor::Supervisor;

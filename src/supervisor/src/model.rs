@@ -1,6 +1,6 @@
 //! The settings of a supervisor, and its reports.
 
-use std::{path::PathBuf, time::Duration};
+use std::{fmt, path::PathBuf, str::FromStr, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +21,7 @@ impl Scope {
     }
 }
 
-/// The behaviour of syncs in the data folder.
+/// The behaviour of syncs and synchronous writes in the data folder.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Syncs {
@@ -30,8 +30,21 @@ pub enum Syncs {
     Normal,
     /// Each one waits this long before it runs. Other threads continue.
     Slow(Duration),
-    /// They fail with `EIO`, and make nothing durable.
+    /// They fail with `EIO`. What they should have stored is dropped, until it is written again.
     Failing,
+}
+
+/// Which of the unsynced writes a power loss takes. The numbers are seeds.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Loss {
+    /// All of them.
+    #[default]
+    All,
+    /// All from some point on, which lies at a multiple of 512 bytes within a write if it can.
+    Torn(u64),
+    /// Some of their pages, in any files.
+    Reordered(u64),
 }
 
 /// The effect of a power loss. Paths are sorted, and relative to the data folder.
@@ -42,10 +55,12 @@ pub struct Undone {
     pub files: Vec<UndoneFile>,
     /// The age of the oldest unsynced write to these files, when the power was cut.
     pub oldest: Option<Duration>,
-    /// Files that were kept whole, because of `O_SYNC`, `O_DSYNC`, `O_DIRECT` or `RWF_DSYNC`.
+    /// Always empty. In earlier releases, the files that a synchronous write had kept whole.
     pub exempt: Vec<PathBuf>,
-    /// Files that were mapped writably. Stores through a mapping are not undone.
+    /// Files that were mapped writably, and are too large for their stores to be undone.
     pub mapped: Vec<PathBuf>,
+    /// Under the [strict rules](crate::Supervisor::make_strict), the names whose creation, rename or deletion was undone.
+    pub names: Vec<PathBuf>,
     /// The number of writes to the data folder since the supervisor started.
     pub writes: u64,
 }
@@ -58,6 +73,145 @@ pub struct UndoneFile {
     pub path: PathBuf,
     /// The bytes that were cut off its end or changed back.
     pub bytes: u64,
+    /// Whether it had replaced other content, by a rename or `O_TRUNC`. ext4 often writes such a file back early.
+    pub is_replacement: bool,
+}
+
+/// What a call does to a file or folder. A search tries them in this order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum FileCall {
+    /// Its path is that of its source.
+    Renames,
+    /// A file or a folder.
+    Deletes,
+    /// A file, a folder or a link.
+    Creates,
+    /// A truncation or an allocation.
+    Resizes,
+    /// A sync of all files has the path `.`, as has one of the data folder.
+    Syncs,
+    /// Also a copy within the kernel.
+    Writes,
+}
+
+impl FileCall {
+    const WORDS: [(Self, &str); 6] = [
+        (Self::Renames, "renames"),
+        (Self::Deletes, "deletes"),
+        (Self::Creates, "creates"),
+        (Self::Resizes, "resizes"),
+        (Self::Syncs, "syncs"),
+        (Self::Writes, "writes"),
+    ];
+}
+
+impl fmt::Display for FileCall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(Self::WORDS[*self as usize].1)
+    }
+}
+
+impl FromStr for FileCall {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let found = Self::WORDS.iter().find(|(_, word)| *word == text);
+        found.map(|(call, _)| *call).ok_or_else(|| {
+            let known = Self::WORDS.map(|(_, word)| word).join(", ");
+            format!("unknown file call {text:?}; expected one of: {known}")
+        })
+    }
+}
+
+/// A moment in the work of a node, and what happens to it then.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CrashPoint {
+    /// The kind of the call.
+    pub call: FileCall,
+    /// A glob for its path in the data folder. `*` also matches `/`.
+    pub pattern: String,
+    /// Whether the call has succeeded then, instead of not having begun.
+    pub is_after: bool,
+    /// The number of the call among the matching ones of all threads, from 1.
+    pub nth: u32,
+    /// What happens.
+    pub action: PointAction,
+}
+
+impl CrashPoint {
+    /// A crash before the next such call.
+    pub fn new(call: FileCall, pattern: String) -> Self {
+        Self {
+            call,
+            pattern,
+            is_after: false,
+            nth: 1,
+            action: PointAction::Crash,
+        }
+    }
+}
+
+/// As in a step, without the action.
+impl fmt::Display for CrashPoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (call, pattern, nth) = (self.call, &self.pattern, self.nth);
+        let side = if self.is_after { "after" } else { "before" };
+        let suffix = match (nth % 10, nth % 100) {
+            _ if nth == 1 => return write!(f, "{side} it next {call} \"{pattern}\""),
+            (_, 11..=13) => "th",
+            (1, _) => "st",
+            (2, _) => "nd",
+            (3, _) => "rd",
+            _ => "th",
+        };
+        write!(
+            f,
+            "{side} it {call} \"{pattern}\" for the {nth}{suffix} time"
+        )
+    }
+}
+
+/// What a supervisor does from a crash point on, until that is disarmed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum PointAction {
+    /// It holds that thread, and each that writes anywhere, so that the node can be killed there.
+    Crash,
+    /// It holds that thread, and each with a call in the data folder. Sockets work.
+    Stall,
+    /// It holds only that thread.
+    Hold,
+    /// It holds none, and sets [`Syncs::Failing`], which outlasts the point.
+    FailSyncs,
+}
+
+/// How often a node has made the calls of one name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CallCount {
+    /// Their kind.
+    pub call: FileCall,
+    /// Their paths, with `*` for each number.
+    pub pattern: String,
+    /// The first of those paths.
+    pub example: PathBuf,
+    /// Their number.
+    pub count: u64,
+}
+
+impl CallCount {
+    /// One with these fields.
+    pub fn new(call: FileCall, pattern: String, example: PathBuf, count: u64) -> Self {
+        Self {
+            call,
+            pattern,
+            example,
+            count,
+        }
+    }
 }
 
 /// Evidence that a node has seen its wrong clock.

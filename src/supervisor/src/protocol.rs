@@ -4,7 +4,7 @@ use std::io::{self, BufRead, Write};
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::{Scope, Syncs};
+use crate::{CrashPoint, Loss, Scope, Syncs};
 
 /// The answer to each request is a `Result` with a [`SupervisorError`](crate::SupervisorError).
 #[derive(Debug, Serialize, Deserialize)]
@@ -12,8 +12,14 @@ pub(crate) enum Request {
     /// The first request, and only that.
     Start(Scope),
     Freeze,
-    Undo,
+    Undo(Loss),
     Forget,
+    WriteBack,
+    MakeStrict,
+    Arm(CrashPoint),
+    Fired,
+    Disarm,
+    TakeCalls,
     SetSyncs(Syncs),
     DisturbedSyncs,
     SetClock(i64),

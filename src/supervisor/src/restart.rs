@@ -13,8 +13,6 @@ use crate::{
     tracee::Tracee,
 };
 
-/// The kernel turns this error into `EINTR` if a handler runs, and otherwise restarts the call.
-const ERESTARTNOHAND: i32 = 514;
 const TIMEOUT_MS: Register = Register::Argument(3);
 
 /// A restarted `epoll_wait` with a timeout. It is followed, since frequent signals would otherwise keep it from ever timing out.
@@ -51,7 +49,7 @@ pub(crate) fn on_signal(
     if !is_restartable || registers[Register::Result] != abi::failure(libc::EINTR) {
         return Ok(wait);
     }
-    registers[Register::Result] = abi::failure(ERESTARTNOHAND);
+    registers[Register::Result] = abi::failure(abi::ERESTARTNOHAND);
     tracee.set_registers(registers)?;
     let phase = Phase::Restarting;
     Ok(wait

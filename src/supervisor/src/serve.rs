@@ -17,7 +17,7 @@ use rustix::{
 
 use crate::{
     SupervisorError, attach,
-    clock::Clock,
+    disk::Disk,
     protocol::{self, Request},
     sys,
     tracer::Tracer,
@@ -41,7 +41,7 @@ pub(crate) fn serve(input: impl AsFd, output: impl AsFd, arrivals: impl AsFd) ->
     let mut tracer = tracer.map_err(io::Error::other)?;
     loop {
         let timeout = tracer
-            .next_release()
+            .next_work()
             .and_then(|wait| Timespec::try_from(wait).ok());
         let sources = [stops.as_fd(), arrivals.as_fd(), input.as_fd()];
         let mut sources = sources.map(|source| PollFd::from_borrowed_fd(source, PollFlags::IN));
@@ -60,6 +60,7 @@ pub(crate) fn serve(input: impl AsFd, output: impl AsFd, arrivals: impl AsFd) ->
             answer(&mut tracer, protocol::receive(&mut requests)?, &output)?;
         }
         tracer.release_syncs()?;
+        tracer.tick();
     }
 }
 
@@ -68,18 +69,27 @@ fn answer(tracer: &mut Tracer, request: Request, output: &File) -> io::Result<()
     match request {
         Request::Start(_) => Err(io::ErrorKind::InvalidData.into()),
         Request::Freeze => protocol::send(output, &tracer.freeze()),
-        Request::Undo => protocol::send(output, &tracer.undo()),
+        Request::Undo(loss) => protocol::send(output, &tracer.undo(loss)),
+        Request::WriteBack => protocol::send(
+            output,
+            &tracer.disk("write back").and_then(Disk::write_back),
+        ),
+        Request::MakeStrict => protocol::send(
+            output,
+            &tracer.disk("change the rules").map(Disk::make_strict),
+        ),
+        Request::Arm(point) => protocol::send(output, &tracer.arm(point)),
+        Request::Fired => protocol::send(output, &Answer::Ok(tracer.points.fired())),
+        Request::Disarm => protocol::send(output, &Answer::Ok(tracer.disarm()?)),
+        Request::TakeCalls => protocol::send(output, &Answer::Ok(tracer.points.take_counts())),
         Request::Forget => {
             tracer.forget();
             protocol::send(output, &Answer::Ok(()))
         }
         Request::SetSyncs(syncs) => protocol::send(output, &tracer.set_syncs(syncs)),
         Request::DisturbedSyncs => protocol::send(output, &Answer::Ok(tracer.disturbed_syncs())),
-        Request::SetClock(offset_ns) => protocol::send(
-            output,
-            &tracer.clock().and_then(|clock| clock.set(offset_ns)),
-        ),
-        Request::Clock => protocol::send(output, &tracer.clock().map(Clock::report)),
+        Request::SetClock(offset_ns) => protocol::send(output, &tracer.set_clock(offset_ns)),
+        Request::Clock => protocol::send(output, &tracer.clock().map(|it| it.report())),
         Request::IsPaused(process) => {
             protocol::send(output, &Answer::Ok(tracer.is_paused(process)))
         }

@@ -7,7 +7,7 @@ use std::{
         fd::OwnedFd,
         unix::{net::UnixStream, process::CommandExt as _},
     },
-    path,
+    path::{self, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
@@ -20,7 +20,7 @@ use rustix::{
 use serde::de::DeserializeOwned;
 
 use crate::{
-    ClockReport, ContainerRole, Scope, SupervisorError, Syncs, Undone,
+    CallCount, ClockReport, ContainerRole, CrashPoint, Loss, Scope, SupervisorError, Syncs, Undone,
     attach::Hook,
     error::During as _,
     protocol::{self, Request},
@@ -84,7 +84,51 @@ impl Supervisor {
     /// # Errors
     /// The model cannot tell what a power loss would do; nothing is undone then. The log is empty afterwards in any case.
     pub fn undo(&self) -> Result<Undone, SupervisorError> {
-        self.ask("undo unsynced writes", &Request::Undo)
+        self.undo_as(Loss::All)
+    }
+
+    /// The same for a power loss that may spare some of them.
+    ///
+    /// # Errors
+    /// As for [`undo`](Self::undo).
+    pub fn undo_as(&self, loss: Loss) -> Result<Undone, SupervisorError> {
+        self.ask("undo unsynced writes", &Request::Undo(loss))
+    }
+
+    /// Makes all writes so far durable, as their age would. What a failed sync has dropped stays dropped.
+    ///
+    /// # Errors
+    /// Its syncs fail.
+    pub fn write_back(&self) -> Result<(), SupervisorError> {
+        self.ask("write back", &Request::WriteBack)
+    }
+
+    /// From now on, a new size needs a sync of its file, a name one of its folder, and nothing is written back by its age.
+    pub fn make_strict(&self) -> Result<(), SupervisorError> {
+        self.ask("change the rules", &Request::MakeStrict)
+    }
+
+    /// Arms a crash point, also for later starts.
+    ///
+    /// # Errors
+    /// An invalid pattern, or another point that is armed.
+    pub fn arm(&self, point: CrashPoint) -> Result<(), SupervisorError> {
+        self.ask("arm a crash point", &Request::Arm(point))
+    }
+
+    /// The path of the call at which the crash point has fired.
+    pub fn fired(&self) -> Result<Option<PathBuf>, SupervisorError> {
+        self.ask("report on a crash point", &Request::Fired)
+    }
+
+    /// Ends the crash point, and lets the threads go on that it holds.
+    pub fn disarm(&self) -> Result<(), SupervisorError> {
+        self.ask("disarm a crash point", &Request::Disarm)
+    }
+
+    /// The calls in the data folder since the last use of this method, under at most 1,000 names.
+    pub fn take_calls(&self) -> Result<Vec<CallCount>, SupervisorError> {
+        self.ask("list file calls", &Request::TakeCalls)
     }
 
     /// Treats all writes so far as durable. Call it when anything but the node changes the data folder.

@@ -2,10 +2,11 @@
 
 use std::{
     mem,
+    path::PathBuf,
     time::{Duration, Instant},
 };
 
-use crate::{Syncs, disk::SyncCall, tracee::Tracee};
+use crate::{FileCall, Syncs, disk::SyncCall, tracee::Tracee};
 
 /// The syncs in the data folder that have been entered, and neither run nor failed yet.
 #[derive(Debug, Default)]
@@ -19,7 +20,9 @@ pub(crate) struct SyncQueue {
 #[derive(Debug)]
 pub(crate) struct Waiting {
     pub(crate) tracee: Tracee,
-    pub(crate) sync: SyncCall,
+    /// `None` for a synchronous write.
+    pub(crate) sync: Option<SyncCall>,
+    pub(crate) point: Option<(FileCall, PathBuf)>,
     since: Instant,
 }
 
@@ -35,22 +38,25 @@ impl SyncQueue {
     /// Changes the setting, and returns the number of syncs that the previous one disturbed.
     pub(crate) fn set(&mut self, setting: Syncs) -> u64 {
         self.setting = setting;
-        let waiting = self
-            .waiting
-            .iter()
-            .filter(|waiting| self.disturbs(waiting.sync));
+        let waiting = self.waiting.iter().filter(|waiting| self.disturbs(waiting));
         let inherited = waiting.count() as u64;
         mem::replace(&mut self.disturbed, inherited)
     }
 
-    pub(crate) fn push(&mut self, tracee: Tracee, sync: SyncCall) {
-        self.disturbed += u64::from(self.disturbs(sync));
-        let since = Instant::now();
-        self.waiting.push(Waiting {
+    pub(crate) fn push(
+        &mut self,
+        tracee: Tracee,
+        sync: Option<SyncCall>,
+        point: Option<(FileCall, PathBuf)>,
+    ) {
+        let waiting = Waiting {
             tracee,
             sync,
-            since,
-        });
+            point,
+            since: Instant::now(),
+        };
+        self.disturbed += u64::from(self.disturbs(&waiting));
+        self.waiting.push(waiting);
     }
 
     pub(crate) fn remove(&mut self, tracee: Tracee) {
@@ -70,11 +76,16 @@ impl SyncQueue {
         self.next_due()?.is_zero().then(|| self.waiting.remove(0))
     }
 
-    pub(crate) fn fails(&self, sync: SyncCall) -> bool {
-        self.setting == Syncs::Failing && sync.can_fail
+    pub(crate) fn is_failing(&self) -> bool {
+        self.setting == Syncs::Failing
     }
 
-    fn disturbs(&self, sync: SyncCall) -> bool {
-        matches!(self.setting, Syncs::Slow(_)) || self.fails(sync)
+    /// Whether the node is told of a failure.
+    pub(crate) fn fails(&self, waiting: &Waiting) -> bool {
+        self.is_failing() && waiting.sync.as_ref().is_none_or(SyncCall::can_fail)
+    }
+
+    fn disturbs(&self, waiting: &Waiting) -> bool {
+        matches!(self.setting, Syncs::Slow(_)) || self.fails(waiting)
     }
 }

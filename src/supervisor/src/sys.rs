@@ -98,6 +98,7 @@ pub(crate) enum Control {
     Continue = 7,
     ContinueToCall = 24,
     Seize = 0x4206,
+    Interrupt = 0x4207,
     Listen = 0x4208,
 }
 

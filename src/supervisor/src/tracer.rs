@@ -1,8 +1,13 @@
 //! The state of a node under its supervisor, and the harness's requests about it.
 
+mod file_calls;
 mod stops;
 
-use std::{collections::HashMap, io, time::Instant};
+use std::{
+    collections::HashMap,
+    io,
+    time::{Duration, Instant},
+};
 
 use libc::{
     PTRACE_O_EXITKILL, PTRACE_O_TRACECLONE, PTRACE_O_TRACEEXEC, PTRACE_O_TRACEFORK,
@@ -14,10 +19,11 @@ use rustix::{
 };
 
 use crate::{
-    Scope, SupervisorError, Syncs, Undone,
+    CrashPoint, Loss, Scope, SupervisorError, Syncs, Undone,
     clock::{self, Clock},
-    disk::{self, Disk},
+    disk::Disk,
     error::During as _,
+    points::Points,
     restart,
     syncs::SyncQueue,
     sys::{self, Control},
@@ -39,6 +45,7 @@ pub(crate) struct Tracer {
     disk: Option<Disk>,
     clock: Option<Clock>,
     syncs: SyncQueue,
+    pub(crate) points: Points,
     /// When the power was cut, until the undo.
     frozen: Option<Instant>,
 }
@@ -56,8 +63,9 @@ enum State {
     Running,
     /// Kept at the entry of a call, by a slow sync or a power cut.
     Held,
+    AtPoint(file_calls::AtPoint),
     // The others also stop at the next entry or exit of any call.
-    Disk(disk::Pending),
+    Disk(Box<file_calls::Exit>),
     Clock(clock::Pending),
     Restart(restart::Wait),
 }
@@ -70,6 +78,7 @@ impl Tracer {
             disk: scope.data.map(Disk::new),
             clock: clock.during("prepare a clock")?,
             syncs: SyncQueue::default(),
+            points: Points::default(),
             frozen: None,
         })
     }
@@ -92,11 +101,37 @@ impl Tracer {
         Ok(())
     }
 
-    pub(crate) fn undo(&mut self) -> Result<Undone, SupervisorError> {
+    pub(crate) fn undo(&mut self, loss: Loss) -> Result<Undone, SupervisorError> {
         self.disk("undo unsynced writes")?;
         let cut = self.frozen.take().unwrap_or_else(Instant::now);
+        let has_run = !self.threads.is_empty();
         self.kill_all().during("end the node's processes")?;
-        self.disk("undo unsynced writes")?.undo(cut)
+        let disk = self.disk("undo unsynced writes")?;
+        if has_run {
+            disk.on_end();
+        }
+        disk.undo(cut, loss)
+    }
+
+    pub(crate) fn arm(&mut self, point: CrashPoint) -> Result<(), SupervisorError> {
+        self.disk("arm a crash point")?;
+        self.points.arm(point)
+    }
+
+    /// The time until [`release_syncs`](Self::release_syncs) or [`tick`](Self::tick) has work.
+    pub(crate) fn next_work(&self) -> Option<Duration> {
+        let release = self.syncs.next_due().filter(|_| !self.holds_syncs());
+        let disk = self.disk.as_ref().filter(|_| self.frozen.is_none());
+        release
+            .into_iter()
+            .chain(disk.and_then(Disk::next_tick))
+            .min()
+    }
+
+    pub(crate) fn tick(&mut self) {
+        if let Some(disk) = self.disk.as_mut().filter(|_| self.frozen.is_none()) {
+            disk.tick();
+        }
     }
 
     pub(crate) fn forget(&mut self) {
@@ -109,19 +144,36 @@ impl Tracer {
         if syncs != Syncs::Normal {
             self.disk("change syncs")?;
         }
-        Ok(self.syncs.set(syncs))
+        Ok(self.change_syncs(syncs))
+    }
+
+    fn change_syncs(&mut self, syncs: Syncs) -> u64 {
+        if let Some(disk) = &mut self.disk {
+            disk.set_failing(syncs == Syncs::Failing);
+        }
+        self.syncs.set(syncs)
     }
 
     pub(crate) fn disturbed_syncs(&self) -> u64 {
         self.syncs.disturbed()
     }
 
-    pub(crate) fn clock(&self) -> Result<&Clock, SupervisorError> {
+    pub(crate) fn clock(&mut self) -> Result<&mut Clock, SupervisorError> {
         let missing = || io::Error::other("it was started without a clock");
-        self.clock
-            .as_ref()
-            .ok_or_else(missing)
-            .during("control the clock")
+        let clock = self.clock.as_mut().ok_or_else(missing);
+        clock.during("control the clock")
+    }
+
+    pub(crate) fn set_clock(&mut self, offset_ns: i64) -> Result<(), SupervisorError> {
+        let threads: Vec<Tracee> = self.threads.keys().copied().collect();
+        self.clock()?.set(offset_ns, threads.into_iter())?;
+        for (tracee, thread) in &self.threads {
+            if let State::Clock(clock::Pending::Restore(..)) = thread.state {
+                // It may have been killed.
+                let _ = sys::control(tracee.0, Control::Interrupt, 0);
+            }
+        }
+        Ok(())
     }
 
     /// A held thread counts as paused once the signal is there: it will stop before it runs any code of its own.
@@ -131,7 +183,8 @@ impl Tracer {
             thread.is_some_and(|thread| thread.is_paused) || tracee.has_pending_stop()
         });
         let is_still = |thread: &Thread| {
-            thread.is_paused || is_signalled && matches!(thread.state, State::Held)
+            thread.is_paused
+                || is_signalled && matches!(thread.state, State::Held | State::AtPoint(_))
         };
         threads
             .iter()
@@ -156,7 +209,7 @@ impl Tracer {
             .collect()
     }
 
-    fn disk(&mut self, action: &str) -> Result<&mut Disk, SupervisorError> {
+    pub(crate) fn disk(&mut self, action: &str) -> Result<&mut Disk, SupervisorError> {
         let missing = || io::Error::other("it was started without a data folder");
         self.disk.as_mut().ok_or_else(missing).during(action)
     }

@@ -76,6 +76,16 @@ impl Timeout {
     }
 }
 
+/// Gives a thread its argument back. An interrupted wait begins again with that, so that it is translated anew.
+pub(super) fn leave(tracee: Tracee, argument: Register, original: u64) -> io::Result<()> {
+    let mut registers = tracee.registers()?;
+    registers[argument] = original;
+    if registers[Register::Result] == abi::failure(abi::ERESTART_RESTARTBLOCK) {
+        registers[Register::Result] = abi::failure(abi::ERESTARTNOHAND);
+    }
+    tracee.set_registers(registers)
+}
+
 /// False for zero, which disarms a timer, and for values that the kernel must refuse.
 fn is_time([seconds, nanoseconds]: [u64; 2]) -> bool {
     seconds.cast_signed() >= 0

@@ -1,28 +1,42 @@
 //! Identifies files as the node sees them, which may be in another mount namespace.
 
 use std::{
-    fs, io,
-    os::fd::{AsFd, AsRawFd as _, OwnedFd},
+    ffi::OsString,
+    fs::{self, File, Permissions},
+    io::{self, ErrorKind},
+    os::{
+        fd::{AsFd, AsRawFd as _, OwnedFd},
+        unix::fs::PermissionsExt as _,
+    },
     path::{Path, PathBuf},
 };
 
 use rustix::{
-    fs::{AtFlags, CWD, FileType, Mode, OFlags, ResolveFlags, StatxFlags, open, openat2, statx},
+    fs::{
+        AtFlags, CWD, FileType, Mode, OFlags, ResolveFlags, StatxFlags, open, openat, openat2,
+        statx,
+    },
     io::Errno,
 };
 
-use crate::tracee::{Tracee, if_found, mapping_range};
+use crate::tracee::{Tracee, if_found};
+
+/// What `/proc` appends to the path of a file whose name is gone.
+const DELETED: &str = " (deleted)";
 
 /// The device and inode number, which all hard links share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct FileId(u32, u32, u64);
+pub(crate) struct FileId {
+    device: (u32, u32),
+    pub(super) inode: u64,
+}
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Inode {
     pub(super) id: FileId,
     pub(super) size: u64,
-    kind: FileType,
-    links: u32,
+    pub(super) kind: FileType,
+    pub(super) links: u32,
 }
 
 impl Inode {
@@ -35,9 +49,14 @@ impl Inode {
         Self::read(handle, "")
     }
 
-    /// Whether it is a regular file that has not been deleted.
-    pub(super) fn is_named_file(&self) -> bool {
-        self.kind == FileType::RegularFile && self.links > 0
+    pub(super) fn is_file(&self) -> bool {
+        self.kind == FileType::RegularFile
+    }
+
+    /// Whether it has been deleted, or is a file of `O_TMPFILE` that can still get a name.
+    pub(super) fn is_deleted(&self, link: &str) -> bool {
+        let unnamed = format!("#{}{DELETED}", self.id.inode);
+        self.links == 0 && !fs::read_link(link).is_ok_and(|it| it.ends_with(unnamed))
     }
 
     fn read(folder: impl AsFd, path: &str) -> io::Result<Self> {
@@ -45,7 +64,10 @@ impl Inode {
         let wanted = StatxFlags::TYPE | StatxFlags::INO | StatxFlags::SIZE | StatxFlags::NLINK;
         let status = statx(folder, path, AtFlags::EMPTY_PATH, wanted)?;
         Ok(Self {
-            id: FileId(status.stx_dev_major, status.stx_dev_minor, status.stx_ino),
+            id: FileId {
+                device: (status.stx_dev_major, status.stx_dev_minor),
+                inode: status.stx_ino,
+            },
             size: status.stx_size,
             kind: FileType::from_raw_mode(status.stx_mode.into()),
             links: status.stx_nlink,
@@ -76,46 +98,61 @@ pub(crate) struct PathArgument {
     pub(super) address: u64,
 }
 
-#[derive(Debug, Clone, Copy)]
+/// A name in a folder, which need not exist. It follows a rename of that folder.
+#[derive(Debug)]
+pub(super) struct Place {
+    pub(super) folder: FileId,
+    pub(super) handle: OwnedFd,
+    pub(super) file_name: OsString,
+    /// Its path in the data folder, if it is there.
+    pub(super) name: Option<PathBuf>,
+}
+
+#[derive(Debug)]
 pub(super) enum Found {
-    Inode(Inode),
+    Held(OwnedFd),
     Nothing,
     /// The path may lead to any file.
     Unknown,
 }
 
-impl Found {
-    pub(super) fn id(self) -> Option<FileId> {
-        match self {
-            Self::Inode(inode) => Some(inode.id),
-            Self::Nothing | Self::Unknown => None,
-        }
+impl Place {
+    /// What has this name, even if that is a symbolic link.
+    pub(super) fn find(&self) -> io::Result<Option<(OwnedFd, Inode)>> {
+        let flags = OFlags::PATH | OFlags::NOFOLLOW;
+        let Ok(handle) = openat(&self.handle, &self.file_name, flags, Mode::empty()) else {
+            return Ok(None);
+        };
+        let inode = Inode::of(&handle)?;
+        Ok(Some((handle, inode)))
     }
 }
 
 impl PathArgument {
-    /// The entry that the path names, even if that is a symbolic link.
-    pub(super) fn find(self, tracee: Tracee) -> io::Result<Found> {
-        self.resolve(tracee, OFlags::NOFOLLOW)
-    }
-
+    /// The file to which it leads.
     pub(super) fn follow(self, tracee: Tracee) -> io::Result<Found> {
-        self.resolve(tracee, OFlags::empty())
+        match self.absolute(tracee)? {
+            Some(path) => resolve(tracee, &path),
+            None => Ok(Found::Nothing),
+        }
     }
 
-    fn resolve(self, tracee: Tracee, flags: OFlags) -> io::Result<Found> {
-        let Some(path) = self.absolute(tracee)? else {
-            return Ok(Found::Nothing);
+    /// The name that it gives; nothing if its folder cannot be found.
+    pub(super) fn place(self, tracee: Tracee, data: &mut Folder) -> io::Result<Option<Place>> {
+        let path = self.absolute(tracee)?.unwrap_or_default();
+        let Some((parent, file_name)) = path.parent().zip(path.file_name()) else {
+            return Ok(None);
         };
-        // These would lead to the supervisor's own descriptors.
-        if path.starts_with("/proc") || path.starts_with("/dev/fd") {
-            return Ok(Found::Unknown);
-        }
-        Ok(match open_in(&root(tracee)?, &path, flags) {
-            Ok(handle) => Found::Inode(Inode::of(handle)?),
-            Err(Errno::NOENT | Errno::NOTDIR) => Found::Nothing,
-            Err(_) => Found::Unknown,
-        })
+        let Found::Held(handle) = resolve(tracee, parent)? else {
+            return Ok(None);
+        };
+        let name = data.name_of(tracee, &link_to(&handle))?;
+        Ok(Some(Place {
+            folder: Inode::of(&handle)?.id,
+            name: name.map(|it| it.join(&*file_name.to_string_lossy())),
+            file_name: file_name.to_owned(),
+            handle,
+        }))
     }
 
     fn absolute(self, tracee: Tracee) -> io::Result<Option<PathBuf>> {
@@ -134,12 +171,24 @@ impl PathArgument {
     }
 }
 
+fn resolve(tracee: Tracee, path: &Path) -> io::Result<Found> {
+    // These would lead to the supervisor's own descriptors.
+    if path.starts_with("/proc") || path.starts_with("/dev/fd") {
+        return Ok(Found::Unknown);
+    }
+    Ok(match open_in(&root(tracee)?, path, OFlags::empty()) {
+        Ok(handle) => Found::Held(handle),
+        Err(Errno::NOENT | Errno::NOTDIR) => Found::Nothing,
+        Err(_) => Found::Unknown,
+    })
+}
+
 /// The data folder.
 #[derive(Debug)]
 pub(super) struct Folder {
     path: PathBuf,
-    /// The path without symbolic links, as `/proc` shows it, once the folder exists.
-    location: Option<PathBuf>,
+    /// Once the folder exists, its path without symbolic links, as `/proc` shows it, and its id.
+    location: Option<(PathBuf, FileId)>,
 }
 
 impl Folder {
@@ -164,45 +213,40 @@ impl Folder {
         Ok(if_found(fs::read_link(link))?.and_then(|path| self.relative(&path)))
     }
 
-    /// The relative path that a file has now, if that can still be told.
-    pub(super) fn current_name(&self, handle: &OwnedFd) -> Option<PathBuf> {
+    /// The same for a held file; nothing if the name by which it was opened is gone.
+    #[expect(clippy::option_option, reason = "unknown, outside or inside")]
+    pub(super) fn current_name(&self, handle: &OwnedFd) -> Option<Option<PathBuf>> {
         let path = fs::read_link(link_to(handle)).ok()?;
-        self.relative(&path)
-            .filter(|name| !name.to_string_lossy().ends_with(" (deleted)"))
+        let is_known = self.location.is_some() && !path.to_string_lossy().ends_with(DELETED);
+        is_known.then(|| self.relative(&path))
     }
 
-    /// Whether a file in the folder is mapped at `address`.
-    pub(super) fn is_mapped_at(&mut self, tracee: Tracee, address: u64) -> io::Result<bool> {
-        self.locate(tracee)?;
-        let maps = tracee.text("maps")?;
-        let has_address =
-            |line: &&str| mapping_range(line).is_some_and(|range| range.contains(&address));
-        let path = maps
-            .lines()
-            .find(has_address)
-            .and_then(|line| line.get(line.find('/')?..));
-        Ok(path.is_some_and(|path| self.relative(Path::new(path)).is_some()))
+    /// Whether `file` is on its file system.
+    pub(super) fn is_beside(&self, file: FileId) -> bool {
+        let device = self.location.as_ref().map(|(_, id)| id.device);
+        device == Some(file.device)
     }
 
-    fn locate(&mut self, tracee: Tracee) -> io::Result<()> {
+    pub(super) fn locate(&mut self, tracee: Tracee) -> io::Result<()> {
         if self.location.is_none()
             && let Ok(folder) = open_in(&root(tracee)?, &self.path, OFlags::DIRECTORY)
         {
-            self.location = Some(fs::read_link(link_to(&folder))?);
+            self.location = Some((fs::read_link(link_to(&folder))?, Inode::of(folder)?.id));
         }
         Ok(())
     }
 
-    fn relative(&self, path: &Path) -> Option<PathBuf> {
-        let name = path.strip_prefix(self.location.as_ref()?).ok()?;
+    pub(super) fn relative(&self, path: &Path) -> Option<PathBuf> {
+        let name = path.strip_prefix(&self.location.as_ref()?.0).ok()?;
         // Names are only reported, in JSON.
-        Some(name.to_string_lossy().into_owned().into())
+        let name = name.to_string_lossy();
+        Some(name.trim_end_matches(DELETED).into())
     }
 }
 
 /// Keeps a file reachable without opening it: the node could not execute a file that is open for writing.
-pub(super) fn hold(link: &str) -> io::Result<OwnedFd> {
-    Ok(open(link, OFlags::PATH, Mode::empty())?)
+pub(super) fn hold(link: impl AsRef<Path>) -> io::Result<OwnedFd> {
+    Ok(open(link.as_ref(), OFlags::PATH, Mode::empty())?)
 }
 
 /// The path through which a held file can be opened.
@@ -210,8 +254,24 @@ pub(super) fn link_to(handle: &OwnedFd) -> String {
     format!("/proc/self/fd/{}", handle.as_raw_fd())
 }
 
+/// Opens a held file. The node may have taken away its own permissions since it opened the file.
+pub(super) fn open_held(handle: &OwnedFd, write: bool) -> io::Result<File> {
+    let link = link_to(handle);
+    let open = || File::options().read(true).write(write).open(&link);
+    match open() {
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+            let permissions = fs::metadata(&link)?.permissions();
+            fs::set_permissions(&link, Permissions::from_mode(permissions.mode() | 0o600))?;
+            let file = open();
+            fs::set_permissions(&link, permissions)?;
+            file
+        }
+        file => file,
+    }
+}
+
 fn root(tracee: Tracee) -> io::Result<OwnedFd> {
-    hold(&tracee.entry("root"))
+    hold(tracee.entry("root"))
 }
 
 /// Resolves absolute symbolic links within `root` too, where a plain path would return to the supervisor's mounts.

@@ -1,54 +1,33 @@
-//! The undo log: the files with unsynced writes, by inode.
+//! The undo log: the files with unsynced changes, by inode.
 
 use std::{
-    collections::{HashMap, VecDeque},
-    fs::File,
+    collections::HashMap,
     io,
-    ops::Range,
-    os::fd::OwnedFd,
     path::PathBuf,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use super::{
+    changes::{Change, Changes},
+    entry::{Counter, Entry, Mapping},
     files::{self, FileId, Folder, Inode, Stamp},
-    snapshot::Snapshot,
+    outcome,
 };
-use crate::{SupervisorError, Undone, UndoneFile, error::During as _, tracee::if_found};
+use crate::{Loss, SupervisorError, Undone, UndoneFile, error::During as _, tracee::if_found};
 
-/// The limit on the saved pages of all files.
-const LIMIT_MIB: usize = 256;
-const RECENT_MAX: usize = 16;
+/// With more memory in use, the oldest changes are written back early, as Linux does.
+const BYTES_MAX: usize = 256 << 20;
+/// So many files without changes keep their entries, since finding a file again costs more than the rest of a write.
+const CLEAN_MAX: usize = 64;
+/// All of a file.
+pub(super) const WHOLE: std::ops::Range<u64> = 0..u64::MAX;
 
 #[derive(Debug, Default)]
 pub(super) struct Log {
     files: HashMap<FileId, Entry>,
-    saved_bytes: usize,
-    /// The files that were synced last. They keep their entries, since finding a file again costs more than the rest of a write.
-    recent: VecDeque<FileId>,
-}
-
-#[derive(Debug)]
-struct Entry {
-    /// Outlives the node's processes and mounts, and keeps the inode number from being used again.
-    handle: OwnedFd,
-    /// Opened at the first overwrite.
-    reader: Option<File>,
-    name: PathBuf,
-    state: State,
-    /// As of the end of the node's last process.
-    stamp: Option<Stamp>,
-}
-
-#[derive(Debug)]
-enum State {
-    Unchanged,
-    Unsynced(Snapshot),
-    /// Its snapshot did not fit into the log.
-    Overflowed,
-    KeptUntilSync,
-    /// Lasts beyond syncs, since a synchronous write may be in progress when a plain one begins.
-    Exempt,
+    pub(super) counter: Counter,
+    /// The number of entries at which those without changes are released.
+    release_at: usize,
 }
 
 impl Log {
@@ -56,189 +35,180 @@ impl Log {
         self.files.is_empty()
     }
 
-    pub(super) fn contains(&self, file: FileId) -> bool {
-        self.files.contains_key(&file)
+    pub(super) fn get(&self, file: FileId) -> Option<&Entry> {
+        self.files.get(&file)
     }
 
-    pub(super) fn is_exempt(&self, file: FileId) -> bool {
-        self.files.get(&file).is_some_and(Entry::is_exempt)
+    pub(super) fn get_mut(&mut self, file: FileId) -> Option<(&mut Entry, &mut Counter)> {
+        Some((self.files.get_mut(&file)?, &mut self.counter))
+    }
+
+    /// The file with this inode number. The device in a list of mappings is not that of `stat` on all file systems.
+    pub(super) fn find(&self, inode: u64) -> impl Iterator<Item = FileId> {
+        let files = self.files.keys().copied();
+        files.filter(move |it| it.inode == inode)
     }
 
     /// Returns false if another thread has closed or replaced the descriptor behind `link`.
-    pub(super) fn add(&mut self, file: FileId, link: &str, name: PathBuf) -> io::Result<bool> {
+    pub(super) fn add(
+        &mut self,
+        file: FileId,
+        link: &str,
+        name: Option<PathBuf>,
+    ) -> io::Result<bool> {
+        if self.files.len() >= self.release_at {
+            self.release_clean();
+        }
         match if_found(files::hold(link))? {
             Some(handle) if Inode::of(&handle)?.id == file => {
-                let state = State::Unchanged;
-                self.files.insert(
-                    file,
-                    Entry {
-                        handle,
-                        reader: None,
-                        name,
-                        state,
-                        stamp: None,
-                    },
-                );
+                self.files.insert(file, Entry::new(handle, name));
                 Ok(true)
             }
             _ => Ok(false),
         }
     }
 
-    pub(super) fn before_write(&mut self, inode: Inode, overwritten: Range<u64>) -> io::Result<()> {
-        let Some(entry) = self.files.get_mut(&inode.id) else {
-            return Ok(());
-        };
-        if entry.is_unchanged() {
-            entry.state = State::Unsynced(Snapshot::new(inode.size));
-        }
-        let State::Unsynced(snapshot) = &mut entry.state else {
-            return Ok(());
-        };
-        let others = self.saved_bytes - snapshot.saved_bytes();
-        let fits = snapshot.save(
-            &entry.handle,
-            &mut entry.reader,
-            overwritten,
-            (LIMIT_MIB << 20) - others,
-        );
-        self.saved_bytes = others + snapshot.saved_bytes();
-        if !fits? {
-            self.set(inode.id, State::Overflowed);
-        }
-        Ok(())
+    pub(super) fn release_clean(&mut self) {
+        self.files.retain(|_, entry| !entry.is_clean());
+        self.release_at = self.files.len() + self.files.len().max(CLEAN_MAX);
     }
 
-    pub(super) fn exempt(&mut self, file: FileId) {
-        self.set(file, State::Exempt);
-    }
-
-    pub(super) fn keep_until_sync(&mut self, file: FileId) {
-        if !self.is_exempt(file) {
-            self.set(file, State::KeptUntilSync);
-        }
-    }
-
-    pub(super) fn sync(&mut self, file: FileId) {
-        if !self.contains(file) || self.is_exempt(file) {
+    pub(super) fn limit_memory(&mut self) {
+        let (now, mut age) = (Instant::now(), Duration::from_secs(32));
+        if self.counter.bytes <= BYTES_MAX {
             return;
         }
-        self.set(file, State::Unchanged);
-        self.recent.retain(|&other| other != file);
-        self.recent.push_back(file);
-        if self.recent.len() > RECENT_MAX
-            && let Some(oldest) = self.recent.pop_front()
-            && self.files.get(&oldest).is_some_and(Entry::is_unchanged)
-        {
-            self.remove(oldest);
+        loop {
+            let changes = self.files.values().flat_map(|it| it.changes.iter());
+            self.counter.bytes = changes.map(Change::bytes).sum();
+            if self.counter.bytes <= BYTES_MAX / 2 || age.is_zero() {
+                return;
+            }
+            age /= 2;
+            self.commit_until(now.checked_sub(age).unwrap_or(now));
         }
     }
 
-    pub(super) fn sync_all(&mut self) {
-        self.files.retain(|_, entry| entry.is_exempt());
-        self.saved_bytes = 0;
+    /// Returns the number of pages in the data folder that stores through mappings have changed.
+    pub(super) fn scan_all(&mut self) -> io::Result<u64> {
+        let mut stores = 0;
+        for entry in self.files.values_mut() {
+            stores += entry.scan(&WHOLE, &mut self.counter)? * u64::from(entry.name.is_some());
+        }
+        Ok(stores)
+    }
+
+    pub(super) fn commit_all(&mut self, before: u64) {
+        for entry in self.files.values_mut() {
+            entry.commit(|it| it.number < before);
+        }
+    }
+
+    pub(super) fn commit_until(&mut self, limit: Instant) {
+        for entry in self.files.values_mut() {
+            entry.commit(|it| it.at <= limit);
+        }
+    }
+
+    pub(super) fn drop_all(&mut self, before: u64) {
+        for entry in self.files.values_mut() {
+            entry.changes.drop_range(&WHOLE, before);
+        }
+    }
+
+    /// Also forgets what was dropped.
+    pub(super) fn forget(&mut self) {
+        for entry in self.files.values_mut() {
+            entry.changes = Changes::default();
+        }
+        self.release_clean();
     }
 
     /// Notes the state of all files, when no process of the node is left.
-    pub(super) fn stamp(&mut self) {
+    pub(super) fn close(&mut self) {
         for entry in self.files.values_mut() {
+            entry.changes.close(entry.size());
             entry.stamp = Stamp::of(&entry.handle);
+            if let Mapping::Followed(..) = entry.mapping {
+                entry.mapping = Mapping::None;
+            }
         }
     }
 
-    /// Drops the files that have changed since [`Log::stamp`]. Another program has written them, and may have synced them.
+    /// Drops the files that have changed since [`Log::close`]. Another program has written them, and may have synced them.
     pub(super) fn drop_changed(&mut self) {
-        let is_changed = |entry: &mut Entry| {
+        self.files.retain(|_, entry| {
             let stamp = entry.stamp.take();
-            stamp.is_some() && stamp != Stamp::of(&entry.handle)
+            stamp.is_none() || stamp == Stamp::of(&entry.handle)
+        });
+    }
+
+    /// Follows a rename. Releases a deleted file, whose space the node expects back, unless it `may_return`.
+    pub(super) fn update_name(&mut self, file: FileId, folder: &Folder, may_return: bool) {
+        if let Some(entry) = self.files.get_mut(&file)
+            && !entry.update_name(folder)
+            && !may_return
+        {
+            self.files.remove(&file);
+        }
+    }
+
+    /// Follows the rename of a folder.
+    pub(super) fn update_names(&mut self, folder: &Folder) {
+        for entry in self.files.values_mut() {
+            entry.update_name(folder);
+        }
+    }
+
+    pub(super) fn unfollowed_mappings(&self) -> Vec<PathBuf> {
+        let entries = self.files.values();
+        let large = entries.filter(|it| matches!(it.mapping, Mapping::TooLarge));
+        let mut names: Vec<PathBuf> = large.filter_map(|it| it.name.clone()).collect();
+        names.sort();
+        names
+    }
+
+    /// Restores the files in the data folder, and if they `may_return` the deleted ones.
+    pub(super) fn undo(
+        self,
+        cut: Instant,
+        loss: Loss,
+        folder: &Folder,
+        may_return: bool,
+    ) -> Result<Undone, SupervisorError> {
+        let mut undone = Undone {
+            mapped: self.unfollowed_mappings(),
+            ..Undone::default()
         };
-        let changed = self.files.extract_if(|_, entry| is_changed(entry));
-        self.saved_bytes -= changed.map(|(_, it)| it.saved_bytes()).sum::<usize>();
-    }
-
-    /// Follows a rename, and releases a deleted file, whose space the node expects back.
-    pub(super) fn update_name(&mut self, file: FileId, folder: &Folder) {
-        if self
-            .files
-            .get_mut(&file)
-            .is_some_and(|entry| entry.is_unchanged() || !entry.update_name(folder))
-        {
-            self.remove(file);
-        }
-    }
-
-    /// Restores all files, and reports those that changed or are exempt.
-    pub(super) fn undo(self, cut: Instant, folder: &Folder) -> Result<Undone, SupervisorError> {
         let mut entries: Vec<Entry> = self.files.into_values().collect();
-        entries.retain_mut(|entry| entry.update_name(folder));
+        entries.retain_mut(|entry| {
+            // The mount may have ended with the node, so a file that seems to be outside keeps its name.
+            let name = folder.current_name(&entry.handle).flatten();
+            entry.name = name.or(entry.name.take());
+            let is_deleted = Inode::of(&entry.handle).is_ok_and(|it| it.links == 0);
+            (!is_deleted || may_return) && entry.name.is_some() && !entry.changes.is_empty()
+        });
         entries.sort_by(|left, right| left.name.cmp(&right.name));
-        if entries
-            .iter()
-            .any(|entry| matches!(entry.state, State::Overflowed))
-        {
-            return Err(SupervisorError::LogFull {
-                limit_mib: LIMIT_MIB,
-            });
-        }
-        let mut undone = Undone::default();
-        for Entry {
-            handle,
-            name: path,
-            state,
-            ..
-        } in entries
-        {
-            match state {
-                State::Exempt => undone.exempt.push(path),
-                State::Unsynced(snapshot) => {
-                    let action = format!("undo the writes to {}", path.display());
-                    let bytes = snapshot.restore(&handle).during(&action)?;
-                    if bytes > 0 {
-                        undone.files.push(UndoneFile { path, bytes });
-                        undone.oldest = undone.oldest.max(Some(snapshot.age_at(cut)));
-                    }
-                }
-                _ => {}
+        let kept_pages = outcome::choose(loss, &mut entries);
+        for (entry, kept) in entries.iter().zip(kept_pages) {
+            let (Some(path), Some(oldest)) =
+                (&entry.name, entry.changes.iter().map(|it| it.at).min())
+            else {
+                continue;
+            };
+            let action = format!("undo the writes to {}", path.display());
+            let bytes = entry.restore(&kept).during(&action)?;
+            if bytes > 0 {
+                undone.files.push(UndoneFile {
+                    path: path.clone(),
+                    bytes,
+                    is_replacement: entry.is_replacement,
+                });
+                undone.oldest = undone
+                    .oldest
+                    .max(Some(cut.saturating_duration_since(oldest)));
             }
         }
         Ok(undone)
-    }
-
-    fn set(&mut self, file: FileId, state: State) {
-        if let Some(entry) = self.files.get_mut(&file) {
-            self.saved_bytes -= entry.saved_bytes();
-            entry.state = state;
-        }
-    }
-
-    fn remove(&mut self, file: FileId) {
-        if let Some(entry) = self.files.remove(&file) {
-            self.saved_bytes -= entry.saved_bytes();
-        }
-    }
-}
-
-impl Entry {
-    fn is_unchanged(&self) -> bool {
-        matches!(self.state, State::Unchanged)
-    }
-
-    fn is_exempt(&self) -> bool {
-        matches!(self.state, State::Exempt)
-    }
-
-    fn saved_bytes(&self) -> usize {
-        match &self.state {
-            State::Unsynced(snapshot) => snapshot.saved_bytes(),
-            _ => 0,
-        }
-    }
-
-    /// Returns whether the file still has a name.
-    fn update_name(&mut self, folder: &Folder) -> bool {
-        if let Some(name) = folder.current_name(&self.handle) {
-            self.name = name;
-        }
-        Inode::of(&self.handle).is_ok_and(|inode| inode.is_named_file())
     }
 }

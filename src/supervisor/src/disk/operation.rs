@@ -3,7 +3,9 @@
 use std::{io, ops::Range};
 
 use libc::{
-    AT_FDCWD, O_ACCMODE, O_APPEND, O_DIRECT, O_DSYNC, O_RDONLY, RWF_APPEND, RWF_DSYNC, RWF_SYNC,
+    AT_FDCWD, FALLOC_FL_COLLAPSE_RANGE, FALLOC_FL_INSERT_RANGE, FALLOC_FL_PUNCH_HOLE,
+    FALLOC_FL_ZERO_RANGE, O_ACCMODE, O_APPEND, O_CREAT, O_DIRECT, O_DSYNC, O_RDONLY, O_TRUNC,
+    RWF_APPEND, RWF_DSYNC, RWF_SYNC,
 };
 
 use super::files::PathArgument;
@@ -16,44 +18,70 @@ const RWF_NOAPPEND: i32 = 0x20;
 /// The kernel refuses more buffers in one write.
 const BUFFERS_MAX: usize = 1024;
 
-/// A call that may change a file or make it durable. Numbers are descriptors.
+/// A call that may change a file or make it durable. Numbers are descriptors, unless they are sizes.
 #[derive(Debug)]
 pub(crate) enum Operation {
+    /// Also a copy whose data does not pass through the process.
     Write(Write),
     Sync(SyncTarget),
-    Resize(i32),
-    /// A copy whose data does not pass through the process.
-    CopyInto(i32),
-    Truncate(PathArgument),
-    OpenTruncating(PathArgument),
+    Resize(i32, Resize),
+    Truncate(PathArgument, u64),
+    Open {
+        path: PathArgument,
+        creates: bool,
+        truncates: bool,
+    },
+    /// A new folder or link.
+    Create(PathArgument),
     Rename {
         from: PathArgument,
         to: PathArgument,
         exchange: bool,
     },
-    Unlink(PathArgument),
+    Delete(PathArgument),
     /// A shared, writable mapping.
     Map(i32),
     /// Any call of a 32-bit interface.
     Foreign,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(crate) enum SyncTarget {
     File(i32),
     FileSystem(i32),
-    Mapping { address: u64, waits: bool },
+    /// With its addresses.
+    Mapping(Range<u64>),
     All,
+}
+
+/// A change of the size of a file, or of the blocks that it consists of.
+#[derive(Debug, Clone)]
+pub(crate) enum Resize {
+    To(u64),
+    /// By `O_TRUNC`.
+    Open,
+    Allocate,
+    Zero(Range<u64>),
+    /// It moves or shares blocks, for which the file system first writes the file back.
+    Extents,
 }
 
 #[derive(Debug)]
 pub(crate) struct Write {
     pub(super) descriptor: i32,
-    /// Nothing stands for the descriptor's position.
-    offset: Option<u64>,
+    offset: Offset,
     length: Length,
     /// The `RWF_` flags.
     flags: i32,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Offset {
+    /// That of the descriptor.
+    Position,
+    Given(u64),
+    /// The address of one.
+    Stored(u64),
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -65,17 +93,20 @@ enum Length {
 /// What a write is about to do.
 #[derive(Debug)]
 pub(super) struct Effect {
-    pub(super) is_durable: bool,
-    /// Empty for an append.
-    pub(super) overwritten: Range<u64>,
+    pub(super) range: Range<u64>,
+    pub(super) is_synchronous: bool,
+    pub(super) is_direct: bool,
+    appends: bool,
+    /// The descriptor, if its position says where the write goes.
+    positioned_by: Option<i32>,
 }
 
 impl Operation {
-    /// Relies on the filter for the conditions on flags and `ioctl` requests.
+    /// Relies on the filter for the conditions on the flags of `mmap` and `msync`, and on `ioctl` requests.
     pub(crate) fn of(call: &Call) -> Option<Self> {
-        let [_, second, third, fourth, ..] = call.arguments;
+        let [first, second, third, fourth, fifth, _] = call.arguments;
         let descriptor = call.int(0);
-        let write = |offset, length, flags| {
+        let write = |descriptor, offset, length, flags| {
             Self::Write(Write {
                 descriptor,
                 offset,
@@ -83,13 +114,46 @@ impl Operation {
                 flags,
             })
         };
-        let (bytes, buffers) = (
-            Length::Bytes(third),
-            Length::Buffers {
-                address: second,
-                count: third,
-            },
-        );
+        let (position, given) = (Offset::Position, Offset::Given(fourth));
+        let bytes = Length::Bytes(third);
+        let buffers = Length::Buffers {
+            address: second,
+            count: third,
+        };
+        Some(match call.number {
+            _ if !call.is_native => Self::Foreign,
+            call::WRITE => write(descriptor, position, bytes, 0),
+            call::PWRITE => write(descriptor, given, bytes, 0),
+            call::WRITEV => write(descriptor, position, buffers, 0),
+            call::PWRITEV => write(descriptor, given, buffers, 0),
+            call::PWRITEV2 if fourth == u64::MAX => {
+                write(descriptor, position, buffers, call.int(5))
+            }
+            call::PWRITEV2 => write(descriptor, given, buffers, call.int(5)),
+            call::SENDFILE => write(descriptor, position, Length::Bytes(fourth), 0),
+            call::COPY_FILE_RANGE | call::SPLICE => {
+                let offset = match fourth {
+                    0 => position,
+                    address => Offset::Stored(address),
+                };
+                write(call.int(2), offset, Length::Bytes(fifth), 0)
+            }
+            call::FSYNC | call::FDATASYNC => Self::Sync(SyncTarget::File(descriptor)),
+            call::SYNCFS => Self::Sync(SyncTarget::FileSystem(descriptor)),
+            call::SYNC => Self::Sync(SyncTarget::All),
+            call::MSYNC => Self::Sync(SyncTarget::Mapping(first..first.saturating_add(second))),
+            call::FTRUNCATE => Self::Resize(descriptor, Resize::To(second)),
+            call::FALLOCATE => {
+                let range = third..third.saturating_add(fourth);
+                Self::Resize(descriptor, Resize::of_allocation(call.int(1), range))
+            }
+            call::IOCTL => Self::Resize(descriptor, Resize::Extents),
+            call::MMAP => Self::Map(call.int(4)),
+            _ => return Self::of_paths(call),
+        })
+    }
+
+    fn of_paths(call: &Call) -> Option<Self> {
         let path = |index: usize| PathArgument {
             folder: AT_FDCWD,
             address: call.arguments[index],
@@ -98,73 +162,104 @@ impl Operation {
             folder: call.int(index),
             ..path(index + 1)
         };
+        let open = |path, flags: i32| Self::Open {
+            path,
+            creates: flags & O_CREAT != 0,
+            truncates: flags & O_TRUNC != 0,
+        };
         let rename = |from, to, exchange| Self::Rename { from, to, exchange };
         Some(match call.number {
-            _ if !call.is_native => Self::Foreign,
-            call::WRITE => write(None, bytes, 0),
-            call::PWRITE => write(Some(fourth), bytes, 0),
-            call::WRITEV => write(None, buffers, 0),
-            call::PWRITEV => write(Some(fourth), buffers, 0),
-            call::PWRITEV2 => write((fourth != u64::MAX).then_some(fourth), buffers, call.int(5)),
-            call::FSYNC | call::FDATASYNC => Self::Sync(SyncTarget::File(descriptor)),
-            call::SYNCFS => Self::Sync(SyncTarget::FileSystem(descriptor)),
-            call::SYNC => Self::Sync(SyncTarget::All),
-            call::MSYNC => Self::Sync(SyncTarget::Mapping {
-                address: call.arguments[0],
-                waits: call.int(2) & libc::MS_SYNC != 0,
-            }),
-            call::FTRUNCATE | call::FALLOCATE => Self::Resize(descriptor),
-            call::SENDFILE | call::IOCTL => Self::CopyInto(descriptor),
-            call::COPY_FILE_RANGE | call::SPLICE => Self::CopyInto(call.int(2)),
-            call::TRUNCATE => Self::Truncate(path(0)),
-            call::OPEN | call::CREAT => Self::OpenTruncating(path(0)),
-            call::OPENAT => Self::OpenTruncating(path_at(0)),
+            call::TRUNCATE => Self::Truncate(path(0), call.arguments[1]),
+            call::OPEN => open(path(0), call.int(1)),
+            call::CREAT => open(path(0), O_CREAT | O_TRUNC),
+            call::OPENAT => open(path_at(0), call.int(2)),
+            call::MKDIR => Self::Create(path(0)),
+            call::MKDIRAT => Self::Create(path_at(0)),
+            call::LINK | call::SYMLINK => Self::Create(path(1)),
+            call::LINKAT => Self::Create(path_at(2)),
+            call::SYMLINKAT => Self::Create(path_at(1)),
             call::RENAME => rename(path(0), path(1), false),
             call::RENAMEAT => rename(path_at(0), path_at(2), false),
             call::RENAMEAT2 => {
                 let exchange = call.int(4).cast_unsigned() & libc::RENAME_EXCHANGE != 0;
                 rename(path_at(0), path_at(2), exchange)
             }
-            call::UNLINK => Self::Unlink(path(0)),
-            call::UNLINKAT => Self::Unlink(path_at(0)),
-            call::MMAP => Self::Map(call.int(4)),
+            call::UNLINK | call::RMDIR => Self::Delete(path(0)),
+            call::UNLINKAT => Self::Delete(path_at(0)),
             _ => return None,
         })
     }
 }
 
-impl Write {
-    /// Returns nothing for a write that the kernel will refuse.
-    pub(super) fn inspect(&self, tracee: Tracee) -> io::Result<Option<Effect>> {
-        let Some(info) = tracee.descriptor_info(self.descriptor)? else {
-            return Ok(None);
-        };
-        let position = field(&info, "pos").and_then(|position| position.parse().ok());
-        let mode = field(&info, "flags").and_then(|mode| i32::from_str_radix(mode, 8).ok());
-        let (Some(position), Some(mode)) = (position, mode) else {
-            return Err(io::Error::other("its fdinfo has no position or flags"));
-        };
-        if mode & O_ACCMODE == O_RDONLY {
-            return Ok(None);
+impl Resize {
+    fn of_allocation(mode: i32, range: Range<u64>) -> Self {
+        if mode & (FALLOC_FL_COLLAPSE_RANGE | FALLOC_FL_INSERT_RANGE) != 0 {
+            Self::Extents
+        } else if mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE) != 0 {
+            Self::Zero(range)
+        } else {
+            Self::Allocate
         }
-        // `O_SYNC` includes the bit of `O_DSYNC`.
-        let is_durable =
-            mode & (O_DSYNC | O_DIRECT) != 0 || self.flags & (RWF_DSYNC | RWF_SYNC) != 0;
+    }
+
+    /// `None` if the call does not name it.
+    pub(super) fn new_size(&self) -> Option<u64> {
+        match self {
+            Self::To(size) => Some(*size),
+            Self::Open => Some(0),
+            _ => None,
+        }
+    }
+}
+
+impl Write {
+    /// Its effect on a file of this `size`. Nothing for a write that the kernel will refuse, or an empty one.
+    pub(super) fn inspect(&self, tracee: Tracee, size: u64) -> io::Result<Option<Effect>> {
+        let Some((position, mode)) = position_and_mode(tracee, self.descriptor)? else {
+            return Ok(None);
+        };
         // On Linux, `O_APPEND` overrides the offset of `pwrite` too.
         let appends =
             mode & O_APPEND != 0 && self.flags & RWF_NOAPPEND == 0 || self.flags & RWF_APPEND != 0;
-        let start = self.offset.unwrap_or(position);
-        let bytes = if appends {
-            0
-        } else {
-            self.length.bytes(tracee)?
+        let start = match self.offset {
+            _ if appends => size,
+            Offset::Position => position,
+            Offset::Given(offset) => offset,
+            Offset::Stored(address) => tracee.read_words(address, 1)?.map_or(u64::MAX, |it| it[0]),
         };
-        let overwritten = start..start.saturating_add(bytes);
-        Ok(Some(Effect {
-            is_durable,
-            overwritten,
-        }))
+        let range = start..start.saturating_add(self.length.bytes(tracee)?);
+        let effect = Effect {
+            // `O_SYNC` includes the bit of `O_DSYNC`.
+            is_synchronous: mode & O_DSYNC != 0 || self.flags & (RWF_DSYNC | RWF_SYNC) != 0,
+            is_direct: mode & O_DIRECT != 0,
+            positioned_by: matches!(self.offset, Offset::Position).then_some(self.descriptor),
+            appends,
+            range,
+        };
+        Ok(Some(effect).filter(|it| mode & O_ACCMODE != O_RDONLY && !it.range.is_empty()))
     }
+}
+
+impl Effect {
+    /// Where the write can have gone, in a file that now has this `size`. Those of other threads may have come first.
+    pub(super) fn range_after(&self, tracee: Tracee, size: u64) -> io::Result<Range<u64>> {
+        let end = match self.positioned_by {
+            _ if self.appends => size,
+            Some(descriptor) => position_and_mode(tracee, descriptor)?.map_or(size, |it| it.0),
+            None => 0,
+        };
+        Ok(self.range.start..self.range.end.max(end))
+    }
+}
+
+fn position_and_mode(tracee: Tracee, descriptor: i32) -> io::Result<Option<(u64, i32)>> {
+    let Some(info) = tracee.descriptor_info(descriptor)? else {
+        return Ok(None);
+    };
+    let position = field(&info, "pos").and_then(|position| position.parse().ok());
+    let mode = field(&info, "flags").and_then(|mode| i32::from_str_radix(mode, 8).ok());
+    let lacking = || io::Error::other("its fdinfo has no position or flags");
+    position.zip(mode).map(Some).ok_or_else(lacking)
 }
 
 impl Length {

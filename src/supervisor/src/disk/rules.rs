@@ -3,186 +3,259 @@
 use std::io;
 
 use super::{
-    Disk, Entered, Pending, SyncCall,
-    files::{Found, Inode, PathArgument},
-    operation::{SyncTarget, Write},
+    Disk, Inspected,
+    changes::{Kind, overlap},
+    entry::Mapping,
+    files::{FileId, Inode},
+    folders::NameChange,
+    inspect::{Action, Synced, is_folder},
+    log::WHOLE,
+    operation::{Effect, Resize},
 };
-use crate::{abi::Register, tracee::Tracee};
+use crate::tracee::Tracee;
+
+/// What remains to do at the exit of a call.
+#[derive(Debug)]
+pub(crate) struct Pending(Exit);
+
+#[derive(Debug)]
+enum Exit {
+    SynchronousWrite(FileId, Effect),
+    /// With the number of the call.
+    Resize(FileId, Resize, u64),
+    UnknownOpen(u64),
+    Rename(NameChange, [Option<Inode>; 2]),
+}
+
+/// A sync that has begun.
+#[derive(Debug, Clone)]
+pub(crate) struct SyncCall {
+    synced: Synced,
+    /// It covers only the changes with lower numbers, however long it waits.
+    number: u64,
+}
+
+impl Pending {
+    /// Whether the call has changed its file by then, and only waits for the disk.
+    pub(crate) fn is_sync(&self) -> bool {
+        matches!(self.0, Exit::SynchronousWrite(..))
+    }
+}
+
+impl SyncCall {
+    pub(crate) fn can_fail(&self) -> bool {
+        !matches!(self.synced, Synced::All { can_fail: false })
+    }
+}
 
 impl Disk {
-    pub(super) fn write(&mut self, tracee: Tracee, write: &Write) -> io::Result<()> {
-        let Some(inode) = self.track(tracee, write.descriptor)? else {
+    /// Records a call before it runs. Returns what [`Disk::leave`] needs, if it must see the exit.
+    pub(crate) fn enter(&mut self, tracee: Tracee, call: Inspected) -> Option<Pending> {
+        if let Some(sync) = self.begin_sync(tracee, &call) {
+            // The node may acknowledge a write as soon as the sync returns.
+            self.commit(&sync);
+            return None;
+        }
+        let is_inside = call.point.is_some();
+        let exit = match call.action {
+            Action::Write(inode, effect) => {
+                self.writes += u64::from(is_inside);
+                self.write(inode, effect)
+            }
+            Action::Resize(inode, resize) => {
+                self.writes += u64::from(is_inside && matches!(resize, Resize::Extents));
+                self.begin_resize(inode, resize)
+            }
+            Action::UnknownTruncation { opens: true } => {
+                Ok(Some(Exit::UnknownOpen(self.log.counter.next())))
+            }
+            Action::UnknownTruncation { opens: false } => {
+                self.commit_all(u64::MAX);
+                Ok(None)
+            }
+            Action::Rename(change, inodes) => Ok(Some(Exit::Rename(change, inodes))),
+            Action::Map(file) => {
+                let entry = self.log.get_mut(file);
+                entry.map_or(Ok(()), |(it, _)| it.map()).map(|()| None)
+            }
+            Action::Sync(_) => Ok(None),
+        };
+        self.log.limit_memory();
+        self.unless_failed(tracee, exit).map(Pending)
+    }
+
+    /// Records the exit of a call. A negative `result` is an error.
+    pub(crate) fn leave(&mut self, tracee: Tracee, pending: Pending, result: i64) {
+        let left = match pending.0 {
+            Exit::Resize(file, resize, number) => self.end_resize(file, &resize, number, result),
+            _ if result < 0 => Ok(()),
+            Exit::SynchronousWrite(file, effect) => self.end_write(tracee, file, &effect),
+            Exit::UnknownOpen(number) => {
+                let descriptor = i32::try_from(result).unwrap_or(-1);
+                self.track_descriptor(tracee, descriptor)
+                    .and_then(|inode| match inode {
+                        Some(inode) => self.end_resize(inode.id, &Resize::Open, number, result),
+                        None => Ok(()),
+                    })
+            }
+            Exit::Rename(change, inodes) => self.end_rename(change, inodes),
+        };
+        self.unless_failed(tracee, left.map(Some));
+    }
+
+    /// If `call` is a sync, fixes what it covers. Follow it by [`Disk::commit`] or [`Disk::fail`].
+    pub(crate) fn begin_sync(&mut self, tracee: Tracee, call: &Inspected) -> Option<SyncCall> {
+        let Action::Sync(synced) = &call.action else {
+            return None;
+        };
+        let ranges = match synced {
+            Synced::Inode(file) => &[(*file, WHOLE)],
+            Synced::Ranges(ranges) => &ranges[..],
+            Synced::All { .. } => {
+                self.scan();
+                &[]
+            }
+        };
+        for (file, range) in ranges {
+            if let Some((entry, counter)) = self.log.get_mut(*file) {
+                let stores = entry.scan(range, counter).map(Some);
+                let stores = self.unless_failed(tracee, stores).unwrap_or(0);
+                self.writes += stores * u64::from(call.point.is_some());
+            }
+        }
+        Some(SyncCall {
+            synced: synced.clone(),
+            number: self.log.counter.next(),
+        })
+    }
+
+    pub(crate) fn commit(&mut self, sync: &SyncCall) {
+        let before = sync.number;
+        match &sync.synced {
+            Synced::Inode(inode) => {
+                if let Some((entry, _)) = self.log.get_mut(*inode) {
+                    entry.commit(|it| it.number < before);
+                } else if let Some(folders) = &mut self.folders {
+                    folders.commit(*inode, before);
+                }
+            }
+            Synced::Ranges(ranges) => {
+                for (file, range) in ranges {
+                    if let Some((entry, _)) = self.log.get_mut(*file) {
+                        entry.commit_pages(range, before);
+                    }
+                }
+            }
+            Synced::All { .. } => self.commit_all(before),
+        }
+    }
+
+    /// Linux marks the pages of a failed sync as clean, so no later sync stores them.
+    pub(crate) fn fail(&mut self, sync: &SyncCall) {
+        let ranges = match &sync.synced {
+            Synced::Inode(file) => &[(*file, WHOLE)],
+            Synced::Ranges(ranges) => &ranges[..],
+            Synced::All { .. } => return self.log.drop_all(sync.number),
+        };
+        for (file, range) in ranges {
+            if let Some((entry, _)) = self.log.get_mut(*file) {
+                entry.changes.drop_range(range, sync.number);
+            }
+        }
+    }
+
+    fn write(&mut self, inode: Inode, effect: Effect) -> io::Result<Option<Exit>> {
+        let Some((entry, counter)) = self.log.get_mut(inode.id) else {
+            return Ok(None);
+        };
+        let number = entry.add(Kind::Write, effect.range.clone(), inode.size, counter)?;
+        let is_direct = effect.is_direct && self.folders.is_none() && !self.is_failing;
+        // A scan would take a direct write for a store.
+        if effect.is_synchronous || is_direct && !matches!(entry.mapping, Mapping::None) {
+            return Ok(Some(Exit::SynchronousWrite(inode.id, effect)));
+        }
+        if is_direct {
+            let overwritten = overlap(&effect.range, &(0..inode.size));
+            entry.changes.commit_range(&overwritten, number + 1, 0);
+        }
+        Ok(None)
+    }
+
+    fn end_write(&mut self, tracee: Tracee, file: FileId, effect: &Effect) -> io::Result<()> {
+        if let Some((entry, counter)) = self.log.get_mut(file) {
+            let range = effect.range_after(tracee, entry.size())?;
+            entry.scan(&range, counter)?;
+            entry.commit_pages(&range, u64::MAX);
+        }
+        Ok(())
+    }
+
+    fn begin_resize(&mut self, inode: Inode, resize: Resize) -> io::Result<Option<Exit>> {
+        let Some((entry, counter)) = self.log.get_mut(inode.id) else {
+            return Ok(None);
+        };
+        let cut_off = resize.new_size().unwrap_or(inode.size).min(inode.size)..inode.size;
+        let number = match &resize {
+            Resize::Zero(range) if self.folders.is_some() => {
+                entry.add(Kind::Write, range.clone(), inode.size, counter)?;
+                return Ok(None);
+            }
+            Resize::To(_) | Resize::Open | Resize::Allocate if self.folders.is_some() => {
+                entry.add(Kind::Resize(None), cut_off, inode.size, counter)?
+            }
+            _ => counter.next(),
+        };
+        Ok(Some(Exit::Resize(inode.id, resize, number)))
+    }
+
+    fn end_resize(
+        &mut self,
+        file: FileId,
+        resize: &Resize,
+        number: u64,
+        result: i64,
+    ) -> io::Result<()> {
+        let Some((entry, counter)) = self.log.get_mut(file) else {
             return Ok(());
         };
-        self.writes += 1;
-        if self.log.is_exempt(inode.id) {
-            return Ok(());
-        }
-        match write.inspect(tracee)? {
-            Some(effect) if effect.is_durable => self.log.exempt(inode.id),
-            Some(effect) => self.log.before_write(inode, effect.overwritten)?,
-            None => {}
+        let size = resize.new_size().filter(|_| result >= 0);
+        entry.resized(number, size.unwrap_or_else(|| entry.size()));
+        match resize {
+            _ if result < 0 => {}
+            Resize::Open => entry.is_replacement = true,
+            Resize::Zero(range) => entry.commit_pages(range, number),
+            Resize::Extents => {
+                entry.scan(&WHOLE, counter)?;
+                entry.commit(|_| true);
+            }
+            Resize::To(_) | Resize::Allocate => {}
         }
         Ok(())
     }
 
-    /// Adds the file behind a descriptor to the log, if it is in the data folder.
-    fn track(&mut self, tracee: Tracee, descriptor: i32) -> io::Result<Option<Inode>> {
-        let link = tracee.descriptor(descriptor);
-        // This one call dismisses sockets and pipes.
-        let Some(inode) = Inode::at(&link)?.filter(Inode::is_named_file) else {
-            return Ok(None);
-        };
-        if self.log.contains(inode.id) {
-            return Ok(Some(inode));
+    fn end_rename(&mut self, change: NameChange, inodes: [Option<Inode>; 2]) -> io::Result<()> {
+        let is_strict = self.folders.is_some();
+        for inode in inodes.into_iter().flatten() {
+            if is_folder(&inode) {
+                self.log.update_names(&self.folder);
+            }
+            self.log.update_name(inode.id, &self.folder, is_strict);
         }
-        let Some(name) = self.folder.name_of(tracee, &link)? else {
-            return Ok(None);
-        };
-        Ok(self.log.add(inode.id, &link, name)?.then_some(inode))
-    }
-
-    pub(super) fn sync(
-        &mut self,
-        tracee: Tracee,
-        target: SyncTarget,
-        hold: bool,
-    ) -> io::Result<Entered> {
-        let file = match target {
-            SyncTarget::File(descriptor) => match Inode::at(&tracee.descriptor(descriptor))? {
-                Some(inode) => Some(inode.id),
-                None => return Ok(Entered::Done),
-            },
-            _ => None,
-        };
-        let can_fail = !matches!(target, SyncTarget::All);
-        let sync = SyncCall { file, can_fail };
-        if hold
-            && (file.is_some_and(|file| self.log.contains(file)) || self.covers(tracee, target)?)
+        let [from, to] = change.places();
+        if let Some((_, inode)) = to.find()?
+            && let Some((entry, _)) = self.log.get_mut(inode.id)
+            && to.name.is_some()
         {
-            return Ok(Entered::Sync(sync));
+            // It may have been written under no name, or outside.
+            entry.name.clone_from(&to.name);
+            entry.is_replacement |= inodes[1].is_some() && !entry.changes.is_empty();
+            self.writes += u64::from(from.name.is_none() || inodes[0].is_none());
         }
-        self.commit(sync);
-        Ok(Entered::Done)
-    }
-
-    /// Whether a sync waits for the data folder's disk.
-    fn covers(&mut self, tracee: Tracee, target: SyncTarget) -> io::Result<bool> {
-        match target {
-            SyncTarget::File(descriptor) | SyncTarget::FileSystem(descriptor) => {
-                let name = self
-                    .folder
-                    .name_of(tracee, &tracee.descriptor(descriptor))?;
-                Ok(name.is_some())
-            }
-            SyncTarget::Mapping { address, waits } => {
-                Ok(waits && self.folder.is_mapped_at(tracee, address)?)
-            }
-            SyncTarget::All => Ok(true),
-        }
-    }
-
-    pub(super) fn change(
-        &mut self,
-        tracee: Tracee,
-        descriptor: i32,
-        is_write: bool,
-    ) -> io::Result<Option<Pending>> {
-        let Some(inode) = self.track(tracee, descriptor)? else {
-            return Ok(None);
-        };
-        self.writes += u64::from(is_write);
-        self.log.sync(inode.id);
-        Ok(Some(Pending::Sync(inode.id)))
-    }
-
-    pub(super) fn truncate(
-        &mut self,
-        tracee: Tracee,
-        path: PathArgument,
-    ) -> io::Result<Option<Pending>> {
-        let found = path.follow(tracee)?;
-        self.sync_found(found);
-        Ok(found.id().map(Pending::Sync))
-    }
-
-    pub(super) fn open_truncating(
-        &mut self,
-        tracee: Tracee,
-        path: PathArgument,
-    ) -> io::Result<Pending> {
-        let had_contents = match path.follow(tracee)? {
-            Found::Inode(inode) => {
-                // The exit is not seen if the node is killed.
-                self.log.sync(inode.id);
-                inode.size > 0
-            }
-            Found::Nothing => false,
-            Found::Unknown => true,
-        };
-        Ok(Pending::Truncation { had_contents })
-    }
-
-    pub(super) fn truncated(&mut self, tracee: Tracee, had_contents: bool) -> io::Result<()> {
-        if let Ok(descriptor) = tracee.registers()?[Register::Result].try_into()
-            && let Some(inode) = self.track(tracee, descriptor)?
+        if let Some(folders) = &mut self.folders
+            && (from.name.is_some() || to.name.is_some())
         {
-            self.log.sync(inode.id);
-            if had_contents {
-                self.log.keep_until_sync(inode.id);
-            }
+            folders.add(self.log.counter.next(), change);
         }
         Ok(())
-    }
-
-    pub(super) fn rename(
-        &mut self,
-        tracee: Tracee,
-        from: PathArgument,
-        to: PathArgument,
-        exchange: bool,
-    ) -> io::Result<Option<Pending>> {
-        if self.log.is_empty() {
-            return Ok(None);
-        }
-        let (source, target) = (from.find(tracee)?, to.find(tracee)?);
-        if !matches!(target, Found::Nothing) {
-            self.sync_found(source);
-        }
-        if exchange {
-            self.sync_found(target);
-        }
-        Ok(Some(Pending::Names([source.id(), target.id()])))
-    }
-
-    pub(super) fn unlink(
-        &mut self,
-        tracee: Tracee,
-        path: PathArgument,
-    ) -> io::Result<Option<Pending>> {
-        if self.log.is_empty() {
-            return Ok(None);
-        }
-        let file = path
-            .find(tracee)?
-            .id()
-            .filter(|&file| self.log.contains(file));
-        Ok(file.map(|file| Pending::Names([Some(file), None])))
-    }
-
-    pub(super) fn map(&mut self, tracee: Tracee, descriptor: i32) -> io::Result<()> {
-        let link = tracee.descriptor(descriptor);
-        if Inode::at(&link)?.is_some_and(|inode| inode.is_named_file()) {
-            self.mapped.extend(self.folder.name_of(tracee, &link)?);
-        }
-        Ok(())
-    }
-
-    fn sync_found(&mut self, found: Found) {
-        match found {
-            Found::Inode(inode) => self.log.sync(inode.id),
-            Found::Unknown => self.log.sync_all(),
-            Found::Nothing => {}
-        }
     }
 }

@@ -1,6 +1,6 @@
 //! What happens at each stop of a traced thread.
 
-use std::{io, mem, time::Duration};
+use std::{io, mem};
 
 use libc::{PTRACE_EVENT_EXEC, PTRACE_EVENT_SECCOMP, SIGTRAP};
 use rustix::{
@@ -10,9 +10,8 @@ use rustix::{
 
 use super::{State, Tracer};
 use crate::{
-    abi::{self, Register},
     clock,
-    disk::{Entered, Operation},
+    disk::Operation,
     restart,
     sys::{self, Control},
     tracee::Tracee,
@@ -39,30 +38,6 @@ impl Tracer {
         }
         for (tracee, status) in events {
             unless_killed(self.on_event(tracee, status))?;
-        }
-        Ok(())
-    }
-
-    /// The time until [`release_syncs`](Self::release_syncs) has work.
-    pub(crate) fn next_release(&self) -> Option<Duration> {
-        self.syncs.next_due().filter(|_| self.frozen.is_none())
-    }
-
-    /// Runs or fails the syncs that are due.
-    pub(crate) fn release_syncs(&mut self) -> io::Result<()> {
-        while self.frozen.is_none()
-            && let Some(due) = self.syncs.pop_due()
-        {
-            if self.syncs.fails(due.sync) {
-                let skip = (Register::Number, u64::MAX);
-                unless_killed(
-                    due.tracee
-                        .set(&[skip, (Register::Result, abi::failure(libc::EIO))]),
-                )?;
-            } else if let Some(disk) = &mut self.disk {
-                disk.commit(due.sync);
-            }
-            unless_killed(self.resume(due.tracee, State::Running, 0))?;
         }
         Ok(())
     }
@@ -94,24 +69,12 @@ impl Tracer {
         self.resume(tracee, state, signal)
     }
 
-    fn on_intercepted(&mut self, tracee: Tracee) -> io::Result<State> {
+    pub(super) fn on_intercepted(&mut self, tracee: Tracee) -> io::Result<State> {
         let call = tracee.call()?;
-        if let Some(disk) = &mut self.disk
+        if self.disk.is_some()
             && let Some(operation) = Operation::of(&call)
         {
-            if self.frozen.is_some() {
-                return Ok(State::Held);
-            }
-            return Ok(
-                match disk.enter(tracee, operation, !self.syncs.is_normal()) {
-                    Entered::Done => State::Running,
-                    Entered::Pending(pending) => State::Disk(pending),
-                    Entered::Sync(sync) => {
-                        self.syncs.push(tracee, sync);
-                        State::Held
-                    }
-                },
-            );
+            return Ok(self.on_file_call(tracee, operation));
         }
         let pending = self
             .clock
@@ -128,12 +91,9 @@ impl Tracer {
     }
 
     fn advance(&mut self, tracee: Tracee, state: State) -> io::Result<State> {
-        let next = match (state, &mut self.disk, &mut self.clock) {
-            (State::Disk(pending), Some(disk), _) => {
-                disk.leave(tracee, pending);
-                None
-            }
-            (State::Clock(pending), _, Some(clock)) => {
+        let next = match (state, &mut self.clock) {
+            (State::Disk(exit), _) => Some(self.on_file_exit(tracee, *exit)?),
+            (State::Clock(pending), Some(clock)) => {
                 clock.advance(tracee, pending).map(State::Clock)
             }
             (State::Restart(wait), ..) => wait.advance(tracee)?.map(State::Restart),
@@ -142,9 +102,9 @@ impl Tracer {
         Ok(next.unwrap_or_default())
     }
 
-    fn resume(&mut self, tracee: Tracee, state: State, signal: i32) -> io::Result<()> {
+    pub(super) fn resume(&mut self, tracee: Tracee, state: State, signal: i32) -> io::Result<()> {
         let request = match state {
-            State::Held => None,
+            State::Held | State::AtPoint(_) => None,
             State::Running => Some(Control::Continue),
             _ => Some(Control::ContinueToCall),
         };
@@ -170,7 +130,7 @@ pub(super) fn next_event(options: WaitOptions) -> io::Result<Option<(Tracee, Wai
 }
 
 /// A stopped thread can be killed at any moment; its end is then reported as an event.
-fn unless_killed(result: io::Result<()>) -> io::Result<()> {
+pub(super) fn unless_killed(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if error.raw_os_error() == Some(libc::ESRCH) => Ok(()),
         result => result,

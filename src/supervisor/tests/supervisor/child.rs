@@ -5,18 +5,19 @@ use std::{
     fs::{self, File, Permissions},
     io::{self, BufRead as _, BufReader, IoSlice, Seek as _, SeekFrom, Write as _},
     os::{
-        fd::AsFd as _,
+        fd::{AsFd as _, AsRawFd as _},
         unix::{
-            fs::{FileExt as _, OpenOptionsExt as _, PermissionsExt as _},
+            fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _},
             net::UnixStream,
         },
     },
     path::PathBuf,
     thread,
+    time::{Duration, UNIX_EPOCH},
 };
 
 use rustix::{
-    fs::{CWD, Mode, OFlags, ResolveFlags, openat2},
+    fs::{AtFlags, CWD, FallocateFlags, Mode, OFlags, ResolveFlags, fallocate, linkat, openat2},
     io::{ReadWriteFlags, pwritev2},
     process::{DumpableBehavior, set_dumpable_behavior},
 };
@@ -38,6 +39,13 @@ pub(crate) enum Action {
     Link(String, String),
     Unlink(String),
     MakeFolder(String),
+    RemoveFolder(String),
+    SyncFolder(String),
+    /// Writes a file of `O_TMPFILE`, and gives it this name.
+    LinkUnnamed(String, Vec<u8>),
+    /// Returns the second of the last change of a file.
+    Stat(String),
+    Touch(String, u64),
     ChangeFolder(PathBuf),
     HideDescriptors,
     Openat2,
@@ -47,6 +55,8 @@ pub(crate) enum Action {
     Acknowledge(String, usize),
     ReadClocks,
     WaitUntilSoon,
+    /// In the way with this index, after a first answer.
+    WaitForAnHour(usize),
     PollAmidSignals,
     BecomeHarness,
 }
@@ -64,6 +74,7 @@ pub(crate) enum Use {
     Fdatasync,
     Syncfs,
     Resize(u64),
+    Allocate(u64),
     Store {
         byte: u8,
         sync: bool,
@@ -104,6 +115,24 @@ fn run(action: Action, socket: &UnixStream) -> io::Result<Vec<i64>> {
         Action::Link(from, to) => fs::hard_link(from, to)?,
         Action::Unlink(path) => fs::remove_file(path)?,
         Action::MakeFolder(path) => fs::create_dir(path)?,
+        Action::RemoveFolder(path) => fs::remove_dir(path)?,
+        Action::SyncFolder(path) => File::open(path)?.sync_all()?,
+        Action::LinkUnnamed(path, bytes) => {
+            let file = rustix::fs::open(".", OFlags::TMPFILE | OFlags::RDWR, Mode::RWXU)?;
+            rustix::io::write(&file, &bytes)?;
+            let link = format!("/proc/self/fd/{}", file.as_raw_fd());
+            linkat(CWD, link, CWD, path, AtFlags::SYMLINK_FOLLOW)?;
+        }
+        Action::Stat(path) => {
+            return Ok(vec![
+                fs::metadata(&path)?.mtime(),
+                rustix::fs::stat(path)?.st_mtime,
+            ]);
+        }
+        Action::Touch(path, seconds) => {
+            File::open(path)?.set_modified(UNIX_EPOCH + Duration::from_secs(seconds))?;
+        }
+        Action::WaitForAnHour(way) => clocks::wait_for_an_hour(way, || answer(socket, Ok(vec![])))?,
         Action::ChangeFolder(path) => env::set_current_dir(path)?,
         Action::HideDescriptors => set_dumpable_behavior(DumpableBehavior::NotDumpable)?,
         Action::Openat2 => drop(openat2(
@@ -162,6 +191,7 @@ fn apply(file: &mut File, usage: Use) -> io::Result<()> {
         Use::Fdatasync => file.sync_data(),
         Use::Syncfs => Ok(rustix::fs::syncfs(file)?),
         Use::Resize(size) => file.set_len(size),
+        Use::Allocate(size) => Ok(fallocate(file, FallocateFlags::empty(), 0, size)?),
         Use::Store { byte, sync } => sys::store(file, byte, sync),
         Use::MakeReadOnly => file.set_permissions(Permissions::from_mode(0o400)),
     }

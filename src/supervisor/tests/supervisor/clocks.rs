@@ -18,7 +18,7 @@ use rustix::{
 
 use crate::{
     child::Action,
-    rig::{Node, Rig},
+    rig::{Node, Rig, append, wait_until},
     sys,
 };
 
@@ -83,6 +83,44 @@ fn absolute_timeouts_last_as_long_as_the_node_expects() {
 }
 
 #[test]
+fn a_wait_ends_when_a_jump_passes_its_deadline() {
+    let calls = [libc::SYS_clock_nanosleep, libc::SYS_futex, libc::SYS_read];
+    for (way, call) in calls.into_iter().enumerate() {
+        let rig = Rig::new();
+        let mut node = rig.start();
+        node.run(&Action::WaitForAnHour(way));
+        wait_until("it waits", || node.is_in_call(call));
+
+        for offset_s in [-60, 1800, 7200] {
+            rig.supervisor.set_clock(offset_s * SECOND_NS).unwrap();
+        }
+
+        assert_eq!(node.receive(), Some(Ok(vec![])), "way {way}");
+    }
+}
+
+#[test]
+fn a_file_has_the_time_that_the_clock_showed_or_that_it_was_given() {
+    let (rig, now_s) = (Rig::new(), read_all()[1]);
+    let mut node = rig.start();
+    let offsets_s = [0, 7200, -86_400];
+    for offset_s in offsets_s {
+        rig.supervisor.set_clock(offset_s * SECOND_NS).unwrap();
+        node.run(&append(&offset_s.to_string(), "x"));
+    }
+    let given_s = read_all()[1] + 1;
+    node.run(&append("given", "x"));
+    node.run(&Action::Touch("given".into(), given_s.cast_unsigned()));
+
+    for offset_s in offsets_s {
+        let expected = now_s + offset_s - 1..=given_s + offset_s;
+        let seen = node.run(&Action::Stat(offset_s.to_string()));
+        assert!(seen.iter().all(|it| expected.contains(it)), "{seen:?}");
+    }
+    assert_eq!(node.run(&Action::Stat("given".into())), [given_s; 2]);
+}
+
+#[test]
 fn a_time_that_the_kernel_cannot_represent_is_refused() {
     let rig = Rig::new();
     for offset_ns in [i64::MIN, i64::MAX] {
@@ -121,27 +159,41 @@ pub(crate) fn read_all() -> Vec<i64> {
     seconds
 }
 
+type Wait = fn(Timespec) -> Result<(), Errno>;
+
+/// The ways to wait until a time.
+const WAITS: [(ClockId, Wait); 4] = [
+    (ClockId::Realtime, |deadline| {
+        clock_nanosleep_absolute(ClockId::Realtime, &deadline)
+    }),
+    (ClockId::Realtime, wait_for_futex),
+    (ClockId::Realtime, |deadline| {
+        wait_for_timer(TimerfdClockId::Realtime, deadline)
+    }),
+    (ClockId::Monotonic, |deadline| {
+        wait_for_timer(TimerfdClockId::Monotonic, deadline)
+    }),
+];
+
+/// Runs in the node.
+pub(crate) fn wait_for_an_hour(way: usize, announce: impl Fn()) -> io::Result<()> {
+    let (clock, wait) = WAITS[way];
+    let deadline = clock_gettime(clock) + Duration::from_hours(1).try_into().unwrap();
+    announce();
+    wait(deadline)?;
+    // An early end would look like the right one.
+    assert!(clock_gettime(clock) >= deadline);
+    Ok(())
+}
+
 /// Runs in the node. Returns the milliseconds that each kind of wait took.
 pub(crate) fn wait_until_soon() -> io::Result<Vec<i64>> {
-    type Wait = fn(Timespec) -> Result<(), Errno>;
-    let waits: [(ClockId, Wait); 4] = [
-        (ClockId::Realtime, |deadline| {
-            clock_nanosleep_absolute(ClockId::Realtime, &deadline)
-        }),
-        (ClockId::Realtime, wait_for_futex),
-        (ClockId::Realtime, |deadline| {
-            wait_for_timer(TimerfdClockId::Realtime, deadline)
-        }),
-        (ClockId::Monotonic, |deadline| {
-            wait_for_timer(TimerfdClockId::Monotonic, deadline)
-        }),
-    ];
     let measure = |(clock, wait): (ClockId, Wait)| {
         let began = Instant::now();
         wait(clock_gettime(clock) + SOON.try_into().unwrap())?;
         Ok(began.elapsed().as_millis().try_into().unwrap())
     };
-    waits.into_iter().map(measure).collect()
+    WAITS.into_iter().map(measure).collect()
 }
 
 fn wait_for_futex(deadline: Timespec) -> Result<(), Errno> {

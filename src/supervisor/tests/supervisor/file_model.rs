@@ -50,7 +50,7 @@ fn action(random: &mut Rng) -> Action {
     let offset = random.u16(..14_000);
     let mut bytes = vec![0; random.usize(1..6000)];
     random.fill(&mut bytes);
-    let (flags, usage) = match random.u8(..34) {
+    let (flags, usage) = match random.u8(..38) {
         0..4 => (0, Use::Write(offset.into(), bytes)),
         4..8 => (0, Use::Pwrite(offset.into(), bytes)),
         8..12 => (0, Use::Writev(offset.into(), bytes)),
@@ -65,6 +65,8 @@ fn action(random: &mut Rng) -> Action {
         25 => return Action::Truncate(name, offset.into()),
         26..29 => return Action::Rename(name, other),
         29..32 => return Action::Link(name, other),
+        32..34 => (0, Use::Allocate(u64::from(offset) + 1)),
+        34..36 => (O_APPEND | O_DSYNC, Use::Write(0, bytes)),
         _ => return Action::Unlink(name),
     };
     Action::Open(name, flags, usage)
@@ -80,8 +82,6 @@ struct Model {
 struct Inode {
     cached: Vec<u8>,
     durable: Vec<u8>,
-    is_kept_until_sync: bool,
-    is_exempt: bool,
 }
 
 impl Model {
@@ -95,9 +95,6 @@ impl Model {
             Action::Rename(from, to) => {
                 let source = *self.names.get(from)?;
                 let replaced = self.names.insert(to.clone(), source);
-                if replaced.is_some() {
-                    self.inodes[source].sync();
-                }
                 // A rename between two links of one file keeps both.
                 if replaced != Some(source) {
                     self.names.remove(from);
@@ -129,17 +126,9 @@ impl Model {
         let mut lost = 0;
         for &index in self.names.values() {
             let inode = &mut self.inodes[index];
-            if !inode.is_exempt && !inode.is_kept_until_sync {
-                let same = inode
-                    .cached
-                    .iter()
-                    .zip(&inode.durable)
-                    .filter(|(new, old)| new == old);
-                lost += inode.cached.len() - same.count();
-                inode.cached.clone_from(&inode.durable);
-            }
-            inode.sync();
-            inode.is_exempt = false;
+            let pairs = inode.cached.iter().zip(&inode.durable);
+            lost += inode.cached.len() - pairs.filter(|(new, old)| new == old).count();
+            inode.cached.clone_from(&inode.durable);
         }
         lost as u64
     }
@@ -159,37 +148,46 @@ impl Model {
 impl Inode {
     fn apply(&mut self, flags: i32, usage: &Use) {
         if flags == O_TRUNC {
-            let had_contents = !self.cached.is_empty();
             self.resize(0);
-            self.is_kept_until_sync = had_contents;
         }
-        self.is_exempt |= flags == O_DSYNC || matches!(usage, Use::DurableWrite(..));
         match usage {
-            Use::Write(_, bytes) | Use::Pwrite(_, bytes) if flags == O_APPEND => {
-                self.cached.extend(bytes);
-            }
             Use::Write(offset, bytes)
             | Use::Pwrite(offset, bytes)
             | Use::Writev(offset, bytes)
             | Use::DurableWrite(offset, bytes) => {
-                let start = usize::try_from(*offset).unwrap();
-                self.cached
-                    .resize(self.cached.len().max(start + bytes.len()), 0);
-                self.cached[start..][..bytes.len()].copy_from_slice(bytes);
+                let start = match flags & O_APPEND {
+                    0 => usize::try_from(*offset).unwrap(),
+                    _ => self.cached.len(),
+                };
+                let end = start + bytes.len();
+                self.cached.resize(self.cached.len().max(end), 0);
+                self.cached[start..end].copy_from_slice(bytes);
+                if flags & O_DSYNC != 0 || matches!(usage, Use::DurableWrite(..)) {
+                    self.sync_pages(start, end);
+                }
             }
-            Use::Fsync | Use::Fdatasync => self.sync(),
+            Use::Fsync | Use::Fdatasync => self.durable.clone_from(&self.cached),
             Use::Resize(size) => self.resize(*size),
+            Use::Allocate(size) => {
+                self.resize(*size.max(&(self.cached.len() as u64)));
+                self.durable.resize(self.cached.len(), 0);
+            }
             _ => unreachable!("it is not generated"),
         }
     }
 
+    /// The size is durable at once, and no content with it.
     fn resize(&mut self, size: u64) {
-        self.cached.resize(size.try_into().unwrap(), 0);
-        self.sync();
+        let size = size.try_into().unwrap();
+        if size != self.cached.len() {
+            self.cached.resize(size, 0);
+            self.durable.resize(size, 0);
+        }
     }
 
-    fn sync(&mut self) {
-        self.durable.clone_from(&self.cached);
-        self.is_kept_until_sync = false;
+    fn sync_pages(&mut self, start: usize, end: usize) {
+        let pages = start / 4096 * 4096..end.next_multiple_of(4096).min(self.cached.len());
+        self.durable.resize(self.durable.len().max(pages.end), 0);
+        self.durable[pages.clone()].copy_from_slice(&self.cached[pages]);
     }
 }

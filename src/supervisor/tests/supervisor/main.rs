@@ -4,10 +4,13 @@
 
 mod child;
 mod clocks;
+mod crash_points;
 mod file_model;
 mod lifetime;
+mod outcomes;
 mod power_loss;
 mod rig;
 mod signals;
+mod strict;
 mod syncs;
 mod sys;

@@ -3,7 +3,6 @@
 use std::{
     fs,
     os::unix::fs::{PermissionsExt as _, symlink},
-    path::{Path, PathBuf},
     time::Instant,
 };
 
@@ -16,7 +15,7 @@ use crate::{
     sys,
 };
 
-fn losses(undone: &Undone) -> Vec<(&str, u64)> {
+pub(crate) fn losses(undone: &Undone) -> Vec<(&str, u64)> {
     undone
         .files
         .iter()
@@ -58,20 +57,32 @@ fn syncs_of_many_other_files_do_not_save_a_write() {
 }
 
 #[test]
-fn a_file_written_with_o_dsync_is_kept_whole() {
+fn a_file_is_followed_before_it_has_a_name_in_the_folder() {
     let rig = Rig::new();
     let mut node = rig.start();
-    node.run(&append("wal", "plain "));
-    node.run(&Action::Open(
-        "wal".into(),
-        libc::O_DSYNC,
-        Use::Write(6, "durable".into()),
-    ));
+    node.run(&Action::LinkUnnamed("linked".into(), "lost".into()));
+    node.run(&append("../outside", "lost too"));
+    node.run(&Action::Rename("../outside".into(), "moved".into()));
+    node.run(&append("leaves", "kept"));
+    node.run(&Action::Rename("leaves".into(), "../left".into()));
 
     let undone = rig.cut_power(node).unwrap();
 
-    assert_eq!(undone.exempt, [Path::new("wal")]);
-    assert_eq!(rig.text("wal"), "plain durable");
+    assert_eq!(losses(&undone), [("linked", 4), ("moved", 8)]);
+}
+
+#[test]
+fn a_direct_write_is_durable_only_where_it_overwrites() {
+    let rig = Rig::new();
+    fs::write(rig.path("file"), [1; 4096]).unwrap();
+    let script = "yes | dd of=file bs=4096 count=2 iflag=fullblock status=none oflag=direct conv=notrunc; echo $? >&0; read end";
+    let mut node = rig.shell(script);
+    if node.line().unwrap() != "0" {
+        return eprintln!("skipped, since this file system has no O_DIRECT");
+    }
+
+    assert_eq!(losses(&rig.cut_power(node).unwrap()), [("file", 4096)]);
+    assert!(rig.text("file").starts_with("y\n"));
 }
 
 #[test]
@@ -110,22 +121,42 @@ fn nothing_is_undone_after_a_call_that_cannot_be_inspected() {
 }
 
 #[test]
-fn syncfs_msync_and_kernel_copies_count_as_syncs() {
+fn only_a_sync_that_names_a_file_makes_it_durable() {
     let rig = Rig::new();
     fs::write(rig.path("../source"), "k").unwrap();
-    for usage in [
-        Use::Syncfs,
-        Use::Store {
-            byte: b'k',
-            sync: true,
-        },
-        Use::CopyFrom("../source".into()),
+    let store = |sync| Use::Store { byte: b'K', sync };
+    for (other, expected) in [
+        (open("log", Use::Syncfs), "old new"),
+        (open("log", store(true)), "Kld new"),
+        (open("log", store(false)), "old"),
+        (open("other", store(true)), "old"),
+        (open("log", Use::CopyFrom("../source".into())), "old"),
+        (open("log", Use::Allocate(9)), "old\0\0\0\0\0\0"),
+        (Action::SyncFolder(".".into()), "old"),
     ] {
+        fs::write(rig.path("log"), "old").unwrap();
+        fs::write(rig.path("other"), "old").unwrap();
         let mut node = rig.start();
-        node.run(&append("log", "kept"));
-        node.run(&open("log", usage.clone()));
-        assert_eq!(losses(&rig.cut_power(node).unwrap()), [], "{usage:?}");
+        node.run(&append("log", " new"));
+        node.run(&other);
+        rig.cut_power(node).unwrap();
+        assert_eq!(rig.text("log"), expected, "{other:?}");
     }
+}
+
+#[test]
+fn what_is_written_back_is_kept_and_its_mapping_is_still_followed() {
+    let rig = Rig::new();
+    let mut node = rig.start();
+    node.run(&append("log", "kept"));
+    let store = |byte| open("log", Use::Store { byte, sync: false });
+    node.run(&store(b'K'));
+    rig.supervisor.write_back().unwrap();
+    node.run(&store(b'L'));
+
+    rig.cut_power(node).unwrap();
+
+    assert_eq!(rig.text("log"), "Kept");
 }
 
 #[test]
@@ -159,15 +190,9 @@ fn nothing_starts_or_writes_between_the_cut_and_the_undo() {
 
     let refusal = rig.spawn(Node::command(rig.root.path())).err().unwrap();
     assert_eq!(refusal.raw_os_error(), Some(libc::EBUSY));
-    wait_until("the sync is entered", || is_in_fsync(&node));
+    wait_until("it opens the file", || node.is_in_call(libc::SYS_openat));
     assert_eq!(losses(&rig.supervisor.undo().unwrap()), [("log", 4)]);
     assert_eq!(node.receive(), None);
-}
-
-fn is_in_fsync(node: &Node) -> bool {
-    let mut threads = fs::read_dir(format!("/proc/{}/task", node.process.id())).unwrap();
-    let call = |thread: PathBuf| fs::read_to_string(thread.join("syscall")).unwrap();
-    threads.any(|thread| call(thread.unwrap().path()).starts_with(&format!("{} ", libc::SYS_fsync)))
 }
 
 #[test]
@@ -198,7 +223,8 @@ fn a_node_without_write_calls_is_refused() {
         Err(SupervisorError::NoWrites { data: rig.path("") })
     );
 
-    fs::write(rig.path("map"), "old").unwrap();
+    let large = fs::File::create(rig.path("map")).unwrap();
+    large.set_len(33 << 20).unwrap();
     let mut node = rig.start();
     node.run(&open(
         "map",
@@ -214,7 +240,7 @@ fn a_node_without_write_calls_is_refused() {
             example: "map".into()
         })
     );
-    assert_eq!(rig.text("map"), "Old");
+    assert!(rig.text("map").starts_with('O'));
 }
 
 #[test]
@@ -262,6 +288,7 @@ fn the_folder_may_appear_later_behind_a_link_into_a_private_tmpfs() {
     node.run(&Action::MakeFolder("mount/later".into()));
     node.run(&append("data/replaced", "old"));
     node.run(&append("data/new", "kept"));
+    node.run(&fsync("data/new"));
     node.run(&Action::Rename("data/new".into(), "data/replaced".into()));
     node.run(&Action::ChangeFolder(rig.path("")));
     // The disk has room for only one of these at a time.

@@ -15,7 +15,7 @@ use std::{
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use tempfile::TempDir;
-use trellis_supervisor::{Scope, Supervisor, SupervisorError, Undone};
+use trellis_supervisor::{Loss, Scope, Supervisor, SupervisorError, Undone};
 
 use crate::child::{self, Action, Answer, Use};
 
@@ -67,9 +67,13 @@ impl Rig {
     }
 
     pub(crate) fn cut_power(&self, node: Node) -> Result<Undone, SupervisorError> {
+        self.cut_power_as(node, Loss::All)
+    }
+
+    pub(crate) fn cut_power_as(&self, node: Node, loss: Loss) -> Result<Undone, SupervisorError> {
         self.supervisor.freeze().unwrap();
         drop(node);
-        self.supervisor.undo()
+        self.supervisor.undo_as(loss)
     }
 }
 
@@ -121,6 +125,13 @@ impl Node {
     #[track_caller]
     pub(crate) fn run(&mut self, action: &Action) -> Vec<i64> {
         self.attempt(action).unwrap()
+    }
+
+    /// Whether its thread that was started last is in the call with this number.
+    pub(crate) fn is_in_call(&self, number: i64) -> bool {
+        let threads = fs::read_dir(format!("/proc/{}/task", self.process.id())).unwrap();
+        let call = fs::read_to_string(threads.last().unwrap().unwrap().path().join("syscall"));
+        call.is_ok_and(|it| it.starts_with(&format!("{number} ")))
     }
 
     pub(crate) fn signal(&self, signal: Signal) {

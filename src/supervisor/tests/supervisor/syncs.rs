@@ -91,3 +91,58 @@ fn failing_syncs_last_across_a_restart_and_make_nothing_durable() {
     rig.cut_power(node).unwrap();
     assert_eq!(rig.text("log"), "");
 }
+
+#[test]
+fn a_delayed_sync_does_not_cover_what_is_written_while_it_waits() {
+    let rig = Rig::new();
+    let mut node = rig.start();
+    node.run(&append("log", "kept"));
+    hold_sync(&rig, &mut node);
+    node.run(&append("log", " lost"));
+    rig.supervisor.set_syncs(Syncs::Normal).unwrap();
+    assert_eq!(node.receive(), Some(Ok(vec![])));
+
+    rig.cut_power(node).unwrap();
+
+    assert_eq!(rig.text("log"), "kept");
+}
+
+#[test]
+fn a_failed_sync_drops_its_pages_until_they_are_written_again() {
+    let rig = Rig::new();
+    let mut node = rig.start();
+    node.run(&append("log", &"a".repeat(5_000)));
+    rig.supervisor.set_syncs(Syncs::Failing).unwrap();
+    assert_eq!(node.attempt(&fsync("log")), Err(libc::EIO));
+    assert!(rig.supervisor.write_back().is_err());
+    rig.supervisor.set_syncs(Syncs::Normal).unwrap();
+    node.run(&fsync("log"));
+    node.run(&append("log", "b"));
+    node.run(&fsync("log"));
+    rig.supervisor.write_back().unwrap();
+
+    rig.cut_power(node).unwrap();
+
+    let expected = "\0".repeat(4_096) + &"a".repeat(904) + "b";
+    assert!(rig.text("log") == expected);
+}
+
+#[test]
+fn a_synchronous_write_is_delayed_and_failed_like_a_sync() {
+    let (rig, delay) = (Rig::new(), Duration::from_millis(100));
+    let write = |text: &str| {
+        let flags = libc::O_DSYNC | libc::O_APPEND;
+        Action::Open("log".into(), flags, Use::Write(0, text.into()))
+    };
+    let mut node = rig.start();
+    rig.supervisor.set_syncs(Syncs::Slow(delay)).unwrap();
+    let began = Instant::now();
+    node.run(&write("kept"));
+    assert!(began.elapsed() >= delay);
+    assert_eq!(rig.supervisor.set_syncs(Syncs::Failing), Ok(1));
+    assert_eq!(node.attempt(&write(" refused")), Err(libc::EIO));
+
+    rig.cut_power(node).unwrap();
+
+    assert_eq!(rig.text("log"), "kept");
+}

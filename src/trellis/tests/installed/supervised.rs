@@ -19,11 +19,11 @@ printf x >>cached; printf x | dd of=synced oflag=append conv=notrunc,fsync; echo
 ready = ["log up"]
 "#;
 
-/// Syncs all the time, and logs how far its clock is ahead of the times of files. It panics when a sync fails.
+/// Syncs all the time, and logs how far its clock is ahead of the time of this file. It panics when a sync fails.
 const SYNCER: &str = r#"
 program = "sh"
 args = ["-c", """cd {{ node.data }}; echo up
-while printf x | dd of=file conv=fsync status=none; do echo "hours ahead: $(( ($(date +%s) - $(stat -c %Y file) + 1800) / 3600 ))"; sleep 0.1; done
+while printf x | dd of=file conv=fsync status=none; do echo "hours ahead: $(( ($(date +%s) - $(stat -c %Y {{ app.dir }}/mine.toml) + 1800) / 3600 ))"; sleep 0.1; done
 echo 'panic: cannot sync'; exit 1"""]
 ready = ["log up"]
 "#;

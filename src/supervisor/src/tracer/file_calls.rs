@@ -1,0 +1,188 @@
+//! What happens to a thread in a file call: a power cut, a crash point or a slow disk may hold it.
+
+use std::{io, mem, path::PathBuf};
+
+use super::{State, Tracer, stops::unless_killed};
+use crate::{
+    FileCall, PointAction, Syncs,
+    abi::{self, Register},
+    disk::{Inspected, Operation, Pending},
+    syncs::Waiting,
+    tracee::Tracee,
+};
+
+/// The work at the exit of a file call.
+#[derive(Debug)]
+pub(super) struct Exit {
+    pending: Option<Pending>,
+    /// Its name, if the crash point waits for its end.
+    point: Option<(FileCall, PathBuf)>,
+}
+
+/// Where a crash point holds a thread.
+#[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "few threads are held")]
+pub(super) enum AtPoint {
+    Entry,
+    /// With what remains to do, and the result of the call.
+    Exit(Option<Pending>, i64),
+}
+
+impl Tracer {
+    pub(super) fn on_file_call(&mut self, tracee: Tracee, operation: Operation) -> State {
+        if self.frozen.is_some() {
+            return State::Held;
+        }
+        if self.is_crashing() {
+            return State::AtPoint(AtPoint::Entry);
+        }
+        let Some(call) = self
+            .disk
+            .as_mut()
+            .and_then(|it| it.inspect(tracee, operation))
+        else {
+            return State::Running;
+        };
+        if let Some((kind, path)) = &call.point {
+            // Sockets work during a stall, so that an early answer can leave.
+            if self.points.in_effect() == Some(PointAction::Stall) {
+                return State::AtPoint(AtPoint::Entry);
+            }
+            self.points.count(*kind, path);
+            if self.holds_at(*kind, path, false) {
+                return State::AtPoint(AtPoint::Entry);
+            }
+        }
+        if self.syncs.is_normal() || !call.waits_for_disk() {
+            return self.enter(tracee, call);
+        }
+        let sync = self
+            .disk
+            .as_mut()
+            .and_then(|it| it.begin_sync(tracee, &call));
+        self.syncs.push(tracee, sync, call.point);
+        State::Held
+    }
+
+    pub(super) fn on_file_exit(&mut self, tracee: Tracee, exit: Exit) -> io::Result<State> {
+        let result = tracee.registers()?[Register::Result].cast_signed();
+        // A crash may come between the two halves of a synchronous write.
+        let (sync, change) = match exit.pending {
+            Some(pending) if pending.is_sync() => (Some(pending), None),
+            pending => (None, pending),
+        };
+        self.leave(tracee, change, result);
+        if let Some((kind, path)) = exit.point.filter(|_| result >= 0)
+            && self.holds_at(kind, &path, true)
+        {
+            return Ok(State::AtPoint(AtPoint::Exit(sync, result)));
+        }
+        self.leave(tracee, sync, result);
+        Ok(State::Running)
+    }
+
+    /// Runs or fails the syncs that are due.
+    pub(crate) fn release_syncs(&mut self) -> io::Result<()> {
+        while !self.holds_syncs()
+            && let Some(due) = self.syncs.pop_due()
+        {
+            let tracee = due.tracee;
+            let state = self.release(due);
+            unless_killed(state.and_then(|it| self.resume(tracee, it, 0)))?;
+        }
+        Ok(())
+    }
+
+    /// Ends the crash point, and lets the threads go on that it holds.
+    pub(crate) fn disarm(&mut self) -> io::Result<()> {
+        self.points.disarm();
+        let mut held = Vec::new();
+        for (tracee, thread) in &mut self.threads {
+            match mem::take(&mut thread.state) {
+                State::AtPoint(place) => held.push((*tracee, place)),
+                other => thread.state = other,
+            }
+        }
+        for (tracee, place) in held {
+            let state = match place {
+                _ if self.frozen.is_some() => Ok(State::Held),
+                AtPoint::Entry => self.on_intercepted(tracee),
+                AtPoint::Exit(pending, result) => {
+                    self.leave(tracee, pending, result);
+                    Ok(State::Running)
+                }
+            };
+            unless_killed(state.and_then(|it| self.resume(tracee, it, 0)))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn holds_syncs(&self) -> bool {
+        let action = self.points.in_effect();
+        self.frozen.is_some() || matches!(action, Some(PointAction::Crash | PointAction::Stall))
+    }
+
+    fn is_crashing(&self) -> bool {
+        self.points.in_effect() == Some(PointAction::Crash)
+    }
+
+    /// Whether the crash point fires at this call, and holds its thread.
+    fn holds_at(&mut self, call: FileCall, path: &std::path::Path, is_after: bool) -> bool {
+        let action = self.points.reach(call, path, is_after);
+        if action == Some(PointAction::FailSyncs) {
+            self.change_syncs(Syncs::Failing);
+            return false;
+        }
+        action.is_some()
+    }
+
+    fn enter(&mut self, tracee: Tracee, call: Inspected) -> State {
+        let point = self.awaited_after(call.point.as_ref());
+        let pending = self.disk.as_mut().and_then(|it| it.enter(tracee, call));
+        Exit { pending, point }.into()
+    }
+
+    fn leave(&mut self, tracee: Tracee, pending: Option<Pending>, result: i64) {
+        if let Some((disk, pending)) = self.disk.as_mut().zip(pending) {
+            disk.leave(tracee, pending, result);
+        }
+    }
+
+    fn release(&mut self, due: Waiting) -> io::Result<State> {
+        let (tracee, point) = (due.tracee, self.awaited_after(due.point.as_ref()));
+        let Some(disk) = &mut self.disk else {
+            return Ok(State::Running);
+        };
+        if self.syncs.fails(&due) {
+            let skip = (Register::Number, u64::MAX);
+            tracee.set(&[skip, (Register::Result, abi::failure(libc::EIO))])?;
+        }
+        match &due.sync {
+            Some(sync) if self.syncs.is_failing() => disk.fail(sync),
+            Some(sync) => disk.commit(sync),
+            None if self.syncs.is_failing() => {}
+            // The file may have changed while the write has waited.
+            None => {
+                let write = Operation::of(&tracee.call()?).and_then(|it| disk.inspect(tracee, it));
+                return Ok(write.map_or(State::Running, |it| self.enter(tracee, it)));
+            }
+        }
+        let pending = None;
+        Ok(Exit { pending, point }.into())
+    }
+
+    fn awaited_after(&self, point: Option<&(FileCall, PathBuf)>) -> Option<(FileCall, PathBuf)> {
+        let awaited = point.filter(|(call, path)| self.points.awaits(*call, path, true));
+        awaited.cloned()
+    }
+}
+
+impl From<Exit> for State {
+    fn from(exit: Exit) -> Self {
+        if exit.pending.is_none() && exit.point.is_none() {
+            Self::Running
+        } else {
+            Self::Disk(Box::new(exit))
+        }
+    }
+}
