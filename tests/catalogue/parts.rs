@@ -40,6 +40,7 @@ pub(super) const PARTS: &[Part] = &[
             "Network faults",
             "Disk faults",
             "Power and syncs",
+            "Crash points",
             "Damaged files",
             "Clocks",
             "Declared faults",

@@ -97,6 +97,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
         "trellis-runtime",
         &[
             "opaque",
+            "readable",
             "trellis-bootstrap",
             "trellis-clock",
             "trellis-domain",

@@ -300,6 +300,14 @@ pub trait NodeControl: NodeOperations {
         Err(self.unsupported(permit))
     }
 
+    /// The supervisor of a node in any state, if it intercepts what the operation of `permit` needs.
+    ///
+    /// # Errors
+    /// A cluster that was not opened by a deployer [for such faults](Deployer::with_faults).
+    async fn supervisor(&self, permit: &Permit) -> Result<Arc<crate::Supervisor>, ProviderError> {
+        Err(self.unsupported(permit))
+    }
+
     /// Changes the syncs or the clock of a node in any state.
     ///
     /// # Errors

@@ -48,7 +48,10 @@ impl FaultSupport {
         self.network |= operation == Operation::DisturbNetwork;
         self.disks |= operation == Operation::LimitDisk;
         self.damage |= operation == Operation::DamageData;
-        self.syncs |= matches!(operation, Operation::CutPower | Operation::DisturbSyncs);
+        self.syncs |= matches!(
+            operation,
+            Operation::CutPower | Operation::DisturbSyncs | Operation::TraceFiles
+        );
         self.clocks |= operation == Operation::SetClock;
     }
 

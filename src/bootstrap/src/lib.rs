@@ -79,6 +79,11 @@ pub use cfgsync_core::{ArtifactFile, FileMode};
 /// The port to the links between nodes.
 pub use trellis_network::NetworkControl;
 
+/// The supervisor of a node, and the terms of its requests.
+pub use trellis_supervisor::{
+    CallCount, CrashPoint, FileCall, Loss, PointAction, Supervisor, Syncs,
+};
+
 pub use readable::in_one_line;
 /// For [`delegate_application!`].
 #[doc(hidden)]
@@ -86,3 +91,14 @@ pub use trellis_domain as domain;
 
 /// Any error that an application or provider returns.
 pub type DynError = Box<dyn std::error::Error + Send + Sync>;
+
+/// For the other crates of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    use crate::{DynError, Loss, Supervisor};
+
+    /// As [`NodeControl::undo_writes`](crate::NodeControl::undo_writes), for any outcome. Blocks.
+    pub fn undo_as(supervisor: &Supervisor, loss: Loss) -> Result<Option<String>, DynError> {
+        crate::backend::supervision::undo_as(supervisor, loss)
+    }
+}

@@ -50,6 +50,8 @@ pub enum Operation {
     DisturbSyncs,
     /// Set its wall clock.
     SetClock,
+    /// Follow its calls in its data folder, and hold it at one.
+    TraceFiles,
 }
 
 impl Operation {
@@ -74,7 +76,8 @@ impl Operation {
             | Self::DamageData
             | Self::CutPower
             | Self::DisturbSyncs
-            | Self::SetClock => Capability::NetworkFault,
+            | Self::SetClock
+            | Self::TraceFiles => Capability::NetworkFault,
         }
     }
 
@@ -116,6 +119,7 @@ impl fmt::Display for Operation {
             Self::CutPower => "cut the power of",
             Self::DisturbSyncs => "change the syncs of",
             Self::SetClock => "set the clock of",
+            Self::TraceFiles => "trace the file calls of",
         })
     }
 }

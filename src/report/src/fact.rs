@@ -18,6 +18,9 @@ pub struct Fact {
 }
 
 impl Fact {
+    /// The kind of the list of the events that have failed an attempt by themselves.
+    pub const INCIDENTS: &str = "incidents";
+
     /// A fact about `node`, or about the whole cluster.
     ///
     /// # Panics

@@ -61,6 +61,7 @@ pub(crate) struct Inner {
     /// Cloned by each start that runs in the background.
     pub(crate) pending_starts: Arc<()>,
     pub(crate) hooks: Mutex<Vec<Weak<dyn OperationHook>>>,
+    pub(crate) armed: Mutex<crate::faults::ArmedFaults>,
     pub(crate) damaged: Mutex<Damaged>,
     /// Held while an announced node starts, since its files must list exactly the members.
     pub(crate) announcing: tokio::sync::Mutex<()>,
@@ -146,6 +147,7 @@ impl Cluster {
                 links,
                 pending_starts: Arc::default(),
                 hooks: Mutex::default(),
+                armed: Mutex::default(),
                 damaged: Mutex::default(),
                 announcing: tokio::sync::Mutex::default(),
             }),
@@ -306,6 +308,7 @@ impl Cluster {
             if let Some(links) = &self.inner.links {
                 links.finish().await;
             }
+            Box::pin(self.confirm_crash_points()).await;
             Box::pin(self.confirm_interferences()).await;
             self.show_excused_ends();
         }

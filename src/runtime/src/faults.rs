@@ -1,8 +1,10 @@
 //! Faults: each is injected, confirmed and healed. A new fault is one public type in the file of its subject, and is exported from there.
 
+mod crash_point;
 mod damage;
 mod declared;
 mod disk;
+mod file_calls;
 mod interference;
 mod links;
 mod network;
@@ -13,9 +15,11 @@ use std::fmt;
 
 use async_trait::async_trait;
 
+pub use crash_point::*;
 pub use damage::*;
 pub use declared::*;
 pub use disk::*;
+pub use file_calls::*;
 pub use interference::*;
 pub(crate) use links::Links;
 pub use power::*;

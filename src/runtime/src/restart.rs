@@ -14,6 +14,13 @@ impl Cluster {
         } else {
             None
         };
+        let instance = self.launch_again(permit).await?;
+        self.admit(permit, instance).await
+    }
+
+    /// Starts its process. [`Cluster::admit`] must follow.
+    pub(crate) async fn launch_again(&self, permit: &Permit) -> Result<Instance, OperationError> {
+        let name = permit.name();
         let (instance, took) = if self.prepare_start(permit).await? {
             let _announced = self.announce(permit.operation(), name).await;
             let (begun, failed) = (
@@ -26,7 +33,7 @@ impl Cluster {
             self.execute(permit, |node| node.start(permit)).await?
         };
         self.record_operation(permit, took, &instance.label);
-        self.admit(permit, instance).await
+        Ok(instance)
     }
 
     /// Does what earlier faults require before a start. Returns whether the node needs new files and a new command.

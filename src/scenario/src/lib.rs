@@ -69,9 +69,11 @@ pub use publishing::Publishing;
 pub use runner::{Failure, Load, Report, Runner, ScenarioFailed};
 pub use scenario::{InvalidScenario, Scenario, ScenarioBuilder};
 pub use topology::{Shape, Topology};
+pub use trellis_bootstrap::{CrashPoint, FileCall};
 pub use trellis_network::{Impairment, Loss, NetworkFault, Rate};
 pub use trellis_runtime::{
-    CallFault, DamagedFiles, DeclaredFault, DiskFailure, Fault, FullDisk, PowerLoss,
+    AimedFault, CallFault, Crash, DamagedFiles, DeclaredFault, DiskFailure, Fault, FullDisk,
+    PowerLoss,
 };
 pub use trellis_sessions::{Needs, ScenarioApp, StepError, StepResult, Waiter, chain, kv};
 pub use values::NodeValues;

@@ -19,6 +19,8 @@ pub mod apps {
 pub mod bootstrap {
     #[doc(hidden)]
     pub use trellis_bootstrap::*;
+    #[allow(hidden_glob_reexports)]
+    mod __private {}
     pub use trellis_bootstrap::{
         AbandonedRun, Address, Application, ArtifactFile, AttachError, AttachProvider,
         ClusterRequest, Damage, Deployer, DiscoveredNode, Discovery, DiskChange, DynError,
@@ -114,6 +116,8 @@ pub mod runtime {
 pub mod scenario {
     #[doc(hidden)]
     pub use trellis_scenario::*;
+    #[allow(hidden_glob_reexports)]
+    mod __private {}
     pub use trellis_scenario::{
         AllSubmitted, Always, CallFault, Clients, CommandFile, ConsistentLogs, Context,
         Convergence, DamagedFiles, DeclaredFault, DeployScenario, DiskFailure, Expectation,

@@ -9,6 +9,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("anomaly", "a stale read"),
     ("condition", "status/term >= 1"),
     ("count", "3"),
+    ("crash", "is killed"),
     ("duration", "10 seconds"),
     ("faults", "kills and partitions"),
     ("float", "0.5"),
@@ -17,7 +18,9 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("node_kinds", "1 primary and 2 replica"),
     ("node_list", "NODE_1 and NODE_2"),
     ("nodes", "every node"),
+    ("outcome", "torn writes"),
     ("percent", "95 %"),
+    ("point", "before it next renames \"*.tmp\""),
     ("rate", "1 Mbit/s"),
     ("request", "GET /status"),
     ("touched", "stopped and started"),
@@ -86,6 +89,8 @@ pub(super) fn sample_step(expression: &str) -> Option<String> {
 fn sample(expression: &str, parameter: &str, before: &str, after: &str) -> Option<String> {
     let sample = match parameter {
         "node" => format!("NODE_{}", before.matches("NODE_").count() + 1),
+        "crash" if before.ends_with("will ") => "be killed".to_owned(),
+        "crash" if before.ends_with("started and ") => "killed".to_owned(),
         "int" if before.ends_with("expecting ") || before.ends_with("/status with ") => {
             "200".to_owned()
         }

@@ -189,6 +189,11 @@ impl Context {
         let nodes = world.cluster().ok().map(describe_nodes);
         let situation = Situation::of(world);
         let (kinds, incidents): (Vec<_>, Vec<_>) = world.halt(passed).await.into_iter().unzip();
+        if !incidents.is_empty() {
+            // The event log also has the ends and alarms that a fault or a step allows.
+            let fact = trellis_report::Fact::new(trellis_report::Fact::INCIDENTS, None, &incidents);
+            world.attempt.journal.observe(|| vec![fact]);
+        }
         // After the halt, which reads the counters once more.
         let network = world
             .cluster()

@@ -1,6 +1,7 @@
 //! Phrases that break the network, disks, files, clocks or the application itself, one by one or at random.
 
 mod clocks;
+mod crash_points;
 mod damage;
 mod declared;
 mod disks;

@@ -294,6 +294,13 @@ impl NodeControl for ContainerControl {
         self.supervised(permit, supervision::undo).await
     }
 
+    async fn supervisor(&self, permit: &Permit) -> Result<Arc<Supervisor>, ProviderError> {
+        let found = |node: Arc<Node>, _| async move {
+            supervision::require(node.backend.supervisor().await?, permit.operation())
+        };
+        self.nodes.operate(permit, found).await
+    }
+
     async fn interfere(&self, permit: &Permit, how: Interference) -> Result<(), ProviderError> {
         self.supervised(permit, move |it| supervision::interfere(it, how))
             .await

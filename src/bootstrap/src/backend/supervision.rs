@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, path::PathBuf, sync::Arc};
 
 use trellis_domain::Operation;
-use trellis_supervisor::{Scope, Supervisor, SupervisorError, Syncs, Undone};
+use trellis_supervisor::{Loss, Scope, Supervisor, SupervisorError, Syncs, Undone};
 
 use crate::{DynError, FaultSupport, Interference};
 
@@ -75,7 +75,12 @@ pub fn changed_calls(supervisor: &Supervisor, operation: Operation) -> Result<u6
 
 /// As [`NodeControl::undo_writes`](crate::NodeControl::undo_writes). Blocks.
 pub fn undo(supervisor: &Supervisor) -> Result<Option<String>, DynError> {
-    match supervisor.undo() {
+    undo_as(supervisor, Loss::All)
+}
+
+/// The same for any outcome.
+pub(crate) fn undo_as(supervisor: &Supervisor, loss: Loss) -> Result<Option<String>, DynError> {
+    match supervisor.undo_as(loss) {
         Err(SupervisorError::NoWrites { .. }) => Ok(None),
         undone => Ok(Some(describe(&undone?))),
     }
@@ -90,13 +95,19 @@ fn describe(undone: &Undone) -> String {
             format!("undid {bytes} unsynced bytes, up to {age:.1?} old, in {files}")
         }
     };
-    for (files, why) in [
-        (&undone.exempt, "written synchronously"),
-        (&undone.mapped, "mapped into memory"),
+    let replacements = undone.files.iter().filter(|it| it.is_replacement);
+    let replacements: Vec<PathBuf> = replacements.map(|it| it.path.clone()).collect();
+    for (files, what) in [
+        (&undone.names, "undid unsynced names"),
+        (
+            &replacements,
+            "replaced without a sync, which ext4 usually hides",
+        ),
+        (&undone.mapped, "kept what was stored in large mappings"),
     ] {
         if !files.is_empty() {
             // Writing to a string cannot fail.
-            let _ = write!(text, "; kept what was {why}: {}", names(files.iter()));
+            let _ = write!(text, "; {what}: {}", names(files.iter()));
         }
     }
     text

@@ -426,6 +426,13 @@ impl NodeControl for LocalControl {
         self.supervised(permit, supervision::undo).await
     }
 
+    async fn supervisor(&self, permit: &Permit) -> Result<Arc<Supervisor>, ProviderError> {
+        let found = |node: Arc<Node>, _| async move {
+            supervision::require(self.supervision.zip(node.supervisor()), permit.operation())
+        };
+        self.nodes.operate(permit, found).await
+    }
+
     async fn interfere(&self, permit: &Permit, how: Interference) -> Result<(), ProviderError> {
         self.supervised(permit, move |it| supervision::interfere(it, how))
             .await

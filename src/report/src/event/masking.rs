@@ -61,6 +61,7 @@ impl Fact {
             "leader" => "leader",
             "node" => "state",
             "random_faults" => "round",
+            "file_calls" => "cause",
             _ => return mask_json(&mut self.value),
         };
         let Some(fields) = self.value.as_object_mut() else {

@@ -11,7 +11,7 @@ use trellis_domain::{NodeName, Operation, VerdictKind};
 use crate::{Cluster, Fault, FaultKind, OperationError};
 
 /// How long a running node may take to make a call that a fault changes.
-const TOUCHED_WITHIN: Duration = Duration::from_secs(10);
+pub(super) const TOUCHED_WITHIN: Duration = Duration::from_secs(10);
 const CONFIRM_EVERY: Duration = Duration::from_millis(50);
 /// With syncs of this length, the queue of a correct node can outlast the time limits of its clients.
 const STALLED_SYNC_MIN: Duration = Duration::from_secs(1);
@@ -32,17 +32,15 @@ pub struct CallFault {
 
 /// Makes the syncs of a node fail. Healing cuts its power, which takes what those syncs did not store, and starts it with a working disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DiskFailure(CallFault);
+pub struct DiskFailure {
+    fault: CallFault,
+    is_repaired_first: bool,
+}
 
 impl CallFault {
     /// Each sync of the data of `node` takes `delay`.
     pub fn slow_disk(node: NodeName, delay: Duration) -> Self {
-        let kind = if delay < STALLED_SYNC_MIN {
-            FaultKind::SlowDisk
-        } else {
-            FaultKind::StalledDisk
-        };
-        let how = Interference::SlowSyncs(delay);
+        let (kind, how) = (kind_of_delay(delay), Interference::SlowSyncs(delay));
         Self { node, kind, how }
     }
 
@@ -116,30 +114,49 @@ impl Fault for CallFault {
 impl DiskFailure {
     /// The fault of `node`.
     pub fn of(node: NodeName) -> Self {
-        Self(CallFault::failing_disk(node))
+        Self {
+            fault: CallFault::failing_disk(node),
+            is_repaired_first: false,
+        }
+    }
+
+    /// Healing repairs the disk first, and lets the node work for a second before the power loss. That finds a node that repeats a failed sync.
+    #[must_use]
+    pub fn repaired_first(self) -> Self {
+        Self {
+            is_repaired_first: true,
+            ..self
+        }
     }
 }
 
 impl fmt::Display for DiskFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
+        self.fault.fmt(f)
     }
 }
 
 #[async_trait]
 impl Fault for DiskFailure {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        self.0.inject(cluster).await
+        self.fault.inject(cluster).await
     }
 
     async fn confirm(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        self.0.confirm(cluster).await
+        self.fault.confirm(cluster).await
     }
 
     async fn heal(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        cluster.cut_power(slice::from_ref(&self.0.node)).await?;
-        self.0.heal(cluster).await?;
-        cluster.start(&self.0.node).await.map(drop)
+        let node = &self.fault.node;
+        if self.is_repaired_first {
+            self.fault.heal(cluster).await?;
+            sleep(Duration::from_secs(1)).await;
+        }
+        cluster.cut_power(slice::from_ref(node)).await?;
+        if !self.is_repaired_first {
+            self.fault.heal(cluster).await?;
+        }
+        cluster.start(node).await.map(drop)
     }
 }
 
@@ -160,6 +177,17 @@ impl Cluster {
     pub async fn correct_clock(&self, name: &NodeName) -> Result<(), OperationError> {
         self.confirm_and_end(CLOCK_FAULTS, name, "correct the clock")
             .await
+    }
+
+    /// Opens the fault of a disk that a crash point will make fail.
+    pub(super) async fn begin_failing_disk(&self, name: &NodeName) -> Result<(), OperationError> {
+        if self.open_among(DISK_FAULTS, name).is_some() {
+            let action = format!("make the disk of {name} fail");
+            return Err(OperationError::pointless(action, "it has a fault already"));
+        }
+        self.timeline().set(FaultKind::FailingDisk, name, true);
+        self.expect_crashes(&self.node(name)?, true).await;
+        Ok(())
     }
 
     /// Makes it an incident if one of these faults was never ended, and has had no effect.
@@ -289,6 +317,14 @@ fn rivals(kind: FaultKind) -> &'static [FaultKind] {
     match kind {
         FaultKind::WrongClock => CLOCK_FAULTS,
         _ => DISK_FAULTS,
+    }
+}
+
+pub(super) fn kind_of_delay(delay: Duration) -> FaultKind {
+    if delay < STALLED_SYNC_MIN {
+        FaultKind::SlowDisk
+    } else {
+        FaultKind::StalledDisk
     }
 }
 

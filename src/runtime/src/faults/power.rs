@@ -4,6 +4,7 @@ use std::{fmt, slice};
 
 use async_trait::async_trait;
 use futures::future::{join_all, try_join_all};
+use trellis_bootstrap::{__private::undo_as, Loss};
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, NodeState, Operation, Permit};
 
@@ -11,12 +12,18 @@ use crate::{Cluster, Fault, OperationError};
 
 /// Cuts the power of a node; healing starts it with the data that is left.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PowerLoss(NodeName);
+pub struct PowerLoss(NodeName, Loss);
 
 impl PowerLoss {
     /// The fault of `node`.
     pub fn of(node: NodeName) -> Self {
-        Self(node)
+        Self(node, Loss::All)
+    }
+
+    /// The same with another outcome.
+    #[must_use]
+    pub fn with_loss(self, loss: Loss) -> Self {
+        Self(self.0, loss)
     }
 }
 
@@ -29,7 +36,7 @@ impl fmt::Display for PowerLoss {
 #[async_trait]
 impl Fault for PowerLoss {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        cluster.cut_power(slice::from_ref(&self.0)).await
+        cluster.cut_power_as(slice::from_ref(&self.0), self.1).await
     }
 
     /// Injecting it fails unless the node has ended, and had written.
@@ -48,6 +55,14 @@ impl Cluster {
     /// # Errors
     /// A refusal, nodes that have never written to their data folders, or writes whose fate is unknown.
     pub async fn cut_power(&self, names: &[NodeName]) -> Result<(), OperationError> {
+        self.cut_power_as(names, Loss::All).await
+    }
+
+    /// The same with another outcome. Its seed gives each node and each cut another choice.
+    ///
+    /// # Errors
+    /// As for [`Cluster::cut_power`].
+    pub async fn cut_power_as(&self, names: &[NodeName], loss: Loss) -> Result<(), OperationError> {
         let permits = names.iter().map(|it| self.permit(it, Operation::CutPower));
         let permits: Vec<Permit> = permits.collect::<Result<_, _>>()?;
         let up = || permits.iter().filter(|it| !it.node().state.is_down());
@@ -59,7 +74,7 @@ impl Cluster {
             frozen.map_err(OperationError::provider(permit))
         };
         try_join_all(permits.iter().map(freeze)).await?;
-        let have_written = join_all(permits.iter().map(|it| self.lose_power(it))).await;
+        let have_written = join_all(permits.iter().map(|it| self.lose_power(it, loss))).await;
         if have_written
             .into_iter()
             .collect::<Result<Vec<_>, _>>()?
@@ -75,7 +90,11 @@ impl Cluster {
     }
 
     /// Ends a frozen node. Returns whether it had written.
-    async fn lose_power(&self, permit: &Permit) -> Result<bool, OperationError> {
+    pub(super) async fn lose_power(
+        &self,
+        permit: &Permit,
+        loss: Loss,
+    ) -> Result<bool, OperationError> {
         let (name, begun) = (permit.name(), Instant::now());
         let (control, failed) = (
             self.fleet(permit)?.control(),
@@ -86,7 +105,14 @@ impl Cluster {
         {
             self.await_own_end(name, failed(error)).await?;
         }
-        let undone = control.undo_writes(permit).await;
+        let salt = name.as_str().bytes().map(u64::from).sum::<u64>() << 32
+            | u64::from(permit.node().incarnation);
+        let undo = |loss| self.supervise(name, move |it| undo_as(it, loss));
+        let undone = match loss {
+            Loss::Torn(seed) => undo(Loss::Torn(seed ^ salt)).await,
+            Loss::Reordered(seed) => undo(Loss::Reordered(seed ^ salt)).await,
+            _ => control.undo_writes(permit).await.map_err(failed),
+        };
         let result = match &undone {
             Ok(Some(undone)) => undone,
             Ok(None) => "it had not written",
@@ -95,6 +121,6 @@ impl Cluster {
         self.record_state(permit, begun.elapsed(), NodeState::Stopped, result)?;
         self.timeline().explain_downtime(name, "power loss");
         self.progress().note(&format!("{name}: {result}"));
-        Ok(undone.map_err(failed)?.is_some())
+        Ok(undone?.is_some())
     }
 }

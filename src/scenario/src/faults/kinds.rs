@@ -5,7 +5,7 @@ use std::{fmt, str::FromStr, time::Duration};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use trellis_apps::AppFile;
-use trellis_bootstrap::Damage;
+use trellis_bootstrap::{Damage, Loss};
 use trellis_domain::{NodeName, Operation};
 use trellis_network::{Impairment, NetworkFault};
 use trellis_runtime::{CallFault, Fault};
@@ -183,6 +183,30 @@ fault_kinds! {
             ["I cut the link from {node} to {peer}", "I heal the network"],
         ).alone()
     },
+    /// Cuts the power of a node, which keeps the beginning of its unsynced writes.
+    TornWrites => Mapping::new(
+        "torn writes",
+        |it| Box::new(trellis_runtime::PowerLoss::of(it.node).with_loss(Loss::Torn(it.context.seed))),
+        &[Operation::CutPower, Operation::Start],
+        ["I cut the power of {node} with torn writes", "I start the stopped nodes"],
+    ),
+    /// Cuts the power of a node, which keeps some of its unsynced pages.
+    ReorderedWrites => Mapping::new(
+        "reordered writes",
+        |it| Box::new(trellis_runtime::PowerLoss::of(it.node).with_loss(Loss::Reordered(it.context.seed))),
+        &[Operation::CutPower, Operation::Start],
+        ["I cut the power of {node} with reordered writes", "I start the stopped nodes"],
+    ),
+    /// Makes the syncs of a node fail, repairs its disk, and cuts its power a second later.
+    SyncErrors => Mapping::new(
+        "sync errors",
+        |it| Box::new(trellis_runtime::DiskFailure::of(it.node).repaired_first()),
+        &[Operation::DisturbSyncs, Operation::CutPower, Operation::Start],
+        [
+            "the disk of {node} fails to sync",
+            "I repair the disk of {node}\nAnd the cluster runs for 1 s\nAnd I cut the power of {node}\nAnd I start {node}",
+        ],
+    ).alone(),
 }
 
 /// Everything that the schedulers know about a kind.

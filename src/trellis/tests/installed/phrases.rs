@@ -4,11 +4,12 @@ use std::{fmt::Write as _, fs, path::Path};
 
 use super::{assert_steps, trellis};
 
-const SAMPLES: [(&str, &str); 21] = [
+const SAMPLES: [(&str, &str); 24] = [
     ("amount", "exactly 3"),
     ("anomaly", "a stale read"),
     ("condition", "metric up = 1"),
     ("count", "3"),
+    ("crash", "is killed"),
     ("duration", "3 seconds"),
     ("faults", "kills"),
     ("float", "1.5"),
@@ -19,7 +20,9 @@ const SAMPLES: [(&str, &str); 21] = [
     ("node_kinds", "3 validator"),
     ("node_list", "NODE_1 and NODE_2"),
     ("nodes", "every node"),
+    ("outcome", "torn writes"),
     ("percent", "99 %"),
+    ("point", "before it next writes \"*\""),
     ("rate", "1 Mbit/s"),
     ("request", "GET /"),
     ("string", "\"NODE_1\""),

@@ -1,0 +1,114 @@
+//! The file calls that the supervisor of a node has seen, and other requests to it.
+
+use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
+use trellis_bootstrap::{CallCount, DynError, NodeAction, Supervisor};
+use trellis_domain::{NodeName, Operation};
+use trellis_report::Fact;
+
+use crate::{Cluster, OperationError};
+
+/// The number of names in a message.
+const SHOWN_MAX: usize = 30;
+
+/// The calls of one node in its data folder since the last such list. It is the value of an observed event.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FileCalls {
+    /// Why they were listed.
+    pub cause: Listing,
+    /// The calls, by their names.
+    pub calls: Vec<CallCount>,
+    /// The time of the attempt, which makes each list an event.
+    at_us: u64,
+}
+
+/// The occasion of a list of file calls.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Listing {
+    /// It was asked for.
+    Requested,
+    /// A crash point was reached.
+    Reached,
+    /// One was not.
+    Missed,
+    /// The node failed while one was armed.
+    Ended,
+}
+
+impl FileCalls {
+    /// The kind of its event.
+    pub const KIND: &str = "file_calls";
+}
+
+impl Cluster {
+    /// Shows and records the calls of a node in its data folder, since the last list or crash point.
+    ///
+    /// # Errors
+    /// A refusal, or a node without a supervisor.
+    pub async fn list_file_calls(&self, name: &NodeName) -> Result<FileCalls, OperationError> {
+        let listed = self.record_calls(name, Listing::Requested).await?;
+        self.tell(format!("{name}: {}", shown_calls(&listed.calls)));
+        Ok(listed)
+    }
+
+    /// Counts all writes of a node so far as written back, so that no power loss takes them.
+    ///
+    /// # Errors
+    /// As for [`Cluster::list_file_calls`]; or a failing disk.
+    pub async fn write_back(&self, name: &NodeName) -> Result<(), OperationError> {
+        self.supervise(name, Supervisor::write_back).await
+    }
+
+    /// From now on, a power loss of a node also takes sizes and names that were not synced, and writes of any age.
+    ///
+    /// # Errors
+    /// As for [`Cluster::list_file_calls`].
+    pub async fn make_disk_strict(&self, name: &NodeName) -> Result<(), OperationError> {
+        self.supervise(name, Supervisor::make_strict).await
+    }
+
+    pub(super) async fn record_calls(
+        &self,
+        name: &NodeName,
+        cause: Listing,
+    ) -> Result<FileCalls, OperationError> {
+        let listed = FileCalls {
+            calls: self.supervise(name, Supervisor::take_calls).await?,
+            at_us: self.journal().elapsed_us(),
+            cause,
+        };
+        let fact = Fact::new(FileCalls::KIND, Some(name.as_str()), &listed);
+        self.journal().observe(|| vec![fact]);
+        Ok(listed)
+    }
+
+    /// Runs blocking `work` on the supervisor of a node.
+    pub(super) async fn supervise<T: Send + 'static, E: Into<DynError>>(
+        &self,
+        name: &NodeName,
+        work: impl FnOnce(&Supervisor) -> Result<T, E> + Send + 'static,
+    ) -> Result<T, OperationError> {
+        let permit = self.permit(name, Operation::TraceFiles)?;
+        let failed = OperationError::provider(&permit);
+        let supervisor = self.fleet(&permit)?.control().supervisor(&permit).await;
+        let supervisor = supervisor.map_err(&failed)?;
+        let done = spawn_blocking(move || work(&supervisor).map_err(Into::into)).await;
+        let action = NodeAction::Operate(permit.operation());
+        done.unwrap_or_else(|error| Err(error.into()))
+            .map_err(|error| failed(action.failed(name, error)))
+    }
+}
+
+pub(super) fn shown_calls(calls: &[CallCount]) -> String {
+    let shown = |it: &CallCount| format!("{} {:?} ({})", it.call, it.pattern, it.count);
+    let mut parts: Vec<String> = calls.iter().take(SHOWN_MAX).map(shown).collect();
+    match calls.len() {
+        0 => return "no call in its data folder".to_owned(),
+        all if all > SHOWN_MAX => parts.push(format!("and {} more", all - SHOWN_MAX)),
+        _ => {}
+    }
+    readable::line(&parts.join(", "))
+}
