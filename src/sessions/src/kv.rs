@@ -15,7 +15,7 @@ pub(crate) mod probe;
 mod recorder;
 mod session;
 mod single;
-mod verify;
+pub(crate) mod verify;
 mod view;
 mod voters;
 mod work;

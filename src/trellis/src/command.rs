@@ -205,6 +205,7 @@ impl Trellis {
     /// Runs the command with the arguments of this process.
     pub fn main(self) -> ExitCode {
         trellis_systems::serve_as_node();
+        explore::end_with_search();
         raise_open_files();
         console::mask_panics();
         let matches = ignore_empty_variables(Arguments::command()).get_matches();

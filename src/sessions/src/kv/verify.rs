@@ -21,6 +21,10 @@ use crate::{Needs, StepError, StepResult};
 const CONCURRENT_READS_MAX: usize = 16;
 /// Reading the leader may use up the time of a step, which is no fault of the replicas. They get this much of it back: enough for a poll.
 const RETURNED_MAX: Duration = Duration::from_secs(5);
+/// Is set for the runs of a search. It is empty for those that confirm a finding, whose claims wait as usual.
+pub const TRIAL: &str = "__TRELLIS_TRIAL";
+/// For how long such a run waits for a write that a later one has overtaken.
+const OVERTAKEN_FOR: Duration = Duration::from_secs(3);
 
 /// Why the check did not pass.
 pub(super) enum Failure {
@@ -134,9 +138,30 @@ impl KvSession {
                     ));
                 }
                 Err(error) if has_caught_up || Instant::now() >= deadline => return Err(error),
+                Err(lost @ Failure::Lost(_))
+                    if began.elapsed() >= OVERTAKEN_FOR && self.is_overtaken_in_trial() =>
+                {
+                    return Err(lost);
+                }
                 Err(_) => self.waiter().interruptible(self.await_leader()).await?,
             }
         }
+    }
+
+    /// Whether the only node lacks writes from before its last fault, and has all that it acknowledged since. No peer can bring them back.
+    fn is_overtaken_in_trial(&self) -> bool {
+        let view = self.cluster().timeline().view();
+        let Some(healed_us) = view.last_changed().and_then(|it| it.end_us) else {
+            return false;
+        };
+        let history = self.recorder.history();
+        let mut lost = history.lost_writes().into_iter();
+        std::env::var_os(TRIAL).is_some_and(|it| !it.is_empty())
+            && view.members().count() == 1
+            && history.operations().any(|it| {
+                it.begin_us >= healed_us && it.outcome == Outcome::Ok && !it.action.is_read()
+            })
+            && lost.all(|it| it.operations[0].begin_us < healed_us)
     }
 
     /// Checks by linearizable reads that the leader has every acknowledged write with its last value. After a change of leader it reads from the new one. Without leaders it reads from every running node.

@@ -107,6 +107,24 @@ fn a_failure_that_was_not_shrunk_says_so_with_the_time_that_it_needs() {
 }
 
 #[test]
+fn an_end_that_a_failing_disk_allows_is_not_taken_for_the_failure() {
+    if !is_selected() {
+        return;
+    }
+    let syncer = "cd {{ node.data }}; echo up; while echo x | dd of=file conv=fsync; do sleep 0.05; done; exit 1";
+    let trellis = with_file(&SLEEPER.replace("echo up; exec sleep 1000", syncer));
+    trellis.write_scenario(
+        "Given a cluster of 1 node
+        When I inject random failing disks for 1 second
+        Then NODE_1 has logged \"what it never logs\"",
+    );
+    let line = "explore features/a.feature --seed 1 -j 1 --shrink-for 0s --confirm 1";
+    let printed = trellis.call(&line.split(' ').collect::<Vec<_>>());
+    printed.assert(1, &["Found in"]);
+    assert!(!printed.err.contains("ends by itself"), "{}", printed.err);
+}
+
+#[test]
 fn an_interruption_keeps_the_best_schedule_so_far() {
     let trellis = with_file(FRAGILE);
     trellis.write_scenario(FAULTS);

@@ -7,6 +7,7 @@ mod canned_chains;
 mod checkpoints;
 mod clusters;
 mod consoles;
+mod crash_points;
 mod culprits;
 mod damage;
 mod durability;

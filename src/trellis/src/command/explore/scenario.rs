@@ -1,13 +1,13 @@
-//! The explored scenario, which can be written with a schedule in place of its random steps.
+//! The explored scenario, which can be written with other faults in place of its random steps.
 
 use std::{
     fmt::Write as _,
     fs,
+    hash::Hash,
     path::{Path, PathBuf},
 };
 
 use trellis_gherkin::{Pickle, PickleStep, StepType};
-use trellis_scenario::Schedule;
 
 use crate::command::exit::Failure;
 
@@ -15,6 +15,17 @@ const RANDOM: &str = "I inject random ";
 /// Only an example can put a line break into the text of a step, so a scenario with one stays an outline.
 const LINE_BREAK: &str = "<line break>";
 const LINE_BREAK_EXAMPLE: &str = "Examples:\n  | line break |\n  | \\n         |";
+
+/// What a trial has in place of the random steps.
+pub(super) trait Faults: Clone + Eq + Hash {
+    /// The steps for the random step with this number.
+    fn steps(&self, source: usize) -> String;
+
+    fn count(&self) -> usize;
+
+    /// For a line of progress.
+    fn summary(&self) -> String;
+}
 
 /// One scenario with the steps of its backgrounds and the values of its example.
 pub(super) struct Template {
@@ -78,8 +89,15 @@ impl Template {
         !text.starts_with(RANDOM) && self.steps.iter().any(|step| step.text == text)
     }
 
+    /// What follows `I inject random ` in each of its random steps.
+    pub(super) fn random_steps(&self) -> impl Iterator<Item = &str> {
+        self.steps
+            .iter()
+            .filter_map(|it| it.text.strip_prefix(RANDOM))
+    }
+
     /// A feature with this scenario alone. `comment` is its first lines.
-    pub(super) fn with(&self, schedule: &Schedule, comment: &str) -> String {
+    pub(super) fn with(&self, faults: &impl Faults, comment: &str) -> String {
         let (mut text, mut sources) = (String::new(), 0..);
         let mut add = |indent: &str, lines: &str| {
             for line in lines.lines() {
@@ -102,8 +120,7 @@ impl Template {
                 add("    ", &step.written);
                 continue;
             }
-            let part = schedule.of_source(sources.next().expect("there is no last one"));
-            match part.to_string() {
+            match faults.steps(sources.next().expect("there is no last one")) {
                 // Some failures need only time.
                 steps if steps.is_empty() => add("    ", "When the cluster runs for 3 s"),
                 steps => add("    ", &steps),
@@ -154,6 +171,8 @@ impl Step {
 
 #[cfg(test)]
 mod tests {
+    use trellis_scenario::Schedule;
+
     use super::*;
 
     const FEATURE: &str = r#"@slow

@@ -13,11 +13,13 @@ use std::{
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::Command;
 use tokio_util::sync::CancellationToken;
+use trellis_runtime::FileCalls;
 use trellis_scenario::Schedule;
+use trellis_sessions::__private::TRIAL;
 
 use super::{
     call::{Call, Options},
-    scenario::Template,
+    scenario::{Faults, Template},
     verdict::{Record, Verdict},
 };
 use crate::command::exit::Failure;
@@ -28,7 +30,7 @@ pub(super) struct Trials {
     pub(super) jobs: usize,
     pub(super) interrupt: CancellationToken,
     options: Options,
-    folder: PathBuf,
+    pub(super) folder: PathBuf,
     /// The folder with the run ledgers, if the command line names it.
     state: Option<PathBuf>,
     count: Cell<usize>,
@@ -44,6 +46,10 @@ pub(super) struct Ended {
     pub(super) schedule: Schedule,
     /// The parts of these that were nearest to its cause.
     pub(super) suspects: Vec<Schedule>,
+    /// The lists of file calls, each with its node.
+    pub(super) calls: Vec<(String, FileCalls)>,
+    /// Whether one of the steps in place of the random ones has failed first.
+    pub(super) has_failed_fault: bool,
     pub(super) took: Duration,
     folder: PathBuf,
     removal: Temporary,
@@ -87,19 +93,20 @@ impl Trials {
     ) -> Result<Ended, Failure> {
         let mut selected = self.template.path.clone().into_os_string();
         selected.push(format!(":{}", self.template.line));
-        self.run(&self.call(selected.as_ref(), seed), stop).await
+        self.run(&self.call(selected.as_ref(), seed), true, stop)
+            .await
     }
 
-    /// Runs it with `schedule` in place of its random steps.
-    pub(super) async fn run_schedule(
+    /// Runs it with `faults` in place of its random steps.
+    pub(super) async fn run_faults(
         &self,
-        schedule: &Schedule,
+        faults: &impl Faults,
         seed: u64,
         stop: &CancellationToken,
     ) -> Result<Ended, Failure> {
-        let file = self.write_feature(schedule)?;
+        let file = self.write_feature(faults)?;
         let path = file.0.as_deref().expect("it is not kept");
-        self.run(&self.call(path, seed), stop).await
+        self.run(&self.call(path, seed), true, stop).await
     }
 
     pub(super) fn call<'a>(&'a self, feature: &'a Path, seed: u64) -> Call<'a> {
@@ -112,7 +119,7 @@ impl Trials {
     }
 
     /// Beside the original, because steps may name files relative to their feature. Its extension keeps it out of other runs.
-    fn write_feature(&self, schedule: &Schedule) -> Result<Temporary, Failure> {
+    fn write_feature(&self, faults: &impl Faults) -> Result<Temporary, Failure> {
         let name = format!(
             ".explore-{}-{}.trial",
             std::process::id(),
@@ -120,13 +127,15 @@ impl Trials {
         );
         let path = self.template.path.with_file_name(name);
         let file = Temporary(Some(path.clone()));
-        fs::write(&path, self.template.with(schedule, "")).map_err(cannot_write(&path))?;
+        fs::write(&path, self.template.with(faults, "")).map_err(cannot_write(&path))?;
         Ok(file)
     }
 
+    /// If it `is_quick`, a claim does not wait for a lost write that cannot return.
     pub(super) async fn run(
         &self,
         call: &Call<'_>,
+        is_quick: bool,
         stop: &CancellationToken,
     ) -> Result<Ended, Failure> {
         let path = self.folder.join(self.next_number().to_string());
@@ -141,6 +150,7 @@ impl Trials {
             .args(["--missing", "fail", "--out"])
             .arg(&path)
             .envs(self.state.iter().map(|folder| ("TRELLIS_STATE", folder)))
+            .env(TRIAL, if is_quick { "quick" } else { "" })
             // The failure of a trial is no annotation.
             .env_remove("GITHUB_ACTIONS")
             .stdin(Stdio::null())
@@ -177,6 +187,8 @@ impl Trials {
             injected: record.injected,
             schedule: record.schedule,
             suspects: record.suspects,
+            calls: record.calls,
+            has_failed_fault: record.has_failed_fault,
             took: began.elapsed(),
             folder: path,
             removal,

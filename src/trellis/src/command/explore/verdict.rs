@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use trellis_domain::VerdictKind;
-use trellis_report::{ClusterEvent, Event, EventReader, OperationRecord, Status};
+use trellis_report::{ClusterEvent, Event, EventReader, Fact, OperationRecord, Status};
+use trellis_runtime::FileCalls;
 use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
 
 use super::scenario::Template;
@@ -15,6 +16,7 @@ pub(super) enum Verdict {
     Failed {
         /// The same for runs that fail in the same way, whatever their nodes, times and numbers are.
         kind: String,
+        is_inconclusive: bool,
         report: String,
     },
     /// It has failed for a reason that says nothing about the system.
@@ -33,6 +35,8 @@ pub(super) struct Record {
     pub(super) schedule: Schedule,
     /// The parts of that schedule that were nearest to the cause of the failure.
     pub(super) suspects: Vec<Schedule>,
+    pub(super) calls: Vec<(String, FileCalls)>,
+    pub(super) has_failed_fault: bool,
 }
 
 /// The first failure of a run. Its times are those of the run.
@@ -77,12 +81,22 @@ impl Record {
         let mut events = EventReader::open(folder)?;
         let (mut rounds, mut ends) = (Vec::new(), Vec::new());
         let (mut anomaly, mut failure) = (None, None);
-        let mut failed_as = None;
+        let (mut failed_as, mut has_failed_fault) = (None, false);
+        // Those before a step has failed, and the kinds of those that no fault or step allows.
+        let (mut incidents, mut unexpected) = (Vec::new(), Vec::new());
+        let mut calls = Vec::new();
         while let Some(recorded) = events.next_event()? {
             let at_us = recorded.at_us;
             match recorded.event {
                 Event::Observed(fact) if fact.kind == RecordedRound::KIND => {
                     rounds.push((at_us, fact.value));
+                }
+                Event::Observed(fact) if fact.kind == FileCalls::KIND => {
+                    calls.extend(fact.node.zip(serde_json::from_value(fact.value).ok()));
+                }
+                Event::Observed(fact) if fact.kind == Fact::INCIDENTS => {
+                    let events: Vec<ClusterEvent> = serde_json::from_value(fact.value)?;
+                    unexpected.extend(events.iter().filter_map(incident));
                 }
                 Event::Cluster(ClusterEvent::Anomaly {
                     anomaly: name,
@@ -95,13 +109,16 @@ impl Record {
                 }
                 // `the history shows ..` has expected it.
                 Event::Cluster(ClusterEvent::Passed { .. }) => anomaly = None,
-                Event::Cluster(event) => {
-                    failure = failure.or(incident(&event).map(|it| Failed::at(it, at_us)));
+                Event::Cluster(event) if failure.is_none() => {
+                    incidents.extend(incident(&event).map(|it| Failed::at(it, at_us)));
                 }
                 Event::StepFinished(step) if step.status == Status::Failed => {
-                    let kind = if template.has_step(&step.text) {
+                    has_failed_fault = !template.has_step(&step.text);
+                    let kind = if !has_failed_fault {
                         let error = beginning(&step.error.unwrap_or_default());
                         format!("`{}` fails: {error}", step.text)
+                    } else if step.text.starts_with("I start ") {
+                        "a node does not start again".to_owned()
                     } else {
                         "a fault cannot be injected or healed".to_owned()
                     };
@@ -112,6 +129,10 @@ impl Record {
                 _ => {}
             }
         }
+        let first = incidents
+            .into_iter()
+            .find(|it| unexpected.contains(&it.kind));
+        let failure = first.or(failure);
         let (verdict, failed_us, cause_us) = match &ends[..] {
             [(Status::Passed, _)] => (Verdict::Passed, u64::MAX, u64::MAX),
             [(Status::Failed, Some(reason))] => {
@@ -128,9 +149,14 @@ impl Record {
                     }
                     Some(VerdictKind::Inconclusive) => Verdict::Failed {
                         kind: format!("{kind} (inconclusive)"),
+                        is_inconclusive: true,
                         report,
                     },
-                    _ => Verdict::Failed { kind, report },
+                    _ => Verdict::Failed {
+                        kind,
+                        is_inconclusive: false,
+                        report,
+                    },
                 };
                 (verdict, at_us, cause_us)
             }
@@ -149,6 +175,8 @@ impl Record {
             injected: until(u64::MAX)?.faults(),
             suspects: schedule.suspects(&begun_us, cause_us),
             schedule,
+            calls,
+            has_failed_fault,
         }))
     }
 }

@@ -1,0 +1,187 @@
+//! Crashes at file calls, and the search for them.
+//!
+//! `TRELLIS_TEST_ROUNDS=10` kills a search 20 times instead of twice.
+
+use std::{fs, thread, time::Duration};
+
+use serde_json::Value;
+use test_support::{
+    machine::{has, is_selected},
+    trellis_command::{TrellisCommand, is_alive},
+};
+
+use super::{SLEEPER, assert_steps, eventually, number, trellis};
+
+/// Lists its files at each start, and then replaces one again and again, by a deletion and a rename.
+const REPLACER: &str = r#"
+program = "sh"
+args = ["-c", """cd {{ node.data }}; echo $$ >>{{ app.dir }}/../pids; echo found $(ls) .; echo x >started; echo up
+while :; do echo x | dd of=new conv=fsync status=none || exit 1; rm -f state; mv new state; echo replaced; sleep 0.05; done"""]
+ready = ["log up"]
+"#;
+
+const REPLICA: &str = r#"
+program = "/usr/bin/python3"
+args = ["{{ app.dir }}/replica.py", "{{ node.data }}", "BUG", "{{ node.http.url }}", { words = "{% for it in nodes %}{{ it.http.url }} {% endfor %}" }]
+ports = { http = 8080 }
+ready = ["GET /"]
+
+[client]
+write = { request = "PUT /{{ key }}", body = "{{ value }}" }
+read = "GET /{{ key }} | ."
+"#;
+
+const SEARCH: [&str; 5] = [
+    "explore",
+    "features/a.feature",
+    "--crash-points",
+    "--seed=1",
+    "--jobs=2",
+];
+
+fn with_file(file: &str) -> TrellisCommand {
+    let trellis = trellis().without_root();
+    trellis.write("apps/mine.toml", file);
+    trellis
+}
+
+fn with_kills(file: &str) -> TrellisCommand {
+    let trellis = super::with_file(file);
+    trellis.write_scenario(
+        "Given a cluster of 1 node\nWhen I inject random kills for 2 seconds\nThen NODE_1 is running",
+    );
+    trellis
+}
+
+#[test]
+fn a_node_crashes_exactly_before_or_after_the_call() {
+    let begin = "Given a cluster of 1 node\nAnd NODE_1 logs \"replaced\" within 30 seconds";
+    for (crash, files) in [
+        (
+            r#"is killed before it next deletes "state""#,
+            "new started state",
+        ),
+        (r#"is killed after it next deletes "state""#, "new started"),
+        (
+            r#"loses power after it renames "n*" for the 2nd time"#,
+            "started state",
+        ),
+        (
+            r#"stalls for 100 ms and is killed before it next renames "new""#,
+            "new started",
+        ),
+    ] {
+        let steps = format!(
+            "{begin}\nWhen NODE_1 {crash}\nThen NODE_1 is stopped\nWhen I start NODE_1\nThen NODE_1 has logged \"found {files} .\""
+        );
+        assert_steps(&with_file(REPLACER), &steps, 0, &["1 passed"]);
+    }
+}
+
+#[test]
+fn a_node_crashes_in_its_start_or_at_a_line_of_its_log() {
+    let steps = r#"Given a cluster of 1 node
+        When NODE_1 is killed when it next logs "replaced"
+        And NODE_1 is started and killed before it next writes "started"
+        Then NODE_1 is stopped"#;
+    assert_steps(&with_file(REPLACER), steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn a_point_that_is_not_reached_fails_the_scenario() {
+    let begin = "Given a cluster of 1 node\nWhen NODE_1";
+    for step in [
+        r#"is killed after it next renames "other" within 200 ms"#,
+        r#"will be killed after it next renames "other""#,
+    ] {
+        let steps = format!("{begin} {step}\nThen NODE_1 is running");
+        assert_steps(
+            &with_file(REPLACER),
+            &steps,
+            1,
+            &["inconclusive", "\"other\""],
+        );
+    }
+    let misspelt = format!("{begin} is killed after it next moves \"new\"");
+    assert_steps(&with_file(REPLACER), &misspelt, 2, &["moves", "renames"]);
+}
+
+#[test]
+fn a_search_without_any_point_or_crash_is_refused() {
+    let trellis = with_kills(SLEEPER);
+    trellis
+        .call(&SEARCH)
+        .assert(2, &["there is no crash point"]);
+    trellis.write_scenario("Given a cluster of 1 node\nWhen I inject random pauses for 1 second");
+    trellis.call(&SEARCH).assert(2, &["needs `kills`"]);
+}
+
+#[test]
+fn an_interrupted_search_keeps_its_coverage() {
+    let trellis = with_kills(REPLACER);
+    let mut search = trellis.start(&SEARCH);
+    search.wait_for(": passed");
+    search.signal("INT");
+    let (code, output) = search.wait();
+    assert_eq!(code, Some(130), "{output}");
+    let file = output
+        .lines()
+        .find_map(|it| it.strip_prefix("all points: "));
+    let points = fs::read(trellis.path(file.expect(&output))).unwrap();
+    let points: Vec<Value> = serde_json::from_slice(&points).unwrap();
+    assert!(points.iter().any(|it| it["outcome"] == "passed"));
+    trellis.assert_clean();
+}
+
+#[test]
+fn a_killed_search_leaves_no_stopped_or_held_process() {
+    if !is_selected() {
+        return;
+    }
+    let mut random = fastrand::Rng::with_seed(1);
+    for _ in 0..2 * number("TRELLIS_TEST_ROUNDS").unwrap_or(1) {
+        let trellis = with_kills(REPLACER);
+        let mut search = trellis.start(&SEARCH);
+        search.wait_for("the first round has");
+        thread::sleep(Duration::from_millis(random.u64(..3000)));
+        search.signal("KILL");
+        search.wait();
+        eventually("the end of all nodes", || {
+            let pids = fs::read_to_string(trellis.path("pids")).unwrap();
+            !pids.lines().any(is_alive)
+        });
+    }
+}
+
+#[test]
+fn a_bug_that_only_followers_have_is_found_and_the_correct_store_is_clean() {
+    if !has(
+        &["/usr/bin/python3", "--version"],
+        "apt-get install python3",
+    ) {
+        return;
+    }
+    let search = |bug: &str| {
+        let trellis = super::with_file(&REPLICA.replace("BUG", bug));
+        trellis.write("apps/replica.py", include_str!("crash_points/replica.py"));
+        trellis.write_scenario(
+            "Given a cluster of 3 nodes
+            And I keep writing
+            And 5 more writes are acknowledged within 30 seconds
+            When I inject random kills for 2 seconds
+            And I stop writing
+            Then every node has every acknowledged write within 3 seconds",
+        );
+        let printed = trellis.call(&[&SEARCH[..], &["--for=30s", "--confirm=1"]].concat());
+        (trellis, printed)
+    };
+    let (_, clean) = search("none");
+    clean.assert(0, &["NODE_3    points", "no failure in"]);
+    let (trellis, found) = search("delete-first");
+    found.assert(1, &["Hit rate: 1 of 1"]);
+    let shrunk = fs::read_to_string(trellis.path("features/a-shrunk.feature")).unwrap();
+    assert!(
+        shrunk.contains("is killed") && !shrunk.contains("NODE_1"),
+        "{shrunk}"
+    );
+}
