@@ -132,6 +132,8 @@ enum Key<'a> {
     Peer(&'a PeerId),
     /// Host and port, with the path and query that distinguish nodes behind a gateway.
     Address(&'a HostPort, String),
+    /// UDP has port numbers of its own.
+    Udp(&'a HostPort),
 }
 
 /// The keys of a sighting. For an address in `whole`, the path does not matter: only one node is there.
@@ -140,6 +142,9 @@ fn keys<'a>(
     whole: &BTreeSet<&HostPort>,
 ) -> impl Iterator<Item = Key<'a>> {
     let addresses = sighting.endpoints.iter().map(move |endpoint| {
+        if endpoint.url().expose().scheme() == "udp" {
+            return Key::Udp(endpoint.address());
+        }
         let is_whole = whole.contains(endpoint.address());
         let behind = (!is_whole).then(|| endpoint.path_and_query());
         Key::Address(endpoint.address(), behind.unwrap_or_default())

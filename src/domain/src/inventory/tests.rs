@@ -95,6 +95,16 @@ fn sightings_with_one_peer_id_are_one_node() {
 }
 
 #[test]
+fn a_udp_port_is_not_the_tcp_port_of_its_number() {
+    let mut other = managed("B", 2);
+    let udp = Endpoint::new("gossip".parse().unwrap(), "udp://127.0.0.1:1");
+    other.endpoints.insert(udp.unwrap());
+    let mut inventory = NodeInventory::default();
+    inventory.merge([managed("A", 1), other]).unwrap();
+    assert!(inventory.node(&name("B")).unwrap().aliases.is_empty());
+}
+
+#[test]
 fn managed_nodes_are_never_merged() {
     let mut inventory = NodeInventory::default();
     let nodes = [managed("A", 1), managed("B", 2), managed("C", 3)];
