@@ -2,7 +2,10 @@
 
 use std::{fs, path::Path};
 
-use test_support::{machine::is_selected, trellis_command::TrellisCommand};
+use test_support::{
+    machine::{has_docker, is_selected},
+    trellis_command::TrellisCommand,
+};
 
 use crate::{assert_steps, trellis};
 
@@ -296,6 +299,26 @@ fn founders_go_online_and_each_gets_the_time_of_its_own_clock_during_a_partition
         Then for 2 seconds, NODE_2 has time/current_slot >= 3600000"#;
     let trellis = initialised("ready = []", "ready = []\nwatch.time = 'GET /time/info'");
     assert_steps(&trellis, steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn containers_get_the_time_of_their_own_clocks() {
+    if !has_docker() {
+        return;
+    }
+    let trellis = trellis();
+    trellis.write_scenario(&format!(
+        "{REHEARSAL}
+        And a cluster of 2 nodes
+        When I pause NODE_2
+        And I resume NODE_2
+        And the clock of NODE_2 is 10 hours ahead
+        And the cluster runs for 5 seconds
+        And I send GET /time/info to NODE_2
+        Then the answer has /current_slot >= 36000"
+    ));
+    let printed = trellis.call(&["test", "--on", "docker", "--build-images"]);
+    printed.assert(0, &["1 passed"]);
 }
 
 #[test]
