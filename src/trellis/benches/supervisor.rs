@@ -1,9 +1,9 @@
-//! The writes a second of etcd and PostgreSQL under the supervisor, to those without it. The goal is at least 0.7.
+//! The writes a second of etcd and PostgreSQL under the supervisor, to those without it.
 //!
-//! `cargo bench -p trellis --all-features --bench supervisor`. Each server has one client, which waits for each write.
-//! The two modes run in turns, so that load on the machine affects both.
+//! `cargo bench -p trellis --all-features --bench supervisor`. After `--`, the path of an installed command replaces the one that cargo builds.
+//! Each server has one client, which waits for each write. The two modes run in turns, so that load on the machine affects both.
 
-use std::fs;
+use std::{env, fs};
 
 use serde_json::Value;
 use test_support::trellis_command::TrellisCommand;
@@ -15,6 +15,8 @@ const ETCD: &str = include_str!("../../../fixtures/durability/apps/etcd.toml");
 const POSTGRES: &str = include_str!("../../../fixtures/durability/apps/postgres.toml");
 
 fn main() {
+    let given = env::args().skip(1).find(|it| !it.starts_with('-'));
+    let command = given.as_deref().unwrap_or(env!("CARGO_BIN_EXE_trellis"));
     let pgbench = format!(
         r#"I run "{{{{ values.bin }}}}/pgbench -n -t {WRITES} -f insert.sql postgres://postgres@{{{{ node.client.address }}}}" on NODE_1"#
     );
@@ -22,7 +24,7 @@ fn main() {
         ("etcd", ETCD, format!("I write {WRITES} keys")),
         ("postgres", POSTGRES, pgbench),
     ] {
-        let trellis = TrellisCommand::new(env!("CARGO_BIN_EXE_trellis")).without_root();
+        let trellis = TrellisCommand::new(command).without_root();
         trellis.write(&format!("apps/{name}.toml"), file);
         trellis.write(
             "insert.sql",
@@ -35,9 +37,7 @@ fn main() {
             .collect();
         let [plain, traced] = [0, 1].map(|mode| median(rounds.iter().map(|it| it[mode]).collect()));
         let ratio = traced / plain;
-        println!(
-            "{name}: {plain:.0} writes a second, traced {traced:.0}, ratio {ratio:.2} (goal >= 0.7)"
-        );
+        println!("{name}: {plain:.0} writes a second, traced {traced:.0}, ratio {ratio:.2}");
     }
 }
 

@@ -10,6 +10,8 @@ use std::{
     time::Instant,
 };
 
+use rustix::fs::{OFlags, fcntl_setfl};
+
 use super::{
     changes::{Change, Changes, Kind, PAGE_BYTES, index, overlap, pages, whole_pages},
     files::{self, Folder, Inode, Stamp},
@@ -232,7 +234,12 @@ impl Entry {
         match &mut self.reader {
             _ if range.is_empty() => Ok(Vec::new()),
             Some(file) => read(file, range),
-            none => read(none.insert(files::open_held(&self.handle, false)?), range),
+            none => {
+                let file = none.insert(files::open_held(&self.handle, false)?);
+                // Otherwise each read after a write changes the inode. Only the file's owner may ask for it.
+                let _ = fcntl_setfl(&*file, OFlags::NOATIME);
+                read(file, range)
+            }
         }
     }
 }
