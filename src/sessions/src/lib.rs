@@ -31,6 +31,10 @@ pub mod __private {
     pub use crate::error::{
         background_failure, error_of_panic, fail_in_background, fail_with_all, not_ready,
     };
-    pub use crate::kv::{checkpoint::settle, probe::spread_probe, verify::TRIAL};
+    pub use crate::kv::{
+        checkpoint::settle,
+        haste::{SEARCHING, SHRINKING, TRIAL},
+        probe::spread_probe,
+    };
     pub use crate::waiter::failed_wait;
 }

@@ -13,6 +13,7 @@ use trellis_domain::{Evidence, NodeHandle};
 
 use super::{
     KvError, KvFeature, KvSession, Read, ReplicaView,
+    haste::Haste,
     patience::{Patience, Purpose, Readers},
 };
 use crate::{Needs, StepError, StepResult};
@@ -21,10 +22,6 @@ use crate::{Needs, StepError, StepResult};
 const CONCURRENT_READS_MAX: usize = 16;
 /// Reading the leader may use up the time of a step, which is no fault of the replicas. They get this much of it back: enough for a poll.
 const RETURNED_MAX: Duration = Duration::from_secs(5);
-/// Is set for the runs of a search. It is empty for those that confirm a finding, whose claims wait as usual.
-pub const TRIAL: &str = "__TRELLIS_TRIAL";
-/// For how long such a run waits for a write that a later one has overtaken.
-const OVERTAKEN_FOR: Duration = Duration::from_secs(3);
 
 /// Why the check did not pass.
 pub(super) enum Failure {
@@ -121,7 +118,7 @@ impl KvSession {
         self.wait_for(Needs::AnyNode, &goal, left, same).await?;
         // Otherwise only the reads themselves show whether a node has caught up.
         let has_caught_up = self.has(KvFeature::Leader) && self.has(KvFeature::Progress);
-        let mut read = Read::Local;
+        let (mut read, mut haste) = (Read::Local, Haste::default());
         loop {
             match self
                 .verify_running(read, purpose, &acknowledged, deadline)
@@ -138,30 +135,12 @@ impl KvSession {
                     ));
                 }
                 Err(error) if has_caught_up || Instant::now() >= deadline => return Err(error),
-                Err(lost @ Failure::Lost(_))
-                    if began.elapsed() >= OVERTAKEN_FOR && self.is_overtaken_in_trial() =>
-                {
-                    return Err(lost);
+                Err(Failure::Lost(losses)) if haste.is_final(self) => {
+                    return Err(Failure::Lost(losses));
                 }
                 Err(_) => self.waiter().interruptible(self.await_leader()).await?,
             }
         }
-    }
-
-    /// Whether the only node lacks writes from before its last fault, and has all that it acknowledged since. No peer can bring them back.
-    fn is_overtaken_in_trial(&self) -> bool {
-        let view = self.cluster().timeline().view();
-        let Some(healed_us) = view.last_changed().and_then(|it| it.end_us) else {
-            return false;
-        };
-        let history = self.recorder.history();
-        let mut lost = history.lost_writes().into_iter();
-        std::env::var_os(TRIAL).is_some_and(|it| !it.is_empty())
-            && view.members().count() == 1
-            && history.operations().any(|it| {
-                it.begin_us >= healed_us && it.outcome == Outcome::Ok && !it.action.is_read()
-            })
-            && lost.all(|it| it.operations[0].begin_us < healed_us)
     }
 
     /// Checks by linearizable reads that the leader has every acknowledged write with its last value. After a change of leader it reads from the new one. Without leaders it reads from every running node.

@@ -9,6 +9,7 @@ use test_support::{
     machine::{has, is_selected},
     trellis_command::{TrellisCommand, is_alive},
 };
+use trellis_sessions::__private::{SEARCHING, TRIAL};
 
 use super::{SLEEPER, assert_steps, eventually, number, trellis};
 
@@ -131,6 +132,28 @@ fn an_interrupted_search_keeps_its_coverage() {
     let points: Vec<Value> = serde_json::from_slice(&points).unwrap();
     assert!(points.iter().any(|it| it["outcome"] == "passed"));
     trellis.assert_clean();
+}
+
+#[test]
+fn a_trial_waits_for_a_node_that_serves_before_it_has_loaded_its_keys() {
+    let trellis = super::with_file(
+        r#"program = "sh"
+        args = ["-c", "cd {{ node.data }}; mkdir -p new old; mv new/* old; echo up; sleep 6; mv -n old/* new; sleep 1000"]
+        ready = ["log up"]
+        client.write = "run sh -c 'echo $1 >$0' {{ node.data }}/new/{{ key }} {{ value }}"
+        client.read = "run sh -c 'cat $0 || true' {{ node.data }}/new/{{ key }}""#,
+    );
+    trellis.write_scenario(
+        "Given a cluster of 1 node
+        And I write 3 keys
+        When I kill NODE_1
+        And I start NODE_1
+        And I write 3 keys
+        Then no acknowledged write is lost",
+    );
+    let mut trial = trellis.command(&["test"]);
+    let output = trial.env(TRIAL, SEARCHING).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
 }
 
 #[test]

@@ -11,6 +11,7 @@ use futures::{StreamExt as _, future::join_all, stream::FuturesUnordered};
 use tokio_util::sync::CancellationToken;
 use trellis_domain::VerdictKind;
 use trellis_runtime::Listing;
+use trellis_sessions::__private::SEARCHING;
 
 use self::{
     coverage::{Coverage, Outcome},
@@ -92,7 +93,7 @@ impl Search<'_> {
             humantime::format_duration(self.window)
         ));
         let runs = (0..PROFILES.min(trials.jobs))
-            .map(|_| trials.run_faults(&plan, seed, &trials.interrupt));
+            .map(|_| trials.run_faults(&plan, seed, SEARCHING, &trials.interrupt));
         let mut overhead = Duration::ZERO;
         for run in join_all(runs).await {
             let mut run = run?;
@@ -143,7 +144,7 @@ impl Search<'_> {
             {
                 let plan = trial.plan(&self.names, 2 * self.window);
                 running.push(async move {
-                    let ended = trials.run_faults(&plan, trial.seed, stop).await;
+                    let ended = trials.run_faults(&plan, trial.seed, SEARCHING, stop).await;
                     (trial, plan, ended)
                 });
             }

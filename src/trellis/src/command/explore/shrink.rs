@@ -10,6 +10,7 @@ use std::{
 
 use futures::{StreamExt as _, stream};
 use tokio_util::sync::CancellationToken;
+use trellis_sessions::__private::SHRINKING;
 
 use super::{
     Arguments,
@@ -158,8 +159,12 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         let due = (0..runs).take_while(|_| !stop.is_cancelled());
         let trials = stream::iter(due).map(|_| async move {
             match candidate {
-                Some((faults, _)) => self.trials.run_faults(faults, self.found.seed, stop).await,
-                None => self.trials.run(&self.replay(), false, stop).await,
+                Some((faults, _)) => {
+                    self.trials
+                        .run_faults(faults, self.found.seed, SHRINKING, stop)
+                        .await
+                }
+                None => self.trials.run(&self.replay(), "", stop).await,
             }
         });
         let mut trials = trials.buffer_unordered(self.trials.jobs);

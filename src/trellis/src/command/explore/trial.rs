@@ -15,7 +15,7 @@ use tokio::process::Command;
 use tokio_util::sync::CancellationToken;
 use trellis_runtime::FileCalls;
 use trellis_scenario::Schedule;
-use trellis_sessions::__private::TRIAL;
+use trellis_sessions::__private::{SEARCHING, TRIAL};
 
 use super::{
     call::{Call, Options},
@@ -93,7 +93,7 @@ impl Trials {
     ) -> Result<Ended, Failure> {
         let mut selected = self.template.path.clone().into_os_string();
         selected.push(format!(":{}", self.template.line));
-        self.run(&self.call(selected.as_ref(), seed), true, stop)
+        self.run(&self.call(selected.as_ref(), seed), SEARCHING, stop)
             .await
     }
 
@@ -102,11 +102,12 @@ impl Trials {
         &self,
         faults: &impl Faults,
         seed: u64,
+        phase: &str,
         stop: &CancellationToken,
     ) -> Result<Ended, Failure> {
         let file = self.write_feature(faults)?;
         let path = file.0.as_deref().expect("it is not kept");
-        self.run(&self.call(path, seed), true, stop).await
+        self.run(&self.call(path, seed), phase, stop).await
     }
 
     pub(super) fn call<'a>(&'a self, feature: &'a Path, seed: u64) -> Call<'a> {
@@ -131,11 +132,11 @@ impl Trials {
         Ok(file)
     }
 
-    /// If it `is_quick`, a claim does not wait for a lost write that cannot return.
+    /// The `phase` is a value of [`TRIAL`].
     pub(super) async fn run(
         &self,
         call: &Call<'_>,
-        is_quick: bool,
+        phase: &str,
         stop: &CancellationToken,
     ) -> Result<Ended, Failure> {
         let path = self.folder.join(self.next_number().to_string());
@@ -150,7 +151,7 @@ impl Trials {
             .args(["--missing", "fail", "--out"])
             .arg(&path)
             .envs(self.state.iter().map(|folder| ("TRELLIS_STATE", folder)))
-            .env(TRIAL, if is_quick { "quick" } else { "" })
+            .env(TRIAL, phase)
             // The failure of a trial is no annotation.
             .env_remove("GITHUB_ACTIONS")
             .stdin(Stdio::null())

@@ -1,0 +1,51 @@
+//! When a run of a search stops waiting for lost writes.
+
+use std::{collections::BTreeMap, env, time::Duration};
+
+use trellis_clock::Instant;
+use trellis_consistency::Outcome;
+
+use super::KvSession;
+
+/// Is set for the runs of a search. It is empty for those that measure a finding, whose claims wait as usual.
+pub const TRIAL: &str = "__TRELLIS_TRIAL";
+/// Its value until a run has failed.
+pub const SEARCHING: &str = "searching";
+/// Its value from then on. The system is known to be wrong, so a likely loss is enough.
+pub const SHRINKING: &str = "shrinking";
+/// For how long the same writes must be lacking.
+const UNCHANGED_FOR: Duration = Duration::from_secs(3);
+
+/// The number of lost writes, and since when it is the same.
+#[derive(Default)]
+pub(super) struct Haste(Option<(usize, Instant)>);
+
+impl Haste {
+    /// Whether the only node lacks some writes from before its last fault, and has all that it acknowledged since. No peer can bring them back.
+    pub(super) fn is_final(&mut self, session: &KvSession) -> bool {
+        let phase = env::var(TRIAL).unwrap_or_default();
+        let view = session.cluster().timeline().view();
+        let healed_us = view.last_changed().and_then(|it| it.end_us);
+        let is_alone = view.members().count() == 1;
+        let Some(healed_us) = healed_us.filter(|_| is_alone && !phase.is_empty()) else {
+            return false;
+        };
+        let history = session.recorder.history();
+        let mut written_us = BTreeMap::new();
+        for it in history.operations() {
+            if it.outcome == Outcome::Ok && !it.action.is_read() {
+                written_us.insert(it.key, it.begin_us);
+            }
+        }
+        let earlier = written_us.values().filter(|it| **it < healed_us).count();
+        let lost = history.lost_writes();
+        let same = self.0.filter(|(count, _)| *count == lost.len());
+        let (_, since) = self.0.insert(same.unwrap_or((lost.len(), Instant::now())));
+        // A node that lacks all of them may still be loading its files.
+        let has_loaded = lost.len() < earlier || phase == SHRINKING;
+        since.elapsed() >= UNCHANGED_FOR
+            && has_loaded
+            && earlier < written_us.len()
+            && lost.iter().all(|it| it.operations[0].begin_us < healed_us)
+    }
+}
