@@ -47,7 +47,9 @@ pub use watch::{Excuse, Guard, Proof, SILENCE_MAX, Unmet, Watcher};
 pub mod __private {
     pub use crate::data::json::written_number;
     pub use crate::node::{
-        application::with_transport, client::Transport, keys::answerers::with_answerers,
+        application::with_transport,
+        client::{Transport, misspelling},
+        keys::answerers::with_answerers,
     };
     pub use crate::watch::marks::Marks;
 }

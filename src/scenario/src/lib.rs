@@ -86,5 +86,7 @@ pub use workloads::{
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::undeclared_faults::with_checkpoints;
+    pub use crate::{
+        undeclared_faults::with_checkpoints, workloads::requests::kind_without_success,
+    };
 }

@@ -5,7 +5,7 @@ pub(crate) mod history;
 mod inscriptions;
 mod mining;
 mod reads;
-mod requests;
+pub(crate) mod requests;
 mod schedule;
 mod sender;
 mod thread;

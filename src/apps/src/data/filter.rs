@@ -100,6 +100,14 @@ impl Filter {
         self.run(self.code.clone(), text, text_form, within).await
     }
 
+    /// A key that it reads, and for which the answer `text` has only a similar one.
+    pub(crate) fn misspelt_in(&self, text: &str) -> Option<&str> {
+        let present = keys_in(text);
+        let mut absent = self.keys.iter().filter(|it| !present.contains(&*it.name));
+        let key = absent.find(|it| self.keys.has_look_alike(it, &present))?;
+        Some(&key.name)
+    }
+
     /// Whether the answer `text`, with these `present` keys, has `key` where the filter reads it.
     ///
     /// It lacks the key only if that may be misspelt: the filter needs its value, or the answer has a similar one. Otherwise the result is `None`.

@@ -31,6 +31,7 @@ use crate::{
         self,
         escape::{self, Escape},
         template::{self, Variables},
+        value::ValueRef,
     },
     file::{AppFile, LEADER, tls::TlsSource},
     node::{cluster::ClusterState, keys::KeyConnection},
@@ -66,6 +67,16 @@ pub struct NodeClient {
     pub(crate) has_custom_http: bool,
     pub(super) transport: Option<Transport>,
     pub(crate) connection: Option<KeyConnection>,
+}
+
+/// Why the part at `pointer` of the answers to a `request` of a step or of load is unknown, if its filter may have a misspelt key.
+pub fn misspelling(client: &NodeClient, request: &Request, pointer: &str) -> Option<String> {
+    let value = ValueRef::Watched {
+        watch: None,
+        pointer: pointer.to_owned(),
+    };
+    let spelling = &client.cluster.reader.spelling;
+    spelling.doubt(&request.key(), &value, "the request")
 }
 
 impl NodeClient {
@@ -153,16 +164,9 @@ impl NodeClient {
         within: Duration,
         spelling: &Spelling,
     ) -> Result<Answer, RequestError> {
-        let (own, route) = (self.own(request)?, self.route(Resend::IfSafe));
-        let rendered = self.render(own, variables)?;
-        let received = self.send_rendered(own, &rendered, route, within).await?;
-        if let Some(filter) = own.filter.as_ref().filter(|_| received.answer.is_success) {
-            let (text, form) = (received.body(), received.form_for(own));
-            spelling
-                .learn(&request.key(), filter, text, form, within)
-                .await;
-        }
-        received.read(own, within).await
+        let route = self.route(Resend::IfSafe);
+        let read = self.send_and_read(request, variables, route, Some(spelling), within);
+        Ok(read.await?.0)
     }
 
     /// Like [`NodeClient::send`]; also returns whether the answer is that to a followed redirect.
@@ -176,12 +180,12 @@ impl NodeClient {
         within: Duration,
     ) -> Result<(Answer, bool), RequestError> {
         let (answer, was_redirected, _) = self
-            .send_and_read(request, variables, self.route(Resend::IfSafe), within)
+            .send_and_read(request, variables, self.route(Resend::IfSafe), None, within)
             .await?;
         Ok((answer, was_redirected))
     }
 
-    /// Like [`NodeClient::send_noting_redirect`]; also returns the headers of the answer.
+    /// Like [`NodeClient::send_noting_redirect`]; also returns the headers of the answer. It uses a new connection, which no keep-alive timeout can meet.
     ///
     /// # Errors
     /// No answer in time, or one that cannot be read.
@@ -192,23 +196,13 @@ impl NodeClient {
         variables: &Variables,
         within: Duration,
     ) -> Result<(Answer, bool, Headers), RequestError> {
-        self.send_once(request, variables, Resend::IfSafe, within)
-            .await
-    }
-
-    /// Sends the request of a step on a new connection, which no keep-alive timeout can meet.
-    async fn send_once(
-        &self,
-        request: &Request,
-        variables: &Variables,
-        resend: Resend,
-        within: Duration,
-    ) -> Result<(Answer, bool, Headers), RequestError> {
         let route = Route {
             connections: Some(&Connections::default()),
-            resend,
+            resend: Resend::IfSafe,
         };
-        self.send_and_read(request, variables, route, within).await
+        let spelling = Some(&self.cluster.reader.spelling);
+        self.send_and_read(request, variables, route, spelling, within)
+            .await
     }
 
     async fn send_and_read(
@@ -216,25 +210,21 @@ impl NodeClient {
         request: &Request,
         variables: &Variables,
         route: Route<'_>,
+        spelling: Option<&Spelling>,
         within: Duration,
     ) -> Result<(Answer, bool, Headers), RequestError> {
-        let request = self.own(request)?;
-        let rendered = self.render(request, variables)?;
-        let mut received = self
-            .send_rendered(request, &rendered, route, within)
-            .await?;
-        let (was_redirected, headers) = (
-            received.was_redirected,
-            std::mem::take(&mut received.headers),
-        );
-        Ok((
-            received.read(request, within).await?,
-            was_redirected,
-            headers,
-        ))
+        let own = self.own(request)?;
+        let rendered = self.render(own, variables)?;
+        let mut received = self.send_rendered(own, &rendered, route, within).await?;
+        if let Some(spelling) = spelling {
+            Box::pin(spelling.learn_from(request, own, &received, within)).await;
+        }
+        let was_redirected = received.was_redirected;
+        let headers = std::mem::take(&mut received.headers);
+        Ok((received.read(own, within).await?, was_redirected, headers))
     }
 
-    /// Sends `request`, which must succeed, and not be denied by its filter.
+    /// Sends `request` on a new connection. It must succeed, and not be denied by its filter.
     pub(crate) async fn send_confirmed(
         &self,
         request: &Request,
@@ -242,8 +232,12 @@ impl NodeClient {
         within: Duration,
     ) -> Result<(), String> {
         let shown = format!("`{}` on {}", self.rendered(request, variables), self.node);
+        let route = Route {
+            connections: Some(&Connections::default()),
+            resend: Resend::Never,
+        };
         match self
-            .send_once(request, variables, Resend::Never, within)
+            .send_and_read(request, variables, route, None, within)
             .await
         {
             Ok((answer, ..)) if request.confirms(&answer) => Ok(()),

@@ -67,9 +67,15 @@ impl Ready {
                             template::rendered(condition, variables)?.parse()?;
                         condition.holds(condition.value.find(&answer.value).as_ref())
                     }
-                    None => true,
+                    None => request.confirms(&answer),
                 };
                 let is_ready = answer.is_success && holds;
+                let filter = request.filter.as_ref().filter(|_| is_ready);
+                if let Some(key) = filter.and_then(|it| it.misspelt_in(&answer.text)) {
+                    return Ok(Probe::NotYet(format!(
+                        "the answer to {shown} has no `.{key}`, but a similar key; check its spelling, or give it a default with `//`"
+                    )));
+                }
                 (is_ready, format!("{shown} returned {answer}"))
             }
             Self::Connects(port) => {

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use super::{Request, answer::Received};
 use crate::data::{
     filter::{Filter, Key, keys_in},
     text::TextForm,
@@ -23,8 +24,21 @@ struct Shown {
 }
 
 impl Spelling {
-    /// Learns from the `text` of a successful answer to `request`, which has this `filter`.
-    pub(crate) async fn learn(
+    /// Learns from an answer to `request`, whose form for the kind of its node is `own`.
+    pub(crate) async fn learn_from(
+        &self,
+        request: &Request,
+        own: &Request,
+        received: &Received,
+        within: Duration,
+    ) {
+        if let Some(filter) = own.filter.as_ref().filter(|_| received.answer.is_success) {
+            let (text, form) = (received.body(), received.form_for(own));
+            self.learn(&request.key(), filter, text, form, within).await;
+        }
+    }
+
+    async fn learn(
         &self,
         request: &str,
         filter: &Filter,
@@ -41,6 +55,10 @@ impl Spelling {
         }
         let present = keys_in(text);
         for key in open {
+            let is_suspect = self.with(request, |shown| shown.suspects.contains(key));
+            if is_suspect && !present.contains(&*key.name) {
+                continue;
+            }
             let is_found = filter.finds(key, &present, text, form, within).await;
             self.with(request, |shown| {
                 let list = match is_found {
@@ -53,6 +71,14 @@ impl Spelling {
                 }
             });
         }
+    }
+
+    /// Why `value` in the result of `request` is unknown, if it is.
+    pub(crate) fn doubt(&self, request: &str, value: &ValueRef, label: &str) -> Option<String> {
+        let key = self.suspect(request, value)?;
+        Some(format!(
+            "no node has ever reported `.{key}` where the filter of {label} reads it, so check its spelling, or give it a default with `//`"
+        ))
     }
 
     /// Such a key, if `value` in the result of `request` is computed from one.
@@ -114,6 +140,11 @@ mod tests {
             ("{n: (.peers | length)} | .n > 0", "w", None),
             (r#"to_entries | map(select(.key == "role"))"#, "w", None),
             (".error == null", "w", None),
+            ("[.peerz[]?] | length", "w", Some("peerz")),
+            (r#"contains({rol: "follower"})"#, "w", Some("rol")),
+            (r#"contains({"learner": true})"#, "w", None),
+            (r#"has("is_redy")"#, "w", Some("is_redy")),
+            (r#"has("error")"#, "w", None),
         ] {
             let found = suspect(code, &[answer], value).await;
             assert_eq!(found.as_deref(), expected, "{code}");

@@ -1,13 +1,19 @@
 //! Requests at a constant rate.
 
-use std::{collections::BTreeMap, convert::Infallible, fmt, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    convert::Infallible,
+    fmt,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use futures::{FutureExt as _, future::select_ok};
 use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
-use trellis_apps::{AppFile, RepeatedRequest, Request};
-use trellis_domain::NodeName;
+use trellis_apps::{__private::misspelling, AppFile, RepeatedRequest, Request};
+use trellis_domain::{NodeName, VerdictKind};
 use trellis_report::Fact;
 use trellis_settings::Limit;
 
@@ -34,6 +40,15 @@ pub struct Requests {
     headers: BTreeMap<String, String>,
     /// Cancelled at the first success of this request.
     answered: CancellationToken,
+    blame: Arc<Mutex<VerdictKind>>,
+}
+
+/// The kind of the failure if no request has succeeded. The request may be wrong, and a filter that was never true proves nothing.
+pub fn kind_without_success(requests: &Requests) -> VerdictKind {
+    *requests
+        .blame
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Requests {
@@ -45,6 +60,7 @@ impl Requests {
             body: None,
             headers: BTreeMap::new(),
             answered: CancellationToken::new(),
+            blame: Arc::new(Mutex::new(VerdictKind::Violation)),
         }
     }
 
@@ -84,6 +100,7 @@ impl Requests {
         if !request.has_time_limit() {
             context.latencies().note_default_limit();
         }
+        let any_client = context.values().running().into_iter().next();
         let connections = Arc::default();
         let find_targets = || -> Targets {
             let targets = context.values().running().into_iter().map(|client| {
@@ -106,6 +123,7 @@ impl Requests {
             delivery: Arc::clone(&delivery),
             stop: context.stop.clone(),
             first_success: self.answered.clone(),
+            blame: Arc::clone(&self.blame),
         }));
         let recovery = |end_us: u64| {
             // The last request of each node was due in the last round.
@@ -125,6 +143,9 @@ impl Requests {
             never = assist(context, targets, &find_targets) => match never {},
             ended = async { tokio::try_join!(sent, stopped.map(Ok)) } => ended?,
         };
+        if let Some(doubt) = any_client.and_then(|it| misspelling(&it, &request, "")) {
+            return Err(StepError::inconclusive(doubt));
+        }
         let note = judged?;
         if let Some(note) = note {
             context.cluster.journal().note(format!("{self}: {note}"));

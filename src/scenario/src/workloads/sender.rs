@@ -1,6 +1,11 @@
 //! The sender of one workload of requests: enters each request when it is due, and sends it if it can.
 
-use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    cmp::Reverse,
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
 
 use tokio::{
     sync::watch,
@@ -56,6 +61,8 @@ pub(super) struct Job {
     pub(super) stop: CancellationToken,
     /// Cancelled at the first success.
     pub(super) first_success: CancellationToken,
+    /// Until then, what its last failure shows.
+    pub(super) blame: Arc<Mutex<VerdictKind>>,
 }
 
 pub(super) struct Sender {
@@ -82,6 +89,7 @@ type Answered = (Arc<RepeatedRequest>, Instant);
 
 enum Failed {
     Node {
+        kind: VerdictKind,
         node: NodeName,
         due: Instant,
         error: String,
@@ -204,7 +212,13 @@ impl Sender {
                 let node = request.client().node().name();
                 self.job.delivery.succeed(Some(node), 1, due);
             }
-            Err(Failed::Node { node, due, error }) => {
+            Err(Failed::Node {
+                node,
+                due,
+                error,
+                kind,
+            }) => {
+                *self.blame() = kind;
                 if self.job.mode == Mode::Workload || self.answered > 0 {
                     self.job.delivery.fail(Some(&node), 1, due);
                 }
@@ -246,7 +260,9 @@ impl Sender {
         if !lines.is_empty() {
             // The skipped requests might all have succeeded.
             let is_certain = self.answered > 0 && self.job.delivery.is_certain(required, skipped);
-            let kind = if has_failed && (is_certain || is_kept) {
+            let kind = if self.answered == 0 && is_kept {
+                *self.blame()
+            } else if has_failed && (is_certain || is_kept) {
                 VerdictKind::Violation
             } else {
                 VerdictKind::Environment
@@ -254,6 +270,13 @@ impl Sender {
             return Err(StepError::of(kind, lines.join("\n  ")));
         }
         Ok((skipped > 0).then(|| format!("Trellis skipped {skipped} of {due} requests")))
+    }
+
+    fn blame(&self) -> MutexGuard<'_, VerdictKind> {
+        self.job
+            .blame
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn describe_failures(&self, required: Share) -> Vec<String> {
@@ -317,6 +340,11 @@ async fn send(
         Err(error) => Err(error),
     };
     let node = request.client().node();
+    let kind = match &answer {
+        Err(RequestError::Filter { .. }) => VerdictKind::Inconclusive,
+        Err(error) if error.verdict_kind() == VerdictKind::Mistake => VerdictKind::Mistake,
+        _ => VerdictKind::Violation,
+    };
     let error = match answer {
         Ok(answer) if answer.is_success => {
             entry.complete(Ok(()));
@@ -331,7 +359,12 @@ async fn send(
     };
     let node = node.name().clone();
     entry.complete(Err(error.clone()));
-    Err(Failed::Node { node, due, error })
+    Err(Failed::Node {
+        kind,
+        node,
+        due,
+        error,
+    })
 }
 
 fn skip(entry: Entry, cause: &str) -> Failed {

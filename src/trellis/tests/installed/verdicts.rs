@@ -1,6 +1,6 @@
 //! The four kinds of failure, on the screen, in the reports and in `trellis explore`.
 
-use std::{fs, net::TcpListener};
+use std::{fs, net::TcpListener, thread};
 
 use test_support::trellis_command::TrellisCommand;
 
@@ -172,6 +172,65 @@ fn a_filter_does_not_hide_a_misspelt_key() {
         1,
         &["✔ Then NODE_1", "ever reported `.delay`"],
     );
+}
+
+#[test]
+fn steps_and_load_do_not_trust_a_misspelt_key() {
+    for (key, code, expected) in [("lag", 0, "1 passed"), ("delay", 1, "reported `.delay`")] {
+        let trellis = with_file(&format!(
+            "{SLEEPER}requests.s = 'run echo lag=1 | {{late: (.{key} > 5), leader}}'"
+        ));
+        for steps in [
+            "When I send s to NODE_1\nThen the answer has /late = false",
+            "When I send s to NODE_1\nAnd I record /late of the answer as \"late\"",
+        ] {
+            let steps = format!("Given a cluster of 1 node\n{steps}");
+            assert_steps(&trellis, &steps, code, &[expected]);
+        }
+        let trellis = with_file(&format!(
+            "{SLEEPER}requests.s = 'run echo lag=1 | .{key} < 5'"
+        ));
+        let steps = "Given a cluster of 1 node\nWhen I keep sending s 5 times a second";
+        assert_steps(&trellis, steps, code, &[expected]);
+    }
+}
+
+#[test]
+fn load_that_never_worked_blames_the_system_only_for_its_answers() {
+    thread::scope(|scope| {
+        for (request, kind) in [
+            ("run false", "violation"),
+            ("run echo ok=true | .okay", "inconclusive"),
+            ("run ./no-such-program", "mistake"),
+        ] {
+            scope.spawn(move || {
+                let trellis = with_file(&format!("{SLEEPER}requests.s = '{request}'"));
+                let steps = "Given a cluster of 1 node\nWhen I keep sending s 2 times a second";
+                assert_steps(&trellis, steps, 1, &[&format!("kind: {kind}")]);
+            });
+        }
+    });
+}
+
+#[test]
+fn a_node_is_not_ready_while_the_filter_of_its_probe_denies_it() {
+    for (filter, code, expected) in [
+        (".loaded", 0, "1 passed"),
+        (".synced", 1, "returned 0: false"),
+        (".error | not", 0, "1 passed"),
+        (".loded != true", 1, "has no `.loded`"),
+    ] {
+        let trellis = with_file(&format!(
+            r#"program = "sleep"
+            args = ["1000"]
+            ready = ["run cat {{{{ app.dir }}}}/state | {filter}"]"#
+        ));
+        trellis.write("apps/state", r#"{"loaded": true, "synced": false}"#);
+        let seconds = if code == 0 { 30 } else { 2 };
+        let steps =
+            format!("Given nodes must be ready within {seconds} s\nAnd a cluster of 1 node");
+        assert_steps(&trellis, &steps, code, &[expected]);
+    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 use async_trait::async_trait;
-use trellis_apps::{Answer, Headers};
+use trellis_apps::{__private::misspelling, Answer, Headers, NodeClient, Request, ValueRef};
 use trellis_domain::NodeName;
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
@@ -16,6 +16,8 @@ use crate::world::{Ending, Extension, TrellisWorld};
 struct LastAnswer {
     answer: Option<(NodeName, Answer)>,
     headers: Headers,
+    /// What it answers, unless it is the output of a command.
+    request: Option<(NodeClient, Request)>,
     /// The failure of the scenario, unless a step reads the answer.
     failure: Option<String>,
     is_read: OnceLock<()>,
@@ -48,9 +50,26 @@ pub(super) fn keep_answer(world: &mut TrellisWorld, node: NodeName, answer: Answ
     world.extension_mut::<LastAnswer>().answer = Some((node, answer));
 }
 
-/// Keeps the headers of that answer.
-pub(super) fn keep_headers(world: &mut TrellisWorld, headers: Headers) {
-    world.extension_mut::<LastAnswer>().headers = headers;
+/// Keeps the request and the headers of that answer.
+pub(super) fn keep_details(
+    world: &mut TrellisWorld,
+    request: (NodeClient, Request),
+    headers: Headers,
+) {
+    let last = world.extension_mut::<LastAnswer>();
+    (last.request, last.headers) = (Some(request), headers);
+}
+
+/// Fails if the filter may have computed `value` of the last answer from a misspelt key. `None` stands for the whole answer.
+pub(super) fn require_known(world: &TrellisWorld, value: Option<&ValueRef>) -> StepResult {
+    let pointer = match value {
+        Some(ValueRef::Watched { pointer, .. }) => pointer,
+        _ => "",
+    };
+    let last = world.extension::<LastAnswer>();
+    let request = last.and_then(|it| it.request.as_ref());
+    let doubt = request.and_then(|(client, request)| misspelling(client, request, pointer));
+    doubt.map_or(Ok(()), |it| Err(StepError::inconclusive(it)))
 }
 
 /// The values of the header `name` of the last answer, with commas between them.

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use cucumber::{then, when};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_clock::timeout;
-use trellis_scenario::{Context, Latency, Requests};
+use trellis_scenario::{__private::kind_without_success, Context, Latency, Requests};
 use trellis_sessions::{__private::fail_in_background, Needs, StepError, StepResult};
 use trellis_settings::Limit;
 
@@ -136,9 +136,10 @@ async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Coun
     let answered = waiter.supervised(Needs::AnyNode, &goal, ANSWERED_WITHIN, seen, answered);
     let answered = answered.await?.map_err(|_| {
         let seen = seen();
-        StepError::violation(format!(
-            "waited {ANSWERED_WITHIN:?} for {goal}; last seen: {seen}"
-        ))
+        StepError::of(
+            kind_without_success(&requests),
+            format!("waited {ANSWERED_WITHIN:?} for {goal}; last seen: {seen}"),
+        )
     });
     load.report(answered)
 }

@@ -21,7 +21,10 @@ use super::{
         visible,
     },
     exchanges::{expect_secret, keep_exchange, secret_is_concealed},
-    last_answer::{keep_answer, keep_headers, last_answer, last_header, require_reading_of_error},
+    last_answer::{
+        keep_answer, keep_details, last_answer, last_header, require_known,
+        require_reading_of_error,
+    },
     parameters::{ConditionText, NodesRef, RequestText, ValueText},
 };
 use crate::{
@@ -150,7 +153,7 @@ async fn send_request(
     world.journal().note(note);
     let seen = format!("{name} answered {text}{redirect} with {answer}");
     keep_answer(world, name, answer);
-    keep_headers(world, headers);
+    keep_details(world, (client.clone(), request), headers);
     if is_expected {
         if status.is_none() {
             require_reading_of_error(world, &seen);
@@ -209,7 +212,8 @@ pub(super) fn value_in_answer(
     let value: ValueRef = value.parse().map_err(StepError::mistake)?;
     let (_, answer) = last_answer(world)?;
     let missing = || StepError::violation(format!("the answer has no {value}\n{}", shown(answer)));
-    find(&value, answer).ok_or_else(missing)
+    let found = find(&value, answer).ok_or_else(missing)?;
+    require_known(world, Some(&value)).map(|()| found)
 }
 
 /// Passes if the last answer meets all conditions.
@@ -220,6 +224,9 @@ fn check_answer(world: &mut TrellisWorld, conditions: &[String]) -> Verdict {
         let text = world.extension_mut::<ValueState>().fill_condition(text)?;
         let condition: Condition = text.parse().map_err(StepError::mistake)?;
         let found = find(&condition.value, &last_answer(world)?.1);
+        if found.is_some() {
+            require_known(world, Some(&condition.value))?;
+        }
         if !condition.holds(found.as_ref()) {
             let mismatch = condition.mismatch(found.as_ref());
             is_refuted |= mismatch.is_none();
@@ -262,6 +269,7 @@ fn compare_answer(
         StepError::mistake(problem).within("the text below the step is not JSON")
     })?;
     let differs = !is_same(&last_answer(world)?.1.value, &expected);
+    require_known(world, None)?;
     let unmet = differs.then(|| format!("expected {}", shown(&expected)));
     judge_answer(world, unmet.as_slice())
 }

@@ -83,7 +83,9 @@ impl Keys {
             let after = operation(rest.iter().skip_while(|it| it.0 == "?"));
             let is_tried = rest.first().is_some_and(|it| it.0 == "?") && !compares(after);
             match (kind, key_name(tokens, index)) {
-                _ if after[0] == "//" || is_tried => {}
+                _ if after[0] == "//" => {}
+                (_, Some(name)) if is_tried => self.push(name, context, None),
+                _ if is_tried => {}
                 (_, Some(name)) => {
                     let begin = path_begin(tokens, index);
                     let before = operation(tokens[..begin].iter().rev());
@@ -104,6 +106,9 @@ impl Keys {
                 }
                 (Tok::Block(inner), _) => {
                     let callee = index.checked_sub(1).map_or("", |it| tokens[it].0);
+                    if ["contains", "has"].contains(&callee) {
+                        self.add_literal(inner, callee == "has", context);
+                    }
                     let mut context = context;
                     context.is_fallback |= ["del", "path", "pick"].contains(&callee);
                     context.is_test = ["select", "any", "all"].contains(&callee)
@@ -139,6 +144,20 @@ impl Keys {
                 self.push(name, context, is_needed.then_some(place));
             }
             self.add(code, value, context);
+        }
+    }
+
+    /// Adds the keys that a literal asks for: the strings if they `are_keys`, and otherwise those of its tables.
+    fn add_literal(&mut self, tokens: &Tokens, are_keys: bool, context: Context) {
+        for (index, Token(text, kind)) in tokens.iter().enumerate() {
+            let has_value = tokens.get(index + 1).is_some_and(|it| it.0 == ":");
+            match kind {
+                Tok::Block(inner) => self.add_literal(inner, false, context),
+                _ if has_value || are_keys && text.starts_with('"') => {
+                    self.push(text.trim_matches('"'), context, None);
+                }
+                _ => {}
+            }
         }
     }
 

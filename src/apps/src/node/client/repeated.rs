@@ -6,7 +6,6 @@ use std::{
 };
 
 use node_http::Connections;
-
 use trellis_clock::timeout;
 
 use super::{NodeClient, Rendered, RequestError, Resend, Route};
@@ -15,6 +14,7 @@ use crate::{
     request::{
         Request,
         answer::{Answer, Received},
+        spelling::Spelling,
     },
 };
 
@@ -28,6 +28,9 @@ pub struct RepeatedRequest {
 
 /// An answer that has arrived. The time that it takes to read it is not the node's.
 pub struct Unread<'a> {
+    spelling: &'a Spelling,
+    written: &'a Request,
+    /// Its form for the kind of the node.
     request: &'a Request,
     received: Received,
 }
@@ -68,7 +71,12 @@ impl RepeatedRequest {
         let received = client
             .send_rendered(request, rendered, route, within)
             .await?;
-        Ok(Unread { request, received })
+        Ok(Unread {
+            spelling: &client.cluster.reader.spelling,
+            written: &self.request,
+            request,
+            received,
+        })
     }
 }
 
@@ -89,6 +97,11 @@ impl Unread<'_> {
             }
             None => None,
         };
+        Box::pin(
+            self.spelling
+                .learn_from(self.written, self.request, &received, within),
+        )
+        .await;
         let answer = Box::pin(received.read(self.request, within)).await?;
         if answer.is_success && !self.request.confirms(&answer) {
             return Err(RequestError::Filter {

@@ -49,24 +49,20 @@ impl Reported {
 
     pub(super) fn has(&self, reading: &Reading) -> bool {
         let is_found = self.labels().contains_key(&reading.label);
-        is_found && self.suspect(reading).is_none()
+        is_found && self.misspelling(reading).is_none()
     }
 
     /// The reason why it does not have `reading`.
     pub(crate) fn doubt(&self, reading: &Reading) -> String {
         let label = &reading.label;
-        match self.suspect(reading) {
-            Some(key) => format!(
-                "no node has ever reported `.{key}` where the filter of {label} reads it, so check its spelling, or give it a default with `//`"
-            ),
-            None => format!("no node has ever reported {label}, so check its spelling"),
-        }
+        self.misspelling(reading)
+            .unwrap_or_else(|| format!("no node has ever reported {label}, so check its spelling"))
     }
 
-    fn suspect(&self, reading: &Reading) -> Option<String> {
-        let labels = self.labels();
+    fn misspelling(&self, reading: &Reading) -> Option<String> {
+        let (labels, label) = (self.labels(), &reading.label);
         self.spelling()
-            .suspect(labels.get(&reading.label)?, reading.value.as_ref()?)
+            .doubt(labels.get(label)?, reading.value.as_ref()?, label)
     }
 
     fn labels(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
