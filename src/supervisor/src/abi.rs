@@ -17,7 +17,11 @@ pub(crate) const WALL_CLOCKS: [u32; 4] = [0, 5, 8, 11];
 /// The `ioctl` requests `FICLONE` and `FICLONERANGE`.
 pub(crate) const CLONE_REQUESTS: [u32; 2] = [0x4004_9409, 0x4020_940d];
 
-/// The kernel turns this error into `EINTR` if a handler runs, and otherwise restarts the call.
+/// The kernel turns this error into `EINTR` if a handler without `SA_RESTART` runs, and otherwise restarts the call.
+pub(crate) const ERESTARTSYS: i32 = 512;
+/// With this one, it always restarts the call.
+pub(crate) const ERESTARTNOINTR: i32 = 513;
+/// With this one, it does so unless any handler runs.
 pub(crate) const ERESTARTNOHAND: i32 = 514;
 /// With this one, it continues the call without reading its arguments again.
 pub(crate) const ERESTART_RESTARTBLOCK: i32 = 516;

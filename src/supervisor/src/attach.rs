@@ -2,6 +2,7 @@
 //!
 //! Between fork and exec it sends the supervisor one end of a new socket pair, and waits on the other for one byte: 0 or an error number.
 //! A pair of its own keeps the answers apart when several processes start at once.
+//! Then it installs its filter, and sends the listener of that.
 
 use std::{
     io::{self, IoSlice, IoSliceMut},
@@ -21,12 +22,17 @@ use rustix::{
     thread::set_no_new_privs,
 };
 
-use crate::{Scope, filter, sys};
+use crate::{Scope, filter, notification::Listener, sys};
+
+// The byte of a message, which says what its descriptor is.
+const SOCKET: u8 = 0;
+const LISTENER: u8 = 1;
 
 /// The side of the new process. All that needs memory is prepared before the fork.
 #[derive(Debug)]
 pub(crate) struct Hook {
-    filter: Vec<libc::sock_filter>,
+    notifying: Option<Vec<libc::sock_filter>>,
+    stopping: Vec<libc::sock_filter>,
     /// Yama must be told about one that has no privilege.
     supervisor: Option<Pid>,
     announce: OwnedFd,
@@ -34,9 +40,9 @@ pub(crate) struct Hook {
 
 impl Hook {
     pub(crate) fn new(scope: &Scope, supervisor: Option<Pid>, announce: OwnedFd) -> Self {
-        let filter = filter::compile(scope);
         Self {
-            filter,
+            notifying: scope.data.is_some().then(|| filter::compile(scope, true)),
+            stopping: filter::compile(scope, false),
             supervisor,
             announce,
         }
@@ -56,39 +62,52 @@ impl Hook {
             (_, [code]) => return Err(io::Error::from_raw_os_error(code.into())),
         }
         set_no_new_privs(true)?;
-        sys::install_filter(&self.filter)
+        match self.notifying.as_deref().map(sys::install_notifying_filter) {
+            Some(Ok(listener)) => self.send(LISTENER, &listener),
+            // A process can have one listener, and some sandboxes have taken it.
+            _ => sys::install_filter(&self.stopping),
+        }
     }
 
     fn announce(&self) -> io::Result<OwnedFd> {
         let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
         let (ours, theirs) = socketpair(family, kind, SocketFlags::CLOEXEC, None)?;
-        let descriptors = [theirs.as_fd()];
+        self.send(SOCKET, &theirs).map(|()| ours)
+    }
+
+    fn send(&self, kind: u8, descriptor: &OwnedFd) -> io::Result<()> {
+        let descriptors = [descriptor.as_fd()];
         let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(1))];
         let mut control = SendAncillaryBuffer::new(&mut space);
         control.push(SendAncillaryMessage::ScmRights(&descriptors));
-        let data = [IoSlice::new(&[0])];
+        let byte = [kind];
+        let data = [IoSlice::new(&byte)];
         match retry_on_intr(|| sendmsg(&self.announce, &data, &mut control, SendFlags::NOSIGNAL)) {
-            Ok(_) => Ok(ours),
+            Ok(_) => Ok(()),
             Err(Errno::CONNRESET) => Err(Errno::PIPE.into()),
             Err(error) => Err(error.into()),
         }
     }
 }
 
-/// The supervisor's side: answers one waiting process with the result of `seize`.
+/// The supervisor's side: answers one waiting process with the result of `seize`, or returns its listener.
 pub(crate) fn admit(
     arrivals: impl AsFd,
     seize: impl FnOnce(Pid) -> io::Result<()>,
-) -> io::Result<()> {
+) -> io::Result<Option<Listener>> {
     let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(1))];
     let mut control = RecvAncillaryBuffer::new(&mut space);
     let mut byte = [0];
     let data = &mut [IoSliceMut::new(&mut byte)];
     recvmsg(arrivals, data, &mut control, RecvFlags::empty())?;
-    let Some(RecvAncillaryMessage::ScmRights(sockets)) = control.drain().next() else {
-        return Ok(());
+    let Some(RecvAncillaryMessage::ScmRights(descriptors)) = control.drain().next() else {
+        return Ok(None);
     };
-    if let Some(socket) = { sockets }.next() {
+    let descriptor = { descriptors }.next();
+    if byte == [LISTENER] {
+        return Ok(descriptor.map(Listener::new));
+    }
+    if let Some(socket) = descriptor {
         // The kernel names the creator of the pair, so no other process can be seized by mistake.
         let code = match seize(socket_peercred(&socket)?.pid) {
             Ok(()) => 0,
@@ -97,5 +116,5 @@ pub(crate) fn admit(
         // The process may have been killed meanwhile.
         let _ = send(&socket, &code.to_le_bytes()[..1], SendFlags::NOSIGNAL);
     }
-    Ok(())
+    Ok(None)
 }

@@ -174,13 +174,21 @@ impl Disk {
     /// The value of `result`, or else a reason to undo nothing.
     fn unless_failed<T>(&mut self, tracee: Tracee, result: io::Result<Option<T>>) -> Option<T> {
         result.unwrap_or_else(|error| {
-            // A killed thread hides its descriptors too, but nothing it did from here on is acknowledged.
-            if self.doubt.is_none() && !tracee.is_killed() {
-                let program = format!("{} ({})", tracee.name(), tracee.0);
-                let reason = error.to_string();
-                self.doubt = Some(SupervisorError::Unreadable { program, reason });
-            }
+            self.doubt
+                .get_or_insert_with(|| SupervisorError::Unreadable {
+                    program: format!("{} ({})", tracee.name(), tracee.0),
+                    reason: error.to_string(),
+                });
             None
         })
+    }
+
+    /// The same for what was read from a stopped thread.
+    fn unless_hidden<T>(&mut self, tracee: Tracee, result: io::Result<Option<T>>) -> Option<T> {
+        // A killed thread hides its descriptors too, but nothing it did from here on is acknowledged.
+        if result.is_err() && tracee.is_killed() {
+            return None;
+        }
+        self.unless_failed(tracee, result)
     }
 }

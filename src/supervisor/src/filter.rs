@@ -4,7 +4,7 @@
 
 use libc::{
     BPF_ABS, BPF_ALU, BPF_AND, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_LD, BPF_RET, BPF_W,
-    SECCOMP_RET_ALLOW, SECCOMP_RET_ERRNO, SECCOMP_RET_TRACE, sock_filter,
+    SECCOMP_RET_ALLOW, SECCOMP_RET_ERRNO, SECCOMP_RET_TRACE, SECCOMP_RET_USER_NOTIF, sock_filter,
 };
 
 use crate::{
@@ -15,14 +15,22 @@ use crate::{
 /// Calls that would change files out of the supervisor's sight.
 const REFUSED: [u32; 3] = [call::IO_URING_SETUP, call::IO_SETUP, call::OPENAT2];
 
-const DISK_CALLS: [u32; 28] = [
+/// These cause a [notification](crate::notification) in place of a stop, unless they have the mark.
+pub(crate) const FREQUENT_CALLS: [u32; 6] = [
     call::WRITE,
     call::PWRITE,
     call::WRITEV,
     call::PWRITEV,
-    call::PWRITEV2,
     call::FSYNC,
     call::FDATASYNC,
+];
+/// None of them reads this argument.
+pub(crate) const MARKED_ARGUMENT: u32 = 5;
+/// A call that has it by chance is only slower.
+pub(crate) const MARK: u32 = 0x7e11_15a7;
+
+const OTHER_DISK_CALLS: [u32; 22] = [
+    call::PWRITEV2,
     call::SYNC,
     call::SYNCFS,
     call::TRUNCATE,
@@ -51,12 +59,12 @@ const NUMBER: u32 = 0;
 const ARCHITECTURE: u32 = 4;
 const ARGUMENTS: u32 = 16;
 
-/// Compiles the filter for `scope`.
-pub(crate) fn compile(scope: &Scope) -> Vec<sock_filter> {
+/// Compiles the filter for `scope`. Unless it `notifies`, the frequent calls stop too.
+pub(crate) fn compile(scope: &Scope, notifies: bool) -> Vec<sock_filter> {
     let mut rules = Vec::new();
     let mut foreign = SECCOMP_RET_ALLOW;
     if scope.data.is_some() {
-        rules.extend(disk_rules());
+        rules.extend(disk_rules(notifies));
         // Any call of a 32-bit interface may be a sync.
         foreign = SECCOMP_RET_TRACE;
     }
@@ -77,14 +85,23 @@ pub(crate) fn compile(scope: &Scope) -> Vec<sock_filter> {
 
 type Rule = Vec<sock_filter>;
 
-fn disk_rules() -> Vec<Rule> {
+fn disk_rules(notifies: bool) -> Vec<Rule> {
     let refusal = SECCOMP_RET_ERRNO | libc::ENOSYS.cast_unsigned();
     let shared_file = Condition::Masked {
         argument: 3,
         mask: (libc::MAP_SHARED | libc::MAP_ANONYMOUS).cast_unsigned(),
         value: libc::MAP_SHARED.cast_unsigned(),
     };
-    let mut rules = Vec::from(DISK_CALLS.map(|number| trace(number, &[])));
+    let mut rules = Vec::new();
+    for number in FREQUENT_CALLS {
+        if notifies {
+            rules.push(trace(number, &[equals(MARKED_ARGUMENT, MARK)]));
+            rules.push(rule(number, &[], SECCOMP_RET_USER_NOTIF));
+        } else {
+            rules.push(trace(number, &[]));
+        }
+    }
+    rules.extend(OTHER_DISK_CALLS.map(|number| trace(number, &[])));
     rules.extend(REFUSED.map(|number| rule(number, &[], refusal)));
     rules.extend(abi::CLONE_REQUESTS.map(|request| trace(call::IOCTL, &[equals(1, request)])));
     rules.extend([

@@ -25,6 +25,7 @@ mod sys;
 mod abi;
 mod clock;
 mod disk;
+mod notification;
 mod points;
 mod restart;
 mod serve;

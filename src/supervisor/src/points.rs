@@ -78,6 +78,12 @@ impl Points {
         std::mem::take(&mut self.counts).into_values().collect()
     }
 
+    pub(crate) fn may_hold(&self, call: FileCall, path: &Path) -> bool {
+        self.in_effect().is_some()
+            || self.awaits(call, path, false)
+            || self.awaits(call, path, true)
+    }
+
     /// Whether the point waits for such a call, on this side of it.
     pub(crate) fn awaits(&self, call: FileCall, path: &Path, is_after: bool) -> bool {
         self.armed.as_ref().is_some_and(|armed| {

@@ -6,7 +6,7 @@
 use std::{
     fs::File,
     io::{self, BufReader},
-    os::fd::AsFd,
+    os::fd::{AsFd, BorrowedFd},
 };
 
 use rustix::{
@@ -18,6 +18,7 @@ use rustix::{
 use crate::{
     SupervisorError, attach,
     disk::Disk,
+    notification::Listener,
     protocol::{self, Request},
     sys,
     tracer::Tracer,
@@ -39,14 +40,21 @@ pub(crate) fn serve(input: impl AsFd, output: impl AsFd, arrivals: impl AsFd) ->
     let tracer = Tracer::new(scope);
     protocol::send(&output, &tracer.as_ref().map(drop))?;
     let mut tracer = tracer.map_err(io::Error::other)?;
+    let mut listeners: Vec<Listener> = Vec::new();
     loop {
         let timeout = tracer
             .next_work()
             .and_then(|wait| Timespec::try_from(wait).ok());
-        let sources = [stops.as_fd(), arrivals.as_fd(), input.as_fd()];
-        let mut sources = sources.map(|source| PollFd::from_borrowed_fd(source, PollFlags::IN));
-        retry_on_intr(|| poll(&mut sources, timeout.as_ref()))?;
-        let [stopped, arrived, asked] = sources.map(|source| !source.revents().is_empty());
+        let sources = [stops.as_fd(), arrivals.as_fd(), input.as_fd()].into_iter();
+        let events = await_events(sources.chain(listeners.iter().map(AsFd::as_fd)), timeout)?;
+        let [stopped, arrived, asked] = [0, 1, 2].map(|it| !events[it].is_empty());
+        for (index, event) in events[3..].iter().enumerate().rev() {
+            if event.contains(PollFlags::IN) {
+                tracer.on_notification(&listeners[index])?;
+            } else if event.contains(PollFlags::HUP) {
+                listeners.remove(index);
+            }
+        }
         if stopped {
             tracer.handle_first_stop()?;
             // Before the last look, so that a later stop signals again.
@@ -54,7 +62,7 @@ pub(crate) fn serve(input: impl AsFd, output: impl AsFd, arrivals: impl AsFd) ->
             tracer.handle_stops()?;
         }
         if arrived {
-            attach::admit(&arrivals, |process| tracer.seize(process))?;
+            listeners.extend(attach::admit(&arrivals, |process| tracer.seize(process))?);
         }
         if asked {
             answer(&mut tracer, protocol::receive(&mut requests)?, &output)?;
@@ -62,6 +70,16 @@ pub(crate) fn serve(input: impl AsFd, output: impl AsFd, arrivals: impl AsFd) ->
         tracer.release_syncs()?;
         tracer.tick();
     }
+}
+
+fn await_events<'a>(
+    sources: impl Iterator<Item = BorrowedFd<'a>>,
+    timeout: Option<Timespec>,
+) -> io::Result<Vec<PollFlags>> {
+    let sources = sources.map(|it| PollFd::from_borrowed_fd(it, PollFlags::IN));
+    let mut sources: Vec<_> = sources.collect();
+    retry_on_intr(|| poll(&mut sources, timeout.as_ref()))?;
+    Ok(sources.iter().map(PollFd::revents).collect())
 }
 
 fn answer(tracer: &mut Tracer, request: Request, output: &File) -> io::Result<()> {

@@ -4,10 +4,10 @@
 
 use std::{
     env,
-    ffi::{c_int, c_long},
+    ffi::{c_int, c_long, c_ulong},
     io, mem,
     os::{
-        fd::{FromRawFd as _, OwnedFd},
+        fd::{AsRawFd as _, BorrowedFd, FromRawFd as _, OwnedFd},
         unix::process::CommandExt as _,
     },
     process::{self, Command},
@@ -64,6 +64,18 @@ pub(crate) fn attach_before_exec(command: &mut Command, hook: Arc<Hook>) {
 
 /// Applies a seccomp filter to this thread and its future descendants.
 pub(crate) fn install_filter(filter: &[libc::sock_filter]) -> io::Result<()> {
+    seccomp(filter, 0).map(drop)
+}
+
+/// The same for a filter that notifies. Returns the descriptor that receives its notifications.
+pub(crate) fn install_notifying_filter(filter: &[libc::sock_filter]) -> io::Result<OwnedFd> {
+    let descriptor = seccomp(filter, libc::SECCOMP_FILTER_FLAG_NEW_LISTENER)?;
+    let descriptor = descriptor.try_into().or(Err(io::ErrorKind::InvalidData))?;
+    // SAFETY: the new descriptor has no other owner.
+    Ok(unsafe { OwnedFd::from_raw_fd(descriptor) })
+}
+
+fn seccomp(filter: &[libc::sock_filter], flags: c_ulong) -> io::Result<c_long> {
     let program = libc::sock_fprog {
         len: filter
             .len()
@@ -73,9 +85,44 @@ pub(crate) fn install_filter(filter: &[libc::sock_filter]) -> io::Result<()> {
     };
     let mode = c_long::from(libc::SECCOMP_SET_MODE_FILTER);
     // Without this flag, older kernels slow the node down with a mitigation for sandboxes.
-    let flags = libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
+    let flags = flags | libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
     // SAFETY: the kernel only reads `program` and `filter`, which outlive the call.
-    checked(unsafe { libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program) }).map(drop)
+    checked(unsafe { libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program) })
+}
+
+pub(crate) fn wake_on_same_core(listener: BorrowedFd<'_>) -> io::Result<()> {
+    const SYNC_WAKE_UP: c_ulong = 1;
+    let request = libc::SECCOMP_IOCTL_NOTIF_SET_FLAGS;
+    // SAFETY: the request takes a number.
+    checked(unsafe { libc::ioctl(listener.as_raw_fd(), request, SYNC_WAKE_UP) }).map(drop)
+}
+
+pub(crate) fn receive_notification(listener: BorrowedFd<'_>) -> io::Result<libc::seccomp_notif> {
+    let request = libc::SECCOMP_IOCTL_NOTIF_RECV;
+    // SAFETY: zeroes are valid for this plain structure, which is the one that the request writes.
+    unsafe {
+        let mut received: libc::seccomp_notif = mem::zeroed();
+        checked(libc::ioctl(
+            listener.as_raw_fd(),
+            request,
+            &raw mut received,
+        ))
+        .map(|_| received)
+    }
+}
+
+/// Answers the notification with this `id`.
+pub(crate) fn allow_call(listener: BorrowedFd<'_>, id: u64) -> io::Result<()> {
+    const CONTINUE: u32 = 1;
+    let request = libc::SECCOMP_IOCTL_NOTIF_SEND;
+    let answer = libc::seccomp_notif_resp {
+        id,
+        val: 0,
+        error: 0,
+        flags: CONTINUE,
+    };
+    // SAFETY: the kernel only reads the answer, which outlives the call.
+    checked(unsafe { libc::ioctl(listener.as_raw_fd(), request, &raw const answer) }).map(drop)
 }
 
 /// Blocks `SIGCHLD`, and returns a non-blocking descriptor that receives it.

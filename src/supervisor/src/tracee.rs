@@ -115,6 +115,13 @@ impl Tracee {
         self.text("comm").unwrap_or_default().trim_end().to_owned()
     }
 
+    /// The first thread of its process.
+    pub(crate) fn process(self) -> io::Result<Self> {
+        let status = self.text("status")?;
+        let id = field(&status, "Tgid").and_then(|it| Pid::from_raw(it.parse().ok()?));
+        id.map(Self).ok_or(ErrorKind::InvalidData.into())
+    }
+
     /// The threads of this thread's process that have not ended.
     pub(crate) fn live_threads(self) -> Vec<Self> {
         let entries = fs::read_dir(self.entry("task")).into_iter().flatten();

@@ -23,6 +23,7 @@ use crate::{
     clock::{self, Clock},
     disk::Disk,
     error::During as _,
+    notification::Mark,
     points::Points,
     restart,
     syncs::SyncQueue,
@@ -55,6 +56,8 @@ struct Thread {
     /// Stopped by a signal.
     is_paused: bool,
     state: State,
+    /// From the entry of a marked call to its exit.
+    mark: Option<Mark>,
 }
 
 #[derive(Debug, Default)]
@@ -65,6 +68,8 @@ enum State {
     Held,
     AtPoint(file_calls::AtPoint),
     // The others also stop at the next entry or exit of any call.
+    /// Its notification was interrupted, so that the call can be marked.
+    Diverted,
     Disk(Box<file_calls::Exit>),
     Clock(clock::Pending),
     Restart(restart::Wait),

@@ -50,6 +50,14 @@ pub(super) enum Synced {
 }
 
 impl Inspected {
+    /// Whether [`Disk::enter`] may return work for its exit.
+    pub(crate) fn may_need_exit(&self) -> bool {
+        match &self.action {
+            Action::Write(_, effect) => effect.is_synchronous || effect.is_direct,
+            other => !matches!(other, Action::Sync(_)),
+        }
+    }
+
     /// Whether a slow or failing disk concerns it.
     pub(crate) fn waits_for_disk(&self) -> bool {
         match &self.action {
@@ -63,10 +71,11 @@ impl Inspected {
 impl Disk {
     pub(crate) fn inspect(&mut self, tracee: Tracee, operation: Operation) -> Option<Inspected> {
         let inspected = self.try_inspect(tracee, operation);
-        self.unless_failed(tracee, inspected)
+        self.unless_hidden(tracee, inspected)
     }
 
-    fn try_inspect(
+    /// The same, but an error leaves no doubt behind.
+    pub(crate) fn try_inspect(
         &mut self,
         tracee: Tracee,
         operation: Operation,

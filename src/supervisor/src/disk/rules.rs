@@ -100,7 +100,7 @@ impl Disk {
             }
             Exit::Rename(change, inodes) => self.end_rename(change, inodes),
         };
-        self.unless_failed(tracee, left.map(Some));
+        self.unless_hidden(tracee, left.map(Some));
     }
 
     /// If `call` is a sync, fixes what it covers. Follow it by [`Disk::commit`] or [`Disk::fail`].

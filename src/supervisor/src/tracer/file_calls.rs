@@ -5,9 +5,11 @@ use std::{io, mem, path::PathBuf};
 use super::{State, Tracer, stops::unless_killed};
 use crate::{
     FileCall, PointAction, Syncs,
-    abi::{self, Register},
+    abi::{self, Call, Register},
     disk::{Inspected, Operation, Pending},
+    notification::Listener,
     syncs::Waiting,
+    sys::{self, Control},
     tracee::Tracee,
 };
 
@@ -29,6 +31,41 @@ pub(super) enum AtPoint {
 }
 
 impl Tracer {
+    pub(crate) fn on_notification(&mut self, listener: &Listener) -> io::Result<()> {
+        let Some(notification) = listener.receive()? else {
+            return Ok(());
+        };
+        let tracee = notification.tracee;
+        if self.enter_without_stop(tracee, &notification.call) {
+            return listener.allow(&notification);
+        }
+        self.threads.entry(tracee).or_default().state = State::Diverted;
+        unless_killed(sys::control(tracee.0, Control::Interrupt, 0))
+    }
+
+    /// Records a call, unless it may be held or its exit must be seen. Returns whether it may run.
+    fn enter_without_stop(&mut self, tracee: Tracee, call: &Call) -> bool {
+        let is_held = self.frozen.is_some() || self.is_crashing();
+        let disk = self.disk.as_mut().filter(|_| !is_held);
+        let Some((disk, operation)) = disk.zip(Operation::of(call)) else {
+            return false;
+        };
+        let call = match disk.try_inspect(tracee, operation) {
+            Ok(Some(call)) => call,
+            other => return other.is_ok(),
+        };
+        if call.may_need_exit() || call.waits_for_disk() && !self.syncs.is_normal() {
+            return false;
+        }
+        if let Some((kind, path)) = &call.point {
+            if self.points.may_hold(*kind, path) {
+                return false;
+            }
+            self.points.count(*kind, path);
+        }
+        disk.enter(tracee, call).is_none()
+    }
+
     pub(super) fn on_file_call(&mut self, tracee: Tracee, operation: Operation) -> State {
         if self.frozen.is_some() {
             return State::Held;

@@ -12,7 +12,7 @@ use super::{State, Tracer};
 use crate::{
     clock,
     disk::Operation,
-    restart,
+    notification, restart,
     sys::{self, Control},
     tracee::Tracee,
 };
@@ -58,7 +58,13 @@ impl Tracer {
             thread.is_paused = true;
             return sys::control(tracee.0, Control::Listen, 0);
         }
-        let state = mem::take(thread).state;
+        thread.is_paused = false;
+        let state = mem::take(&mut thread.state);
+        if let Some(mark) = thread.mark.take_if(|_| event != PTRACE_EVENT_SECCOMP) {
+            mark.remove(tracee)?;
+        } else if signal == CALL_TRAP && matches!(state, State::Diverted) {
+            thread.mark = notification::mark(tracee)?;
+        }
         let (state, signal) = match (event, signal) {
             (PTRACE_EVENT_SECCOMP, _) => (self.on_intercepted(tracee)?, 0),
             (PTRACE_EVENT_EXEC, _) => (self.on_exec(), 0),
@@ -103,17 +109,19 @@ impl Tracer {
     }
 
     pub(super) fn resume(&mut self, tracee: Tracee, state: State, signal: i32) -> io::Result<()> {
+        let thread = self.threads.entry(tracee).or_default();
         let request = match state {
             State::Held | State::AtPoint(_) => None,
-            State::Running => Some(Control::Continue),
+            State::Running if thread.mark.is_none() => Some(Control::Continue),
             _ => Some(Control::ContinueToCall),
         };
-        self.threads.entry(tracee).or_default().state = state;
+        thread.state = state;
         request.map_or(Ok(()), |request| sys::control(tracee.0, request, signal))
     }
 }
 
 fn on_signal(tracee: Tracee, signal: i32, state: State) -> io::Result<State> {
+    notification::on_signal(tracee)?;
     let wait = match state {
         State::Running => None,
         State::Restart(wait) => Some(wait),

@@ -58,6 +58,8 @@ pub(crate) enum Action {
     /// In the way with this index, after a first answer.
     WaitForAnHour(usize),
     PollAmidSignals,
+    /// With these further flags.
+    WriteAmidSignals(i32),
     BecomeHarness,
 }
 
@@ -154,6 +156,7 @@ fn run(action: Action, socket: &UnixStream) -> io::Result<Vec<i64>> {
         Action::ReadClocks => return Ok(clocks::read_all()),
         Action::WaitUntilSoon => return clocks::wait_until_soon(),
         Action::PollAmidSignals => return signals::poll_amid_signals(),
+        Action::WriteAmidSignals(flags) => signals::write_amid_signals(&open("log", flags)?)?,
         Action::BecomeHarness => return Ok(lifetime::become_harness()),
     }
     Ok(Vec::new())

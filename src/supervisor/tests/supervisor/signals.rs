@@ -1,6 +1,7 @@
 //! Pauses and other signals reach a traced node as they reach any process.
 
 use std::{
+    fs::File,
     io,
     mem::MaybeUninit,
     os::unix::process::ExitStatusExt as _,
@@ -9,7 +10,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rustix::{event::epoll, process::Signal, thread::gettid};
+use rustix::{
+    event::epoll,
+    fs::fdatasync,
+    io::{Errno, write},
+    process::Signal,
+    thread::gettid,
+};
 use trellis_supervisor::Syncs;
 
 use crate::{
@@ -20,6 +27,7 @@ use crate::{
 };
 
 const POLL_TIMEOUT: Duration = Duration::from_millis(100);
+const WRITES: usize = 20;
 
 fn pause(rig: &Rig, node: &Node) {
     node.signal(Signal::STOP);
@@ -82,22 +90,57 @@ fn ignored_signals_neither_interrupt_epoll_nor_keep_it_from_timing_out() {
     assert_eq!(rig.start().attempt(&Action::PollAmidSignals), Ok(vec![]));
 }
 
-/// Runs in the node.
+#[test]
+fn a_handled_signal_interrupts_a_write_to_a_full_pipe_but_none_to_a_file() {
+    let slow = Syncs::Slow(Duration::from_millis(2));
+    for (flags, syncs) in [(0, Syncs::Normal), (libc::O_DSYNC, slow)] {
+        let rig = Rig::new();
+        let mut node = rig.start();
+        rig.supervisor.set_syncs(syncs).unwrap();
+
+        node.run(&Action::WriteAmidSignals(flags));
+
+        rig.cut_power(node).unwrap();
+        assert_eq!(rig.text("log").len(), WRITES);
+    }
+}
+
+/// Runs in the node, as do the functions below.
+pub(crate) fn write_amid_signals(file: &File) -> io::Result<()> {
+    sys::handle_without_restart(libc::SIGCHLD);
+    let (_reader, pipe) = io::pipe()?;
+    amid_signals(|| {
+        for _ in 0..WRITES {
+            // Most signals meet one of these.
+            (0..20).try_for_each(|_| write(file, b"").map(drop))?;
+            write(file, b"x")?;
+            fdatasync(file)?;
+        }
+        let filled = (0..1000).try_for_each(|_| write(&pipe, &[0; 4096]).map(drop));
+        assert_eq!(filled, Err(Errno::INTR));
+        Ok(())
+    })
+}
+
 pub(crate) fn poll_amid_signals() -> io::Result<Vec<i64>> {
-    let (waiter, is_done) = (gettid(), AtomicBool::new(false));
     let poller = epoll::create(epoll::CreateFlags::empty())?;
+    let (began, timeout) = (Instant::now(), POLL_TIMEOUT.try_into().unwrap());
+    amid_signals(|| epoll::wait(&poller, &mut [MaybeUninit::uninit()], Some(&timeout)).map(drop))?;
+    assert!(began.elapsed() >= POLL_TIMEOUT);
+    Ok(Vec::new())
+}
+
+fn amid_signals<T>(work: impl FnOnce() -> T) -> T {
+    let (worker, is_done) = (gettid(), AtomicBool::new(false));
     thread::scope(|scope| {
         scope.spawn(|| {
-            wait_until("the poll ends", || {
-                sys::send_child_signal(waiter);
+            wait_until("the work ends", || {
+                sys::send_child_signal(worker);
                 is_done.load(Ordering::SeqCst)
             });
         });
-        let (began, timeout) = (Instant::now(), POLL_TIMEOUT.try_into().unwrap());
-        let result = epoll::wait(&poller, &mut [MaybeUninit::uninit()], Some(&timeout)).map(drop);
+        let result = work();
         is_done.store(true, Ordering::SeqCst);
-        result?;
-        assert!(began.elapsed() >= POLL_TIMEOUT);
-        Ok(Vec::new())
+        result
     })
 }

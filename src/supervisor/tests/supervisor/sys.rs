@@ -136,3 +136,14 @@ pub(crate) fn mount_privately(command: &mut Command, folder: &Path) {
         });
     }
 }
+
+/// Installs a handler that does nothing, without `SA_RESTART`.
+pub(crate) fn handle_without_restart(signal: i32) {
+    extern "C" fn handle(_: i32) {}
+    // SAFETY: zeroes are valid for this plain structure, and the handler has the right type.
+    unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        action.sa_sigaction = (handle as *const ()).addr();
+        libc::sigaction(signal, &raw const action, ptr::null_mut());
+    }
+}
