@@ -4,6 +4,7 @@
 //! So are the times of files. A jump interrupts the waits in progress, which then begin again. Monotonic clocks stay true.
 
 mod file_times;
+mod posix_timers;
 mod timeout;
 mod timers;
 mod vdso;
@@ -19,7 +20,12 @@ use std::{
 
 use rustix::time::{ClockId, clock_gettime};
 
-use self::{file_times::FileTimes, timeout::Timeout, vdso::Vdso};
+use self::{
+    file_times::FileTimes,
+    posix_timers::{Move, PosixTimers},
+    timeout::Timeout,
+    vdso::Vdso,
+};
 use crate::{
     ClockReport, SupervisorError,
     abi::{self, Call, Register, Registers, call},
@@ -39,6 +45,7 @@ pub(crate) struct Clock {
     vdso: Vdso,
     unpatched: BTreeSet<String>,
     file_times: FileTimes,
+    timers: PosixTimers,
 }
 
 /// The work at a thread's next entry or exit of a call.
@@ -54,6 +61,7 @@ pub(crate) enum Pending {
     Stat(Call),
     /// It leaves a call with a translated timeout, and expects its registers unchanged.
     Restore(Register, u64),
+    MoveTimer(Move),
 }
 
 impl Clock {
@@ -67,6 +75,7 @@ impl Clock {
             vdso,
             unpatched,
             file_times: FileTimes::default(),
+            timers: PosixTimers::default(),
         })
     }
 
@@ -83,6 +92,7 @@ impl Clock {
         }
         let jump_ns = i128::from(offset_ns) - self.offset_ns();
         self.file_times.add_jump(next_tick_ns(), offset_ns.into());
+        self.timers.on_jump(true_time_ns() + self.offset_ns());
         // In this order, no read of the previous offset is counted.
         self.page.offset_ns.store(offset_ns, Ordering::SeqCst);
         self.page.reads.store(0, Ordering::SeqCst);
@@ -95,6 +105,30 @@ impl Clock {
             reads: self.page.reads.load(Ordering::SeqCst),
             unpatched: self.unpatched.iter().cloned().collect(),
         }
+    }
+
+    /// Whether this thread must be interrupted, to move a timer.
+    pub(crate) fn needs(&self, tracee: Tracee) -> bool {
+        self.timers.need(tracee)
+    }
+
+    pub(crate) fn on_interrupt(&mut self, tracee: Tracee) -> Option<Pending> {
+        let begun = self.timers.begin(tracee, self.offset_ns());
+        self.unless_failed(tracee, begun.map(|it| it.map(Pending::MoveTimer)))
+    }
+
+    /// Returns the work that remains after a signal.
+    pub(crate) fn on_signal(&mut self, tracee: Tracee, pending: Pending) -> Option<Pending> {
+        let Pending::MoveTimer(begun) = pending else {
+            return Some(pending);
+        };
+        let postponed = self.timers.postpone(tracee, &begun);
+        self.unless_failed(tracee, postponed.map(|()| None))
+    }
+
+    /// A thread has ended, or runs another program.
+    pub(crate) fn forget(&mut self, tracee: Tracee) {
+        self.timers.forget(tracee);
     }
 
     /// Handles an intercepted call.
@@ -124,6 +158,7 @@ impl Clock {
             Pending::Exec => self.begin_attach(tracee).map(Some),
             Pending::EnterAttach(saved) => Ok(Some(Pending::LeaveAttach(saved))),
             Pending::LeaveAttach(saved) => self.finish_attach(tracee, &saved).map(|()| None),
+            Pending::MoveTimer(begun) => begun.advance(tracee).map(|it| it.map(Pending::MoveTimer)),
             Pending::Read(call) => self.correct(tracee, &call).map(|()| None),
             Pending::Stat(call) => self.correct_file(tracee, &call).map(|()| None),
             Pending::Restore(register, value) => {
@@ -203,9 +238,13 @@ impl Clock {
         tracee.set(&[(Register::Result, seconds)])
     }
 
-    fn translate(&self, tracee: Tracee, call: &Call) -> io::Result<Option<Pending>> {
+    fn translate(&mut self, tracee: Tracee, call: &Call) -> io::Result<Option<Pending>> {
+        let timeout = Timeout::of(tracee, call)?;
+        if call.number == call::TIMER_SETTIME {
+            self.timers.note(tracee, call, timeout.is_some())?;
+        }
         // Also without an offset, since a jump must find the wait.
-        match Timeout::of(tracee, call)? {
+        match timeout {
             Some(timeout) => timeout.translate(tracee, call, self.offset_ns()),
             None => Ok(None),
         }

@@ -131,7 +131,7 @@ fn clock_rules() -> Vec<Rule> {
         trace(call::MQ_TIMEDSEND, &[Condition::NotNull(4)]),
         trace(call::MQ_TIMEDRECEIVE, &[Condition::NotNull(4)]),
         trace(call::TIMERFD_SETTIME, &[absolute]),
-        trace(call::TIMER_SETTIME, &[absolute]),
+        trace(call::TIMER_SETTIME, &[]),
         trace(call::GETTIMEOFDAY, &[Condition::NotNull(0)]),
         trace(call::TIME, &[]),
     ];

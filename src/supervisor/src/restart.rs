@@ -44,17 +44,24 @@ pub(crate) fn on_signal(
         return Ok(wait);
     }
     let mut registers = tracee.registers()?;
-    let is_restartable =
-        u32::try_from(registers[Register::Number]).is_ok_and(|number| number != call::CLOSE);
-    if !is_restartable || registers[Register::Result] != abi::failure(libc::EINTR) {
+    if !after_interruption(&mut registers) {
         return Ok(wait);
     }
-    registers[Register::Result] = abi::failure(abi::ERESTARTNOHAND);
     tracee.set_registers(registers)?;
     let phase = Phase::Restarting;
     Ok(wait
         .or_else(|| Wait::new(&registers))
         .map(|wait| Wait { phase, ..wait }))
+}
+
+/// Makes a call that has failed with `EINTR` restart unless a handler runs. Returns whether there is one.
+pub(crate) fn after_interruption(registers: &mut Registers) -> bool {
+    let is_interrupted = registers[Register::Result] == abi::failure(libc::EINTR)
+        && u32::try_from(registers[Register::Number]).is_ok_and(|number| number != call::CLOSE);
+    if is_interrupted {
+        registers[Register::Result] = abi::failure(abi::ERESTARTNOHAND);
+    }
+    is_interrupted
 }
 
 impl Wait {

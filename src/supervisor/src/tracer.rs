@@ -173,12 +173,17 @@ impl Tracer {
         let threads: Vec<Tracee> = self.threads.keys().copied().collect();
         self.clock()?.set(offset_ns, threads.into_iter())?;
         for (tracee, thread) in &self.threads {
-            if let State::Clock(clock::Pending::Restore(..)) = thread.state {
+            let waits = matches!(thread.state, State::Clock(clock::Pending::Restore(..)));
+            if waits || self.must_move_timer(*tracee) {
                 // It may have been killed.
                 let _ = sys::control(tracee.0, Control::Interrupt, 0);
             }
         }
         Ok(())
+    }
+
+    fn must_move_timer(&self, tracee: Tracee) -> bool {
+        self.clock.as_ref().is_some_and(|it| it.needs(tracee))
     }
 
     /// A held thread counts as paused once the signal is there: it will stop before it runs any code of its own.

@@ -24,7 +24,7 @@ pub(super) enum Timeout {
 }
 
 impl Timeout {
-    /// Relies on the filter for all conditions that the arguments show.
+    /// Relies on the filter for most conditions that the arguments show.
     pub(super) fn of(tracee: Tracee, call: &Call) -> io::Result<Option<Self>> {
         let timer = |clock: Option<u32>| {
             let is_wall = clock.is_some_and(|clock| abi::WALL_CLOCKS.contains(&clock));
@@ -41,7 +41,9 @@ impl Timeout {
             call::FUTEX_WAITV => Some(Self::Wait(3)),
             call::FUTEX_WAIT | call::MQ_TIMEDSEND | call::MQ_TIMEDRECEIVE => Some(Self::Wait(4)),
             call::TIMERFD_SETTIME => timer(clock_of_descriptor(tracee, call.int(0))?),
-            call::TIMER_SETTIME => timer(clock_of_timer(tracee, call.int(0))?),
+            call::TIMER_SETTIME if call.int(1) & libc::TIMER_ABSTIME != 0 => {
+                timer(clock_of_timer(tracee, call.int(0))?)
+            }
             _ => None,
         })
     }
@@ -66,8 +68,7 @@ impl Timeout {
             return Ok(None);
         };
         *deadline = split(join(deadline[0], deadline[1]) - offset_ns);
-        let copy = call.stack.wrapping_sub(abi::RED_ZONE + 8 * count as u64) & !7;
-        tracee.write_words(copy, &words)?;
+        let copy = place_below(tracee, call.stack, &words)?;
         tracee.set(&[(Register::Argument(argument), copy)])?;
         Ok(Some(Pending::Restore(
             Register::Argument(argument),
@@ -86,8 +87,14 @@ pub(super) fn leave(tracee: Tracee, argument: Register, original: u64) -> io::Re
     tracee.set_registers(registers)
 }
 
+/// Writes `words` to the unused part of a `stack`, and returns their address.
+pub(super) fn place_below(tracee: Tracee, stack: u64, words: &[u64]) -> io::Result<u64> {
+    let address = stack.wrapping_sub(abi::RED_ZONE + 8 * words.len() as u64) & !7;
+    tracee.write_words(address, words).map(|()| address)
+}
+
 /// False for zero, which disarms a timer, and for values that the kernel must refuse.
-fn is_time([seconds, nanoseconds]: [u64; 2]) -> bool {
+pub(super) fn is_time([seconds, nanoseconds]: [u64; 2]) -> bool {
     seconds.cast_signed() >= 0
         && i128::from(nanoseconds) < SECOND_NS
         && join(seconds, nanoseconds) > 0

@@ -47,6 +47,9 @@ impl Tracer {
         self.syncs.remove(tracee);
         let Some(signal) = status.stopping_signal() else {
             self.threads.remove(&tracee);
+            if let Some(clock) = &mut self.clock {
+                clock.forget(tracee);
+            }
             if let Some(disk) = self.disk.as_mut().filter(|_| self.threads.is_empty()) {
                 disk.on_end();
             }
@@ -66,10 +69,13 @@ impl Tracer {
             thread.mark = notification::mark(tracee)?;
         }
         let (state, signal) = match (event, signal) {
+            // This call is the supervisor's own.
+            (PTRACE_EVENT_SECCOMP, _) if matches!(state, State::Clock(_)) => (state, 0),
             (PTRACE_EVENT_SECCOMP, _) => (self.on_intercepted(tracee)?, 0),
-            (PTRACE_EVENT_EXEC, _) => (self.on_exec(), 0),
+            (PTRACE_EVENT_EXEC, _) => (self.on_exec(tracee), 0),
+            (PTRACE_EVENT_STOP, _) => (self.on_interrupt(tracee, state), 0),
             (0, CALL_TRAP) => (self.advance(tracee, state)?, 0),
-            (0, signal) => (on_signal(tracee, signal, state)?, signal),
+            (0, signal) => (self.on_signal(tracee, signal, state)?, signal),
             _ => (state, 0),
         };
         self.resume(tracee, state, signal)
@@ -89,11 +95,37 @@ impl Tracer {
         Ok(pending.map_or(State::Running, State::Clock))
     }
 
-    fn on_exec(&self) -> State {
-        match self.clock {
-            Some(_) => State::Clock(clock::Pending::Exec),
-            None => State::Running,
-        }
+    fn on_exec(&mut self, tracee: Tracee) -> State {
+        let Some(clock) = &mut self.clock else {
+            return State::Running;
+        };
+        clock.forget(tracee);
+        State::Clock(clock::Pending::Exec)
+    }
+
+    fn on_interrupt(&mut self, tracee: Tracee, state: State) -> State {
+        let clock = self
+            .clock
+            .as_mut()
+            .filter(|_| !matches!(state, State::Clock(_)));
+        clock
+            .and_then(|it| it.on_interrupt(tracee))
+            .map_or(state, State::Clock)
+    }
+
+    fn on_signal(&mut self, tracee: Tracee, signal: i32, state: State) -> io::Result<State> {
+        let next = match (state, &mut self.clock) {
+            (State::Running, _) => restart::on_signal(tracee, signal, None)?.map(State::Restart),
+            (State::Restart(wait), _) => {
+                restart::on_signal(tracee, signal, Some(wait))?.map(State::Restart)
+            }
+            (State::Clock(pending), Some(clock)) => {
+                clock.on_signal(tracee, pending).map(State::Clock)
+            }
+            (other, _) => Some(other),
+        };
+        notification::on_signal(tracee)?;
+        Ok(next.unwrap_or_default())
     }
 
     fn advance(&mut self, tracee: Tracee, state: State) -> io::Result<State> {
@@ -109,6 +141,11 @@ impl Tracer {
     }
 
     pub(super) fn resume(&mut self, tracee: Tracee, state: State, signal: i32) -> io::Result<()> {
+        let is_moving = matches!(state, State::Clock(clock::Pending::MoveTimer(_)));
+        if !is_moving && self.must_move_timer(tracee) {
+            // Any other stop ends an earlier interruption.
+            sys::control(tracee.0, Control::Interrupt, 0)?;
+        }
         let thread = self.threads.entry(tracee).or_default();
         let request = match state {
             State::Held | State::AtPoint(_) => None,
@@ -118,16 +155,6 @@ impl Tracer {
         thread.state = state;
         request.map_or(Ok(()), |request| sys::control(tracee.0, request, signal))
     }
-}
-
-fn on_signal(tracee: Tracee, signal: i32, state: State) -> io::Result<State> {
-    notification::on_signal(tracee)?;
-    let wait = match state {
-        State::Running => None,
-        State::Restart(wait) => Some(wait),
-        other => return Ok(other),
-    };
-    Ok(restart::on_signal(tracee, signal, wait)?.map_or(State::Running, State::Restart))
 }
 
 pub(super) fn next_event(options: WaitOptions) -> io::Result<Option<(Tracee, WaitStatus)>> {

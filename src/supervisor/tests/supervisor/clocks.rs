@@ -84,7 +84,12 @@ fn absolute_timeouts_last_as_long_as_the_node_expects() {
 
 #[test]
 fn a_wait_ends_when_a_jump_passes_its_deadline() {
-    let calls = [libc::SYS_clock_nanosleep, libc::SYS_futex, libc::SYS_read];
+    let calls = [
+        libc::SYS_clock_nanosleep,
+        libc::SYS_futex,
+        libc::SYS_read,
+        libc::SYS_rt_sigtimedwait,
+    ];
     for (way, call) in calls.into_iter().enumerate() {
         let rig = Rig::new();
         let mut node = rig.start();
@@ -162,7 +167,7 @@ pub(crate) fn read_all() -> Vec<i64> {
 type Wait = fn(Timespec) -> Result<(), Errno>;
 
 /// The ways to wait until a time.
-const WAITS: [(ClockId, Wait); 4] = [
+const WAITS: [(ClockId, Wait); 5] = [
     (ClockId::Realtime, |deadline| {
         clock_nanosleep_absolute(ClockId::Realtime, &deadline)
     }),
@@ -170,6 +175,7 @@ const WAITS: [(ClockId, Wait); 4] = [
     (ClockId::Realtime, |deadline| {
         wait_for_timer(TimerfdClockId::Realtime, deadline)
     }),
+    (ClockId::Realtime, sys::wait_for_posix_timer),
     (ClockId::Monotonic, |deadline| {
         wait_for_timer(TimerfdClockId::Monotonic, deadline)
     }),

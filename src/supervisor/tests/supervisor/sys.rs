@@ -17,9 +17,11 @@ use std::{
 
 use rustix::{
     fs::{Mode, OFlags, open},
+    io::Errno,
     mount::{MountFlags, mount},
     process::{Pid, getegid, geteuid, getpid},
-    thread::{UnshareFlags, unshare_unsafe},
+    thread::{UnshareFlags, gettid, unshare_unsafe},
+    time::Timespec,
 };
 
 /// The seconds of `gettimeofday` and `time` in the C library, and of all three raw calls.
@@ -146,4 +148,31 @@ pub(crate) fn handle_without_restart(signal: i32) {
         action.sa_sigaction = (handle as *const ()).addr();
         libc::sigaction(signal, &raw const action, ptr::null_mut());
     }
+}
+
+/// Waits for the signal of a timer of `timer_create` on the wall clock.
+pub(crate) fn wait_for_posix_timer(deadline: Timespec) -> Result<(), Errno> {
+    // SAFETY: zeroes are valid for these plain structures, and they outlive the calls.
+    let signal = unsafe {
+        let mut signals = std::mem::zeroed();
+        libc::sigaddset(&raw mut signals, libc::SIGUSR1);
+        libc::pthread_sigmask(libc::SIG_BLOCK, &raw const signals, ptr::null_mut());
+        let mut event: libc::sigevent = std::mem::zeroed();
+        event.sigev_notify = libc::SIGEV_THREAD_ID;
+        event.sigev_signo = libc::SIGUSR1;
+        event.sigev_notify_thread_id = gettid().as_raw_pid();
+        let mut timer = ptr::null_mut();
+        libc::timer_create(libc::CLOCK_REALTIME, &raw mut event, &raw mut timer);
+        let mut setting: libc::itimerspec = std::mem::zeroed();
+        setting.it_value.tv_sec = deadline.tv_sec;
+        setting.it_value.tv_nsec = deadline.tv_nsec;
+        libc::timer_settime(
+            timer,
+            libc::TIMER_ABSTIME,
+            &raw const setting,
+            ptr::null_mut(),
+        );
+        libc::sigwaitinfo(&raw const signals, ptr::null_mut())
+    };
+    (signal == libc::SIGUSR1).then_some(()).ok_or(Errno::INTR)
 }
