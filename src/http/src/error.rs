@@ -38,17 +38,6 @@ impl HttpError {
         }
     }
 
-    /// Whether nothing listens at the address, or no route leads there.
-    pub fn is_refused(&self) -> bool {
-        use io::ErrorKind::{ConnectionRefused, HostUnreachable, NetworkUnreachable};
-        iter::successors(Some(self.inner()), |it| (*it).source()).any(|it| {
-            matches!(
-                it.downcast_ref().map(io::Error::kind),
-                Some(ConnectionRefused | HostUnreachable | NetworkUnreachable)
-            )
-        })
-    }
-
     fn inner(&self) -> &(dyn Error + 'static) {
         match &self.0 {
             // The outermost error only states that a request failed.

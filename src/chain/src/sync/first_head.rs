@@ -9,8 +9,6 @@ use crate::error::SourceErrorKind;
 
 /// For a peer that limits the rate. It is alive, and most quotas are renewed each minute.
 const IF_LIMITED: Duration = Duration::from_secs(70);
-/// For a peer that has never accepted a connection.
-const IF_DOWN: Duration = Duration::from_secs(5);
 /// For the answer to the request after a first error.
 const REPEATED_WITHIN: Duration = Duration::from_secs(3);
 
@@ -33,7 +31,6 @@ impl FirstHead {
                 Duration::ZERO
             }
             SourceErrorKind::RateLimited { .. } => IF_LIMITED,
-            SourceErrorKind::Connection(error) if error.is_refused() => IF_DOWN,
             _ => VALID_FOR,
         }));
     }
@@ -55,25 +52,19 @@ impl FirstHead {
 
 #[cfg(test)]
 mod tests {
-    use std::{net::TcpListener, sync::Arc, thread};
+    use std::sync::Arc;
 
     use super::*;
 
-    async fn patience(url: &str) -> Option<Duration> {
-        let client = node_http::builder().build().unwrap();
-        let error = client.get(url).send().await.unwrap_err();
-        let mut head = FirstHead::default();
-        let error = SourceErrorKind::Connection(Arc::new(error.into()));
-        head.failed(&error, Instant::now());
-        head.patience
-    }
-
     #[tokio::test]
-    async fn a_peer_that_accepts_and_hangs_up_is_not_down() {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}", listener.local_addr().unwrap());
-        thread::spawn(move || drop(listener.accept()));
-        assert_eq!(patience(&url).await, Some(VALID_FOR));
-        assert_eq!(patience("http://127.0.255.1:9").await, Some(IF_DOWN));
+    async fn a_peer_that_restarts_is_awaited_like_one_with_errors() {
+        let client = node_http::builder().build().unwrap();
+        let error = client.get("http://127.0.255.1:9").send().await.unwrap_err();
+        let mut head = FirstHead::default();
+        head.failed(
+            &SourceErrorKind::Connection(Arc::new(error.into())),
+            Instant::now(),
+        );
+        assert_eq!(head.patience, Some(VALID_FOR));
     }
 }

@@ -190,3 +190,14 @@ async fn peers_that_are_split_above_the_node_give_no_target() {
     let is_split = matches!(verdict.verdict, Verdict::NoTarget(NoTarget::Split { .. }));
     assert!(is_split, "{verdict}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_pass_names_the_peer_that_gave_no_head() {
+    let (local, peers) = (MemoryNode::new("NODE_1"), peers_at(10));
+    local.follow(&peers[0]);
+    peers[2].set_fault(Fault::Refuses);
+
+    let text = check(&local, &peers).conclude(|_| {}).await.text;
+
+    assert!(text.contains("2 of 3 peers; peer-3 gave no head"), "{text}");
+}

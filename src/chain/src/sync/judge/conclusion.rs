@@ -106,6 +106,8 @@ impl Judge<'_> {
             self.facts.peers.len()
         )];
         parts.extend(age.map(|it| format!("the head is {} old", shown_age(it))));
+        let unheard = self.facts.peers.iter().filter(|it| it.heads.is_empty());
+        parts.extend(unheard.map(|it| format!("{} gave no head", it.node.name)));
         parts.extend((!gaps.is_empty()).then(|| format!("not compared: {}", gaps.join(", "))));
         parts.join("; ")
     }
