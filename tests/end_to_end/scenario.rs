@@ -20,6 +20,8 @@ use trellis_scenario::{
     ScenarioFailed, StepError, StepResult, Topology, Transfers, Workload, Writes, kv::Read,
 };
 
+#[path = "scenario/checkpoints.rs"]
+mod checkpoints;
 #[path = "scenario/load.rs"]
 mod load;
 #[path = "scenario/observers.rs"]

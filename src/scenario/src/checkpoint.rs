@@ -43,8 +43,9 @@ impl Checkpoints {
 }
 
 impl Checkpoint {
-    /// Tells that this workload has settled, and waits for the others.
-    pub(crate) async fn leave(self) {
+    /// Waits until this workload has `settled`, and then for the others. It ends at once if the checkpoint is given up.
+    pub(crate) async fn attend(self, settled: impl Future<Output = ()>) {
+        self.over.run_until_cancelled(settled).await;
         drop(self.unsettled);
         self.over.cancelled().await;
     }

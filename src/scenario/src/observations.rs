@@ -127,6 +127,17 @@ impl Observations {
         context
     }
 
+    /// Those that the workloads of `context` use.
+    pub(crate) fn of(context: &Context) -> Self {
+        Self {
+            values: context.values().clone(),
+            kv: context.kv.clone(),
+            chain: context.chain.clone(),
+            monitoring: context.monitoring.clone(),
+            checkpoints: context.checkpoints.clone(),
+        }
+    }
+
     /// Settles the background work, so that what is `upcoming` hides nothing. The owners of that work report its failures.
     pub async fn checkpoint(&self, upcoming: Upcoming) {
         self.settle_before(upcoming, upcoming == Upcoming::Shutdown)

@@ -17,8 +17,8 @@ use trellis_runtime::__private::Excuses;
 use trellis_sessions::__private::{error_of_panic, not_ready};
 
 use crate::{
-    Context, Expectation, Plan, Publishing, RequestSummary, StepError, StepResult, Workload,
-    deployment::Deployment,
+    Context, Expectation, Observations, Plan, Publishing, RequestSummary, StepError, StepResult,
+    Workload, deployment::Deployment, undeclared_faults::with_checkpoints,
 };
 
 /// How long workloads may take for their current operations after they were stopped.
@@ -207,7 +207,9 @@ impl Load {
         for workload in &self.workloads {
             let (workload, context) = (Arc::clone(workload), Arc::clone(context));
             let name = workload.to_string();
-            workloads.spawn(name, async move { workload.run(&context).await });
+            workloads.spawn(name, async move {
+                with_checkpoints(Observations::of(&context), workload.run(&context)).await
+            });
         }
         let mut failures = Vec::new();
         tokio::select! {

@@ -1,6 +1,9 @@
-//! Checkpoints for code whose faults are not known in advance, such as a step without declared effects.
+//! Checkpoints for code whose faults are not known in advance, such as a workload, or a step without declared effects.
 
-use std::sync::Arc;
+use std::{
+    ptr,
+    sync::{Arc, Weak},
+};
 
 use async_trait::async_trait;
 use tokio::sync::Mutex;
@@ -11,7 +14,7 @@ use crate::{Observations, Upcoming};
 
 tokio::task_local! {
     /// Is set for that code, so that the faults of background work keep their timing.
-    static IS_WATCHED: ();
+    static WATCHED_BY: Weak<UndeclaredFaults>;
 }
 
 struct UndeclaredFaults {
@@ -31,7 +34,12 @@ pub async fn with_checkpoints<F: Future>(observations: Observations, work: F) ->
     });
     let hook = Arc::downgrade(&faults);
     cluster.add_hook(hook);
-    IS_WATCHED.scope((), work).await
+    WATCHED_BY.scope(Arc::downgrade(&faults), work).await
+}
+
+/// Runs a part of such work whose faults are healed later.
+pub(crate) async fn without_checkpoints<F: Future>(work: F) -> F::Output {
+    WATCHED_BY.scope(Weak::new(), work).await
 }
 
 #[async_trait]
@@ -39,7 +47,8 @@ impl OperationHook for UndeclaredFaults {
     async fn before(&self, operation: Operation, _: &NodeName) -> Box<dyn Send> {
         use Operation::{DisturbNetwork, Kill, LimitDisk, Pause, Stop};
         let is_fault = matches!(operation, Stop | Kill | Pause | DisturbNetwork | LimitDisk);
-        if !is_fault || IS_WATCHED.try_with(|()| ()).is_err() {
+        let is_own = WATCHED_BY.try_with(|it| ptr::eq(it.as_ptr(), self));
+        if !is_fault || is_own != Ok(true) {
             return Box::new(());
         }
         let mut settled_at = self.settled_at.lock().await;

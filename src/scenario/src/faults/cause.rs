@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use trellis_runtime::{Fault, OperationError};
 
-use crate::{Context, StepResult};
+use crate::{Context, StepResult, undeclared_faults::without_checkpoints};
 
 /// Faults that begin together.
 pub(super) struct Stage {
@@ -23,6 +23,14 @@ pub(super) struct Stage {
 /// # Errors
 /// A failed operation or wait, or a fault without an effect.
 pub(super) async fn cause<W: Future<Output = StepResult>>(
+    context: &Context,
+    stages: Vec<Stage>,
+    wait: impl Fn(Duration) -> W,
+) -> StepResult {
+    without_checkpoints(Box::pin(inject_and_heal(context, stages, wait))).await
+}
+
+async fn inject_and_heal<W: Future<Output = StepResult>>(
     context: &Context,
     stages: Vec<Stage>,
     wait: impl Fn(Duration) -> W,

@@ -8,7 +8,7 @@ use std::{
 };
 
 use futures::future::join_all;
-use tokio::time::Instant;
+use tokio::{sync::broadcast::Receiver, time::Instant};
 use tokio_util::task::{TaskTracker, task_tracker::TaskTrackerToken};
 use trellis_clock::{sleep, timeout, timeout_at};
 use trellis_domain::NodeName;
@@ -145,20 +145,23 @@ impl Delivery {
     }
 
     /// Takes part in each checkpoint until the workloads are stopped. `recovery` gets its time.
+    ///
+    /// A later checkpoint waits until the result is dropped, so hold it through [`Delivery::confirm`].
     pub(super) async fn attend<F: Future<Output = StepResult>>(
         &self,
         context: &Context,
         recovery: impl Fn(u64) -> Recovery,
         attempt: impl Fn(Option<NodeName>) -> F,
-    ) {
+    ) -> Receiver<Checkpoint> {
         let mut checkpoints = context.checkpoints.subscribe();
         while let Some(checkpoint) = context.stop.run_until_cancelled(checkpoints.recv()).await {
             if let Ok(checkpoint) = checkpoint {
-                let settled =
-                    Box::pin(self.settle(checkpoint, recovery(self.timeline.now_us()), &attempt));
-                context.stop.run_until_cancelled(settled).await;
+                let recovery = recovery(self.timeline.now_us());
+                let settled = Box::pin(self.settle(checkpoint, recovery, &attempt));
+                context.interrupt.run_until_cancelled(settled).await;
             }
         }
+        checkpoints
     }
 
     /// Asks for the same successes at a checkpoint. Those that stay away count in the end, if their nodes cannot be asked then.
@@ -171,16 +174,18 @@ impl Delivery {
         self.ledger().suspend(self.timeline.now_us());
         let waiting = std::mem::take(&mut *self.waiting());
         waiting.close();
-        if !self.latencies.may_keep_failing()
-            && let Err(outage) = self.await_successes(recovery, attempt).await
-        {
-            self.ledger().outages.push(outage);
-        }
-        // The fault would excuse these, so they are awaited if the result depends on them.
-        while !self.is_certain(self.latencies.required(), waiting.len() as u64) {
-            let _ = timeout(RETRY_AFTER, waiting.wait()).await;
-        }
-        checkpoint.leave().await;
+        let settled = async {
+            if !self.latencies.may_keep_failing()
+                && let Err(outage) = self.await_successes(recovery, attempt).await
+            {
+                self.ledger().outages.push(outage);
+            }
+            // The fault would excuse these, so they are awaited if the result depends on them.
+            while !self.is_certain(self.latencies.required(), waiting.len() as u64) {
+                let _ = timeout(RETRY_AFTER, waiting.wait()).await;
+            }
+        };
+        checkpoint.attend(settled).await;
         self.ledger().resume(self.timeline.now_us());
     }
 

@@ -115,9 +115,18 @@ impl Workload for Inscriptions {
     async fn run(&self, context: &Context) -> StepResult {
         let delivery = Delivery::begin(context);
         let wallets = wallets(context).await?;
-        let sent = self
-            .submit_until_stopped(context, &wallets, &delivery)
-            .await?;
+        let wallet = &wallets[0];
+        let inscribe = |_| async move {
+            let submitted = submit(context, wallet, &[0; CHANNEL_BYTES], &context.interrupt);
+            submitted.await.map(drop)
+        };
+        let recovery = Recovery {
+            within: context.chain()?.included_within(),
+            ..Recovery::since(0)
+        };
+        let sent = Box::pin(self.submit_until_stopped(context, &wallets, &delivery));
+        let attended = delivery.attend(context, |_| recovery, inscribe);
+        let (sent, _attending) = tokio::try_join!(sent, attended.map(Ok))?;
         let (inscriptions, blobs) = (sent.ids.len() - sent.blobs, sent.blobs);
         let counts = format!(
             "{inscriptions} inscriptions and {blobs} blobs accepted by {}, {} failed, {} not sent",
@@ -142,7 +151,7 @@ impl Workload for Inscriptions {
         } else {
             context.cluster.journal().note(format!("{self}: {counts}"));
             self.confirm_included(context, &sent.ids).await?;
-            return submit_after_faults(context, &wallets[0], &delivery).await;
+            return delivery.confirm(context, recovery, inscribe).await;
         };
         Err(match sent.last_error {
             Some(error) => error.within(problem),
@@ -269,23 +278,6 @@ async fn wallets(context: &Context) -> StepResult<Vec<WalletView>> {
         wallets.push(context.chain()?.open(wallet).await?);
     }
     Ok(wallets)
-}
-
-/// Unless a transaction was accepted after the last fault, submits inscriptions until one is.
-async fn submit_after_faults(
-    context: &Context,
-    wallet: &WalletView,
-    delivery: &Delivery,
-) -> StepResult {
-    let inscribe = |_| async move {
-        let submitted = submit(context, wallet, &[0; CHANNEL_BYTES], &context.interrupt);
-        submitted.await.map(drop)
-    };
-    let recovery = Recovery {
-        within: context.chain()?.included_within(),
-        ..Recovery::since(0)
-    };
-    delivery.confirm(context, recovery, inscribe).await
 }
 
 /// Submits `bytes` through the home of `wallet`, or another executor if that is down. Returns the transaction and that node; `None` if `stop` comes first.

@@ -7,7 +7,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use futures::future::join_all;
+use futures::{FutureExt as _, future::join_all};
 use tokio::time::Instant;
 use trellis_clock::timeout;
 
@@ -45,7 +45,19 @@ impl Workload for Reads {
 
     async fn run(&self, context: &Context) -> StepResult {
         let delivery = Delivery::begin(context);
-        let (answered, last_error) = self.read_until_stopped(context, &delivery).await?;
+        let kv = context.kv()?;
+        let keys = Mutex::new(Vec::new());
+        let read = |_| {
+            let (key, keys) = (kv.next_key(), keys.lock());
+            keys.unwrap_or_else(PoisonError::into_inner)
+                .push(key.clone());
+            self.write_and_read(kv, key)
+        };
+        let attended = delivery.attend(context, |_| delivery.after_failures(), read);
+        let ((answered, last_error), _attending) = tokio::try_join!(
+            self.read_until_stopped(context, &delivery),
+            attended.map(Ok)
+        )?;
         let problem = if answered == 0 {
             "no read was answered".to_owned()
         } else if !delivery.is_met(Share::HALF) {
@@ -53,15 +65,9 @@ impl Workload for Reads {
                 "no read was answered for more than half of the time, and no fault explains it; {answered} were answered"
             )
         } else {
-            let (kv, recovery) = (context.kv()?, delivery.after_failures());
-            let keys = Mutex::new(Vec::new());
-            let read = |_| {
-                let (key, keys) = (kv.next_key(), keys.lock());
-                keys.unwrap_or_else(PoisonError::into_inner)
-                    .push(key.clone());
-                self.write_and_read(kv, key)
-            };
-            delivery.confirm(context, recovery, read).await?;
+            delivery
+                .confirm(context, delivery.after_failures(), read)
+                .await?;
             // A stale read is no failure to try again.
             for key in keys.into_inner().unwrap_or_else(PoisonError::into_inner) {
                 kv.check_linearizable(Some(&key))?;

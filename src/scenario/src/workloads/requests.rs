@@ -136,12 +136,13 @@ impl Requests {
         };
         let attempt = |node| probe_any(find_targets(), node, context.latencies().answer_within());
         let stopped = async {
-            delivery.attend(context, recovery, attempt).await;
+            context.stop.cancelled().await;
             context.cluster.timeline().now_us()
         };
-        let (judged, stopped_us) = tokio::select! {
+        let attended = delivery.attend(context, recovery, attempt);
+        let (judged, stopped_us, _attending) = tokio::select! {
             never = assist(context, targets, &find_targets) => match never {},
-            ended = async { tokio::try_join!(sent, stopped.map(Ok)) } => ended?,
+            ended = async { tokio::try_join!(sent, stopped.map(Ok), attended.map(Ok)) } => ended?,
         };
         if let Some(doubt) = any_client.and_then(|it| misspelling(&it, &request, "")) {
             return Err(StepError::inconclusive(doubt));

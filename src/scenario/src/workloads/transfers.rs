@@ -207,7 +207,7 @@ impl Transfers {
             ..Recovery::since(0)
         };
         let paid = Box::pin(self.pay_until_stopped(context, wallets, payers, &delivery));
-        let (paid, ()) = tokio::join!(paid, delivery.attend(context, |_| recovery, pay));
+        let (paid, _attending) = tokio::join!(paid, delivery.attend(context, |_| recovery, pay));
         let Payments {
             accepted,
             failed,

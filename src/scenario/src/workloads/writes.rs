@@ -48,7 +48,12 @@ impl Workload for Writes {
             join_all((0..self.clients).map(|_| kv.write_until(&context.stop, &counts))).await;
         };
         let delivery = Delivery::begin(context);
-        tokio::join!(clients, measure(counted.clone(), &delivery));
+        let write = |_| async move {
+            let key = kv.next_key();
+            Ok(kv.put(&key, &format!("value of {key}")).await?)
+        };
+        let attended = delivery.attend(context, |_| delivery.after_failures(), write);
+        let (.., _attending) = tokio::join!(clients, measure(counted.clone(), &delivery), attended);
         let WriteCounts {
             acknowledged,
             failed,
@@ -67,10 +72,6 @@ impl Workload for Writes {
                 "writes failed for more than half of the time, and no fault explains it; {acknowledged} were acknowledged, {failed} failed"
             )));
         }
-        let write = |_| async move {
-            let key = kv.next_key();
-            Ok(kv.put(&key, &format!("value of {key}")).await?)
-        };
         let recovery = delivery.after_failures();
         delivery.confirm(context, recovery, write).await
     }
