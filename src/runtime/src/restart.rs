@@ -67,7 +67,10 @@ impl Cluster {
                 self.end_excuse_of_damage(&node).await;
                 return Ok(node);
             }
-            Err(error) if !self.may_refuse(name) => return Err(failed(error)),
+            Err(error) if !self.may_refuse(name) => {
+                self.suggest_write_back(name);
+                return Err(failed(error));
+            }
             Err(BootstrapError::Exited { report, .. }) => {
                 format!("it ended by itself ({})", report.status)
             }

@@ -10,6 +10,8 @@ use trellis_domain::{NodeName, NodeState, Operation, Permit};
 
 use crate::{Cluster, Fault, OperationError};
 
+const WRITTEN_BACK_AFTER_US: u64 = 30_000_000;
+
 /// Cuts the power of a node; healing starts it with the data that is left.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PowerLoss(NodeName, Loss);
@@ -87,6 +89,24 @@ impl Cluster {
             fault: format!("power loss of {}", names.join(", ")),
             seen: "no write to the data folder was seen; keep the data in {{ node.data }}, and write first".to_owned(),
         })
+    }
+
+    /// For a node that does not start, if it has lost power before the files of its first start were written back.
+    pub(crate) fn suggest_write_back(&self, name: &NodeName) {
+        let view = self.timeline().view();
+        let joined_us = view
+            .members()
+            .find(|it| it.name == *name)
+            .map_or(0, |it| it.joined_us);
+        let loss = PowerLoss::of(name.clone()).to_string();
+        let mut early = view
+            .open()
+            .filter(|it| it.begin_us < joined_us + WRITTEN_BACK_AFTER_US);
+        if early.any(|it| it.to_string() == loss) {
+            self.tell(format!(
+                "note: if {name} lacks a file of its first start, write `all earlier writes have reached the disks` before its power loss"
+            ));
+        }
     }
 
     /// Ends a frozen node. Returns whether it had written.
