@@ -33,7 +33,7 @@ pub mod __private {
     };
     pub use crate::kv::{
         checkpoint::settle,
-        haste::{SEARCHING, SHRINKING, TRIAL},
+        haste::{LIKELY_LOSS, SEARCHING, SHRINKING, TRIAL},
         probe::spread_probe,
     };
     pub use crate::waiter::failed_wait;

@@ -4,15 +4,18 @@ use std::{collections::BTreeMap, env, time::Duration};
 
 use trellis_clock::Instant;
 use trellis_consistency::Outcome;
+use trellis_report::Fact;
 
 use super::KvSession;
 
-/// Is set for the runs of a search. It is empty for those that measure a finding, whose claims wait as usual.
+/// Is set for the runs of a search. If it is empty, their claims wait as usual.
 pub const TRIAL: &str = "__TRELLIS_TRIAL";
 /// Its value until a run has failed.
 pub const SEARCHING: &str = "searching";
 /// Its value from then on. The system is known to be wrong, so a likely loss is enough.
 pub const SHRINKING: &str = "shrinking";
+/// The kind of the fact that a trial has seen a likely loss. If it passes all the same, the writes were only late.
+pub const LIKELY_LOSS: &str = "likely_loss";
 /// For how long the same writes must be lacking.
 const UNCHANGED_FOR: Duration = Duration::from_secs(3);
 
@@ -23,11 +26,13 @@ pub(super) struct Haste(Option<(usize, Instant)>);
 impl Haste {
     /// Whether the only node lacks some writes from before its last fault, and has all that it acknowledged since. No peer can bring them back.
     pub(super) fn is_final(&mut self, session: &KvSession) -> bool {
-        let phase = env::var(TRIAL).unwrap_or_default();
+        let Ok(phase) = env::var(TRIAL) else {
+            return false;
+        };
         let view = session.cluster().timeline().view();
         let healed_us = view.last_changed().and_then(|it| it.end_us);
         let is_alone = view.members().count() == 1;
-        let Some(healed_us) = healed_us.filter(|_| is_alone && !phase.is_empty()) else {
+        let Some(healed_us) = healed_us.filter(|_| is_alone) else {
             return false;
         };
         let history = session.recorder.history();
@@ -42,10 +47,15 @@ impl Haste {
         let same = self.0.filter(|(count, _)| *count == lost.len());
         let (_, since) = self.0.insert(same.unwrap_or((lost.len(), Instant::now())));
         // A node that lacks all of them may still be loading its files.
-        let has_loaded = lost.len() < earlier || phase == SHRINKING;
-        since.elapsed() >= UNCHANGED_FOR
+        let has_loaded = lost.len() < earlier || phase != SEARCHING;
+        let is_likely = since.elapsed() >= UNCHANGED_FOR
             && has_loaded
             && earlier < written_us.len()
-            && lost.iter().all(|it| it.operations[0].begin_us < healed_us)
+            && lost.iter().all(|it| it.operations[0].begin_us < healed_us);
+        if is_likely {
+            let fact = || vec![Fact::new(LIKELY_LOSS, None, true)];
+            session.cluster().journal().observe(fact);
+        }
+        is_likely && !phase.is_empty()
     }
 }

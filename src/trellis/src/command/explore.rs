@@ -24,7 +24,7 @@ use self::{
 };
 use super::{
     OUT, StateArguments, block_on,
-    console::Console,
+    console::{Console, print_progress},
     exit::{FAILED, Failure, INTERRUPTED},
     signals::cancel_on_signal,
 };
@@ -86,11 +86,18 @@ pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), F
             jobs,
             interrupt,
         )?;
-        let found = if arguments.crash_points {
-            Box::pin(points::explore(&trials, arguments)).await?
-        } else {
-            Box::pin(seeds::explore(&trials, arguments)).await?
+        let search = async || {
+            if arguments.crash_points {
+                Box::pin(points::explore(&trials, arguments)).await
+            } else {
+                Box::pin(seeds::explore(&trials, arguments)).await
+            }
         };
+        let mut found = search().await?;
+        if found.is_none() && trials.has_late_writes.get() && !trials.interrupt.is_cancelled() {
+            print_progress("these writes were late, not lost; searching again with the full waits");
+            found = search().await?;
+        }
         match found {
             Some(result) => {
                 let is_interrupted = trials.interrupt.is_cancelled();

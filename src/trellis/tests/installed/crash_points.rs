@@ -108,6 +108,20 @@ fn a_point_that_is_not_reached_fails_the_scenario() {
 }
 
 #[test]
+fn a_node_that_lost_a_file_of_its_first_start_gets_a_remedy() {
+    let file = r#"program = "sh"
+        args = ["-c", "cd {{ node.data }}; [ -e id ] || echo 1 >id; [ -s id ] && echo up && sleep 1000"]
+        ready = ["log up"]"#;
+    let remedy = "all earlier writes have reached the disks";
+    for (step, code, text) in [("NODE_1 is running", 1, remedy), (remedy, 0, "1 passed")] {
+        let steps = format!(
+            "Given a cluster of 1 node\nAnd {step}\nWhen I cut the power of NODE_1\nAnd I start NODE_1"
+        );
+        assert_steps(&with_file(file), &steps, code, &[text]);
+    }
+}
+
+#[test]
 fn a_search_without_any_point_or_crash_is_refused() {
     let trellis = with_kills(SLEEPER);
     trellis
@@ -154,6 +168,49 @@ fn a_trial_waits_for_a_node_that_serves_before_it_has_loaded_its_keys() {
     let mut trial = trellis.command(&["test"]);
     let output = trial.env(TRIAL, SEARCHING).output().unwrap();
     assert!(output.status.success(), "{output:?}");
+}
+
+#[test]
+fn writes_that_a_node_loads_late_are_no_finding() {
+    if !is_selected() {
+        return;
+    }
+    let trellis = super::with_file(
+        r#"program = "sh"
+        args = ["-c", """cd {{ node.data }}; mkdir -p new old; set -- new/*; mv $1 old; (sleep 9; mv old/* new) &
+        echo up; while :; do echo x >>log; sleep 0.1; done"""]
+        ready = ["log up"]
+        client.write = "run sh -c 'echo $1 >$0' {{ node.data }}/new/{{ key }} {{ value }}"
+        client.read = "run sh -c 'cat $0 || true' {{ node.data }}/new/{{ key }}""#,
+    );
+    trellis.write_scenario(
+        "Given a cluster of 1 node
+        And I write 3 keys
+        When I inject random kills for 2 seconds
+        And I write 3 keys
+        Then no acknowledged write is lost",
+    );
+    let limits = ["--for=1s", "--shrink-for=1s", "--confirm=1"];
+    let printed = trellis.call(&[&SEARCH[..], &limits].concat());
+    printed.assert(0, &["late, not lost", "no failure in"]);
+    assert!(!trellis.path("features/a-shrunk.feature").exists());
+}
+
+#[test]
+fn a_node_that_hangs_in_its_recovery_is_a_finding() {
+    if !is_selected() {
+        return;
+    }
+    let hangs = "[ ! -e new ] || [ -e state ] || sleep 1000; echo up";
+    let trellis = super::with_file(&REPLACER.replace("echo up", hangs));
+    trellis.write_scenario(
+        "Given nodes must be ready within 5 seconds
+        And a cluster of 1 node
+        When I inject random kills for 2 seconds
+        Then NODE_1 is running",
+    );
+    let printed = trellis.call(&[&SEARCH[..], &["--shrink-for=1s", "--confirm=1"]].concat());
+    printed.assert(1, &["a node does not start again"]);
 }
 
 #[test]

@@ -81,7 +81,7 @@ pub(super) async fn explore(
         {}
         Ok(())
     };
-    shrinker.run(arguments, reduce).await.map(Some)
+    shrinker.run(arguments, reduce).await
 }
 
 impl Search<'_> {

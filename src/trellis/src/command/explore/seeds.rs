@@ -35,7 +35,7 @@ pub(super) async fn explore(
     let reduce = async |it: &mut Shrinker<'_, Schedule>, stop: &CancellationToken| {
         it.reduce(arguments.shrink_for, stop).await
     };
-    shrinker.run(arguments, reduce).await.map(Some)
+    shrinker.run(arguments, reduce).await
 }
 
 /// The first run that fails during or after its random faults.

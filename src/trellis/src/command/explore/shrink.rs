@@ -1,6 +1,7 @@
 //! Shrinks the faults of a failure, measures their hit rate, and writes them as a feature.
 
 use std::{
+    cell::Cell,
     collections::HashSet,
     fs::{self, File},
     io,
@@ -45,6 +46,8 @@ pub(super) struct Shrinker<'a, F> {
     tried: HashSet<F>,
     /// Whether all simpler faults were tried.
     pub(super) is_complete: bool,
+    /// Whether the written feature has failed with the usual waits. Its loss is then certain.
+    is_confirmed: Cell<bool>,
     /// Says what shrinking has achieved.
     progress: fn(&Self) -> String,
 }
@@ -66,6 +69,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
             best: faults,
             example: None,
             is_complete: false,
+            is_confirmed: Cell::new(false),
             trials,
             found,
             kind,
@@ -73,12 +77,13 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         })
     }
 
-    /// Lets `reduce` work until its token is cancelled. Returns the last lines of the command.
+    /// Lets `reduce` work until its token is cancelled. Returns the last lines of the command, or `None` if the failure came only from a shortened wait.
     pub(super) async fn run(
         mut self,
         arguments: &Arguments,
         reduce: impl AsyncFnOnce(&mut Self, &CancellationToken) -> Result<(), Failure>,
-    ) -> Result<String, Failure> {
+    ) -> Result<Option<String>, Failure> {
+        let was_hasty = self.found.has_likely_loss && !self.trials.has_late_writes.get();
         self.save("not measured")?;
         print_progress(format_args!(
             "shrinking for up to {}: {}; it came after {}",
@@ -95,11 +100,15 @@ impl<'a, F: Faults> Shrinker<'a, F> {
             print_progress("the time for shrinking is over");
         }
         let rate = self.measure(arguments.confirm.get()).await?;
+        if was_hasty && self.trials.has_late_writes.get() && !self.is_confirmed.get() {
+            fs::remove_file(&self.output).map_err(cannot_write(&self.output))?;
+            return Ok(None);
+        }
         let comment = self.save(&rate)?;
         let example = self.example.as_mut().map(Ended::keep);
         let example = example.map(|it| format!("\na failed run of it: {}", it.display()));
         let (output, example) = (self.output.display(), example.unwrap_or_default());
-        Ok(format!("{comment}\nwritten to {output}{example}"))
+        Ok(Some(format!("{comment}\nwritten to {output}{example}")))
     }
 
     /// Makes the first of the `candidates` that passes `test` the best. Returns whether there is one.
@@ -164,7 +173,14 @@ impl<'a, F: Faults> Shrinker<'a, F> {
                         .run_faults(faults, self.found.seed, SHRINKING, stop)
                         .await
                 }
-                None => self.trials.run(&self.replay(), "", stop).await,
+                None => {
+                    let phase = if self.is_confirmed.get() {
+                        SHRINKING
+                    } else {
+                        ""
+                    };
+                    self.trials.run(&self.replay(), phase, stop).await
+                }
             }
         });
         let mut trials = trials.buffer_unordered(self.trials.jobs);
@@ -178,6 +194,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
                     if matches!(&trial.verdict, Verdict::Failed { kind, .. } if *kind == self.kind)
                     {
                         hits.push(trial);
+                        self.is_confirmed.set(candidate.is_none());
                     }
                 }
                 Err(failure) => error = error.or(Some(failure)),

@@ -34,6 +34,8 @@ pub(super) struct Trials {
     /// The folder with the run ledgers, if the command line names it.
     state: Option<PathBuf>,
     count: Cell<usize>,
+    /// Whether a run has passed after a likely loss. All later ones then wait as usual.
+    pub(super) has_late_writes: Cell<bool>,
 }
 
 /// A run that has ended. Dropping it removes its folder, unless that is kept.
@@ -48,8 +50,10 @@ pub(super) struct Ended {
     pub(super) suspects: Vec<Schedule>,
     /// The lists of file calls, each with its node.
     pub(super) calls: Vec<(String, FileCalls)>,
-    /// Whether one of the steps in place of the random ones has failed first.
+    /// Whether one of the faults in place of the random ones could not be injected.
     pub(super) has_failed_fault: bool,
+    /// Whether writes have looked lost before the time of their claim was over.
+    pub(super) has_likely_loss: bool,
     pub(super) took: Duration,
     folder: PathBuf,
     removal: Temporary,
@@ -79,6 +83,7 @@ impl Trials {
             folder,
             state,
             count: Cell::new(0),
+            has_late_writes: Cell::new(false),
         };
         // Found now, and not after the search.
         trials.write_feature(&Schedule::default())?;
@@ -151,7 +156,14 @@ impl Trials {
             .args(["--missing", "fail", "--out"])
             .arg(&path)
             .envs(self.state.iter().map(|folder| ("TRELLIS_STATE", folder)))
-            .env(TRIAL, phase)
+            .env(
+                TRIAL,
+                if self.has_late_writes.get() {
+                    ""
+                } else {
+                    phase
+                },
+            )
             // The failure of a trial is no annotation.
             .env_remove("GITHUB_ACTIONS")
             .stdin(Stdio::null())
@@ -182,6 +194,9 @@ impl Trials {
             let text = format!("`trellis test` gave no verdict on one scenario ({status}):");
             Failure::usage(format!("{text}\n{}", printed.trim_end()))
         })?;
+        if record.has_likely_loss && record.verdict == Verdict::Passed {
+            self.has_late_writes.set(true);
+        }
         Ok(Ended {
             seed: call.seed,
             verdict: record.verdict,
@@ -190,6 +205,7 @@ impl Trials {
             suspects: record.suspects,
             calls: record.calls,
             has_failed_fault: record.has_failed_fault,
+            has_likely_loss: record.has_likely_loss,
             took: began.elapsed(),
             folder: path,
             removal,

@@ -6,6 +6,7 @@ use trellis_domain::VerdictKind;
 use trellis_report::{ClusterEvent, Event, EventReader, Fact, OperationRecord, Status};
 use trellis_runtime::FileCalls;
 use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
+use trellis_sessions::__private::LIKELY_LOSS;
 
 use super::scenario::Template;
 use crate::command::exit::Failure;
@@ -37,6 +38,7 @@ pub(super) struct Record {
     pub(super) suspects: Vec<Schedule>,
     pub(super) calls: Vec<(String, FileCalls)>,
     pub(super) has_failed_fault: bool,
+    pub(super) has_likely_loss: bool,
 }
 
 /// The first failure of a run. Its times are those of the run.
@@ -84,6 +86,7 @@ impl Record {
         let (mut failed_as, mut has_failed_fault) = (None, false);
         // Those before a step has failed, and the kinds of those that no fault or step allows.
         let (mut incidents, mut unexpected) = (Vec::new(), Vec::new());
+        let mut has_likely_loss = false;
         let mut calls = Vec::new();
         while let Some(recorded) = events.next_event()? {
             let at_us = recorded.at_us;
@@ -94,6 +97,7 @@ impl Record {
                 Event::Observed(fact) if fact.kind == FileCalls::KIND => {
                     calls.extend(fact.node.zip(serde_json::from_value(fact.value).ok()));
                 }
+                Event::Observed(fact) if fact.kind == LIKELY_LOSS => has_likely_loss = true,
                 Event::Observed(fact) if fact.kind == Fact::INCIDENTS => {
                     let events: Vec<ClusterEvent> = serde_json::from_value(fact.value)?;
                     unexpected.extend(events.iter().filter_map(incident));
@@ -113,13 +117,13 @@ impl Record {
                     incidents.extend(incident(&event).map(|it| Failed::at(it, at_us)));
                 }
                 Event::StepFinished(step) if step.status == Status::Failed => {
-                    has_failed_fault = !template.has_step(&step.text);
-                    let kind = if !has_failed_fault {
+                    let kind = if template.has_step(&step.text) {
                         let error = beginning(&step.error.unwrap_or_default());
                         format!("`{}` fails: {error}", step.text)
                     } else if step.text.starts_with("I start ") {
                         "a node does not start again".to_owned()
                     } else {
+                        has_failed_fault = true;
                         "a fault cannot be injected or healed".to_owned()
                     };
                     failure = failure.or(anomaly.take()).or(Some(Failed::at(kind, at_us)));
@@ -177,6 +181,7 @@ impl Record {
             schedule,
             calls,
             has_failed_fault,
+            has_likely_loss,
         }))
     }
 }
