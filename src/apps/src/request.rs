@@ -5,6 +5,7 @@
 pub(crate) mod answer;
 pub(crate) mod condition;
 pub(crate) mod error;
+pub(crate) mod error_body;
 pub(crate) mod pages;
 pub(crate) mod reader;
 pub(crate) mod rpc;

@@ -81,10 +81,12 @@ impl Filter {
         }
     }
 
-    /// Whether it looks at the field `error`, and so decides for itself what an error means.
-    pub(crate) fn reads_errors(&self) -> bool {
-        let mut rests = self.code.split(".error").skip(1);
-        rests.any(|rest| !rest.starts_with(|it: char| it.is_alphanumeric() || it == '_'))
+    /// Whether it looks at a field with this name.
+    pub(crate) fn reads(&self, key: &str) -> bool {
+        let path = format!(".{key}");
+        let mut rests = self.code.split(&path).skip(1);
+        self.keys.iter().any(|it| it.name == key)
+            || rests.any(|rest| !rest.starts_with(|it: char| it.is_alphanumeric() || it == '_'))
     }
 
     /// The result for the answer `text`. No result is [`json::missing`], and so is each `null` that the answer does not have.

@@ -192,9 +192,17 @@ pub(super) fn dropped_checks(heir: &str, base: &Table, merged: &Table) -> Option
             dropped.extend(keys.map(|key| format!("`kinds.{name}.{key}`")));
         }
     }
+    let [all, kept] = [base, merged].map(|it| it.get("alarms")?.get("fail")?.as_array());
+    if let Some((all, kept)) = all.zip(kept.filter(|it| !it.is_empty())) {
+        let lost = all
+            .iter()
+            .filter(|it| !kept.contains(it))
+            .filter_map(Value::as_str);
+        dropped.extend(lost.map(|it| format!("the alarm {it:?}")));
+    }
     (!dropped.is_empty()).then(|| {
         format!(
-            "{heir} does not inherit {}; repeat each key that should be checked",
+            "{heir} does not inherit {}; repeat each one that should be checked",
             dropped.join(", ")
         )
     })

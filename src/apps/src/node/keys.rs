@@ -25,7 +25,7 @@ use crate::{
         client::{NodeClient, Unfollowed},
         driver::{Drivers, Reply},
     },
-    request::{Request, answer::Received, rpc},
+    request::{Request, answer::Received, error_body},
 };
 
 /// Longer than stores usually try to commit a write, so that their own error arrives.
@@ -234,6 +234,7 @@ impl NodeClient {
         if let Call::Write { value, .. } | Call::Swap { value, .. } = call
             && (keys.signs.occur_in(value)
                 || value.trim_start().starts_with(['{', '[', '<'])
+                || error_body::is_error_line(value)
                 || matches!(value, "" | "null"))
         {
             self.cluster.lookalikes().insert(entry(value));
@@ -252,7 +253,7 @@ impl NodeClient {
             received.answer.is_success = is_stored
                 || request.filter.is_some()
                     && matches!(call, Call::Read { .. } | Call::Poll { .. })
-                    && rpc::is_any_error(body)
+                    && error_body::is_error(body)
                     && says_absent(body);
         }
         let (content, problem) = match content(request, &received).await {

@@ -20,6 +20,7 @@ use crate::{
     request::{
         Request,
         error::RequestError,
+        error_body,
         rpc::{self, Reply},
     },
 };
@@ -128,8 +129,9 @@ impl Received {
         if request.rpc.is_some() {
             return self.unwrap_rpc();
         }
-        let is_wanted = || request.filter.as_ref().is_some_and(|it| it.reads_errors());
-        self.answer.is_success &= !rpc::is_any_error(self.body()) || is_wanted();
+        let telling = error_body::telling_keys(self.body());
+        let is_read = |key: &String| request.filter.as_ref().is_some_and(|it| it.reads(key));
+        self.answer.is_success &= telling.is_empty() || telling.iter().any(is_read);
         Ok(self)
     }
 

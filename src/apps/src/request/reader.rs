@@ -7,7 +7,7 @@ use std::{
 
 use serde_json::Value;
 
-use super::{answer::Answer, rpc, spelling::Spelling};
+use super::{answer::Answer, error_body, spelling::Spelling};
 use crate::data::{metrics, value::ValueRef};
 
 /// The node gave no successful and readable answer, so its value is unknown.
@@ -31,9 +31,15 @@ impl ValueReader {
         answer: &Answer,
     ) -> Result<Option<Value>, NoAnswer> {
         let found = value.find(&answer.value);
-        let is_whole = answer.value.get("error").is_some();
-        let names_error = matches!(value, ValueRef::Watched { pointer, .. } if pointer.split('/').any(|it| it == "error" || is_whole && rpc::ERROR_KEYS.contains(&it)));
-        if names_error && found.is_some() && rpc::is_any_error(&answer.text) {
+        let is_whole = || {
+            error_body::telling_keys(&answer.text)
+                .iter()
+                .any(|it| answer.value.get(it).is_some())
+        };
+        let is_part = |key| key == "error" || error_body::may_have(key) && is_whole();
+        let names_error = !answer.is_success
+            && matches!(value, ValueRef::Watched { pointer, .. } if pointer.split('/').any(is_part));
+        if names_error && found.is_some() && error_body::is_error(&answer.text) {
             return Ok(found);
         }
         if !answer.is_success || cannot_have(answer, value) {

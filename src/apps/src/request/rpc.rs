@@ -12,8 +12,6 @@ use crate::{
 
 /// The status of an error without a usable code: "server error".
 const UNKNOWN_CODE: i32 = -32_000;
-/// The keys of a plain error, as gateways of gRPC send it.
-pub(super) const ERROR_KEYS: [&str; 4] = ["error", "code", "message", "details"];
 
 /// A call, without its port and path.
 #[derive(Debug, Clone)]
@@ -116,22 +114,6 @@ pub(crate) fn is_error(text: &str) -> bool {
             .any(|it| it.contains_key("jsonrpc") && has_error(it));
     }
     has_error(&serde_json::from_str(text).unwrap_or_default())
-}
-
-/// Whether `text` is such an error, or a table with nothing but an error message and its details.
-pub(crate) fn is_any_error(text: &str) -> bool {
-    let is_lone = |fields: Fields<'_>| {
-        let error = fields
-            .get("error")
-            .and_then(|it| it.get().parse::<Value>().ok())
-            .unwrap_or_default();
-        let message = error.as_str().or(error["message"].as_str());
-        let is_code_zero = fields.get("code").is_some_and(|it| it.get() == "0");
-        message.is_some_and(|it| !it.is_empty())
-            && !is_code_zero
-            && fields.keys().all(|it| ERROR_KEYS.contains(&&**it))
-    };
-    text.contains("\"error\"") && (is_error(text) || serde_json::from_str(text).is_ok_and(is_lone))
 }
 
 type Fields<'a> = BTreeMap<String, &'a RawValue>;

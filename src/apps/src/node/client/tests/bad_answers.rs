@@ -110,6 +110,27 @@ async fn no_reader_takes_an_error_for_a_value() {
             "",
         ),
         ("only an error", json(200, r#"{"error":"no"}"#), ""),
+        ("a flag", json(200, r#"{"ok":false,"error":"no"}"#), ""),
+        (
+            "a status",
+            json(200, r#"{"status":"error","message":"no"}"#),
+            "",
+        ),
+        (
+            "GraphQL",
+            json(200, r#"{"errors":[{"message":"no"}],"data":null}"#),
+            "",
+        ),
+        (
+            "only a flag",
+            json(200, r#"{"ok":false}"#),
+            &all.replace("write ", ""),
+        ),
+        (
+            "a line",
+            answering(200, "text/plain", "OOM no memory"),
+            "ready poll step load",
+        ),
         ("cut JSON", json(200, r#"{"role":"lea"#), ""),
         (
             "deep JSON",
@@ -146,6 +167,22 @@ async fn a_reader_that_names_the_error_gets_it() {
         let answer = send(&node, &request).await.unwrap();
         let found = node.read_value(&request, &value.parse().unwrap(), &answer);
         assert_eq!(found.ok(), expected.map(|it| Some(json!(it))), "{value}");
+    }
+}
+
+#[tokio::test]
+async fn a_reader_that_names_the_flag_of_an_error_gets_it() {
+    let body = r#"{"ok":false,"error":"no"}"#;
+    let node = serving(answering(200, "application/json", body)).await;
+    for (request, value) in [
+        ("GET /", "s/ok"),
+        ("GET / | .ok", "s"),
+        ("GET / | {ok}", "s/ok"),
+    ] {
+        let request = Request::parse(request).unwrap();
+        let answer = send(&node, &request).await.unwrap();
+        let found = node.read_value(&request, &value.parse().unwrap(), &answer);
+        assert_eq!(found, Ok(Some(json!(false))), "{request:?}");
     }
 }
 
