@@ -100,8 +100,8 @@ struct Planner<'a> {
     /// Whether a step has isolated a node.
     has_isolated: bool,
     open_faults: Vec<checkpoints::OpenFault>,
-    /// The last request or command, unless a later step has acted or waited.
-    last_request: Option<StepKey>,
+    /// The requests and commands of the last step with any, unless a later step has acted or waited.
+    last_requests: Vec<StepKey>,
     /// The damage after which no step has started its node yet. A role has no name.
     unread_damage: Vec<(Option<NodeName>, Step)>,
     /// Whether a step has named a kind.
@@ -147,7 +147,7 @@ pub(crate) fn plan(
         configured: Vec::new(),
         has_isolated: false,
         open_faults: Vec::new(),
-        last_request: None,
+        last_requests: Vec::new(),
         unread_damage: Vec::new(),
         uses_kinds: false,
         kinds: HashMap::new(),

@@ -51,12 +51,14 @@ pub(crate) struct StepsSoFar {
     pub(crate) isolated: Option<NodeName>,
     /// Where the logs ended when the last `When` step began.
     pub(crate) last_action: LogMarks,
-    /// The same for the previous step, if it was one that acts.
-    pub(crate) previous_action: Option<LogMarks>,
+    /// The same for the previous step, if it was one that acts, with its number.
+    pub(crate) previous_action: Option<(u64, LogMarks)>,
     /// The time of the last `nodes may be silent for`.
     pub(crate) silence_max: Option<Duration>,
     /// The values that are claimed to rise after the current step.
     pub(crate) rising: Vec<String>,
+    /// The number of the last step that has read them.
+    pub(crate) marked_in: u64,
 }
 
 impl Attempt {

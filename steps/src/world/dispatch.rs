@@ -4,6 +4,7 @@ use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use cucumber::gherkin::{Step, StepType};
 use futures::FutureExt;
+use trellis_apps::LogMarks;
 use trellis_clock::Instant;
 use trellis_domain::VerdictKind;
 use trellis_report::ClusterEvent;
@@ -123,7 +124,7 @@ impl TrellisWorld {
         }
         // The lines of a step that takes its time are not its direct effect.
         let is_brief = definition.parameters().all(|it| it != "duration");
-        let marks = (acts && is_brief && step.ty == StepType::When).then(|| self.log_marks());
+        let marks = (acts && is_brief && step.ty != StepType::Given).then(|| self.action_marks());
         let begun = Instant::now();
         self.attempt.steps.role_wait.send_replace(Duration::ZERO);
         // The plan has the checkpoints of all other steps.
@@ -149,6 +150,16 @@ impl TrellisWorld {
         self.attempt.steps.previous_action = marks;
         stated_time::judged(definition, &arguments, begun, ran)?;
         Box::pin(self.confirm_restored()).await
+    }
+
+    /// Where the logs ended before an action. Those that follow each other in one own phrase count as one.
+    fn action_marks(&self) -> (u64, LogMarks) {
+        let steps = &self.attempt.steps;
+        let earlier = steps
+            .previous_action
+            .clone()
+            .filter(|it| it.0 == steps.begun);
+        earlier.unwrap_or_else(|| (steps.begun, self.log_marks()))
     }
 
     /// Settles the background work before `step` acts on the system.

@@ -88,6 +88,26 @@ fn a_rise_counts_once_from_before_its_command() {
 }
 
 #[test]
+fn the_actions_of_one_phrase_count_as_one_step() {
+    let file = r#"watch.n = "run sh -c 'ls $0 | wc -l' {{ node.data }}"
+requests.add = "run mktemp -p {{ node.data }}"
+phrases."I add two" = ["I send add to NODE_1", "I send add to NODE_1"]
+phrases."I bounce it" = ["I restart NODE_1", "I send add to NODE_1"]
+phrases."it starts quietly" = ["I restart NODE_1", "for 1 second, no node logs 'up'"]"#;
+    check(
+        file,
+        &["I add two", "n rises by 2 on NODE_1 within 20 seconds"],
+        "",
+    );
+    for steps in [
+        "I bounce it\nThen for 1 second, no node logs 'up'",
+        "I add two\nThen it starts quietly",
+    ] {
+        check(file, &[steps], "expected no node to log");
+    }
+}
+
+#[test]
 fn no_node_vouches_for_the_reads_of_another() {
     let claim = "key 'k' reads nothing on NODE_2";
     check(APP, &["I stop NODE_3", claim], "");

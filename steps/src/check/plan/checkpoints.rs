@@ -62,23 +62,25 @@ impl Planner<'_> {
         own: Option<&OwnEffect>,
         step: &Step,
     ) {
-        match (own, &self.last_request) {
-            (Some(OwnEffect::GetsAnswer), _) if step.ty != StepType::Given => {
-                self.last_request = Some((self.step_number, step.value.clone()));
+        match own {
+            Some(OwnEffect::GetsAnswer) if step.ty != StepType::Given => {
+                // Those of one own phrase count as one.
+                self.last_requests.retain(|it| it.0 == self.step_number);
+                self.last_requests
+                    .push((self.step_number, step.value.clone()));
             }
-            (Some(OwnEffect::Rises(value)), Some(request)) => {
-                self.plan
-                    .rising
-                    .entry(request.clone())
-                    .or_default()
-                    .insert(value.clone());
+            Some(OwnEffect::Rises(value)) => {
+                for request in &self.last_requests {
+                    let rising = self.plan.rising.entry(request.clone()).or_default();
+                    rising.insert(value.clone());
+                }
             }
             // Only claims about the answer may lie between.
             _ if definition.is_assertion
                 && !definition
                     .parameters()
                     .any(|it| ["duration", "nodes"].contains(&it)) => {}
-            _ => self.last_request = None,
+            _ => self.last_requests.clear(),
         }
     }
 

@@ -130,7 +130,17 @@ async fn rise(
 
 /// Reads the values whose rise is claimed after the current step, since that may be over before the claim begins.
 pub(super) async fn mark_rising_values(world: &mut TrellisWorld) -> StepResult {
-    for text in std::mem::take(&mut world.attempt.steps.rising) {
+    let steps = &mut world.attempt.steps;
+    let is_same_phrase = std::mem::replace(&mut steps.marked_in, steps.begun) == steps.begun;
+    for text in std::mem::take(&mut steps.rising) {
+        if is_same_phrase
+            && world
+                .extension_mut::<ValueState>()
+                .marks
+                .contains_key(&text)
+        {
+            continue;
+        }
         // The claim reports a value that is invalid.
         if let Ok(value) = text.parse()
             && let Ok((values, mut claim)) = claim(world, &value, Comparison::NeverFalls)

@@ -191,7 +191,7 @@ fn pattern(text: &str) -> Result<Regex, String> {
     Regex::new(text).map_err(|error| format!("the pattern is not valid: {error}"))
 }
 
-/// Reads the logs for this long, and fails when a node logs the text. Directly after a `When` step that acts, the lines of that step count too. For example `for 5 seconds, no node logs "election"`.
+/// Reads the logs for this long, and fails when a node logs the text. Directly after a step that acts and is no `Given`, the lines of that step count too. For example `for 5 seconds, no node logs "election"`.
 #[then(expr = "for {duration}, no node logs {string}")]
 async fn never_logs(world: &mut TrellisWorld, duration: Within, text: String) -> Verdict {
     let since = world
@@ -199,7 +199,7 @@ async fn never_logs(world: &mut TrellisWorld, duration: Within, text: String) ->
         .steps
         .previous_action
         .take()
-        .unwrap_or_else(|| world.log_marks());
+        .map_or_else(|| world.log_marks(), |it| it.1);
     let mut search = log_search(world, &text, Quantifier::No, since)?;
     let logging = || world.logging_nodes();
     let held = search.holds_for(*duration, logging);
