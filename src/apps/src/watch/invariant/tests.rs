@@ -367,16 +367,21 @@ proptest! {
         ]),
     ) {
         // The model: for each second, the result for each way to fill in the unknown values.
-        let results: Vec<Vec<bool>> = seconds.iter().map(|nodes| {
+        let fillings = |nodes: &Vec<(bool, Seen)>| -> Vec<bool> {
             let known = nodes.iter().filter(|(_, seen)| matches!(seen, Seen::Value));
             let (unknown, yes) = (3 - known.clone().count(), known.filter(|(it, _)| *it).count());
             (yes..=yes + unknown).map(|count| counts.contains(&count)).collect()
-        }).collect();
+        };
+        let results: Vec<_> = seconds.iter().map(fillings).collect();
         let is_proven = |results: &Vec<bool>| !results.contains(&false);
+        // The nodes are asked in turn, so the latest answers can be from two seconds.
+        let ends_gap = |pair: &[Vec<_>]| {
+            (0..=3).any(|asked| is_proven(&fillings(&[&pair[1][..asked], &pair[0][asked..]].concat())))
+        };
         let has_text = seconds.iter().flatten().any(|(_, seen)| matches!(seen, Seen::Text));
         if passes(quantifier, &seconds) {
             prop_assert!(results.iter().all(|it| it.contains(&true)), "a breach was missed");
-            prop_assert!(results.windows(6).all(|it| it.iter().any(is_proven)), "a gap was missed");
+            prop_assert!(seconds.windows(6).all(|it| it.windows(2).any(ends_gap)), "a gap was missed");
             prop_assert!(results.last().is_some_and(is_proven), "the end is unproven");
         } else {
             prop_assert!(has_text || !results.iter().all(is_proven), "a false failure");
